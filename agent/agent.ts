@@ -20,6 +20,7 @@ import type { KernelFiles } from '../runtime/kernel-files.ts'
 import type { Log } from '../runtime/log.ts'
 import { Loop } from '../runtime/loop.ts'
 import type { Random } from '../runtime/random.ts'
+import { hasExclusiveVolume } from '../services/model/fencing.ts'
 import type { Executor } from './executor/types.ts'
 import type { AgentMetrics } from './metrics.ts'
 import type { Networks } from './network/types.ts'
@@ -171,6 +172,8 @@ export class Agent {
       description: () => (this.#introducedAs = this.#description),
       opened: send => this.#opened(send),
       closed: () => this.#closed(),
+      // The lease of exclusive volumes may end before all nodes of a large cluster have returned.
+      isUrgent: () => this.#worker.tasks().some(hasExclusiveVolume),
       assignments: assignments => this.#assignments(assignments),
       acknowledged: tablesVersion => this.#worker.acknowledged(tablesVersion),
       knownTables: () => this.#worker.knownTables(),

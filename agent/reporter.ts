@@ -1,5 +1,6 @@
 import { type AgentMessage, type Task, TaskState, type TaskStatus } from '../proto/index.ts'
 import type { Clock } from '../runtime/clock.ts'
+import { isSameStatus } from '../services/model/task-fields.ts'
 
 /** Maximum number of reports in a batch. */
 const MAX_BATCH = 500
@@ -19,8 +20,8 @@ type Send = (message: AgentMessage) => void
 
 /**
  * Reports the latest status of each task to the managers. It stores one status for each task, so
- * its size is bounded by the node's tasks. A status is kept until a manager has acknowledged it,
- * and every session starts with all of them (row DP-15).
+ * its size is bounded by the node's tasks. A status is sent until a manager has acknowledged it,
+ * and again when a later session shows that the managers have another (row DP-15).
  */
 export class Reporter {
   readonly #clock: Clock
@@ -59,17 +60,32 @@ export class Reporter {
     this.#unsent.delete(taskId)
   }
 
-  /** Starts reporting to a new session. All statuses are sent again. */
+  /** Starts reporting to a new session. Statuses without an acknowledgement are sent again. */
   attach(send: Send): void {
+    this.detach()
     this.#send = send
-    this.#unacked.clear()
-    for (const taskId of this.#newest.keys()) this.#unsent.add(taskId)
+    this.#flush()
+  }
+
+  /**
+   * Sends the statuses that the managers lack although they have acknowledged them: their store
+   * refused one, or was restored from a backup.
+   * @param stored all tasks of the node, as the managers have them
+   */
+  compare(stored: readonly Task[]): void {
+    const sent = new Set([...this.#unacked.values()].flatMap(batch => [...batch.keys()]))
+    for (const { id, status } of stored) {
+      const newest = this.#newest.get(id)
+      if (newest && !sent.has(id) && !(status && isSameStatus(status, newest))) this.#unsent.add(id)
+    }
     this.#flush()
   }
 
   /** Ends reporting to a session. Later changes wait for the next one. */
   detach(): void {
     this.#send = undefined
+    for (const batch of this.#unacked.values())
+      for (const taskId of batch.keys()) if (this.#newest.has(taskId)) this.#unsent.add(taskId)
     this.#unacked.clear()
     this.#cancelTimer()
   }

@@ -17,6 +17,8 @@ export interface SessionLoopDeps extends SessionDeps {
   readonly random: Random
   /** Opens a session with the manager at `address`. Errors end the duplex. */
   connect(address: string): Duplex<ManagerMessage, AgentMessage>
+  /** Whether the node returns to a new leader before its turn. */
+  isUrgent(): boolean
   /** Called when an opened session has ended. */
   closed(): void
 }
@@ -145,7 +147,8 @@ export class SessionLoop {
     if (outcome.openedMs !== undefined) this.#deps.closed()
     const { reason, error } = outcome
     // Other agents return at the same time only when the manager has ended.
-    const returnWithinMs = reason === 'closed' ? outcome.returnWithinMs : 0
+    const returnWithinMs =
+      reason === 'closed' && !this.#deps.isUrgent() ? outcome.returnWithinMs : 0
     return { reason, error, openMs, returnWithinMs }
   }
 }

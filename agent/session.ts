@@ -124,7 +124,7 @@ export class Session {
         description,
         protocol: PROTOCOL,
         knownRevision: 0,
-        partialTables: true,
+        takesPatches: true,
         takesReceived: true,
         knownTables: this.#deps.knownTables() ?? null,
       }

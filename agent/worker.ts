@@ -164,8 +164,11 @@ export class Worker {
     this.#applyNetworks(tables, revision)
     for (const task of assignments.tasks) this.#assign(task)
     for (const id of assignments.removedTasks) this.#drop(id)
-    if (complete) this.#keepOnly(new Set(assignments.tasks.map(task => task.id)))
-    this.#lease.renew()
+    if (complete) {
+      this.#keepOnly(new Set(assignments.tasks.map(task => task.id)))
+      this.#deps.reporter.compare(assignments.tasks)
+    }
+    this.acknowledged(assignments.tablesVersion)
     return true
   }
 

@@ -65,6 +65,7 @@ export class LoopWriter {
   ): AsyncGenerator<Written<T, R>['done'], void, undefined> {
     const batch: Batch<T, R> = {
       ...work,
+      clock: this.#deps.clock,
       change: (tx, item, load) => {
         const value = work.change(tx, item, load)
         writeRefusal(tx, work.subject(item), this.#loop, '')

@@ -6,6 +6,9 @@ import type { Change } from './state/store/types.ts'
 
 const DEBOUNCE_MS = 1
 const REST_MAX_MS = 100
+const RESYNC_MS = 60_000
+/** Number of tasks that a leader may examine in each such interval. */
+const RESYNC_TASKS = 10_000
 
 export interface ReconcilerOptions {
   readonly name: string
@@ -27,8 +30,8 @@ export interface ReconcilerOptions {
    */
   readonly debounceMs?: number
   /**
-   * Interval between passes with reset(), so that a missed event only delays its effect. Default:
-   * 60,000.
+   * Interval between passes with reset(), so that a missed event only delays its effect. Default: a
+   * minute, and as much longer as the cluster has more than 10,000 tasks.
    */
   readonly resyncMs?: number
 }
@@ -46,6 +49,8 @@ export class Reconciler implements LeaderLoop {
   #unwatch: (() => void) | undefined
   #unlisten: (() => void) | undefined
   #cancelResync: (() => void) | undefined
+  /** Number of tasks that the time since the last pass with reset() allows to examine. */
+  #examinable = 0
 
   constructor(deps: LoopDeps, options: ReconcilerOptions) {
     this.name = options.name
@@ -116,10 +121,20 @@ export class Reconciler implements LeaderLoop {
   }
 
   #scheduleResync(): void {
-    this.#cancelResync = this.#deps.clock.after(this.#options.resyncMs ?? 60_000, () => {
-      this.#options.reset()
-      this.#loop?.trigger()
+    const { resyncMs } = this.#options
+    this.#cancelResync = this.#deps.clock.after(resyncMs ?? RESYNC_MS, () => {
+      if (resyncMs !== undefined || this.#isResyncDue()) {
+        this.#options.reset()
+        this.#loop?.trigger()
+      }
       this.#scheduleResync()
     })
+  }
+
+  #isResyncDue(): boolean {
+    this.#examinable += RESYNC_TASKS
+    if (this.#examinable < this.#deps.store.view(tx => tx.list('task').length)) return false
+    this.#examinable = 0
+    return true
   }
 }

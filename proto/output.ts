@@ -4,7 +4,7 @@ const FIRST_BYTES = 16 * 1024
 /** A larger buffer is released after the message that needed it. */
 const KEPT_BYTES = 1024 * 1024
 /** For shorter text a loop is faster than a call into the engine. */
-const SHORT_TEXT = 24
+const SHORT_TEXT = 64
 const TWO_POW_32 = 2 ** 32
 
 /**
@@ -78,6 +78,14 @@ export class Output {
   uint32(tag: number, value: number): void {
     this.#tag(tag)
     this.#varint(value >>> 0)
+  }
+
+  /** Writes a list of uint32 under one tag. */
+  packed(tag: number, values: readonly number[]): void {
+    const begin = this.open(tag)
+    this.#reserve(5 * values.length)
+    for (const value of values) this.#varint(value >>> 0)
+    this.close(begin)
   }
 
   /** Negative numbers take ten bytes, like those of every integer type. */

@@ -37,7 +37,7 @@ const VALUE_FIELD = 2
 
 /**
  * @throws Error for features that Skein's messages do not use: recursive and nested messages,
- * packed lists, rare number types
+ * lists of other numbers than uint32, rare number types
  */
 export function plainCode(root: protobuf.Root): string {
   const { nestedArray: members } = root.lookup('skein.v1') as protobuf.Namespace
@@ -108,12 +108,20 @@ function reader(type: protobuf.Type): string {
   while (r.pos < end) {
     const tag = r.uint32()
     switch (tag) {
-${type.fieldsArray.map(field => `      case ${tagOf(field)}: ${taken(field)}; continue`).join('\n')}
+${type.fieldsArray.flatMap(casesOf).join('\n')}
     }
     r.skipType(tag & 7, 0, tag >>> 3)
   }
   return p.ended(r, end, o)
 }`
+}
+
+/** Lists of numbers are accepted packed and item by item, as protobuf requires. */
+function casesOf(field: protobuf.Field): readonly string[] {
+  const caseOf = (tag: number, code: string): string => `      case ${tag}: ${code}; continue`
+  const single = caseOf(tagOf(field), taken(field))
+  if (!isPacked(field)) return [single]
+  return [single, caseOf(packedTagOf(field), `o.${field.name} = p.packed(o.${field.name}, r)`)]
 }
 
 function taken(field: protobuf.Field): string {
@@ -141,6 +149,7 @@ function writer(type: protobuf.Type): string {
     const at = `o.${field.name}`
     if (field instanceof protobuf.MapField)
       return `  if (${at}) for (const key of Object.keys(${at})) { const begin = w.open(${tagOf(field)}); w.string(10, key); ${sent(field, `${at}[key]`, VALUE_FIELD)}; w.close(begin) }`
+    if (isPacked(field)) return `  if (${at}?.length) w.packed(${packedTagOf(field)}, ${at})`
     if (field.repeated) return `  if (${at}) for (const each of ${at}) ${sent(field, 'each')}`
     const isSent =
       field.resolvedType instanceof protobuf.Type || !isAlways(field) ? `${at} != null` : at
@@ -204,9 +213,17 @@ function defaultOf(field: protobuf.Field, ofItem = false): string {
 
 function tagOf(field: protobuf.Field): number {
   const wireType = wireTypeOf(field)
-  if (field.repeated && wireType !== LENGTH_DELIMITED)
-    throw new Error(`${field.fullName}: lists of numbers are not known here`)
+  if (field.repeated && wireType !== LENGTH_DELIMITED && !isPacked(field))
+    throw new Error(`${field.fullName}: lists of ${field.type} are not known here`)
   return (field.id << 3) | (field.map ? LENGTH_DELIMITED : wireType)
+}
+
+function isPacked({ repeated, type }: protobuf.Field): boolean {
+  return repeated && type === 'uint32'
+}
+
+function packedTagOf({ id }: protobuf.Field): number {
+  return (id << 3) | LENGTH_DELIMITED
 }
 
 /** Wire type of a single value. */

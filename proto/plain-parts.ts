@@ -91,6 +91,14 @@ export function added<T>(list: readonly T[], item: T): readonly T[] {
   return list
 }
 
+/** Reads a packed list of uint32, which continues `list`. */
+export function packed(list: readonly number[], reader: Reader): readonly number[] {
+  const end = reach(reader)
+  const numbers = list.length === 0 ? [] : (list as number[])
+  while (reader.pos < end) numbers.push(reader.uint32())
+  return ended(reader, end, numbers)
+}
+
 /** Reads an entry of a map, which is encoded as a message with two fields. */
 export function readEntry(
   map: Record<string, unknown>,

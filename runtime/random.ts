@@ -9,9 +9,24 @@ export interface Random {
   bytes(length: number): Uint8Array
 }
 
-export const systemRandom: Random = {
-  next: () => Math.random(),
-  bytes: length => crypto.getRandomValues(new Uint8Array(length)),
+export const systemRandom: Random = { next: () => Math.random(), bytes: pooledBytes() }
+
+/** Asks the system for bytes in bulk: each request costs as much as making ten ids. */
+function pooledBytes(): Random['bytes'] {
+  const pool = new Uint8Array(4_096)
+  let used = pool.length
+  return length => {
+    if (length > pool.length) return crypto.getRandomValues(new Uint8Array(length))
+    if (used + length > pool.length) {
+      crypto.getRandomValues(pool)
+      used = 0
+    }
+    const bytes = pool.slice(used, used + length)
+    // They may become a key, of which no copy should stay here.
+    pool.fill(0, used, used + length)
+    used += length
+    return bytes
+  }
 }
 
 /** A reproducible sequence from a 32-bit seed (mulberry32). Not for secrets. */

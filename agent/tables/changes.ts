@@ -1,5 +1,5 @@
 import type { EndpointEntry, NetworkTable } from '../../proto/index.ts'
-import { type Blocks, blocksFrom, blocksOf, differences } from './rows.ts'
+import { forEachChange } from '../../services/net/endpoint-list.ts'
 
 interface Rows {
   readonly removed: readonly EndpointEntry[]
@@ -31,11 +31,7 @@ export function tableChanges(
 }
 
 function changeOf(before: NetworkTable | undefined, after: NetworkTable | undefined): TableChange {
-  return {
-    before,
-    after,
-    ...changesBetween(before ? blocksOf(before) : [], after ? blocksOf(after) : []),
-  }
+  return { before, after, ...rowChanges(before?.endpoints ?? [], after?.endpoints ?? []) }
 }
 
 /** The rows that `after` has in addition to `before`, and those that it lacks. */
@@ -43,16 +39,9 @@ export function rowChanges(
   before: readonly EndpointEntry[],
   after: readonly EndpointEntry[],
 ): Rows {
-  return changesBetween(blocksFrom(before), blocksFrom(after))
-}
-
-function changesBetween(before: Blocks, after: Blocks): Rows {
   const removed: EndpointEntry[] = []
   const added: EndpointEntry[] = []
-  for (const [old, row] of differences(before, after)) {
-    if (old) removed.push(old)
-    if (row) added.push(row)
-  }
+  forEachChange(before, after, (row, isAdded) => (isAdded ? added : removed).push(row))
   return withoutMoved(removed, added)
 }
 

@@ -1,10 +1,10 @@
-import { EndpointState, type NetworkTable } from '../../proto/index.ts'
+import { type EndpointEntry, EndpointState, type NetworkTable } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { Random } from '../../runtime/random.ts'
-import { blocksOf, countOf, differences } from './rows.ts'
+import { endpointOf, forEachChange } from '../../services/net/endpoint-list.ts'
 import { type Tables, NO_TABLES, storedOf, tablesOf } from './tables.ts'
 import type { Storage } from '../storage.ts'
 
@@ -41,10 +41,12 @@ export class TableJournal {
   #state = 0
   #kept = 0
   #areWithdrawnSaved = true
+  /** Time of the first change since the last full save; -Infinity after one of the networks. */
+  #changedMs = Infinity
 
   constructor(deps: TableJournalDeps) {
     this.#deps = deps
-    this.#wholeLoop = new Loop({ ...deps, name: 'save networks', pass: () => this.#saveWhole() })
+    this.#wholeLoop = new Loop({ ...deps, name: 'save networks', pass: () => this.#saveIfDue() })
     this.#leftLoop = new Loop({
       ...deps,
       name: 'save withdrawn endpoints',
@@ -73,6 +75,8 @@ export class TableJournal {
     const hasNewNetworks = !hasSameKeys(this.#tables.networks, tables.networks)
     this.#tables = tables
     this.#state = state
+    const changedMs = hasNewNetworks ? -Infinity : this.#deps.clock.monotonic()
+    this.#changedMs = Math.min(this.#changedMs, changedMs)
     this.#wholeLoop.triggerIn(hasNewNetworks ? SAVE_NETWORKS_MS : endpointsDelayMs(tables))
     if (withdrawn.length > 0) {
       for (const id of withdrawn) this.#withdrawn.add(id)
@@ -93,6 +97,21 @@ export class TableJournal {
   async stop(): Promise<void> {
     await Promise.all([this.#wholeLoop.stop(), this.#leftLoop.stop()])
     await this.#saveWhole()
+  }
+
+  /** Tables that have grown since their first change wait as long as their present size asks. */
+  async #saveIfDue(): Promise<void> {
+    const changedMs = this.#changedMs
+    if (changedMs === Infinity) return
+    const leftMs = changedMs + endpointsDelayMs(this.#tables) - this.#deps.clock.monotonic()
+    if (leftMs > 0) return this.#wholeLoop.triggerIn(leftMs)
+    this.#changedMs = Infinity
+    try {
+      await this.#saveWhole()
+    } catch (error) {
+      this.#changedMs = -Infinity
+      throw error
+    }
   }
 
   async #saveWhole(): Promise<void> {
@@ -122,7 +141,7 @@ export class TableJournal {
 
 function endpointsDelayMs({ networks }: Tables): number {
   let rows = 0
-  for (const table of networks.values()) rows += countOf(blocksOf(table))
+  for (const table of networks.values()) rows += table.endpoints.length
   return Math.max(SAVE_ENDPOINTS_MS, rows * SAVE_ROW_MS)
 }
 
@@ -139,14 +158,16 @@ function withdrawnBetween(before: Tables, after: Tables): readonly string[] {
   for (const [id, table] of after.networks) {
     const old = before.networks.get(id)
     if (old === undefined || old === table) continue
-    for (const [was, now] of differences(blocksOf(old), blocksOf(table)))
-      if (was && isReady(was) && !(now && isReady(now))) withdrawn.push(endpointKey(id, was.taskId))
+    forEachChange(old.endpoints, table.endpoints, (row, isAdded) => {
+      if (!isAdded && isReady(row) && !isReady(endpointOf(table.endpoints, row.taskId)))
+        withdrawn.push(endpointKey(id, row.taskId))
+    })
   }
   return withdrawn
 }
 
-function isReady({ state }: { readonly state: EndpointState }): boolean {
-  return state === EndpointState.ENDPOINT_READY
+function isReady(row: EndpointEntry | undefined): boolean {
+  return row?.state === EndpointState.ENDPOINT_READY
 }
 
 function without(table: NetworkTable, withdrawn: ReadonlySet<string>): NetworkTable {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { NetworkTable, Task } from '../../proto/index.ts'
-import { type Edit, blocksOf, changedBlocks, rowOf, withBlocks } from './rows.ts'
+import { type Edit, edited, endpointOf } from '../../services/net/endpoint-list.ts'
 
 type Macs = Readonly<Record<string, string>>
 
@@ -31,13 +31,13 @@ export class OwnMacs {
     const changed = [...networks].flatMap(([id, table]): [string, NetworkTable][] => {
       const edits: Edit[] = []
       for (const [taskId, { [id]: mac }] of this.#byTask) {
-        const row = mac === undefined ? undefined : rowOf(blocksOf(table), taskId)
+        const row = mac === undefined ? undefined : endpointOf(table.endpoints, taskId)
         if (row && mac !== undefined && row.mac !== mac)
-          edits.push({ taskId, row: { ...row, mac } })
+          edits.push({ taskId, entry: { ...row, mac } })
       }
       return edits.length === 0
         ? []
-        : [[id, withBlocks(table, changedBlocks(blocksOf(table), edits))]]
+        : [[id, { ...table, endpoints: edited(table.endpoints, edits) }]]
     })
     return changed.length === 0 ? networks : new Map([...networks, ...changed])
   }

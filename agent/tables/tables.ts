@@ -1,15 +1,10 @@
 // The endpoint tables of this node's networks, as the managers' assignments describe them.
-import type {
-  Assignments,
-  EndpointChange,
-  EndpointEntry,
-  EndpointStates,
-  NetworkTable,
-  NodePeer,
-} from '../../proto/index.ts'
+import type { Assignments, EndpointChange, NetworkTable, NodePeer } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
+import { type Edit, type Endpoints, byTaskId, edited } from '../../services/net/endpoint-list.ts'
+import { patched } from '../../services/net/table-patch.ts'
+import { tableSum } from '../../services/net/table-sum.ts'
 import type { StoredNetworks } from '../storage.ts'
-import { type Blocks, type Edit, blocksOf, changedBlocks, sumOf, withBlocks } from './rows.ts'
 
 export interface Tables {
   readonly networks: ReadonlyMap<string, NetworkTable>
@@ -18,21 +13,23 @@ export interface Tables {
 
 export const NO_TABLES: Tables = { networks: new Map(), peers: new Map() }
 
-/** The tables after `assignments`. Returns the same object when no network changed. */
+/**
+ * The tables after `assignments`. Returns the same object when no network changed.
+ * @throws when a patch does not fit its table
+ */
 export function applyNetworks(before: Tables, assignments: Assignments): Tables {
   const { complete, keepsTables } = assignments
   if (complete && keepsTables) return withKnown(before, resumed(before, assignments))
-  if (complete) return withKnown(before, tablesOf(assignments))
+  if (complete) return withKnown(before, changed(NO_TABLES, assignments))
   if (!concernsNetworks(assignments)) return before
   return changed(before, assignments)
 }
 
 /** Whether the tables have the endpoints that the managers expect after `assignments`. */
 export function hasSums({ networks }: Tables, { sums }: Assignments): boolean {
-  return sums.every(({ networkId, sum }) => {
-    const table = networks.get(networkId)
-    return sumOf(table ? blocksOf(table) : []) === sum
-  })
+  return sums.every(
+    ({ networkId, sum }) => tableSum(networks.get(networkId)?.endpoints ?? []) === sum,
+  )
 }
 
 /** Networks that a complete set does not name are gone. */
@@ -46,47 +43,39 @@ function resumed({ networks }: Tables, assignments: Assignments): Tables {
 
 function changed(before: Tables, assignments: Assignments): Tables {
   const networks = new Map(before.networks)
-  const peers = new Map(before.peers)
   for (const table of assignments.networks) networks.set(table.networkId, inOrder(table))
   for (const id of assignments.removedNetworks) networks.delete(id)
+  for (const frame of assignments.frames) {
+    const endpoints = networks.get(frame.networkId)?.endpoints ?? []
+    networks.set(frame.networkId, { ...frame, endpoints })
+  }
+  // Changes of a table that the same message removes are ignored.
+  for (const [id, edits] of editsByNetwork(assignments.endpoints)) {
+    const table = networks.get(id)
+    if (table) networks.set(id, { ...table, endpoints: edited(table.endpoints, edits) })
+  }
+  for (const patch of assignments.patches) {
+    const table = networks.get(patch.networkId)
+    if (table) networks.set(patch.networkId, patched(table, patch))
+  }
+  return { networks, peers: peersAfter(before.peers, assignments) }
+}
+
+function peersAfter(before: Tables['peers'], assignments: Assignments): Tables['peers'] {
+  if (assignments.peers.length + assignments.removedPeers.length === 0) return before
+  const peers = new Map(before)
   for (const peer of assignments.peers) peers.set(peer.nodeId, peer)
   for (const id of assignments.removedPeers) peers.delete(id)
-  for (const frame of assignments.frames) {
-    const table = networks.get(frame.networkId)
-    networks.set(frame.networkId, withBlocks(frame, table ? blocksOf(table) : []))
-  }
-  for (const [id, changes] of changesByNetwork(assignments)) {
-    const table = networks.get(id)
-    // Ignore changes of a table that the same message removes.
-    if (table) networks.set(id, withBlocks(table, blocksAfter(blocksOf(table), changes)))
-  }
-  return { networks, peers }
-}
-
-/**
- * Applies changes to a table's rows. Unchanged rows stay the same objects, so that a comparison
- * with the previous rows is cheap (see `rowChanges`).
- */
-function blocksAfter(before: Blocks, { endpoints, states }: Changes): Blocks {
-  const edits: Edit[] = []
-  for (const { removed, entry } of endpoints)
-    if (entry) edits.push({ taskId: entry.taskId, row: removed ? undefined : entry })
-  const rows = changedBlocks(before, edits)
-  const moved = states.flatMap(({ state, taskIds }) => taskIds.map(taskId => ({ taskId, state })))
-  return changedBlocks(rows, moved)
-}
-
-function byTask(a: EndpointEntry, b: EndpointEntry): number {
-  return a.taskId < b.taskId ? -1 : a.taskId > b.taskId ? 1 : 0
+  return peers
 }
 
 /** Managers send rows in order of task ids. Earlier releases stored additions at the end. */
 function inOrder(table: NetworkTable): NetworkTable {
   const { endpoints } = table
   const isSorted = endpoints.every(
-    (row, at) => at === 0 || byTask(endpoints[at - 1] ?? row, row) < 0,
+    (row, at) => at === 0 || byTaskId(endpoints[at - 1] ?? row, row) < 0,
   )
-  return isSorted ? table : { ...table, endpoints: endpoints.toSorted(byTask) }
+  return isSorted ? table : { ...table, endpoints: endpoints.toSorted(byTaskId) }
 }
 
 export function tablesOf(stored: StoredNetworks): Tables {
@@ -115,19 +104,16 @@ function withKnown(before: Tables, after: Tables): Tables {
 
 function withKnownRows(before: NetworkTable | undefined, after: NetworkTable): NetworkTable {
   if (before === undefined) return after
-  const rows = blocksOf(before)
-  const blocks = blocksOf(after) === rows ? rows : changedBlocks(rows, editsTo(rows, after))
-  return blocks === rows && hasEqualFrame(before, after) ? before : withBlocks(after, blocks)
+  const rows = before.endpoints
+  const endpoints = after.endpoints === rows ? rows : edited(rows, editsTo(rows, after))
+  return endpoints === rows && hasEqualFrame(before, after) ? before : { ...after, endpoints }
 }
 
 /** The changes that lead to the rows of a table. */
-function editsTo(before: Blocks, { endpoints }: NetworkTable): readonly Edit[] {
-  const left = new Set<string>()
-  for (const block of before) for (const { taskId } of block) left.add(taskId)
-  for (const { taskId } of endpoints) left.delete(taskId)
+function editsTo(before: Endpoints, { endpoints }: NetworkTable): readonly Edit[] {
   return [
-    ...[...left].map(taskId => ({ taskId })),
-    ...endpoints.map(row => ({ taskId: row.taskId, row })),
+    ...before.map(({ taskId }) => ({ taskId })),
+    ...endpoints.map(entry => ({ taskId: entry.taskId, entry })),
   ]
 }
 
@@ -141,26 +127,18 @@ export function storedOf(tables: Tables): StoredNetworks {
 }
 
 function concernsNetworks(assignments: Assignments): boolean {
-  const { networks, removedNetworks, frames, endpoints, states, peers, removedPeers } = assignments
-  const lists = [networks, removedNetworks, frames, endpoints, states, peers, removedPeers]
+  const { networks, removedNetworks, frames, endpoints, patches, peers, removedPeers } = assignments
+  const lists = [networks, removedNetworks, frames, endpoints, patches, peers, removedPeers]
   return lists.some(list => list.length > 0)
 }
 
-/** Changes of one network's rows. */
-interface Changes {
-  readonly endpoints: readonly EndpointChange[]
-  readonly states: readonly EndpointStates[]
-}
-
-function changesByNetwork({ endpoints, states }: Assignments): ReadonlyMap<string, Changes> {
-  const ids = new Set<string>()
-  for (const { networkId } of endpoints) ids.add(networkId)
-  for (const { networkId } of states) ids.add(networkId)
-  if (ids.size === 1) return new Map([...ids].map(id => [id, { endpoints, states }]))
-  return new Map(
-    [...ids].map(id => {
-      const isOwn = ({ networkId }: { readonly networkId: string }): boolean => networkId === id
-      return [id, { endpoints: endpoints.filter(isOwn), states: states.filter(isOwn) }]
-    }),
-  )
+function editsByNetwork(changes: readonly EndpointChange[]): ReadonlyMap<string, readonly Edit[]> {
+  const edits = new Map<string, Edit[]>()
+  for (const { networkId, removed, entry } of changes) {
+    if (!entry) continue
+    const own = edits.get(networkId) ?? []
+    own.push({ taskId: entry.taskId, entry: removed ? undefined : entry })
+    edits.set(networkId, own)
+  }
+  return edits
 }

@@ -32,7 +32,7 @@ const OPTIONS: grpc.ClientOptions = {
  */
 const SESSION_OPTIONS: grpc.ClientOptions = {
   ...OPTIONS,
-  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_time_ms': 60_000,
   'grpc.keepalive_timeout_ms': 10_000,
   'grpc-node.flow_control_window': 2 * 1024 * 1024,
 }

@@ -17,6 +17,8 @@ export class Addresses implements LeaderLoop {
   readonly name = 'addresses'
   readonly #store: LoopDeps['store']
   readonly #pools = new Map<string, AddressPool>()
+  /** The pools are built on first use: a new leader has more urgent work than reading all tasks. */
+  #isBuilt = false
   #unwatch: (() => void) | undefined
   #turn: Promise<unknown> = Promise.resolve()
 
@@ -25,21 +27,23 @@ export class Addresses implements LeaderLoop {
   }
 
   start(): void {
-    this.#rebuild()
+    this.#isBuilt = false
     this.#unwatch = this.#store.watch(batch => {
-      if (batch.reset) this.#rebuild()
-      else for (const change of batch.changes) this.#notice(change)
+      if (batch.reset) this.#isBuilt = false
+      else if (this.#isBuilt) for (const change of batch.changes) this.#notice(change)
     })
   }
 
   async stop(): Promise<void> {
     this.#unwatch?.()
     await this.#turn
+    this.#isBuilt = true
     this.#pools.clear()
   }
 
   /** The network's pool; undefined before the network has a subnet. */
   pool(networkId: string): AddressPool | undefined {
+    if (!this.#isBuilt) this.#build()
     return this.#pools.get(networkId)
   }
 
@@ -49,7 +53,7 @@ export class Addresses implements LeaderLoop {
    */
   async exclusive<T>(work: (taking: Taking) => Promise<T>): Promise<T> {
     const before = this.#turn
-    const taking = new Taking(this.#pools)
+    const taking = new Taking({ get: id => this.pool(id) })
     const mine = (async () => {
       await before
       try {
@@ -62,10 +66,13 @@ export class Addresses implements LeaderLoop {
     return mine
   }
 
-  #rebuild(): void {
+  #build(): void {
+    this.#isBuilt = true
     this.#pools.clear()
     this.#store.view(tx => {
-      for (const network of tx.list('network')) this.#network(undefined, network, tx)
+      const attached = tasksByNetwork(tx.list('task'))
+      for (const network of tx.list('network'))
+        this.#network(undefined, network, tx, () => attached.get(network.id) ?? [])
     })
   }
 
@@ -84,6 +91,7 @@ export class Addresses implements LeaderLoop {
   }
 
   #task(before: Task | undefined, after: Task | undefined): void {
+    if (before && after && holdsTheSame(before, after)) return
     const kept = after && holdsAddresses(after) ? after.networks : []
     if (before && holdsAddresses(before))
       for (const attachment of before.networks) {
@@ -108,7 +116,13 @@ export class Addresses implements LeaderLoop {
       this.#pools.get(networkId)?.hold(address, virtualHolder(id))
   }
 
-  #network(before: Network | undefined, after: Network | undefined, tx: ReadTx): void {
+  /** @param tasks returns at least those on the network */
+  #network(
+    before: Network | undefined,
+    after: Network | undefined,
+    tx: ReadTx,
+    tasks = () => tx.list('task'),
+  ): void {
     if (!after || after.subnet === '') {
       this.#pools.delete((after ?? before)?.id ?? '')
       return
@@ -117,7 +131,7 @@ export class Addresses implements LeaderLoop {
     if (!pool || !before || before.subnet !== after.subnet) {
       pool = new AddressPool(after)
       this.#pools.set(after.id, pool)
-      for (const task of tx.list('task')) {
+      for (const task of tasks()) {
         if (!task.networks.some(attachment => attachment.networkId === after.id)) continue
         const attached = task.networks.filter(({ networkId }) => networkId === after.id)
         for (const address of attached.flatMap(addressesOf)) {
@@ -148,12 +162,14 @@ export class Addresses implements LeaderLoop {
   }
 }
 
+type Pools = Pick<ReadonlyMap<string, AddressPool>, 'get'>
+
 /** The addresses taken under one lock. They are released unless committed. */
 export class Taking {
-  readonly #pools: ReadonlyMap<string, AddressPool>
+  readonly #pools: Pools
   #taken: { pool: AddressPool; address: string; id: string }[] = []
 
-  constructor(pools: ReadonlyMap<string, AddressPool>) {
+  constructor(pools: Pools) {
     this.#pools = pools
   }
 
@@ -263,6 +279,25 @@ function slotGroup(serviceId: string, slot: number): string {
  */
 export function holdsAddresses(task: Task): boolean {
   return !isTerminal(observedState(task))
+}
+
+/** Most changes of a task concern only its status. Its versions share their unchanged parts. */
+function holdsTheSame(before: Task, after: Task): boolean {
+  return (
+    before.networks === after.networks &&
+    before.nodeId === after.nodeId &&
+    before.slot === after.slot &&
+    before.serviceName === after.serviceName &&
+    holdsAddresses(before) === holdsAddresses(after)
+  )
+}
+
+function tasksByNetwork(tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
+  const attached = new Map<string, Task[]>()
+  for (const task of tasks)
+    for (const { networkId } of task.networks)
+      if (attached.get(networkId)?.push(task) === undefined) attached.set(networkId, [task])
+  return attached
 }
 
 function networksOf(service: Service | undefined): readonly string[] {

@@ -20,6 +20,9 @@ import {
 import { allocateNetwork, unallocated } from './networks.ts'
 import { allocateTask } from './tasks.ts'
 
+/** Shortest time between two searches for unused gateways, which read the tasks of every node. */
+const EXAMINE_MS = 1_000
+
 /**
  * Allocates subnets and VXLAN ids for networks, ports and virtual IPs for services, addresses for
  * tasks, and releases unused gateways. A failed allocation is recorded on its object and retried
@@ -31,8 +34,11 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
   /** When a gateway became unused, by "network/address" (Unix ms). */
   const idle = new Map<string, number>()
   let everything = true
+  /** When the gateways were examined last, monotonic ms. */
+  let examinedMs = -Infinity
 
   const notice = (change: Change): boolean => {
+    if (change.kind === 'node' && !change.after) examinedMs = -Infinity
     if (change.kind === 'network' || change.kind === 'service' || change.kind === 'cluster')
       return true
     if (change.kind === 'node')
@@ -149,6 +155,9 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
 
   const takeBackGateways = async (writer: LoopWriter): Promise<number | undefined> => {
     const nowMs = clock.now()
+    const restMs = examinedMs + EXAMINE_MS - clock.monotonic()
+    if (restMs > 0) return nowMs + restMs
+    examinedMs = clock.monotonic()
     const due = new Map<string, string[]>()
     const seen = new Set<string>()
     store.view(tx => {
@@ -177,6 +186,7 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
     notice,
     reset: () => {
       everything = true
+      examinedMs = -Infinity
     },
     pass,
   })

@@ -25,11 +25,10 @@ export function allocateService(tx: Tx, taking: Taking, service: Service): void 
   const has = service.endpoint?.virtualIps ?? []
   try {
     const before = service.endpoint?.ports ?? []
-    const ports = resolvePorts(
-      spec?.ports ?? [],
-      [...before, ...(service.endpoint?.formerPorts ?? [])],
-      portsOfOthers(tx, service.id),
-    )
+    const wanted = spec?.ports ?? []
+    const known = [...before, ...(service.endpoint?.formerPorts ?? [])]
+    const ports =
+      wanted.length > 0 ? resolvePorts(wanted, known, portsOfOthers(tx, service.id)) : []
     const isLeft = ({ published }: Port): boolean =>
       isDynamic(published) && !ports.some(port => port.published === published)
     const virtualIps = virtualNetworks(tx, service).flatMap(

@@ -27,7 +27,9 @@ export function isMeshPort(port: Port): boolean {
 
 /** Includes ports of an earlier spec, which tasks serve until the new one has its addresses. */
 export function publishesMeshPorts({ spec, endpoint }: Service): boolean {
-  return [...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? [])].some(isMeshPort)
+  return (
+    spec?.endpoint?.ports.some(isMeshPort) === true || endpoint?.ports.some(isMeshPort) === true
+  )
 }
 
 function containerPublishes({ spec }: StandaloneContainer): boolean {

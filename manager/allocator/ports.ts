@@ -30,8 +30,10 @@ export function findPortConflict(
   spec: ServiceSpec,
   serviceId: string,
 ): string | undefined {
+  const ports = spec.endpoint?.ports ?? []
+  if (ports.length === 0) return undefined
   const own = new PortSet()
-  for (const port of spec.endpoint?.ports ?? []) {
+  for (const port of ports) {
     if (own.has(port)) return `port '${port.published}' is published twice`
     own.add(port)
   }

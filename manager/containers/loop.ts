@@ -3,6 +3,7 @@ import { newId } from '../../runtime/random.ts'
 import { isStandalone } from '../../services/model/task.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
+import { nodesById } from '../nodes-by-id.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Change, ReadTx, Tx } from '../state/store/types.ts'
 import { hasDataOn } from '../volumes/users.ts'
@@ -40,7 +41,7 @@ export function containerKeeper(deps: LoopDeps): LeaderLoop {
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
     const due: number[] = []
     const acts = store.view(tx => {
-      const nodes = new Map(tx.list('node').map(node => [node.id, node]))
+      const nodes = nodesById(tx)
       return tx
         .list('container')
         .filter(container => {
@@ -67,7 +68,7 @@ export function containerKeeper(deps: LoopDeps): LeaderLoop {
     const container = tx.get('container', id)
     if (!container) return ''
     const task = tx.get('task', container.taskId)
-    const nodes: Situation['nodes'] = new Map(tx.list('node').map(node => [node.id, node]))
+    const nodes = nodesById(tx)
     const verdict = judge(situationOf(tx, container, nodes))
     if (verdict.do === 'keep') return ''
     const name = container.spec?.annotations?.name ?? id

@@ -12,9 +12,19 @@ export function isServed(tx: ReadTx, roster: Roster, task: Task): boolean {
   return lacking(tx, roster, task, session => session.serves(task)).next().done === true
 }
 
-/** The nodes that may still send new connections to the task. */
-export function senders(tx: ReadTx, roster: Roster, task: Task): readonly Sender[] {
-  return [...lacking(tx, roster, task, session => session.hasWithdrawn(task))]
+/** The nodes that may still send new connections to the task, see Tables.sendersTo(). */
+export function senders(
+  tx: ReadTx,
+  roster: Roster,
+  task: Task,
+  areAll: boolean,
+): readonly Sender[] {
+  const found: Sender[] = []
+  for (const sender of lacking(tx, roster, task, session => session.hasWithdrawn(task))) {
+    found.push(sender)
+    if (sender.isConnected && !areAll) break
+  }
+  return found
 }
 
 function* lacking(

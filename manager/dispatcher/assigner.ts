@@ -14,6 +14,7 @@ import {
   nodeSet,
   withPresentTables,
 } from './assignments.ts'
+import { Cadence } from './cadence.ts'
 import { Resumption } from './resumption.ts'
 import type { Roster } from './roster.ts'
 import { SentCounts } from './sent-counts.ts'
@@ -24,12 +25,6 @@ import { NetworkTables } from './tables.ts'
 
 /** Combines a burst of commits into one message. */
 const DEBOUNCE_MS = 1
-/**
- * Length of the pause after a pass, as a multiple of the pass. The leader keeps three quarters of
- * its time, and the busier it is, the more changes share a message. Three nodes notice nothing.
- */
-const REST_SHARE = 3
-const REST_MAX_MS = 1_000
 /** Interval of attempts to send changes to a busy agent. */
 const BUSY_MS = 20
 
@@ -56,6 +51,7 @@ export class Assigner {
   readonly #fixed = new Map<string, KnownNetwork>()
   /** Nodes marked during the present pass: their new tasks may need newer tables. */
   readonly #late = new Set<string>()
+  readonly #cadence = new Cadence()
   readonly #flush: Loop
   readonly #resumption: Resumption
   /**
@@ -65,7 +61,6 @@ export class Assigner {
   #sentVersion = 0
   #isSending = false
   #isFirst = true
-  #restUntilMs = -Infinity
 
   constructor(deps: LoopDeps, roster: Roster) {
     this.#deps = deps
@@ -97,7 +92,7 @@ export class Assigner {
     const nowMs = this.#deps.clock.monotonic()
     for (const id of this.#tables.notice(tx, change)) {
       if (!this.#dirtyNetworks.has(id)) this.#dirtyNetworks.set(id, nowMs)
-      this.#trigger()
+      this.#changed(nowMs)
     }
     // Nodes may have gained or lost their need for the network.
     if (change.kind === 'network') {
@@ -113,9 +108,10 @@ export class Assigner {
   /** Marks a node whose assignments may have changed; the next pass sends the difference. */
   mark(nodeId: string): void {
     if (!this.#roster.get(nodeId)) return
-    if (!this.#dirty.has(nodeId)) this.#dirty.set(nodeId, this.#deps.clock.monotonic())
+    const nowMs = this.#deps.clock.monotonic()
+    if (!this.#dirty.has(nodeId)) this.#dirty.set(nodeId, nowMs)
     if (this.#isSending) this.#late.add(nodeId)
-    this.#trigger()
+    this.#changed(nowMs)
   }
 
   /**
@@ -128,27 +124,31 @@ export class Assigner {
     return isWaiting ? this.#sentVersion : this.#deps.store.version
   }
 
-  #trigger(delayMs = DEBOUNCE_MS): void {
-    if (this.#isSending) return
-    const restMs = this.#restUntilMs - this.#deps.clock.monotonic()
-    this.#flush.triggerIn(Math.max(delayMs, restMs))
+  #changed(nowMs: number): void {
+    this.#cadence.changed(nowMs)
+    if (!this.#isSending) this.#trigger(nowMs, DEBOUNCE_MS)
+  }
+
+  #trigger(nowMs: number, delayMs: number): void {
+    this.#flush.triggerIn(Math.max(delayMs, this.#cadence.dueMs - nowMs))
   }
 
   async #pass(): Promise<void> {
     const { clock, registry } = this.#deps
     const sent = new SentCounts()
     const begunMs = clock.monotonic()
+    if (begunMs < this.#cadence.dueMs) return this.#trigger(begunMs, DEBOUNCE_MS)
     this.#isSending = true
     try {
       await this.#send(sent)
     } finally {
       this.#isSending = false
-      const endedMs = clock.monotonic()
-      this.#restUntilMs = endedMs + Math.min(REST_MAX_MS, REST_SHARE * (endedMs - begunMs))
+      this.#cadence.passed(begunMs, clock.monotonic(), sent.messages)
       sent.report(registry)
     }
-    if (this.#dirtyNetworks.size > 0) this.#trigger()
-    else if (this.#dirty.size + this.#behind.size > 0) this.#trigger(BUSY_MS)
+    if (this.#dirtyNetworks.size + this.#late.size > 0)
+      this.#trigger(clock.monotonic(), DEBOUNCE_MS)
+    else if (this.#dirty.size + this.#behind.size > 0) this.#trigger(clock.monotonic(), BUSY_MS)
   }
 
   async #send(sent: SentCounts): Promise<void> {
@@ -157,29 +157,41 @@ export class Assigner {
     this.#fixed.clear()
     this.#late.clear()
     store.view(tx => this.#markNetworks(tx))
-    const [partial, whole] = [new TableChanges(true), new TableChanges(false)]
+    const [patches, entries] = [new TableChanges(true), new TableChanges(false)]
     const delay = duration(registry, 'skein_dispatcher_assignment_delay_seconds', IO)
     const pace = new Pace(clock)
-    for (const nodes of [this.#dirty, this.#behind])
-      for (const [nodeId, sinceMs] of nodes) {
-        const session = this.#roster.get(nodeId)
-        if (session?.open && session.isBusy) continue
-        // A node may have become dirty since it was marked as behind.
-        const isDirty = this.#dirty.delete(nodeId)
-        this.#behind.delete(nodeId)
-        if (!session?.open) continue
-        const changes = store.view(tx =>
-          session.assign(
-            this.#setOf(tx, session, isDirty),
-            session.takesPartialTables ? partial : whole,
-            session.assigned ? undefined : this.#keptBy(tx, session),
-          ),
-        )
-        if (!changes) continue
-        sent.add(changes)
-        delay.observe((clock.monotonic() - sinceMs) / 1_000)
-        if (pace.isDue()) await pace.pause()
-      }
+    for (const nodeId of this.#waiting()) {
+      const session = this.#roster.get(nodeId)
+      if (session?.open && session.isBusy) continue
+      const sinceMs = this.#dirty.get(nodeId) ?? this.#behind.get(nodeId) ?? 0
+      const isDirty = this.#dirty.delete(nodeId)
+      this.#behind.delete(nodeId)
+      if (!session?.open) continue
+      const changes = store.view(tx =>
+        session.assign(this.#setOf(tx, session, isDirty), {
+          shared: session.takesPatches ? patches : entries,
+          kept: session.assigned ? undefined : this.#keptBy(tx, session),
+          tablesVersion: this.#sentVersion,
+        }),
+      )
+      if (!changes) continue
+      sent.add(changes)
+      delay.observe((clock.monotonic() - sinceMs) / 1_000)
+      if (pace.isDue()) await pace.pause()
+    }
+  }
+
+  /**
+   * The nodes of this pass; those that are marked later wait for the next one. Nodes of one network
+   * follow each other, so that few commits come between them and they share its change.
+   */
+  #waiting(): readonly string[] {
+    const byNetwork = new Map<string | undefined, string[]>()
+    for (const nodeId of new Set([...this.#dirty.keys(), ...this.#behind.keys()])) {
+      const networkId = [...this.#tables.neededBy(nodeId)].at(-1)
+      if (byNetwork.get(networkId)?.push(nodeId) === undefined) byNetwork.set(networkId, [nodeId])
+    }
+    return [...byNetwork.values()].flat()
   }
 
   #keptBy(tx: ReadTx, { knownTables }: Session): Kept | undefined {

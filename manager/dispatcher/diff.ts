@@ -64,7 +64,7 @@ export function assignmentsOf({ own, tables }: Difference): Assignments {
     networks: changes.flatMap(({ networks }) => networks),
     frames: changes.flatMap(({ frames }) => frames),
     endpoints: changes.flatMap(({ endpoints }) => endpoints),
-    states: changes.flatMap(({ states }) => states),
+    patches: changes.flatMap(({ patches }) => patches),
     sums: changes.flatMap(({ sums }) => sums),
   }
 }

@@ -103,8 +103,8 @@ export class Dispatcher implements LeaderLoop {
   }
 
   /**
-   * Resolves when most nodes of a large cluster have a session with this leader, after a limited
-   * time in any case.
+   * Resolves when most nodes of a large cluster have a session with this leader, or when their
+   * time is over and no further ones arrive.
    */
   async returned(): Promise<void> {
     const { store, clock } = this.#deps
@@ -113,8 +113,8 @@ export class Dispatcher implements LeaderLoop {
     const endMs = clock.monotonic() + RETURNS * term.config().returnMs
     const areMany = (): boolean =>
       store.view(tx => tx.list('node').filter(node => this.#isAbsent(node)).length) > NODES_AT_ONCE
-    while (this.#term === term && clock.monotonic() < endMs && areMany())
-      await sleep(clock, RETURN_CHECK_MS)
+    const isTime = (): boolean => clock.monotonic() < endMs || term.health.areArriving()
+    while (this.#term === term && isTime() && areMany()) await sleep(clock, RETURN_CHECK_MS)
   }
 
   #isAbsent({ id, status }: Node): boolean {
@@ -137,8 +137,8 @@ export class Dispatcher implements LeaderLoop {
   }
 
   /** The nodes on the task's networks that may still send new connections to it. */
-  sendersTo(task: Task): readonly Sender[] {
-    return this.#deps.store.view(tx => senders(tx, this.#roster, task))
+  sendersTo(task: Task, areAll = true): readonly Sender[] {
+    return this.#deps.store.view(tx => senders(tx, this.#roster, task, areAll))
   }
 
   /**

@@ -1,5 +1,6 @@
 import type { EndpointEntry } from '../../proto/index.ts'
-import { equal } from '../../runtime/equal.ts'
+import { type Edit, edited } from '../../services/net/endpoint-list.ts'
+import { hasSameFacts } from '../../services/net/table-patch.ts'
 
 export interface EndpointRow {
   readonly entry: EndpointEntry
@@ -43,18 +44,18 @@ export class EndpointRows {
 
   /** @param rowAt returns the endpoint that has the address now */
   update(addresses: Iterable<string>, rowAt: (address: string) => EndpointRow | undefined): void {
-    const gone = new Set<EndpointEntry>()
-    const added: EndpointEntry[] = []
+    const gone: Edit[] = []
+    const added: Edit[] = []
     for (const address of addresses) {
       const before = this.#byAddress.get(address)?.entry
       const row = rowAt(address)
       const entry = before && row && sameEntry(before, row.entry) ? before : row?.entry
       this.#put(address, row && entry && { entry, ownerId: row.ownerId })
       if (entry === before) continue
-      if (before) gone.add(before)
-      if (entry) added.push(entry)
+      if (before && before.taskId !== entry?.taskId) gone.push({ taskId: before.taskId })
+      if (entry) added.push({ taskId: entry.taskId, entry })
     }
-    if (gone.size + added.length > 0) this.#sorted = merged(this.#sorted, gone, added)
+    if (gone.length + added.length > 0) this.#sorted = edited(this.#sorted, gone.concat(added))
   }
 
   #put(address: string, row: EndpointRow | undefined): void {
@@ -77,41 +78,4 @@ function add(counts: Map<string, number>, id: string, by: number): void {
 
 function sameEntry(a: EndpointEntry, b: EndpointEntry): boolean {
   return a.taskId === b.taskId && a.state === b.state && hasSameFacts(a, b)
-}
-
-/** Whether two endpoints of a task differ at most in their state. */
-export function hasSameFacts(a: EndpointEntry, b: EndpointEntry): boolean {
-  return (
-    a.address === b.address &&
-    a.mac === b.mac &&
-    a.ipv6Address === b.ipv6Address &&
-    a.nodeId === b.nodeId &&
-    a.weight === b.weight &&
-    a.project === b.project &&
-    a.namedNetworks === b.namedNetworks &&
-    equal(a.names, b.names) &&
-    equal(a.aliases, b.aliases) &&
-    equal(a.nameservers, b.nameservers) &&
-    equal(a.links, b.links) &&
-    equal(a.ports, b.ports)
-  )
-}
-
-/** The sorted entries without those that are gone, and with the added ones. */
-function merged(
-  sorted: readonly EndpointEntry[],
-  gone: ReadonlySet<EndpointEntry>,
-  added: EndpointEntry[],
-): readonly EndpointEntry[] {
-  const list: EndpointEntry[] = []
-  added.sort((a, b) => (a.taskId < b.taskId ? -1 : 1))
-  let next = 0
-  for (const entry of sorted) {
-    if (gone.has(entry)) continue
-    for (let one = added[next]; one && one.taskId < entry.taskId; one = added[++next])
-      list.push(one)
-    list.push(entry)
-  }
-  for (let one = added[next]; one; one = added[++next]) list.push(one)
-  return list
 }

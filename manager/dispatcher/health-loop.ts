@@ -5,6 +5,7 @@ import type { LoopWriter, Work } from '../loop-writer.ts'
 import { outcome } from '../metrics.ts'
 import { Fences, isUnattended } from './fencing.ts'
 import {
+  arrivalsEndMs,
   type Contact,
   HEARTBEATS_MISSED,
   evictionPausedUntil,
@@ -104,6 +105,11 @@ export class HealthLoop {
   arrived(): void {
     this.#arrivedMs = this.#deps.clock.monotonic()
     this.expect()
+  }
+
+  /** Whether nodes are still coming to this new leader. */
+  areArriving(): boolean {
+    return this.#deps.clock.monotonic() < arrivalsEndMs(this.#sinceMs, this.#arrivedMs)
   }
 
   /** Since when the node could register with this leader. */

@@ -36,11 +36,12 @@ const LATER_MAX_MS = 60_000
 export const HEARTBEATS_MISSED = 3
 
 /**
- * Every four hundred nodes above the first two hundred add one base period to the heartbeat period:
- * a manager then spends at most a twentieth of a core on heartbeats.
+ * Heartbeats in one base period, at most: a manager spends a twentieth of a core on this many a
+ * second. Larger clusters get a longer period …
  */
-const NODES_PER_PERIOD = 400
-const NODES_FREE = 200
+const HEARTBEATS_MAX = 250
+/** … up to this many base periods: an acknowledgement renews the lease of exclusive volumes. */
+const PERIODS_MAX = 10
 /** Minimum number of nodes lost together for which eviction pauses. */
 const MASS_MIN = 2
 /** Nodes lost within this time count as lost together. */
@@ -62,7 +63,7 @@ export function returnWithinMs(nodes: number): number {
 
 /** Heartbeat period for a cluster of this size. */
 export function heartbeatPeriod(baseMs: number, nodes: number): number {
-  return Math.round(baseMs * (1 + Math.max(0, nodes - NODES_FREE) / NODES_PER_PERIOD))
+  return Math.round(baseMs * Math.min(PERIODS_MAX, Math.max(1, nodes / HEARTBEATS_MAX)))
 }
 
 /** Heartbeat settings from the cluster's spec, or the defaults. */
@@ -148,12 +149,13 @@ export function judge(
  * A kernel closes a dead process's connections at once: the host is up, its containers run, and the
  * daemon will probably restart, so the node gets the full grace period. A connection that was
  * silent before it broke indicates a lost host, which gets no more time than missed heartbeats
- * allow.
+ * allow. An agent cannot tell a broken connection from the leader's end, and takes its time to
+ * return.
  */
 function graceEndMs(contact: Contact, lostMs: number, config: HealthConfig): number {
   return wasSilent(contact, lostMs, config)
     ? contact.heardMs + HEARTBEATS_MISSED * periodOf(contact, config)
-    : lostMs + config.graceMs
+    : lostMs + config.graceMs + config.returnMs
 }
 
 /** Whether the connection was silent before it broke. */
@@ -193,6 +195,11 @@ export function servingSinceMs(
   return Math.max(leadingSinceMs, Math.min(laterMs, leadingSinceMs + LATER_MAX_MS))
 }
 
+/** When the nodes have stopped coming to a new leader, unless another one registers. */
+export function arrivalsEndMs(leadingSinceMs: number, arrivedMs: number): number {
+  return Math.min(arrivedMs + PAUSE_MS, leadingSinceMs + LATER_MAX_MS)
+}
+
 /** Address to probe the node's host at (host:port); undefined when the node has none. */
 export function knockAddress(node: Node): string | undefined {
   if (node.manager?.address) return node.manager.address
@@ -230,12 +237,13 @@ export function evictionPausedUntil(
   const together = vanished
     .filter(v => nowMs - v.atMs < MASS_PAUSE_MS)
     .sort((a, b) => a.atMs - b.atMs)
-  let best: readonly Vanished[] = []
-  for (const [at, first] of together.entries()) {
-    const group = together.slice(at).filter(v => v.atMs - first.atMs <= MASS_WINDOW_MS)
-    if (group.length > best.length) best = group
+  let best = { count: 0, sinceMs: 0 }
+  let end = 0
+  for (const [at, { atMs }] of together.entries()) {
+    while ((together[end]?.atMs ?? Infinity) - atMs <= MASS_WINDOW_MS) end += 1
+    if (end - at > best.count) best = { count: end - at, sinceMs: atMs }
   }
-  if (best.length < MASS_MIN || best.length * 3 <= total) return undefined
-  const until = (best[0]?.atMs ?? 0) + MASS_PAUSE_MS
+  if (best.count < MASS_MIN || best.count * 3 <= total) return undefined
+  const until = best.sinceMs + MASS_PAUSE_MS
   return until > nowMs ? until : undefined
 }

@@ -95,7 +95,7 @@ export class Reception {
     const { store, log } = this.#deps
     try {
       const description = descriptionOf(hello)
-      session.takesPartialTables = hello.partialTables
+      session.takesPatches = hello.takesPatches
       session.knownTables = hello.knownTables ?? undefined
       this.#limit.admit(session.nodeId)
       this.#roster.enter(session)

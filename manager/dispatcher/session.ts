@@ -11,6 +11,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { inParts } from '../../proto/parts.ts'
+import { endpointOf } from '../../services/net/endpoint-list.ts'
 import type { Arrivals } from './arrivals.ts'
 import type { NodeSet } from './assignments.ts'
 import {
@@ -37,6 +38,14 @@ interface Version {
   readonly table: NetworkTable
 }
 
+export interface Delivery {
+  readonly shared: TableChanges
+  /** The tables that the agent need not get again at first. */
+  readonly kept: Kept | undefined
+  /** Version of the store whose changes the tables contain. */
+  readonly tablesVersion: number
+}
+
 /** One agent's session, from its hello on. */
 export class Session {
   readonly id: string
@@ -45,8 +54,8 @@ export class Session {
   readonly stream: Duplex<AgentMessage, ManagerMessage>
   /** Set once the node is registered and may receive messages. */
   open = false
-  /** Whether the agent understands changes of parts of a table. */
-  takesPartialTables = false
+  /** Whether the agent understands patches of tables. */
+  takesPatches = false
   /** The tables that the agent had when the session began. */
   knownTables: KnownTables | undefined
   #sent: NodeSet | undefined
@@ -88,10 +97,8 @@ export class Session {
   /**
    * Sends the changes since the last call, or the complete assignments at first. Returns the sent
    * changes, if any.
-   *
-   * @param kept the tables that the agent need not get again at first
    */
-  assign(set: NodeSet, shared: TableChanges, kept?: Kept): Difference | undefined {
+  assign(set: NodeSet, { shared, kept, tablesVersion }: Delivery): Difference | undefined {
     const next = this.#revision + 1
     const changes = this.#sent
       ? difference(this.#sent, set, this.#revision, next, shared)
@@ -110,9 +117,10 @@ export class Session {
       this.#versions.set(networkId, [...versions, { revision: next, table }])
       this.#arrivals.sent(table)
     }
-    const own = { message: 'assignments', assignments: changes.own } as const
-    const parts = [own, ...changes.tables.map(({ message }) => message)]
-    this.#send(inParts(wholeOf(changes), parts))
+    const own = { ...changes.own, tablesVersion }
+    const parts = changes.tables.map(({ message }) => message)
+    const whole = wholeOf({ ...changes, own })
+    this.#send(inParts(whole, [{ message: 'assignments', assignments: own }, ...parts]))
     return changes
   }
 
@@ -199,14 +207,6 @@ function wholeOf(changes: Difference): Extract<ManagerMessage, { message: 'assig
   }
 }
 
-/** Binary search by task id, because this runs for every session and every changing task. */
 function isReadyIn({ endpoints }: NetworkTable, taskId: string): boolean {
-  let [low, high] = [0, endpoints.length]
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if ((endpoints[middle]?.taskId ?? '') < taskId) low = middle + 1
-    else high = middle
-  }
-  const entry = endpoints[low]
-  return entry?.taskId === taskId && entry.state === EndpointState.ENDPOINT_READY
+  return endpointOf(endpoints, taskId)?.state === EndpointState.ENDPOINT_READY
 }

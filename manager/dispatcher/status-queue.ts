@@ -7,7 +7,7 @@ import {
   type TaskStatus,
 } from '../../proto/index.ts'
 import { isTerminal, observedState } from '../../services/model/task.ts'
-import { STATUS_FIELDS, differing } from '../../services/model/task-fields.ts'
+import { isSameStatus } from '../../services/model/task-fields.ts'
 import { duration, outcome, PHASE_SECONDS, SIZE } from '../metrics.ts'
 import type { LoopDeps } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
@@ -22,12 +22,11 @@ const DEBOUNCE_MS = 1
  * one of their task.
  */
 const REST_MAX_MS = 200
-const NOTHING: ReadonlySet<Entry> = new Set()
 /**
- * Limit of waiting reports. An agent that exceeds it loses its session and sends all its reports
- * again.
+ * Limit of one node's waiting reports. An agent waits for acknowledgements after a fifth of this,
+ * so that a busy leader slows its agents down instead of ending their sessions.
  */
-export const QUEUE_MAX = 20_000
+export const NODE_QUEUE_MAX = 10_000
 
 interface Entry {
   readonly nodeId: string
@@ -46,8 +45,9 @@ export class StatusQueue {
   readonly #writer: LoopWriter
   /** The latest report of each task whose status the store refused. */
   readonly #refusedReports = new Map<string, Entry>()
+  /** Number of reports without an acknowledgement, by node. */
+  readonly #waiting = new Map<string, number>()
   #entries: Entry[] = []
-  #writing: ReadonlySet<Entry> = NOTHING
   #isFlushing = false
   #restUntilMs = -Infinity
 
@@ -65,19 +65,21 @@ export class StatusQueue {
 
   /**
    * Queues the reports of one message; `done` is called once all are stored. Returns false when the
-   * queue is full.
+   * node has too many in the queue.
    */
   put(nodeId: string, reports: readonly TaskReport[], done: () => void): boolean {
-    const waiting = this.#entries.length + this.#writing.size
-    if (waiting + reports.length > QUEUE_MAX) return false
+    if ((this.#waiting.get(nodeId) ?? 0) + reports.length > NODE_QUEUE_MAX) return false
     if (reports.length === 0) {
       done()
       return true
     }
     let left = reports.length
+    this.#count(nodeId, reports.length)
     const one = (): void => {
       left -= 1
-      if (left === 0) done()
+      if (left > 0) return
+      this.#count(nodeId, -reports.length)
+      done()
     }
     for (const report of reports) this.#entries.push({ nodeId, report, done: one })
     this.#trigger()
@@ -87,6 +89,12 @@ export class StatusQueue {
   async stop(): Promise<void> {
     await this.#loop.stop()
     this.#entries = []
+  }
+
+  #count(nodeId: string, more: number): void {
+    const count = (this.#waiting.get(nodeId) ?? 0) + more
+    if (count === 0) this.#waiting.delete(nodeId)
+    else this.#waiting.set(nodeId, count)
   }
 
   #trigger(): void {
@@ -115,21 +123,18 @@ export class StatusQueue {
   async #write(entries: readonly Entry[]): Promise<void> {
     this.#entries = []
     const left = new Set(entries)
-    this.#writing = left
     try {
       for await (const done of this.#writer.write(entries, this.#work())) {
-        const { registry } = this.#deps
-        duration(registry, 'skein_dispatcher_status_batch_tasks', SIZE).observe(done.length)
+        this.#measure(done.map(({ value }) => value))
         for (const { item: entry, value } of done) {
           left.delete(entry)
-          this.#written(entry, value)
+          if (value.result === 'foreign') this.#warn(entry)
+          entry.done()
         }
       }
     } catch (error) {
       this.#entries = [...left, ...this.#entries]
       throw error
-    } finally {
-      this.#writing = NOTHING
     }
     for (const entry of left) this.#refused(entry)
   }
@@ -144,15 +149,18 @@ export class StatusQueue {
     }
   }
 
-  #written(entry: Entry, { result, phases }: Applied): void {
+  #measure(batch: readonly Applied[]): void {
     const { registry } = this.#deps
-    outcome(registry, 'skein_dispatcher_status_updates_total', { result })
-    for (const { phase, ms } of phases)
-      duration(registry, 'skein_task_phase_duration_seconds', PHASE_SECONDS, { phase }).observe(
-        ms / 1_000,
-      )
-    if (result === 'foreign') this.#warn(entry)
-    entry.done()
+    duration(registry, 'skein_dispatcher_status_batch_tasks', SIZE).observe(batch.length)
+    const counts = new Map<Result, number>()
+    const phase = { phase: 'total' }
+    const total = duration(registry, 'skein_task_phase_duration_seconds', PHASE_SECONDS, phase)
+    for (const { result, totalMs } of batch) {
+      counts.set(result, (counts.get(result) ?? 0) + 1)
+      if (totalMs !== undefined) total.observe(totalMs / 1_000)
+    }
+    for (const [result, count] of counts)
+      outcome(registry, 'skein_dispatcher_status_updates_total', { result }, count)
   }
 
   /**
@@ -201,18 +209,19 @@ type Result = 'applied' | 'unknown' | 'foreign' | 'stale' | 'unchanged'
 
 interface Applied {
   readonly result: Result
-  readonly phases: readonly { readonly phase: string; readonly ms: number }[]
+  /** Time since the task's creation, if it has begun to run. */
+  readonly totalMs?: number | undefined
 }
 
 function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number): Applied {
   const task = tx.get('task', report.taskId)
-  if (!task) return { result: 'unknown', phases: [] }
-  if (task.nodeId !== nodeId) return { result: 'foreign', phases: [] }
-  if (!report.status) return { result: 'unchanged', phases: [] }
+  if (!task) return { result: 'unknown' }
+  if (task.nodeId !== nodeId) return { result: 'foreign' }
+  if (!report.status) return { result: 'unchanged' }
   const merged = mergeStatus(task, report.status, nowMs)
-  if (merged === 'stale' || merged === 'unchanged') return { result: merged, phases: [] }
+  if (merged === 'stale' || merged === 'unchanged') return { result: merged }
   tx.update('task', { ...task, status: merged })
-  return { result: 'applied', phases: phasesOf(task, merged, nowMs) }
+  return { result: 'applied', totalMs: totalMsOf(task, merged, nowMs) }
 }
 
 /**
@@ -241,7 +250,8 @@ export function mergeStatus(
     runningAtMs: before?.runningAtMs || (runs ? nowMs : 0),
     monitoring: wasProven ? Monitoring.PROVEN : reported.monitoring,
   }
-  return before && isSameStatus(before, merged) ? 'unchanged' : merged
+  const isSame = before?.runningAtMs === merged.runningAtMs && isSameStatus(before, merged)
+  return isSame ? 'unchanged' : merged
 }
 
 /** Whether a report was overtaken by a later one. A much older time is that of a clock set back. */
@@ -250,13 +260,8 @@ function isOlder(reported: TaskStatus, before: TaskStatus): boolean {
   return ageMs > 0 && ageMs < CLOCK_TOLERANCE_MS
 }
 
-function isSameStatus(a: TaskStatus, b: TaskStatus): boolean {
-  return (differing(STATUS_FIELDS, a, b) & ~(1 << STATUS_FIELDS.observedAtMs)) === 0
-}
-
-function phasesOf(task: Task, status: TaskStatus, nowMs: number): Applied['phases'] {
+function totalMsOf(task: Task, status: TaskStatus, nowMs: number): number | undefined {
   const ran = task.status?.runningAtMs === 0 && status.runningAtMs !== 0
   const createdAtMs = task.meta?.createdAtMs
-  if (!ran || createdAtMs === undefined) return []
-  return [{ phase: 'total', ms: nowMs - createdAtMs }]
+  return ran && createdAtMs !== undefined ? nowMs - createdAtMs : undefined
 }

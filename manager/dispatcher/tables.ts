@@ -1,5 +1,6 @@
 import type { Network, NetworkTable, Node, Service, Task } from '../../proto/index.ts'
 import { NodeState } from '../../proto/index.ts'
+import { nodeAddress } from '../../services/model/node.ts'
 import { serviceAsRun } from '../../services/model/rollout.ts'
 import { isServing, isStandalone } from '../../services/model/task.ts'
 import { AddressHolders } from '../allocator/address-holders.ts'
@@ -166,7 +167,8 @@ export class NetworkTables {
   #noticeNode(tx: ReadTx, before: Node | undefined, after: Node | undefined): Iterable<string> {
     const moved =
       isLost(before) !== isLost(after) ||
-      before?.status?.address !== after?.status?.address ||
+      // Each session comes from another port.
+      (before && nodeAddress(before)) !== (after && nodeAddress(after)) ||
       before?.description?.dataPathAddress !== after?.description?.dataPathAddress ||
       before?.description?.wireguardPublicKey !== after?.description?.wireguardPublicKey
     if (!moved) return []

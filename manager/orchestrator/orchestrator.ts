@@ -5,6 +5,7 @@ import { allocatedAtOnce } from '../allocator/tasks.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
 import { duration, level, LONG, outcome } from '../metrics.ts'
+import { nodesById } from '../nodes-by-id.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Placer } from '../scheduler/at-once.ts'
 import { type Room, roomFor } from '../scheduler/room.ts'
@@ -32,8 +33,11 @@ import { JoiningServices } from './joining-services.ts'
 export interface Tables {
   /** Whether every node on the task's networks has the task in its table as ready. */
   isServed(task: Task): boolean
-  /** The nodes on the task's networks whose tables may still list the task as ready. */
-  sendersTo(task: Task): readonly Sender[]
+  /**
+   * The nodes on the task's networks whose tables may still list the task as ready.
+   * @param areAll false ends the list with the first connected node. Default: true
+   */
+  sendersTo(task: Task, areAll?: boolean): readonly Sender[]
   /** Calls `listener` after every acknowledgement. */
   onApplied(listener: () => void): void
 }
@@ -146,7 +150,7 @@ export function orchestrator(
    */
   const work = (): Work<string, Planned | undefined> => {
     let taking: Taking | undefined
-    let nodes = new Map<string, Node>()
+    let nodes: ReadonlyMap<string, Node> = new Map()
     let defaultLogDriver: LogDriver | null = null
     // Cached by task id, because each look-up scans the whole cluster.
     let rooms = new Map<string, Room>()
@@ -161,7 +165,7 @@ export function orchestrator(
           return transaction()
         }),
       begin: tx => {
-        nodes = new Map(tx.list('node').map(node => [node.id, node]))
+        nodes = nodesById(tx)
         defaultLogDriver = tx.list('cluster')[0]?.spec?.defaultLogDriver ?? null
         rooms = new Map()
         unfit = new Map()

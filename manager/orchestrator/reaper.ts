@@ -13,6 +13,7 @@ import { isPausedByHand, isUpdating } from '../../services/model/update.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import { outcome } from '../metrics.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
+import { nodesById } from '../nodes-by-id.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Load } from '../state/store/batch.ts'
 import type { Change, Tx } from '../state/store/types.ts'
@@ -195,7 +196,7 @@ function reapService(
   lastSpec: ServiceSpec | null = null,
   load: Load,
 ): Reaped {
-  const nodes = new Map(tx.list('node').map(node => [node.id, node]))
+  const nodes = nodesById(tx)
   const reaping =
     serviceId === ''
       ? { remove: [], delete: ofNoService(tx, nodes) }

@@ -93,7 +93,9 @@ function release(tx: Tx, id: string, tables: Tables, nowMs: number): Release {
   if (!task || !isWaiting(task)) return {}
   const node = tx.get('node', task.nodeId)
   const isLost = node === undefined || node.status?.state === NodeState.DOWN
-  const senders = isLost ? [] : tables.sendersTo(task)
+  // One connected node is reason enough to wait. All are named when the wait is over.
+  const isOver = nowMs >= awaitedUntilMs(task, [{ name: '', isConnected: true }])
+  const senders = isLost ? [] : tables.sendersTo(task, isOver)
   const after = released(task, senders, isLost, nowMs)
   if (!after) return { dueMs: awaitedUntilMs(task, senders) }
   tx.update('task', after)

@@ -14,6 +14,7 @@ import type { OpenStream } from '../dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../loop.ts'
 import type { Work } from '../loop-writer.ts'
 import { outcome } from '../metrics.ts'
+import { nodesById } from '../nodes-by-id.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Change, ReadTx, Tx } from '../state/store/types.ts'
 import { type Advance, advance } from './advance.ts'
@@ -76,7 +77,7 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
       }
       const plan = advance({
         ...withTasks(tx, service),
-        nodes: new Map(tx.list('node').map(node => [node.id, node])),
+        nodes: nodesById(tx),
         find: name => {
           const found = tx.byName('service', name)[0]
           return found && withTasks(tx, found)

@@ -1,6 +1,8 @@
 import type { NodeInfo } from './node-info.ts'
 
 const LENGTH_MIN = 1_024
+/** Reading this many entries costs as much as applying the filters to a node. */
+const KEPT_FOR_A_NODE = 4
 
 /**
  * Log of changed nodes, in order: changes of their object or tasks, additions and removals. Each
@@ -27,9 +29,10 @@ export class NodeLog {
 
   touched(info: NodeInfo): void {
     if (info.loggedAt >= this.#read) return
-    if (this.#entries.length >= Math.max(LENGTH_MIN, 2 * this.#nodes.size)) {
-      this.#gone += this.#entries.length
-      this.#entries = []
+    const kept = Math.max(LENGTH_MIN, KEPT_FOR_A_NODE * this.#nodes.size)
+    if (this.#entries.length >= 2 * kept) {
+      this.#gone += this.#entries.length - kept
+      this.#entries = this.#entries.slice(-kept)
     }
     info.loggedAt = this.#gone + this.#entries.length
     this.#entries.push(info)

@@ -61,6 +61,17 @@ export function differing<T extends object>(
   return fields >>> 0
 }
 
+/** The times of a status: that of the observation, and those that the managers add. */
+const STATUS_TIMES =
+  (1 << STATUS_FIELDS.observedAtMs) |
+  (1 << STATUS_FIELDS.appliedAtMs) |
+  (1 << STATUS_FIELDS.runningAtMs)
+
+/** Whether two statuses differ at most in their times. */
+export function isSameStatus(a: TaskStatus, b: TaskStatus): boolean {
+  return (differing(STATUS_FIELDS, a, b) & ~STATUS_TIMES) === 0
+}
+
 /**
  * A copy of the task, with default values in a set of fields. All copies have the shape of decoded
  * tasks. V8 gives the results of each `{ ...task }` another one, and after a few such steps copies

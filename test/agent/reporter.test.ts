@@ -86,6 +86,26 @@ t.test('only a few messages are sent without an acknowledgement', async t => {
   t.equal(reporter.queueLength, 0)
 })
 
+t.test('a new session gets only the statuses that the managers lack', async t => {
+  const clock = new SimClock()
+  const reporter = new Reporter(clock)
+  reporter.attach(() => undefined)
+  for (const id of ['stored', 'refused']) reporter.report(task(id, 'new'))
+  clock.advance(100)
+  reporter.acknowledge(1)
+  reporter.report(task('under-way', 'new'))
+  clock.advance(100)
+  reporter.detach()
+  const sent: AgentMessage[] = []
+  const ids = () => batches(sent).map(({ tasks }) => tasks.map(({ taskId }) => taskId))
+  reporter.attach(message => sent.push(message))
+  t.same(ids(), [['under-way']])
+  const stored = task('stored', 'new')
+  const status = make(v1.TaskStatus, { ...stored.status, appliedAtMs: 5, runningAtMs: 5 })
+  reporter.compare([{ ...stored, status }, task('refused', 'old'), task('under-way', 'old')])
+  t.same(ids(), [['under-way'], ['refused']])
+})
+
 t.test('the managers finally have the latest status of every task', async () => {
   const event = fc.oneof(
     fc.record({ kind: fc.constant('report'), id: fc.nat(4) }),

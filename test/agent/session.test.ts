@@ -39,7 +39,11 @@ function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
   const applied: Assignments[] = []
   const remotes = new Remotes({ fs, log: silentLog, random, path: '/managers', addresses })
   /** The reaction of a manager to a new connection. */
-  const behaviour: { onDial(one: Dialled): void; takes: boolean } = { onDial() {}, takes: true }
+  const behaviour: { onDial(one: Dialled): void; takes: boolean; isUrgent: boolean } = {
+    onDial() {},
+    takes: true,
+    isUrgent: false,
+  }
   const session = new SessionLoop({
     clock,
     random,
@@ -61,6 +65,7 @@ function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
       applied.push(assignments)
       return behaviour.takes
     },
+    isUrgent: () => behaviour.isUrgent,
     acknowledged: () => {},
     knownTables: () => undefined,
     reported: sequence => reporter.acknowledge(sequence),
@@ -72,9 +77,9 @@ function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
   return { clock, session, dialled, reporter, remotes, applied, behaviour, fs }
 }
 
-const welcome = (heartbeatMs = 1_000): ManagerMessage => ({
+const welcome = (heartbeatMs = 1_000, returnWithinMs = 0): ManagerMessage => ({
   message: 'welcome',
-  welcome: { sessionId: 's', heartbeatMs, clusterId: 'c', node: null, returnWithinMs: 0 },
+  welcome: { sessionId: 's', heartbeatMs, clusterId: 'c', node: null, returnWithinMs },
 })
 
 const running = make(v1.Task, { id: 't1', status: { state: TaskState.RUNNING } })
@@ -95,14 +100,26 @@ t.test('hello is sent first, then each status until it is acknowledged', async t
   t.ok(on.session.status().connected)
 })
 
-t.test('a new session sends all statuses again', async t => {
+t.test('a node waits for its turn with a new leader, unless its return is urgent', async t => {
+  const isBackSoon = async (isUrgent: boolean): Promise<boolean> => {
+    const on = setUp()
+    on.behaviour.isUrgent = isUrgent
+    on.behaviour.onDial = ({ manager }) => manager.send(welcome(1_000, 3_600_000))
+    on.session.start()
+    await advance(on.clock, 100)
+    on.dialled[0]?.manager.end()
+    await advance(on.clock, 500)
+    return on.dialled.length === 2
+  }
+  t.same([await isBackSoon(false), await isBackSoon(true)], [false, true])
+})
+
+t.test('a new session repeats the statuses without an acknowledgement', async t => {
   const on = setUp()
   on.behaviour.onDial = ({ manager }) => manager.send(welcome())
   on.session.start()
   on.reporter.report(running)
   await advance(on.clock, 100)
-  on.dialled[0]?.manager.send({ message: 'reportAck', reportAck: { sequence: 1 } })
-  await advance(on.clock, 10)
   on.dialled[0]?.manager.end(new StatusError('Unavailable', 'gone'))
   await advance(on.clock, 300)
   t.equal(on.dialled.length, 2)

@@ -22,7 +22,7 @@ const SIZE: Size = {
   tasks: SERVICES * REPLICAS,
   updatedServices: 0,
   lostNodes: 0,
-  isCrowded: false,
+  keepers: 1,
 }
 /** Open at the same time, so that their share is large beside the manager's own. */
 const PAGES = 10

@@ -1,27 +1,66 @@
-// npm run bench -- fleet [--nodes N] [--only raft|etcd]: a cluster of N nodes with 50 tasks each on
-// one machine. Managers, their network and the agents' sessions are real; an engine that answers at
-// once stands for Docker. The column `peer` has the same managers with their state in etcd.
-// SKEIN_PROFILE=DIR writes a CPU profile of each manager and phase.
+// npm run bench -- fleet [--nodes N] [--keepers N] [--only tenth,raft,etcd]: a cluster of N nodes
+// with 50 tasks each on one machine. Managers, their network and the agents' sessions are real; an
+// engine that answers at once stands for Docker. The column `peer` has the same managers with their
+// state in etcd. SKEIN_PROFILE=DIR writes a CPU profile of each process and phase; with 100,000
+// tasks its start holds the leader up until another one is elected.
 import type { Benchmark, Row } from './report.ts'
-import type { StateStore } from './fleet/managers.ts'
 import { type Figures, runFleet } from './fleet/run.ts'
 import { type Size, sizeOf } from './fleet/size.ts'
 
-const NODES = 100
-const STORES: readonly StateStore[] = ['raft', 'etcd']
+const NODES = 2_000
+const PARTS = ['tenth', 'raft', 'etcd'] as const
 const MB = 1e6
 
-export const fleetBenchmark: Benchmark = async ({ rounds, only, nodes = NODES, log }) => {
-  const stores = STORES.filter(store => only === undefined || store === only)
-  if (stores.length === 0) throw new Error(`--only takes one of ${STORES.join(', ')}`)
-  const size = sizeOf(nodes)
-  const figures = new Map(STORES.map(store => [store, [] as Figures[]]))
+export const fleetBenchmark: Benchmark = async ({
+  rounds,
+  seconds,
+  only,
+  nodes = NODES,
+  keepers,
+  log,
+}) => {
+  const parts = PARTS.filter(part => only === undefined || only.split(',').includes(part))
+  if (parts.length === 0) throw new Error(`--only takes some of ${PARTS.join(',')}`)
+  const [size, tenth] = [sizeOf(nodes, keepers), sizeOf(Math.ceil(nodes / 10), keepers)]
+  const figures: Record<(typeof PARTS)[number], Figures[]> = { tenth: [], raft: [], etcd: [] }
   for (let round = 1; round <= rounds; round++)
-    for (const store of stores) {
-      log(`round ${round} of ${rounds}, state in ${store}`)
-      figures.get(store)?.push(await runFleet(size, store, log))
+    for (const part of parts) {
+      const fleet = {
+        size: part === 'tenth' ? tenth : size,
+        store: part === 'etcd' ? part : 'raft',
+      } as const
+      log(`round ${round} of ${rounds}: ${fleet.size.nodes} nodes, state in ${fleet.store}`)
+      figures[part].push(await runFleet({ ...fleet, restMs: seconds * 1000, log }))
     }
-  return rows(size, figures.get('raft') ?? [], figures.get('etcd') ?? [])
+  const small = rows(tenth, figures.tenth, []).map(({ what, unit, skein, peer }) => ({
+    what: `a tenth: ${what}`,
+    unit,
+    skein,
+    peer,
+  }))
+  const all = [
+    ...rows(size, figures.raft, figures.etcd),
+    ...small,
+    ...growth(figures.tenth, figures.raft),
+  ]
+  return all.filter(({ skein, peer }) => skein.length + peer.length > 0)
+}
+
+/** The cost of the whole fleet as a multiple of that of a tenth. */
+function growth(tenth: readonly Figures[], whole: readonly Figures[]): readonly Row[] {
+  const row = (what: string, value: (figures: Figures) => number): Row => ({
+    what: `ten times the size: ${what}`,
+    unit: '×',
+    skein: whole.flatMap((figures, at) => (tenth[at] ? value(figures) / value(tenth[at]) : [])),
+    peer: [],
+    ...bound('×', { most: 12 }),
+  })
+  return [
+    row('time until all tasks run', f => f.created),
+    row('CPU time of the managers for that', f => f.managersCpu),
+    row('CPU time of the managers for the update', f => f.updateCpu),
+    row('memory of a manager', f => f.peakBytes),
+  ]
 }
 
 function rows(size: Size, raft: readonly Figures[], etcd: readonly Figures[]): readonly Row[] {
@@ -45,12 +84,13 @@ function rows(size: Size, raft: readonly Figures[], etcd: readonly Figures[]): r
     row('  CPU time of all managers for each', 'ms', f => (f.managersCpu / tasks) * 1000),
     row('  CPU time of all agents for each', 'ms', f => (f.agentsCpu / tasks) * 1000),
     row(`rolling update of ${updatedServices} services`, 's', f => f.updated),
+    row('  CPU time of all managers', 's', f => f.updateCpu),
     row(`${lostNodes} nodes lost, all their tasks running elsewhere`, 's', f => f.lost),
     row('leader killed under load, next write accepted', 's', f => f.nextWrite, { most: 1.5 }),
     row('  all sessions back', 's', f => f.back),
     row('sessions lost because a manager was busy', 'times', f => f.sessionsLost, { most: 0 }),
-    row('memory of a manager at rest', 'MB', f => f.restBytes / MB, { most: 1_500 }),
-    row('  at most', 'MB', f => f.peakBytes / MB),
+    row('memory of a manager at rest', 'MB', f => f.restBytes / MB),
+    row('  at most', 'MB', f => f.peakBytes / MB, { most: 1_500 }),
     row('share of a core that a manager needs at rest', '%', f => f.restCpu * 100, { most: 5 }),
     row('bytes that a new task costs each agent', 'kB', f => f.changeBytes / 1000),
   ]

@@ -1,5 +1,5 @@
-// npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N]:
-// measures Skein and its peer in the same run and prints both.
+// npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N]
+// [--keepers N]: measures Skein and its peer in the same run and prints both.
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 import { daemonLaunch } from './launcher.ts'
@@ -25,6 +25,8 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
 
 /** Benchmarks that run in this process, which is then started like a daemon. */
 const IN_PROCESS = new Set(['scheduler'])
+/** Failover times vary too much for a median of three. A round of the fleet takes 15 minutes. */
+const ROUNDS: Readonly<Record<string, number>> = { failover: 10, fleet: 1 }
 const LAUNCHED = 'SKEIN_BENCH_LAUNCHED'
 
 const { values, positionals } = parseArgs({
@@ -36,17 +38,18 @@ const { values, positionals } = parseArgs({
     seconds: { type: 'string', default: '60' },
     only: { type: 'string' },
     nodes: { type: 'string' },
+    keepers: { type: 'string' },
   },
 })
 const name = positionals[0] ?? ''
 const load = BENCHMARKS[name]
-// Failover times vary too much for a median of three.
-const rounds = Number(values.rounds ?? (name === 'failover' ? 10 : 3))
+const rounds = Number(values.rounds ?? ROUNDS[name] ?? 3)
 const seconds = Number(values.seconds)
 const nodes = values.nodes === undefined ? undefined : Number(values.nodes)
+const keepers = values.keepers === undefined ? undefined : Number(values.keepers)
 const isCount = (number: number): boolean => Number.isInteger(number) && number >= 1
-if (!load || !isCount(rounds) || !(seconds > 0) || !isCount(nodes ?? 1)) {
-  console.error(`usage: npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N]
+if (!load || !isCount(rounds) || !(seconds > 0) || !isCount(nodes ?? 1) || !isCount(keepers ?? 1)) {
+  console.error(`usage: npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N] [--keepers N]
 NAME is one of ${Object.keys(BENCHMARKS).join(', ')}`)
   process.exit(125)
 }
@@ -67,6 +70,7 @@ const rows = await benchmark({
   log,
   ...(only !== undefined && { only }),
   ...(nodes !== undefined && { nodes }),
+  ...(keepers !== undefined && { keepers }),
 })
 console.log(values.json ? JSON.stringify(rows, undefined, 2) : report(rows))
 const missed = missedTargets(rows)

@@ -17,6 +17,7 @@ const DIGITS = {
   nodes: 2,
   tasks: 0,
   '%': 2,
+  '×': 1,
 } as const
 
 /** One figure for Skein and its peer, with a value for each round. */
@@ -40,6 +41,8 @@ export type Benchmark = (options: {
   readonly only?: string
   /** Number of nodes, for benchmarks that can have any. */
   readonly nodes?: number
+  /** Of the fleet: number of nodes on each network that keep its endpoints. */
+  readonly keepers?: number
   readonly log: (line: string) => void
 }) => Promise<readonly Row[]>
 

@@ -1,20 +1,9 @@
 // Selects the Docker Engine of each host: this machine's own, or one from a Debian suite, which is
 // unpacked beside the labs and not installed.
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  utimesSync,
-} from 'node:fs'
 import { join } from 'node:path'
-import { openSuite } from './debian-suite.ts'
-import { LabError, messageOf } from './errors.ts'
-import { labRoot } from './layout.ts'
-import { withLock } from './lock.ts'
-import { run, runOk } from './run.ts'
+import { LabError } from './errors.ts'
+import { run } from './run.ts'
+import { unpacked } from './unpacked.ts'
 
 /** An engine of a lab. Stored in lab.json. */
 export interface EngineBuild {
@@ -55,10 +44,6 @@ const SOURCES: Readonly<Record<Exclude<EngineName, 'own'>, Source>> = {
 const CLIENT_SUITE = 'sid'
 const ENGINE_PACKAGES = ['docker.io', 'containerd']
 const CLIENT_PACKAGES = ['docker-cli', 'docker-compose', 'docker-buildx']
-
-/** Age after which unpacked packages are replaced by newer ones of the suite. */
-const FRESH_MS = 24 * 3_600_000
-const DOWNLOAD_TIMEOUT_MS = 10 * 60_000
 
 /** @throws {LabError} for a name that is not in ENGINES */
 export function engineNames(text: string): readonly EngineName[] {
@@ -130,53 +115,4 @@ async function versionOf(path: readonly string[]): Promise<string> {
     },
   )
   return /version (\d+[\d.]*\d)/.exec(stdout)?.[1] ?? 'of unknown version'
-}
-
-/** Directory with a suite's newest packages, unpacked; undefined when there are none. */
-async function unpacked(
-  suite: string,
-  packages: readonly string[],
-  log: (line: string) => void,
-): Promise<string | undefined> {
-  const dir = join(labRoot(), 'engines', `${suite}-${packages[0]}`)
-  mkdirSync(dir, { recursive: true })
-  return withLock(`${dir}.lock`, async () => {
-    const root = join(dir, 'root')
-    if (existsSync(root) && Date.now() - statSync(root).mtimeMs < FRESH_MS) return root
-    try {
-      await unpack(suite, packages, dir, log)
-    } catch (error) {
-      log(`${packages.join(', ')} of Debian ${suite} cannot be fetched: ${messageOf(error)}`)
-    }
-    return existsSync(root) ? root : undefined
-  })
-}
-
-/**
- * Replaces unpacked packages like an upgrade: running engines continue, and restart as the newer
- * version.
- */
-async function unpack(
-  suite: string,
-  packages: readonly string[],
-  dir: string,
-  log: (line: string) => void,
-): Promise<void> {
-  const draft = join(dir, `draft-${process.pid}`)
-  const root = join(draft, 'root')
-  try {
-    const aptGet = await openSuite(suite, draft)
-    log(`fetching ${packages.join(', ')} of Debian ${suite}`)
-    // Ignore the installed packages, so that apt always selects the suite's newest.
-    const download = ['-o', 'Dir::State::status=/dev/null', 'download', ...packages]
-    await aptGet(download, { timeoutMs: DOWNLOAD_TIMEOUT_MS })
-    for (const file of readdirSync(draft).filter(name => name.endsWith('.deb')))
-      await runOk(['dpkg', '-x', join(draft, file), root])
-    // The age counts from now instead of the packages' build time.
-    utimesSync(root, new Date(), new Date())
-    rmSync(join(dir, 'root'), { recursive: true, force: true })
-    renameSync(root, join(dir, 'root'))
-  } finally {
-    rmSync(draft, { recursive: true, force: true })
-  }
 }

@@ -160,7 +160,7 @@ export class FakeAgent {
     })
     this.world.dispatcher.session({ nodeId: this.nodeId, address: '127.0.0.1:1' }, theirs)
     const description = aDescription(this.nodeId)
-    this.send({ hello: { description, protocol: 1, partialTables: true } })
+    this.send({ hello: { description, protocol: 1, takesPatches: true } })
     this.#beat(ours)
   }
 

@@ -31,9 +31,8 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
   }
   const placement = spec.task.placement
   const constraints = (placement?.constraints ?? []).map(parseConstraint)
-  const open = tx.list('node').filter(mayRun)
-  const fitting = open.filter(node => matchesAll(constraints, node)).length
-  if (constraints.length > 0 && fitting === 0) {
+  const fits = (node: Node): boolean => mayRun(node) && matchesAll(constraints, node)
+  if (constraints.length > 0 && !tx.list('node').some(fits)) {
     warnings.push('no node fits the constraints at the moment: tasks wait until one does')
   }
   for (const { spread } of placement?.preferences ?? [])
@@ -43,7 +42,8 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
       )
   const limit = placement?.maxReplicasPerNode ?? 0
   const wanted = wantedReplicas(spec) ?? 0
-  if (limit > 0 && fitting > 0 && wanted > limit * fitting) {
+  const fitting = limit > 0 ? tx.list('node').filter(fits).length : 0
+  if (fitting > 0 && wanted > limit * fitting) {
     warnings.push(
       `${wanted} replicas with at most ${limit} a node need ${counted(Math.ceil(wanted / limit), 'node')}, and ${fitting} fit`,
     )

@@ -1,6 +1,7 @@
 // Splits many independent changes into transactions that stay below the size limit and do not block
 // the log. A refused change is left out.
 import assert from 'node:assert'
+import { type Clock, turn } from '../../../runtime/clock.ts'
 import { Scale } from './scale.ts'
 import { sharesParts } from './short-task.ts'
 import { Transaction } from './tx.ts'
@@ -12,6 +13,8 @@ export const BATCH_CHANGES = 200
 export const BATCH_BYTES = (MAX_TRANSACTION_BYTES * 3) / 4
 /** When the estimate of a single item was too low, the limit is halved, down to this size. */
 const LEAST_BYTES = BATCH_BYTES / 32
+/** A transaction takes no further items after this time, during which the event loop waits. */
+const SLICE_MS = 25
 
 /** How items are written. `begin` and `change` must be repeatable, as in Store.update(). */
 export interface Batch<T, R> {
@@ -26,6 +29,8 @@ export interface Batch<T, R> {
   readonly within?: (transaction: () => Promise<void>) => Promise<void>
   /** Default BATCH_CHANGES. */
   readonly maxChanges?: number
+  /** Limits the time of a transaction whose items read much and write little. Default: no limit. */
+  readonly clock?: Clock
 }
 
 /** Results of some items: written in one transaction, or refused individually. */
@@ -79,6 +84,8 @@ export async function* inTransactions<T, R>(
     maxBytes = BATCH_BYTES
     maxItems = Infinity
     yield { done, refused: [] }
+    // A transaction without writes has not waited for a commit.
+    if (batch.clock && left.length > 0 && load.changes === 0) await turn(batch.clock)
   }
 }
 
@@ -195,13 +202,14 @@ function refusedBy(
 function fill<T, R>(
   tx: Tx,
   items: readonly T[],
-  { begin, change }: Batch<T, R>,
+  { begin, change, clock }: Batch<T, R>,
   load: Load,
 ): Written<T, R>['done'] {
   assert(tx instanceof Transaction, 'a batch needs a store that weighs what is written')
   tx.onWrite = (kind, object, before) => load.add(kind, object, before, tx.shortens)
   begin?.(tx)
   const done: { item: T; value: R }[] = []
+  const endMs = clock && items.length > 1 ? clock.monotonic() + SLICE_MS : Infinity
   for (const [at, item] of items.entries()) {
     load.item = at
     try {
@@ -209,7 +217,7 @@ function fill<T, R>(
     } catch (error) {
       throw new ItemRefused(at, error)
     }
-    if (load.isComplete) break
+    if (load.isComplete || (clock && endMs < Infinity && clock.monotonic() >= endMs)) break
   }
   return done
 }

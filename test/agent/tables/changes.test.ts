@@ -29,12 +29,12 @@ t.test('changes lead to the same rows as a complete set, and only they differ', 
     const before = applyNetworks(NO_TABLES, complete(first))
     const entries = [
       ...ids('move').map(taskId => ({ removed: false, entry: row(taskId, '10.0.0.2') })),
+      ...ids('drain').map(taskId => ({ entry: { ...row(taskId), state: ENDPOINT_DRAINING } })),
       ...ids('add').map(taskId => ({ removed: false, entry: row(taskId) })),
       ...ids('remove').map(taskId => ({ removed: true, entry: row(taskId) })),
     ]
     const changes = make(v1.Assignments, {
       endpoints: entries.map(change => ({ networkId: 'net', ...change })),
-      states: [{ networkId: 'net', state: ENDPOINT_DRAINING, taskIds: ids('drain') }],
     })
     const after = applyNetworks(before, changes)
     const wanted = all.flatMap((edit, at) => {

@@ -52,6 +52,21 @@ t.test(
   },
 )
 
+t.test('a table that grows is written as rarely as a large one', async t => {
+  const [fs, clock] = [new MemoryFs(), new SimClock(1_000_000)]
+  const { journal } = journalOn(fs, clock)
+  const rows = Array.from({ length: 3_000 }, (_, n) => row(`t${1_000 + n}`, READY))
+  const stored = async () => readyIn(await journalOn(fs, clock).journal.load()).length
+  journal.note(tablesOf(rows.slice(0, 1)), 1)
+  await advance(clock, 1_500, 100)
+  journal.note(tablesOf(rows.slice(0, 2)), 2)
+  journal.note(tablesOf(rows), 3)
+  await advance(clock, 29_000, 500)
+  t.equal(await stored(), 1)
+  await advance(clock, 2_000, 500)
+  t.equal(await stored(), 3_000)
+})
+
 t.test('a missing row counts as a removal', async t => {
   const [fs, clock] = [new MemoryFs(), new SimClock(1_000_000)]
   const { journal } = journalOn(fs, clock)

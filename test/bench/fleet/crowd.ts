@@ -1,6 +1,8 @@
 // The agents of the fleet: processes in the namespace of the lab's client, so that their
 // connections cross the lab's network.
+import { writeFileSync } from 'node:fs'
 import { Child } from '../child.ts'
+import { daemonLaunch } from '../launcher.ts'
 import type { Lab } from '../../lab/lab.ts'
 import { until } from '../../support/cluster.ts'
 import type { Count, Question } from './agents.ts'
@@ -9,10 +11,20 @@ import { type Size, teamOf } from './size.ts'
 import { usageOf } from './usage.ts'
 
 /** Each process compiles the program for itself, so a few large ones need less CPU time. */
-const AGENTS_OF_A_PROCESS = 250
+const AGENTS_OF_A_PROCESS = 500
 const AGENTS = 'fleet/agents.ts'
-/** The default is for one agent. */
-const YOUNG_GENERATION = '--max-semi-space-size=64'
+/**
+ * Four processes at this priority together get as much CPU time as a manager (sched(7)). With more
+ * they delay the leader until another is elected; with less they miss their heartbeats.
+ */
+const NICENESS = -5
+/** The defaults are for one agent. */
+const HEAP = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--heap-growing-percent=150',
+  '--v8-pool-size=1',
+]
 
 export class Crowd {
   readonly #processes: readonly Child[]
@@ -24,14 +36,18 @@ export class Crowd {
   }
 
   static async start(lab: Lab, size: Size): Promise<Crowd> {
-    // In sessions of their own, as daemons are, they can raise their priority.
-    const node = ['setsid', ...lab.client.command([process.execPath])]
-    const env = { ...process.env, ...profiled() }
-    const launch = { env, node, execArgv: [YOUNG_GENERATION] }
+    const node = ['nice', '-n', `${NICENESS}`, 'setsid', ...lab.client.command([process.execPath])]
+    const launch = {
+      env: { ...daemonLaunch().env, ...profiled() },
+      node,
+      execArgv: HEAP,
+    }
     const count = Math.ceil(size.nodes / AGENTS_OF_A_PROCESS)
     const start = (): Promise<Child> => Child.start(AGENTS, launch)
     const crowd = new Crowd(await Promise.all(Array.from({ length: count }, start)), size)
     await crowd.count()
+    // The kernel divides CPU time among sessions first.
+    for (const { pid } of crowd.#processes) writeFileSync(`/proc/${pid}/autogroup`, `${NICENESS}`)
     return crowd
   }
 
@@ -40,37 +56,37 @@ export class Crowd {
    * @param isMeasured whether they measure what their tasks use
    */
   async join(managers: readonly string[], token: string, isMeasured = false): Promise<void> {
-    const names = Array.from({ length: this.#size.nodes }, (_, n) => n)
+    const { nodes: count, teams, keepers } = this.#size
+    const plans = Array.from({ length: count }, (_, n) => ({
+      hostname: nameOf(n),
+      team: teamOf(n, this.#size),
+      keepsEndpoints: Math.floor(n / teams) < keepers,
+    }))
     await Promise.all(
       this.#processes.map((process, at) => {
-        const own = names.filter(n => n % this.#processes.length === at)
-        const nodes = Object.fromEntries(own.map(n => [nameOf(n), teamOf(n, this.#size)]))
-        const hasPriority = !this.#size.isCrowded
-        const question = { ask: 'join', managers, token, nodes, isMeasured, hasPriority } as const
-        return process.ask(question satisfies Question)
+        const nodes = plans.filter((_, n) => n % this.#processes.length === at)
+        return process.ask({ ask: 'join', managers, token, nodes, isMeasured } satisfies Question)
       }),
     )
-    await this.until(({ connected }) => connected === names.length)
+    await this.until(({ connected }) => connected === count)
   }
 
   /** Silences the last `count` hosts. */
   async lose(count: number): Promise<void> {
     const { nodes } = this.#size
     const hostnames = Array.from({ length: count }, (_, n) => nameOf(nodes - 1 - n))
-    await Promise.all(
-      this.#processes.map(process => process.ask({ ask: 'lose', hostnames } satisfies Question)),
-    )
+    await this.#ask({ ask: 'lose', hostnames })
+  }
+
+  /** Only sessions that begin from now on count as connected. */
+  async doubtSessions(): Promise<void> {
+    await this.#ask({ ask: 'doubt' })
   }
 
   async count(): Promise<Count> {
-    const counts = await Promise.all(
-      this.#processes.map(process => process.ask<Count>({ ask: 'count' })),
-    )
-    const sum = (of: (count: Count) => number): number =>
-      counts.reduce((all, count) => all + of(count), 0)
+    const counts = await this.#ask<Count>({ ask: 'count' })
     return {
-      connected: sum(count => count.connected),
-      unreported: sum(count => count.unreported),
+      connected: sum(counts.map(count => count.connected)),
       running: summed(counts.map(count => count.running)),
       failures: summed(counts.map(count => count.failures)),
     }
@@ -78,15 +94,25 @@ export class Crowd {
 
   /** Asks until the count is as wanted and all statuses are acknowledged. */
   async until(isReached: (count: Count) => boolean): Promise<void> {
-    await this.#untilCount(count => count.unreported === 0 && isReached(count))
+    await this.#untilCount(
+      async count => isReached(count) && sum(await this.#ask({ ask: 'unreported' })) === 0,
+    )
   }
 
   /** Asks until this many agents have a session. Changing tasks always have new statuses. */
   async untilConnected(agents: number): Promise<void> {
-    await this.#untilCount(({ connected }) => connected === agents)
+    await this.#untilCount(async ({ connected }) => connected === agents)
   }
 
-  async #untilCount(isReached: (count: Count) => boolean): Promise<void> {
+  /** Asks until the agents that keep endpoints have those of all running tasks, and no others. */
+  async untilTablesAgree(): Promise<void> {
+    await this.#untilCount(async count => {
+      const ready = (await this.#ask<readonly number[]>({ ask: 'endpoints' })).flat()
+      return sum(ready) === runningOf(count) * (ready.length / this.#size.teams)
+    })
+  }
+
+  async #untilCount(isReached: (count: Count) => Promise<boolean>): Promise<void> {
     let last: Count | undefined
     await until(
       async () => {
@@ -98,9 +124,13 @@ export class Crowd {
     )
   }
 
+  #ask<T>(question: Question): Promise<readonly T[]> {
+    return Promise.all(this.#processes.map(process => process.ask<T>(question)))
+  }
+
   /** CPU time of all agents since their start, in seconds. */
   cpuSeconds(): number {
-    return this.#processes.reduce((sum, { pid }) => sum + usageOf(pid).cpuSeconds, 0)
+    return sum(this.#processes.map(({ pid }) => usageOf(pid).cpuSeconds))
   }
 
   /** Starts or ends a CPU profile of each process, if SKEIN_PROFILE is set. */
@@ -117,6 +147,8 @@ export class Crowd {
 const LIMIT_MS = 300_000
 const nameOf = (number: number): string => `node-${number}`
 
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0)
+
 function summed(all: readonly Readonly<Record<string, number>>[]): Record<string, number> {
   const sums: Record<string, number> = {}
   for (const one of all)
@@ -126,5 +158,5 @@ function summed(all: readonly Readonly<Record<string, number>>[]): Record<string
 
 /** Running containers of all versions. */
 export function runningOf({ running }: Count): number {
-  return Object.values(running).reduce((sum, number) => sum + number, 0)
+  return sum(Object.values(running))
 }

@@ -1,6 +1,5 @@
 // Stands for Docker and the kernel's networks: every request succeeds at once. Everything else of
 // the agents is the product's.
-import { randomBytes } from 'node:crypto'
 import {
   ABSENT,
   type ContainerSummary,
@@ -11,8 +10,9 @@ import {
 } from '../../../agent/executor/types.ts'
 import type { NetworkState, Networks, TaskNetworking } from '../../../agent/network/types.ts'
 import { make } from '../../../proto/codec.ts'
-import { type NodeDescription, type Task, v1 } from '../../../proto/index.ts'
+import { EndpointState, type NodeDescription, type Task, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { systemRandom } from '../../../runtime/random.ts'
 import { TEAM_LABEL, VERSION_LABEL } from './size.ts'
 
 const GIB = 1024 ** 3
@@ -88,7 +88,7 @@ export class InstantEngine implements Executor {
 
 function aContainer(): Container {
   const container = make(v1.ContainerStatus, {
-    containerId: randomBytes(32).toString('hex'),
+    containerId: Buffer.from(systemRandom.bytes(32)).toString('hex'),
     pid: 1,
   })
   return { ...ABSENT, phase: 'created', container }
@@ -96,10 +96,16 @@ function aContainer(): Container {
 
 /** Networks that apply every state at once. */
 export class InstantNetworks implements Networks {
-  #revision = 0
+  #state: NetworkState | undefined
 
-  update({ revision }: NetworkState): void {
-    this.#revision = revision
+  update(state: NetworkState): void {
+    this.#state = state
+  }
+
+  /** Number of endpoints that would get new connections. */
+  ready(): number {
+    const endpoints = [...(this.#state?.networks.values() ?? [])].flatMap(table => table.endpoints)
+    return endpoints.filter(({ state }) => state === EndpointState.ENDPOINT_READY).length
   }
 
   async prepare(): Promise<TaskNetworking> {
@@ -111,7 +117,7 @@ export class InstantNetworks implements Networks {
   async settled(): Promise<void> {}
 
   applied(): { readonly revision: number; readonly problems: readonly string[] } {
-    return { revision: this.#revision, problems: [] }
+    return { revision: this.#state?.revision ?? 0, problems: [] }
   }
 
   async answer(): ReturnType<Networks['answer']> {

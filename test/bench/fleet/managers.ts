@@ -4,8 +4,9 @@ import { randomBytes } from 'node:crypto'
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Control, Managers } from '../../chaos/managers.ts'
-import { ensurePackages } from '../../lab/install.ts'
 import { type Host, Lab } from '../../lab/lab.ts'
+import { runOk } from '../../lab/run.ts'
+import { unpacked } from '../../lab/unpacked.ts'
 import { until } from '../../support/cluster.ts'
 import { Child } from '../child.ts'
 import { PLAIN_LAUNCH } from '../launcher.ts'
@@ -14,6 +15,8 @@ import { type Usage, usageOf } from './usage.ts'
 import type { Question } from './writer.ts'
 
 const LAB = 'skein-fleet'
+/** It has etcd 3.5. */
+const ETCD_SUITE = 'trixie'
 const ETCD_PORT = 2379
 const ETCD_PEER_PORT = 2380
 const SETTLE_MS = 60_000
@@ -25,6 +28,7 @@ export class FleetManagers {
   readonly lab: Lab
   readonly #managers: Managers
   readonly #writer: Child
+  #killed: Host | undefined
 
   private constructor(lab: Lab, managers: Managers, writer: Child) {
     this.lab = lab
@@ -36,10 +40,9 @@ export class FleetManagers {
     await (await Lab.attach(LAB).catch(() => undefined))?.down()
     const lab = await Lab.up({ hosts: 3, name: LAB, engines: false, log })
     try {
-      const env = { ...profiled(), ...(store === 'etcd' && (await startEtcd(lab))) }
+      const env = { ...profiled(), ...(store === 'etcd' && (await startEtcd(lab, log))) }
       const options = { fakeClocks: false, smallDisk: false, env }
       const managers = await Managers.up(lab, () => undefined, options)
-      managers.supervise()
       // In a session of its own, as a daemon is, it can raise its priority.
       const node = ['setsid', process.execPath]
       const writer = await Child.start('fleet/writer.ts', { ...PLAIN_LAUNCH, node })
@@ -70,18 +73,19 @@ export class FleetManagers {
     return this.#managers.control(host)
   }
 
-  /** Kills the leader. Resolves with the seconds until another manager has accepted a write. */
+  /** Kills the leader for good. Resolves with the seconds until another one has accepted a write. */
   async killLeader(): Promise<number> {
     const leader = await this.leader()
     const via = this.lab.hosts.find(host => host !== leader)
     if (!via) throw new Error('there is no other manager')
     const socket = `unix:/proc/${this.#pid(via)}/root/run/skein/control.sock`
+    this.#killed = leader
     return this.#writer.ask({ leaderPid: this.#pid(leader), socket } satisfies Question)
   }
 
-  /** Usage by host name. A daemon that was restarted counts from then on. */
+  /** Usage of the living managers by host name. */
   usage(): ReadonlyMap<string, Usage> {
-    return new Map(this.lab.hosts.map(host => [host.name, usageOf(this.#pid(host))]))
+    return new Map(this.#living().map(host => [host.name, usageOf(this.#pid(host))]))
   }
 
   /** Bytes that the managers have sent to the agents. */
@@ -96,12 +100,11 @@ export class FleetManagers {
   /** Starts or ends a CPU profile of each manager, if SKEIN_PROFILE is set. */
   toggleProfile(): void {
     if (!isProfiled()) return
-    for (const host of this.lab.hosts) process.kill(this.#pid(host), 'SIGUSR2')
+    for (const host of this.#living()) process.kill(this.#pid(host), 'SIGUSR2')
   }
 
   async down(): Promise<void> {
     await this.#writer.end()
-    await this.#managers.leaveAlone()
     this.#keepLogs()
     this.#managers.close()
     await this.lab.down()
@@ -115,14 +118,21 @@ export class FleetManagers {
       copyFileSync(this.#managers.cluster.logFile(host), join(dir, `${host.name}.log`))
   }
 
+  #living(): readonly Host[] {
+    return this.lab.hosts.filter(host => host !== this.#killed)
+  }
+
   #pid(host: Host): number {
     return this.#managers.cluster.daemonPid(host)
   }
 }
 
 /** Starts an etcd member on each host. @returns the environment of the managers */
-async function startEtcd(lab: Lab): Promise<Record<string, string>> {
-  await ensurePackages(['etcd-server'])
+async function startEtcd(lab: Lab, log: (line: string) => void): Promise<Record<string, string>> {
+  const root = await unpacked(ETCD_SUITE, ['etcd-server'], log)
+  if (root === undefined) throw new Error(`etcd of Debian ${ETCD_SUITE} cannot be fetched`)
+  const etcd = join(root, 'usr/bin/etcd')
+  log((await runOk([etcd, '--version'])).split('\n')[0] ?? '')
   const url = (host: Host, port: number): string => `http://${host.address}:${port}`
   const peers = lab.hosts.map(host => `${host.name}=${url(host, ETCD_PEER_PORT)}`).join()
   for (const host of lab.hosts) {
@@ -137,7 +147,7 @@ async function startEtcd(lab: Lab): Promise<Record<string, string>> {
       'log-level': 'error',
     }
     const flags = Object.entries(options).map(([option, value]) => `--${option}=${value}`)
-    await host.spawn(['etcd', ...flags], { logFile: join(host.dir, 'etcd.log') })
+    await host.spawn([etcd, ...flags], { logFile: join(host.dir, 'etcd.log') })
   }
   const keyFile = join(lab.client.dir, 'etcd.key')
   writeFileSync(keyFile, randomBytes(32).toString('base64'))

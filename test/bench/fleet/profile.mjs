@@ -1,6 +1,6 @@
 // Preloaded into managers: SIGUSR2 starts a CPU profile, and the next one writes it to
 // SKEIN_PROFILE. Plain JavaScript, because it runs in the daemon's own process.
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector'
 import { join } from 'node:path'
 
@@ -10,6 +10,7 @@ let count = 0
 
 process.on('SIGUSR2', () => {
   if (session === undefined) {
+    mkdirSync(dir, { recursive: true })
     session = new Session()
     session.connect()
     session.post('Profiler.enable')

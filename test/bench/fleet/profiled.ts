@@ -9,5 +9,6 @@ export function profiled(): Record<string, string> {
   const dir = process.env['SKEIN_PROFILE']
   if (dir === undefined) return {}
   const preload = new URL('./profile.mjs', import.meta.url).href
-  return { SKEIN_PROFILE: dir, NODE_OPTIONS: `--import=${preload}` }
+  const options = `${process.env['NODE_OPTIONS'] ?? ''} --import=${preload}`
+  return { SKEIN_PROFILE: dir, NODE_OPTIONS: options }
 }

@@ -8,10 +8,6 @@ import type { Usage } from './usage.ts'
 
 /** Calls that clients make at the same time. */
 const CREATING = 32
-/** Tasks of a crowded fleet that are created and do not run yet. */
-const UNDER_WAY = 5_000
-const COUNT_MS = 100
-const REST_MS = 10_000
 /** Time for the agents' first reports and the tables to arrive everywhere. */
 const CALM_MS = 5_000
 const CALL_MS = 60_000
@@ -34,6 +30,8 @@ export interface Figures {
   readonly managersCpu: number
   /** The same of all agents, which stand for as many hosts. */
   readonly agentsCpu: number
+  /** CPU time of all managers during the rolling update. */
+  readonly updateCpu: number
   /** Share of a core that the busiest manager uses when nothing changes. */
   readonly restCpu: number
   /** The largest manager's memory. */
@@ -43,16 +41,21 @@ export interface Figures {
   readonly changeBytes: number
 }
 
-export async function runFleet(
-  size: Size,
-  store: StateStore,
-  log: (line: string) => void,
-): Promise<Figures> {
+export interface FleetOptions {
+  readonly size: Size
+  readonly store: StateStore
+  /** Time for which the managers are measured at rest. */
+  readonly restMs: number
+  readonly log: (line: string) => void
+}
+
+export async function runFleet(options: FleetOptions): Promise<Figures> {
+  const { size, store, log } = options
   const managers = await FleetManagers.up(store, log)
   let crowd: Crowd | undefined
   try {
     crowd = await Crowd.start(managers.lab, size)
-    return await new Fleet(size, managers, crowd, log).live()
+    return await new Fleet(options, managers, crowd).live()
   } finally {
     await crowd?.end()
     await managers.down()
@@ -61,11 +64,13 @@ export async function runFleet(
 
 class Fleet {
   readonly #size: Size
+  readonly #restMs: number
   readonly #managers: FleetManagers
   readonly #crowd: Crowd
   readonly #log: (line: string) => void
 
-  constructor(size: Size, managers: FleetManagers, crowd: Crowd, log: (line: string) => void) {
+  constructor({ size, restMs, log }: FleetOptions, managers: FleetManagers, crowd: Crowd) {
+    this.#restMs = restMs
     this.#size = size
     this.#managers = managers
     this.#crowd = crowd
@@ -83,22 +88,33 @@ class Fleet {
     const created = await this.#timed(`${tasks} tasks running`, () => this.#create())
     const cpu = cpuBetween(before, this.#managers.usage())
     const agentsCpu = this.#crowd.cpuSeconds() - agentsBefore
+    await this.#crowd.untilTablesAgree()
     const rest = await this.#rest()
+    this.#log(
+      `a manager at rest: ${(rest.restCpu * 100).toFixed(1)} % of a core, ${Math.round(rest.restBytes / 1e6)} MB`,
+    )
     const changeBytes = await this.#changeBytes()
+    this.#log(`${Math.round(changeBytes)} bytes for a new task to each agent on its network`)
+    const beforeUpdate = this.#managers.usage()
     const updated = await this.#timed(`${updatedServices} services updated`, async () => {
       const running = await this.#update('2')
       await this.#crowd.until(({ running: now }) => now['2'] === running)
     })
-    const { failures } = await this.#crowd.count()
-    const sessionsLost = LOSSES.reduce((sum, reason) => sum + (failures[reason] ?? 0), 0)
-    this.#log(`sessions lost meanwhile, by reason: ${JSON.stringify(failures)}`)
+    const updateCpu = sumOf(cpuBetween(beforeUpdate, this.#managers.usage()))
+    const sessionsLost = await this.#sessionsLost()
     const lost = await this.#timed(`${lostNodes} nodes lost, their tasks elsewhere`, async () => {
       const running = runningOf(await this.#crowd.count())
       await this.#crowd.lose(lostNodes)
       await this.#crowd.until(count => runningOf(count) === running)
     })
+    const [earlier, lostEarlier] = [this.#managers.usage(), await this.#sessionsLost()]
     const { nextWrite, back } = await this.#loseLeader()
-    const peak = [...this.#managers.usage().values()].map(({ peakBytes }) => peakBytes)
+    await this.#crowd.untilTablesAgree()
+    // Each living node loses one session with the leader.
+    const lostAgain = (await this.#sessionsLost()) - lostEarlier - (nodes - lostNodes)
+    const peak = [...earlier.values(), ...this.#managers.usage().values()].map(
+      ({ peakBytes }) => peakBytes,
+    )
     return {
       joined,
       created,
@@ -106,42 +122,27 @@ class Fleet {
       lost,
       nextWrite,
       back,
-      sessionsLost,
+      sessionsLost: sessionsLost + lostAgain,
       leaderCpu: cpu.get(leader.name) ?? Number.NaN,
-      managersCpu: [...cpu.values()].reduce((sum, seconds) => sum + seconds, 0),
+      managersCpu: sumOf(cpu),
+      updateCpu,
       agentsCpu,
       ...rest,
-      peakBytes: Math.max(rest.restBytes, ...peak),
+      peakBytes: Math.max(...peak),
       changeBytes,
     }
   }
 
   async #create(): Promise<void> {
-    const { teams, services, tasks, isCrowded } = this.#size
+    const { teams, services, tasks } = this.#size
     const control = this.#managers.control(await this.#managers.leader())
     for (let team = 0; team < teams; team++)
       await unary(control, control.createNetwork, { spec: networkSpec(team) })
-    const begun = this.#begun(tasks / services)
     await atOnce(services, async number => {
-      if (isCrowded) await begun(number)
       const spec = serviceSpec(number, this.#size, '1')
       await unary(control, control.createService, { spec }, { timeoutMs: CALL_MS })
     })
     await this.#crowd.until(count => runningOf(count) === tasks)
-  }
-
-  /** Returns a function that waits until enough tasks of the services before `number` run. */
-  #begun(tasksOfAService: number): (number: number) => Promise<void> {
-    let running = 0
-    let counting: Promise<void> | undefined
-    const count = async (): Promise<void> => {
-      await sleep(COUNT_MS)
-      running = runningOf(await this.#crowd.count())
-      counting = undefined
-    }
-    return async number => {
-      while (number * tasksOfAService - running >= UNDER_WAY) await (counting ??= count())
-    }
   }
 
   /** Starts a rolling update. @returns the number of tasks that it replaces */
@@ -166,12 +167,12 @@ class Fleet {
     this.#toggleProfiles()
     await sleep(CALM_MS)
     const before = this.#managers.usage()
-    await sleep(REST_MS)
+    await sleep(this.#restMs)
     const after = this.#managers.usage()
     this.#toggleProfiles()
     const seconds = Math.max(...cpuBetween(before, after).values())
     const residentBytes = [...after.values()].map(usage => usage.residentBytes)
-    return { restCpu: (seconds * 1000) / REST_MS, restBytes: Math.max(...residentBytes) }
+    return { restCpu: (seconds * 1000) / this.#restMs, restBytes: Math.max(...residentBytes) }
   }
 
   /**
@@ -208,6 +209,7 @@ class Fleet {
     this.#toggleProfiles()
     await sleep(CALM_MS)
     const running = await this.#update('3')
+    await this.#crowd.doubtSessions()
     const nextWrite = await this.#managers.killLeader()
     const writtenMs = performance.now()
     const alive = this.#size.nodes - this.#size.lostNodes
@@ -218,7 +220,15 @@ class Fleet {
       `leader killed: next write after ${nextWrite.toFixed(2)} s, sessions ${back.toFixed(2)} s`,
     )
     await this.#crowd.until(({ running: now }) => now['3'] === running)
+    this.#log(`all tasks updated ${((performance.now() - writtenMs) / 1000).toFixed(1)} s later`)
     return { nextWrite, back }
+  }
+
+  /** Number of sessions that have ended so far. */
+  async #sessionsLost(): Promise<number> {
+    const { failures } = await this.#crowd.count()
+    this.#log(`ended sessions and failed attempts so far: ${JSON.stringify(failures)}`)
+    return LOSSES.reduce((sum, reason) => sum + (failures[reason] ?? 0), 0)
   }
 
   #toggleProfiles(): void {
@@ -251,6 +261,10 @@ function cpuBetween(
       cpuSeconds - (before.get(name)?.cpuSeconds ?? 0),
     ]),
   )
+}
+
+function sumOf(seconds: ReadonlyMap<string, number>): number {
+  return [...seconds.values()].reduce((sum, each) => sum + each, 0)
 }
 
 /** Calls `work` with the numbers up to `count`, a few at the same time. */

@@ -12,7 +12,7 @@ const TASKS_OF_A_SERVICE = 100
 /** Share of the services that are updated, and of the nodes that are lost. */
 const UPDATED = 0.1
 const LOST = 0.05
-const CROWDED = 500
+const KEEPERS = 5
 /** Tasks of a service that are updated at the same time. */
 const PARALLELISM = 10
 
@@ -23,14 +23,11 @@ export interface Size {
   readonly tasks: number
   readonly updatedServices: number
   readonly lostNodes: number
-  /**
-   * Whether the agents need so much CPU time that the managers would get too little: they then get
-   * theirs first, and tasks are created as fast as the agents start them.
-   */
-  readonly isCrowded: boolean
+  /** Nodes of each team whose agents keep the endpoints of their network, see link.ts. */
+  readonly keepers: number
 }
 
-export function sizeOf(nodes: number): Size {
+export function sizeOf(nodes: number, keepers = KEEPERS): Size {
   const services = Math.ceil((nodes * TASKS_OF_A_NODE) / TASKS_OF_A_SERVICE)
   return {
     nodes,
@@ -39,7 +36,7 @@ export function sizeOf(nodes: number): Size {
     tasks: services * TASKS_OF_A_SERVICE,
     updatedServices: Math.ceil(services * UPDATED),
     lostNodes: Math.ceil(nodes * LOST),
-    isCrowded: nodes > CROWDED,
+    keepers,
   }
 }
 

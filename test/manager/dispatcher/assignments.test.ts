@@ -57,8 +57,8 @@ const content = (table: NetworkTable | undefined): string =>
       : value,
   )
 
-const diffMessage = (before: NodeSet, after: NodeSet, from: number, isPartial = true) => {
-  const changes = difference(before, after, from, from + 1, new TableChanges(isPartial))
+const diffMessage = (before: NodeSet, after: NodeSet, from: number, takesPatches = true) => {
+  const changes = difference(before, after, from, from + 1, new TableChanges(takesPatches))
   return changes && assignmentsOf(changes)
 }
 
@@ -110,16 +110,16 @@ const anySet = fc
   )
 
 t.test('messages applied in order give the wanted set; equal sets give no message', t => {
-  const follows = (sets: readonly NodeSet[], isPartial: boolean): void => {
+  const follows = (sets: readonly NodeSet[], takesPatches: boolean): void => {
     const mirror = new Mirror()
     let sent: NodeSet | undefined
     for (const set of sets) {
       const { revision } = mirror
       const message = sent
-        ? diffMessage(sent, set, revision, isPartial)
-        : assignmentsOf(completeSet(set, revision + 1, new TableChanges(isPartial)))
+        ? diffMessage(sent, set, revision, takesPatches)
+        : assignmentsOf(completeSet(set, revision + 1, new TableChanges(takesPatches)))
       if (message) mirror.apply(message)
-      if (!isPartial) assert.deepEqual([message?.frames ?? [], message?.states ?? []], [[], []])
+      if (!takesPatches) assert.deepEqual([message?.frames ?? [], message?.patches ?? []], [[], []])
       sent = set
       assert.equal(diffMessage(set, set, revision), undefined)
       for (const [id, table] of set.networks)
@@ -159,8 +159,7 @@ t.test('agents with the same table share one encoding of its change', async t =>
   t.match(one && assignmentsOf(one), {
     networks: [],
     frames: [],
-    endpoints: [{ removed: false, entry: { taskId: 't2' } }],
-    states: [{ networkId: 'net1', state: ready, taskIds: ['t0'] }],
+    patches: [{ networkId: 'net1', added: [{ taskId: 't2' }] }],
   })
 })
 

@@ -77,6 +77,11 @@ t.test('judgements', async t => {
     { verdict: undefined, dueMs: 1_000 },
     'many nodes register before they need be written as unknown',
   )
+  t.match(
+    judge(inState(NodeState.SUSPECT), contact({ lostMs: 100 }), 200, 0, large),
+    { dueMs: 10_600 },
+    'an agent of a large cluster takes its time to return',
+  )
   t.match(at(NodeState.UNKNOWN, undefined, 6_000).verdict, {
     state: NodeState.DOWN,
     reason: 'not_registered',
@@ -127,7 +132,7 @@ t.test('eviction pauses for a mass loss only, and not for ever', async t => {
   )
   t.equal(evictionPausedUntil(gone(1_000, 20_000), 5, 21_000), undefined, 'one after the other')
   t.equal(evictionPausedUntil(gone(1_000, 1_200), 3, 31_000), undefined, 'long enough')
-  t.same([heartbeatPeriod(1_000, 5), heartbeatPeriod(1_000, 1_000)], [1_000, 3_000])
+  t.same([heartbeatPeriod(1_000, 5), heartbeatPeriod(1_000, 1_000)], [1_000, 4_000])
 })
 
 t.test('reported states only rise, and the managers keep their own times', async t => {
@@ -284,6 +289,19 @@ t.test('reports are acknowledged once stored; a foreign task is left alone', asy
     w.log.lines.map(line => line.message),
     /a node reported a task that is not its own/,
   )
+})
+
+t.test('the reports of many nodes wait; only a node that floods loses its session', async t => {
+  const ids = Array.from({ length: 15 }, (_, n) => `n${n}`)
+  const w = await world(t, ids)
+  const tasks = Array.from({ length: 2_000 }, (_, n) => ({ taskId: `t${n}` }))
+  for (const id of ids) w.agent(id).send({ report: { sequence: 1, tasks } })
+  for (const sequence of [2, 3, 4, 5, 6]) w.agent('n0').send({ report: { sequence, tasks } })
+  await w.run(SECOND)
+  const isServed = (id: string): boolean =>
+    w.agent(id).ended === undefined && w.agent(id).messages.some(m => m.message === 'reportAck')
+  t.same(ids.filter(isServed), ids.slice(1))
+  t.match(w.agent('n0').ended, /too many status reports/)
 })
 
 t.test('a manager whose process was paused does not mark nodes as DOWN', async t => {

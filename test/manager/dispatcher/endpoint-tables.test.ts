@@ -221,3 +221,20 @@ t.test('large tables can be made in parts, while tasks come and go', async t => 
   t.equal(parts, 5)
   store.view(tx => t.same(tables.get(tx, 'network-x')?.table, fromScratch(tx, 'network-x')))
 })
+
+t.test('a node that connects from another port changes no table', async t => {
+  const store = await emptyStore()
+  const networks = [{ networkId: 'network-x', address: '10.0.0.1' }]
+  await store.update(tx => tx.create('task', aTask(service, { nodeId: 'n1', networks })))
+  const tables = new NetworkTables()
+  const concerned = (address: string): readonly string[] =>
+    store.view(tx => {
+      const [before, after] = [
+        aNode('n1'),
+        aNode('n1', { status: { ...aNode('n1').status, address } }),
+      ]
+      return [...tables.notice(tx, { kind: 'node', before, after })]
+    })
+  t.same(concerned('127.0.0.1:2'), [])
+  t.same(concerned('127.0.0.2:1'), ['network-x'])
+})

@@ -26,7 +26,10 @@ t.test('a version between the applied and the newest one may still send to a tas
   const send = (state: EndpointState): void => {
     const endpoints = [{ taskId: task.id, address: '10.0.0.2', state }]
     const table = make(v1.NetworkTable, { networkId: 'back', endpoints })
-    session.assign({ ...EMPTY_SET, networks: new Map([['back', table]]) }, new TableChanges(true))
+    session.assign(
+      { ...EMPTY_SET, networks: new Map([['back', table]]) },
+      { shared: new TableChanges(true), kept: undefined, tablesVersion: 1 },
+    )
   }
   send(EndpointState.ENDPOINT_STARTING)
   session.setApplied(1)

@@ -38,13 +38,7 @@ export const ASSIGNMENTS: readonly Mistake[] = [
     name: 'a network keeps who has left it',
     budget: 20,
     found: 5,
-    edits: [
-      edit(
-        'manager/dispatcher/table-changes.ts',
-        'return [...removals, ...changes]',
-        'return changes',
-      ),
-    ],
+    edits: [edit('manager/dispatcher/endpoint-rows.ts', 'gone.concat(added)', 'added')],
   },
   {
     name: 'an old status overwrites a newer one',

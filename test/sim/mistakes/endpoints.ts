@@ -84,7 +84,11 @@ export const ENDPOINTS: readonly Mistake[] = [
     budget: 20,
     found: 1,
     edits: [
-      edit('agent/tables/rows.ts', 'known.state === state ? known : { ...known, state }', 'known'),
+      edit(
+        'services/net/table-patch.ts',
+        '{ ...list.pass(), state: action as EndpointState }',
+        'list.pass()',
+      ),
     ],
   },
   {
