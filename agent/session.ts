@@ -256,7 +256,8 @@ export class Session {
     this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence } })
   }
 
-  #acknowledged({ sequence, heartbeatMs, tablesVersion }: HeartbeatAck): void {
+  #acknowledged({ sequence, heartbeatMs, tablesVersion, returnWithinMs }: HeartbeatAck): void {
+    this.#returnWithinMs = returnWithinMs || this.#returnWithinMs
     this.#deps.acknowledged(tablesVersion)
     if (sequence === this.#sequence)
       this.#deps.metrics.heartbeat((this.#heardMs - this.#sentMs) / 1_000)

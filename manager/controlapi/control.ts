@@ -21,6 +21,7 @@ import { connectContainer, disconnectContainer } from './container/networks.ts'
 import { listEvents } from './watch/events.ts'
 import { finishUpgrade } from '../role/finish-upgrade.ts'
 import { Lanes } from '../state/store/lanes.ts'
+import { SharedWrites } from '../state/store/shared-writes.ts'
 import type { ControlDeps } from './deps.ts'
 import { getManagerStatus } from './cluster/manager-status.ts'
 import {
@@ -85,6 +86,8 @@ export function controlHandlers(deps: ControlDeps): HandlersOf<'Control'> {
       leave()
     }
   }
+  // One turn and one commit for all services that wait.
+  const creations = new SharedWrites(deps.store, { within: inTurn })
   // Prevents answers from the outdated state of a deposed leader.
   const read = async <T>(work: () => Promise<T>): Promise<T> => {
     await deps.current?.()
@@ -108,7 +111,7 @@ export function controlHandlers(deps: ControlDeps): HandlersOf<'Control'> {
     leaveCluster: (request, caller) => leaveCluster(deps, request, caller),
 
     createService: (request, caller) =>
-      inTurn(() => createService(deps, request, authorOf(caller))),
+      createService(deps, request, write => creations.add(authorOf(caller), write)),
     getService: request => read(() => getService(deps, request)),
     listServices: () => read(() => listServices(deps)),
     updateService: (request, caller) =>

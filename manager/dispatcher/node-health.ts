@@ -40,8 +40,11 @@ export const HEARTBEATS_MISSED = 3
  * second. Larger clusters get a longer period …
  */
 const HEARTBEATS_MAX = 250
-/** … up to this many base periods: an acknowledgement renews the lease of exclusive volumes. */
-const PERIODS_MAX = 10
+/**
+ * … up to this many base periods: an agent needs three to give a silent leader up, and has to reach
+ * the next one within the lease of its exclusive volumes.
+ */
+const PERIODS_MAX = 8
 /** Minimum number of nodes lost together for which eviction pauses. */
 const MASS_MIN = 2
 /** Nodes lost within this time count as lost together. */

@@ -3,6 +3,7 @@ import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
 import type { AgentMessage, ManagerMessage, Node, NodeDescription } from '../../proto/index.ts'
 import type { LoopDeps } from '../loop.ts'
+import { SharedWrites } from '../state/store/shared-writes.ts'
 import type { Store } from '../state/store/types.ts'
 import type { Assigner } from './assigner.ts'
 import type { HealthLoop } from './health-loop.ts'
@@ -14,7 +15,6 @@ import {
   introduce,
   register,
 } from './registration.ts'
-import { Registrations } from './registrations.ts'
 import type { Roster } from './roster.ts'
 import { Session } from './session.ts'
 import type { StatusQueue } from './status-queue.ts'
@@ -37,7 +37,7 @@ export interface Term {
 /** Handles agents' messages from hello to good-bye (rows DP-01 … DP-08). */
 export class Reception {
   readonly #deps: LoopDeps
-  readonly #registrations: Registrations
+  readonly #registrations: SharedWrites
   readonly #roster: Roster
   readonly #rendezvous: Rendezvous
   readonly #limit: RegistrationLimit
@@ -52,7 +52,7 @@ export class Reception {
     term: () => Term | undefined,
   ) {
     this.#deps = deps
-    this.#registrations = new Registrations(registry)
+    this.#registrations = new SharedWrites(registry, { jointAuthor: 'dispatcher' })
     this.#roster = roster
     this.#rendezvous = rendezvous
     this.#limit = new RegistrationLimit(deps.clock)
@@ -128,10 +128,10 @@ export class Reception {
     switch (message.message) {
       case 'heartbeat': {
         const { sequence } = message.heartbeat
-        const heartbeatMs = this.#heartbeatMs()
+        const { heartbeatMs, returnMs: returnWithinMs } = term.config()
         this.#roster.ask(session.nodeId, heartbeatMs)
         const tablesVersion = term.assigner.versionOf(session)
-        session.send({ heartbeatAck: { sequence, heartbeatMs, tablesVersion } })
+        session.send({ heartbeatAck: { sequence, heartbeatMs, tablesVersion, returnWithinMs } })
         break
       }
       case 'report': {

@@ -12,8 +12,8 @@ import { nodeHostName } from '../../services/model/hostname.ts'
 import { connectedState } from '../../services/model/node.ts'
 import { rootsOf } from '../ca/rotation.ts'
 import { RateLimit } from '../rate-limit.ts'
+import type { SharedWrites } from '../state/store/shared-writes.ts'
 import { returnWithinMs } from './node-health.ts'
-import type { Registrations } from './registrations.ts'
 import { PROTOCOL, type Session } from './session.ts'
 
 /** Certificate renewals per second while the root CA is being replaced. */
@@ -69,7 +69,7 @@ export class RegistrationLimit {
  * @throws StatusError NotFound for a removed node
  */
 export function register(
-  { registrations, clock }: { readonly registrations: Registrations; readonly clock: Clock },
+  { registrations, clock }: { readonly registrations: SharedWrites; readonly clock: Clock },
   session: Session,
   description: NodeDescription,
 ): Promise<Node> {

@@ -86,6 +86,7 @@ async function start({ clock, fs, engine, networks, connected }: World, welcomeM
             sequence: message.heartbeat.sequence,
             heartbeatMs: 5_000,
             tablesVersion: 0,
+            returnWithinMs: 0,
           }
           manager.send({ message: 'heartbeatAck', heartbeatAck })
         } else if (message.message === 'report') {

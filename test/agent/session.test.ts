@@ -201,7 +201,7 @@ t.test('a session ends after three periods without a message', async t => {
       const { sequence } = message.heartbeat
       one.manager.send({
         message: 'heartbeatAck',
-        heartbeatAck: { sequence, heartbeatMs: 1_000, tablesVersion: 0 },
+        heartbeatAck: { sequence, heartbeatMs: 1_000, tablesVersion: 0, returnWithinMs: 0 },
       })
     })
   }
@@ -224,7 +224,7 @@ t.test('an agent that was suspended reads what waits before it gives the manager
   suspendedMs = 10_000
   on.dialled[0]?.manager.send({
     message: 'heartbeatAck',
-    heartbeatAck: { sequence: 0, heartbeatMs: 1_000, tablesVersion: 0 },
+    heartbeatAck: { sequence: 0, heartbeatMs: 1_000, tablesVersion: 0, returnWithinMs: 0 },
   })
   // Timers fire before the message is read.
   on.clock.advance(600)
@@ -268,7 +268,7 @@ t.test('the heartbeat period that a manager sends applies at once', async t => {
       const { sequence } = message.heartbeat
       one.manager.send({
         message: 'heartbeatAck',
-        heartbeatAck: { sequence, heartbeatMs: 200, tablesVersion: 0 },
+        heartbeatAck: { sequence, heartbeatMs: 200, tablesVersion: 0, returnWithinMs: 0 },
       })
     })
   }

@@ -14,6 +14,7 @@ import {
   updated,
   volumesOf,
 } from '../../admission/service.ts'
+import type { Tx } from '../../state/store/types.ts'
 import { checkVolumes } from '../../volumes/admission.ts'
 import { atRevision, checkedMessage } from '../../revisions/restore.ts'
 import { learnVolumes } from '../../volumes/found.ts'
@@ -31,11 +32,12 @@ interface ServiceAnswer {
 /**
  * Adds defaults, validates, and writes the service in one transaction. The orchestrator then
  * creates its tasks.
+ * @param commit runs the transaction while nothing changes the objects that it only reads
  */
 export async function createService(
   deps: ControlDeps,
   request: { readonly spec: ServiceSpec | null; readonly message?: string },
-  author: string,
+  commit: (write: (tx: Tx) => void) => Promise<void>,
 ): Promise<ServiceAnswer> {
   const asked = completedService(requireSpec(request.spec, 'service create'))
   const message = checkedMessage(request.message)
@@ -43,18 +45,15 @@ export async function createService(
   const nowMs = deps.clock.now()
   const images = await builtImages(deps, [asked])
   await learnVolumes(deps, volumesOf(asked))
-  await deps.store.update(
-    tx => {
-      checkFormat(tx, asked)
-      const spec = withImageId(resolveReferences(tx, asked), null, images)
-      checkPorts(tx, spec, '')
-      checkVolumes(tx, spec)
-      checkJoined(tx, spec)
-      checkOrder(tx, spec)
-      tx.create('service', newService(id, spec, nowMs, message))
-    },
-    { author },
-  )
+  await commit(tx => {
+    checkFormat(tx, asked)
+    const spec = withImageId(resolveReferences(tx, asked), null, images)
+    checkPorts(tx, spec, '')
+    checkVolumes(tx, spec)
+    checkJoined(tx, spec)
+    checkOrder(tx, spec)
+    tx.create('service', newService(id, spec, nowMs, message))
+  })
   return answer(deps, id)
 }
 

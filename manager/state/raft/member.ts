@@ -68,6 +68,12 @@ export interface RaftMemberOptions {
   readonly snapshotEntries?: number
 }
 
+/**
+ * Time for which each node may keep a leader from sending heartbeats, when all answer at once. It
+ * matters above 500 nodes, whose return to another leader would cost far more than the wait.
+ */
+const SILENCE_MS_A_NODE = 1
+
 /** A manager's Raft node with its connections to other members and the replicated store. */
 export class RaftMember {
   readonly store: MemoryStore
@@ -140,6 +146,7 @@ export class RaftMember {
           ...nodeOptions(options),
           stateMachine: new StoreStateMachine(store, clock),
           send: messages => transport.send(messages),
+          expectedSilenceMs: () => store.counts().node * SILENCE_MS_A_NODE,
           onChange: changed,
         },
         begin ? { bootstrap: [self] } : {},

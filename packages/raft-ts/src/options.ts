@@ -117,6 +117,12 @@ export interface RaftNodeOptions {
    */
   readonly electionTimeoutMs?: number
   /**
+   * Returns the longest silence of a working leader that the application expects now, for example
+   * from the size of its state. Members wait twice as long, at most four election timeouts. A
+   * broken connection is still noticed at once. Default: only silences that have occurred count.
+   */
+  readonly expectedSilenceMs?: () => number
+  /**
    * Before it raises the term, a candidate asks whether it could win (raft thesis §9.6). So a
    * returning member does not depose the leader. Default true.
    */

@@ -2,7 +2,7 @@ import { checkTimings } from './checks.ts'
 import { RaftError } from './errors.ts'
 import type { RaftNodeOptions, RaftStatus } from './options.ts'
 
-type Optional = 'clusterId' | 'log' | 'encrypt' | 'onChange' | 'metrics'
+type Optional = 'expectedSilenceMs' | 'clusterId' | 'log' | 'encrypt' | 'onChange' | 'metrics'
 
 /** The options with all defaults. */
 export type Settings = Required<Omit<RaftNodeOptions, Optional>> &

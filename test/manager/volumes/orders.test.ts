@@ -99,7 +99,9 @@ class Order {
     await this.#create(volumes)
     for (let services = 1 + below(this.#random, 2); services > 0; services--) {
       const spec = this.#service(volumes, this.#name('stack'))
-      const { service } = await createService(this.#deps, { spec }, AUTHOR)
+      const { service } = await createService(this.#deps, { spec }, write =>
+        this.#deps.store.update(write, { author: AUTHOR }),
+      )
       this.#present.push(() => removeService(this.#deps, { id: service.id }, AUTHOR))
     }
   }

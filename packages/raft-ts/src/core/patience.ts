@@ -42,6 +42,11 @@ export class Patience {
       this.#longestMs = Math.max(this.#longestMs, silentMs)
   }
 
+  /** Counts a silence that may occur like one that has. */
+  expect(silentMs: number): void {
+    this.heardAfter(Math.min(silentMs, (MAX_FACTOR * this.#electionTimeoutMs) / MARGIN))
+  }
+
   passed(elapsedMs: number): void {
     this.#longestMs *= 0.5 ** (elapsedMs / (HALF_LIFE * this.#electionTimeoutMs))
   }

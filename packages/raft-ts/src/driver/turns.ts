@@ -183,6 +183,7 @@ export class Turns {
     // Count only the time since the leader's last message, and at most a limited part of a pause of
     // this process, so that messages that arrived meanwhile can be read first.
     const countedMs = Math.min(elapsedMs, leadership.silentMs(), electionTimeoutMs / 2)
+    raft.state.patience.expect(settings.expectedSilenceMs?.() ?? 0)
     leadership.tick(countedMs, this.#sinceClockMs())
     // Under load the next append already contains the commit index. Otherwise it must be sent
     // separately.

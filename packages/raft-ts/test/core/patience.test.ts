@@ -16,6 +16,13 @@ t.test('the factor', async t => {
     for (const silentMs of [20, 90, 30]) patience.heardAfter(silentMs)
     t.equal(patience.factor, 1.8)
   })
+  t.test('allows twice an expected silence, up to the maximum', async t => {
+    const patience = new Patience(100)
+    patience.expect(150)
+    t.equal(patience.factor, 3)
+    patience.expect(9_000)
+    t.equal(patience.factor, 4)
+  })
   t.test('has a maximum', async t => {
     const patience = new Patience(100)
     patience.heardAfter(300)
