@@ -104,7 +104,7 @@ export class TableJournal {
     const changedMs = this.#changedMs
     if (changedMs === Infinity) return
     const leftMs = changedMs + endpointsDelayMs(this.#tables) - this.#deps.clock.monotonic()
-    if (leftMs > 0) return this.#wholeLoop.triggerIn(leftMs)
+    if (leftMs > 0) return this.#wholeLoop.triggerIn(Math.ceil(leftMs))
     this.#changedMs = Infinity
     try {
       await this.#saveWhole()

@@ -156,7 +156,7 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
   const takeBackGateways = async (writer: LoopWriter): Promise<number | undefined> => {
     const nowMs = clock.now()
     const restMs = examinedMs + EXAMINE_MS - clock.monotonic()
-    if (restMs > 0) return nowMs + restMs
+    if (restMs > 0) return nowMs + Math.ceil(restMs)
     examinedMs = clock.monotonic()
     const due = new Map<string, string[]>()
     const seen = new Set<string>()

@@ -1,5 +1,5 @@
 import type { EndpointEntry } from '../../proto/index.ts'
-import { type Edit, edited } from '../../services/net/endpoint-list.ts'
+import { type Edit, edited, endpointOf } from '../../services/net/endpoint-list.ts'
 import { hasSameFacts } from '../../services/net/table-patch.ts'
 
 export interface EndpointRow {
@@ -52,10 +52,16 @@ export class EndpointRows {
       const entry = before && row && sameEntry(before, row.entry) ? before : row?.entry
       this.#put(address, row && entry && { entry, ownerId: row.ownerId })
       if (entry === before) continue
-      if (before && before.taskId !== entry?.taskId) gone.push({ taskId: before.taskId })
+      if (before && before.taskId !== entry?.taskId && this.#lists(before))
+        gone.push({ taskId: before.taskId })
       if (entry) added.push({ taskId: entry.taskId, entry })
     }
     if (gone.length + added.length > 0) this.#sorted = edited(this.#sorted, gone.concat(added))
+  }
+
+  /** False when an earlier update has listed the task with another address. */
+  #lists({ taskId, address }: EndpointEntry): boolean {
+    return endpointOf(this.#sorted, taskId)?.address === address
   }
 
   #put(address: string, row: EndpointRow | undefined): void {

@@ -7,13 +7,15 @@ import t from 'tap'
 import { applyNetworks, hasSums, NO_TABLES } from '../../../agent/tables/tables.ts'
 import { EMPTY_SET, isLive, type NodeSet } from '../../../manager/dispatcher/assignments.ts'
 import { assignmentsOf, completeSet, resumedSet } from '../../../manager/dispatcher/diff.ts'
+import { EndpointRows } from '../../../manager/dispatcher/endpoint-rows.ts'
 import { networkTable } from '../../../manager/dispatcher/network-table.ts'
 import { Resumption } from '../../../manager/dispatcher/resumption.ts'
 import { TableChanges } from '../../../manager/dispatcher/table-changes.ts'
 import { NetworkTables } from '../../../manager/dispatcher/tables.ts'
 import { createMemoryStore } from '../../../manager/state/store/memory-proposer.ts'
 import type { ReadTx, Store, Tx } from '../../../manager/state/store/types.ts'
-import { type NetworkTable, NodeState, TaskState } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { type NetworkTable, NodeState, TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
@@ -237,4 +239,12 @@ t.test('a node that connects from another port changes no table', async t => {
     })
   t.same(concerned('127.0.0.1:2'), [])
   t.same(concerned('127.0.0.2:1'), ['network-x'])
+})
+
+t.test('a task keeps its endpoint when its new address is noticed before the old one', async t => {
+  const at = (address: string) => make(v1.EndpointEntry, { taskId: 'a', address })
+  const rows = new EndpointRows([at('10.0.0.1')])
+  rows.update(['10.0.0.2'], () => ({ entry: at('10.0.0.2'), ownerId: '' }))
+  rows.update(['10.0.0.1'], () => undefined)
+  t.same(rows.entries, [at('10.0.0.2')])
 })
