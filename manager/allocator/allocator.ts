@@ -31,7 +31,10 @@ const EXAMINE_MS = 1_000
 export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
   const { store, clock, random, registry } = deps
   const waiting = new Set<string>()
-  /** When a gateway became unused, by "network/address" (Unix ms). */
+  /**
+   * When a gateway became unused, by "network/address". Monotonic ms: a node without a gateway is
+   * not waited for when a task is withdrawn, so a clock that jumps must not release it early.
+   */
   const idle = new Map<string, number>()
   let everything = true
   /** When the gateways were examined last, monotonic ms. */
@@ -154,10 +157,10 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
   }
 
   const takeBackGateways = async (writer: LoopWriter): Promise<number | undefined> => {
-    const nowMs = clock.now()
-    const restMs = examinedMs + EXAMINE_MS - clock.monotonic()
-    if (restMs > 0) return nowMs + Math.ceil(restMs)
-    examinedMs = clock.monotonic()
+    const nowMs = clock.monotonic()
+    const wallTimeOf = (dueMs: number): number => clock.now() + Math.ceil(dueMs - nowMs)
+    if (nowMs < examinedMs + EXAMINE_MS) return wallTimeOf(examinedMs + EXAMINE_MS)
+    examinedMs = nowMs
     const due = new Map<string, string[]>()
     const seen = new Set<string>()
     store.view(tx => {
@@ -177,7 +180,9 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       change: (tx, _, [id, idleAddresses]) => returnGateways(tx, id, idleAddresses),
     })
     for await (const _ of writer.write([...due], work)) continue
-    return idle.size === 0 ? undefined : Math.min(...idle.values()) + GATEWAY_IDLE_MS + 1
+    return idle.size === 0
+      ? undefined
+      : wallTimeOf(Math.min(...idle.values()) + GATEWAY_IDLE_MS + 1)
   }
 
   return new Reconciler(deps, {

@@ -5,7 +5,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a release does not wait for any node',
     budget: 20,
-    found: 1,
+    found: 2,
     edits: [
       edit(
         'manager/orchestrator/leaving.ts',
@@ -17,7 +17,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a busy node is waited for no longer than one that is away',
     budget: 50,
-    found: 20,
+    found: 3,
     edits: [
       edit(
         'manager/orchestrator/leaving.ts',
@@ -29,7 +29,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a table counts as applied as soon as it is sent',
     budget: 20,
-    found: 1,
+    found: 2,
     edits: [
       edit(
         'manager/dispatcher/session.ts',
@@ -82,7 +82,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a table keeps the old state of a task',
     budget: 20,
-    found: 1,
+    found: 3,
     edits: [
       edit(
         'services/net/table-patch.ts',
@@ -94,7 +94,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a task that leaves is still sent connections',
     budget: 20,
-    found: 1,
+    found: 2,
     edits: [
       edit(
         'agent/network/plan/balance.ts',

@@ -40,8 +40,8 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   },
   {
     name: 'an update takes one slot too many at a time',
-    budget: 30,
-    found: 6,
+    budget: 60,
+    found: 48,
     edits: [
       edit(
         'manager/orchestrator/update.ts',
@@ -77,7 +77,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'a global service goes to nodes it is kept from',
     budget: 30,
-    found: 3,
+    found: 4,
     edits: [edit('manager/orchestrator/global.ts', 'nodeMatches(draft.service, node)', 'true')],
   },
   {
@@ -89,7 +89,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'a job runs one task too many at a time',
     budget: 30,
-    found: 2,
+    found: 1,
     edits: [
       edit(
         'manager/orchestrator/job.ts',

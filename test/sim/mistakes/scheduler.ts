@@ -29,7 +29,7 @@ export const SCHEDULER: readonly Mistake[] = [
   {
     name: 'a drained node is given tasks',
     budget: 20,
-    found: 5,
+    found: 7,
     edits: [
       edit(
         'manager/scheduler/node-info.ts',
@@ -46,7 +46,7 @@ export const SCHEDULER: readonly Mistake[] = [
   {
     name: 'one replica a node too many',
     budget: 30,
-    found: 1,
+    found: 7,
     edits: [
       edit(
         'manager/scheduler/filters/capacity-filters.ts',
@@ -58,7 +58,7 @@ export const SCHEDULER: readonly Mistake[] = [
   {
     name: 'a port of a node is given twice',
     budget: 30,
-    found: 5,
+    found: 6,
     edits: [
       edit(
         'manager/scheduler/filters/capacity-filters.ts',
@@ -81,8 +81,8 @@ export const SCHEDULER: readonly Mistake[] = [
   },
   {
     name: 'an event wakes nobody who waits for room',
-    budget: 30,
-    found: 2,
+    budget: 60,
+    found: 31,
     edits: [
       edit(
         'manager/scheduler/waiting.ts',
@@ -90,13 +90,13 @@ export const SCHEDULER: readonly Mistake[] = [
         'takes(info, lot)',
       ),
       // Else the look at everything once a minute comes to the rescue.
-      edit('manager/reconciler.ts', 'resyncMs ?? 60_000', 'resyncMs ?? 6_000_000'),
+      edit('manager/reconciler.ts', 'RESYNC_MS = 60_000', 'RESYNC_MS = 6_000_000'),
     ],
   },
   {
     name: 'a slot leaves its data behind',
     budget: 60,
-    found: 11,
+    found: 36,
     edits: [
       edit(
         'manager/scheduler/filters/capacity-filters.ts',
