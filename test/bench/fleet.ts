@@ -88,7 +88,9 @@ function rows(size: Size, raft: readonly Figures[], etcd: readonly Figures[]): r
     row(`${lostNodes} nodes lost, all their tasks running elsewhere`, 's', f => f.lost),
     row('leader killed under load, next write accepted', 's', f => f.nextWrite, { most: 1.5 }),
     row('  all sessions back', 's', f => f.back),
-    row('sessions lost because a manager was busy', 'times', f => f.sessionsLost, { most: 0 }),
+    row('sessions lost beside those of the killed leader', 'times', f => f.sessionsLost, {
+      most: 0,
+    }),
     row('memory of a manager at rest', 'MB', f => f.restBytes / MB),
     row('  at most', 'MB', f => f.peakBytes / MB, { most: 1_500 }),
     row('share of a core that a manager needs at rest', '%', f => f.restCpu * 100, { most: 5 }),
