@@ -29,6 +29,7 @@ import { Ability, CHECK_MS as ABILITY_MS, type NodeProblem } from './ability.ts'
 import { Remotes } from './remotes.ts'
 import { Reporter } from './reporter.ts'
 import { SessionLoop, type SessionStatus } from './session-loop.ts'
+import { SpareConnections, type SpareConnectionsDeps } from './spare-connections.ts'
 import { Storage } from './storage.ts'
 import { StreamServer, type StreamServerDeps } from './streams.ts'
 import { SAMPLE_MS } from './usage/course.ts'
@@ -83,6 +84,8 @@ export interface AgentDeps {
   readonly managers: readonly string[]
   /** Opens a session with a manager. */
   connect(address: string): Duplex<ManagerMessage, AgentMessage>
+  /** Without it the agent connects to a manager only for a session. */
+  readonly keepConnected?: SpareConnectionsDeps['keepConnected']
   /** Opens a stream to the manager that requested it. */
   openStream(address: string): Duplex<StreamFrame, StreamFrame>
   /** Returns problems of the host besides the engine. Default: none. */
@@ -120,6 +123,7 @@ export class Agent {
   readonly #session: SessionLoop
   readonly #reporter: Reporter
   readonly #remotes: Remotes
+  readonly #spares: SpareConnections
   readonly #objects: ObjectStore
   readonly #streams: StreamServer
   readonly #describeLoop: Loop
@@ -141,6 +145,7 @@ export class Agent {
     this.#objects = new ObjectStore(nodeId)
     metrics.watchStatusQueue(deps.registry, () => this.#reporter.queueLength)
     this.#remotes = new Remotes({ ...deps, path: `${stateDir}/managers`, addresses: deps.managers })
+    this.#spares = new SpareConnections({ ...deps, remotes: this.#remotes })
     this.#worker = new Worker({
       ...deps,
       storage: new Storage({ fs, log, dir: stateDir }),
@@ -168,6 +173,7 @@ export class Agent {
     this.#session = new SessionLoop({
       ...deps,
       remotes: this.#remotes,
+      spares: this.#spares,
       connect: address => deps.connect(address),
       description: () => (this.#introducedAs = this.#description),
       opened: send => this.#opened(send),
@@ -233,6 +239,7 @@ export class Agent {
     const { clock, log } = this.#deps
     const ended = Promise.all([
       this.#session.stop('the agent stops'),
+      this.#spares.stop(),
       this.#describeLoop.stop(),
       this.#abilityLoop.stop(),
       this.#ackLoop.stop(),

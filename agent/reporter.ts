@@ -1,20 +1,14 @@
-import { type AgentMessage, type Task, TaskState, type TaskStatus } from '../proto/index.ts'
+import type { AgentMessage, Task, TaskStatus } from '../proto/index.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { isSameStatus } from '../services/model/task-fields.ts'
+import { ReportDelays } from './report-delays.ts'
 
 /** Maximum number of reports in a batch. */
 const MAX_BATCH = 500
 /** Maximum number of batches without an acknowledgement. */
 const MAX_UNACKED = 4
-/** Changes within this time share one message … */
-const BATCH_MS = 3
-/** … and continuous changes cause one message in this time (Swarm's `maxBatchInterval`). */
+/** Continuous changes cause one message in this time (Swarm's `maxBatchInterval`). */
 const PERIOD_MS = 100
-/**
- * Maximum delay of a transient state. It waits to share a message with more important ones, since
- * each message causes a write on all managers.
- */
-const PASSING_MS = 1_000
 
 type Send = (message: AgentMessage) => void
 
@@ -31,6 +25,9 @@ export class Reporter {
   /** Tasks whose latest status was not sent yet. */
   readonly #unsent = new Set<string>()
   readonly #unacked = new Map<number, ReadonlyMap<string, TaskStatus>>()
+  readonly #delays = new ReportDelays()
+  /** Whether unsent statuses wait for an acknowledgement instead of their time. */
+  #isOverdue = false
   #sequence = 0
   #sentMs = -Infinity
   #timer: { readonly dueMs: number; cancel(): void } | undefined
@@ -51,13 +48,19 @@ export class Reporter {
     if (!task.status) return
     this.#newest.set(task.id, task.status)
     this.#unsent.add(task.id)
-    this.#schedule(isUrgent(task, task.status) ? BATCH_MS : PASSING_MS)
+    this.#schedule(this.#delays.delayMs(task, task.status))
+  }
+
+  /** Lets statuses that will soon be replaced wait this long, as a busy leader asks. */
+  slowDown(ms: number): void {
+    this.#delays.ask(ms)
   }
 
   /** Stops reporting a task that left this node. */
   forget(taskId: string): void {
     this.#newest.delete(taskId)
     this.#unsent.delete(taskId)
+    this.#delays.forget(taskId)
   }
 
   /** Starts reporting to a new session. Statuses without an acknowledgement are sent again. */
@@ -92,7 +95,7 @@ export class Reporter {
 
   /** Records that a manager has stored the batch `sequence`. */
   acknowledge(sequence: number): void {
-    if (this.#unacked.delete(sequence)) this.#flush()
+    if (this.#unacked.delete(sequence) && this.#isOverdue) this.#flush()
   }
 
   #schedule(withinMs: number): void {
@@ -101,10 +104,7 @@ export class Reporter {
     const dueMs = Math.max(nowMs + withinMs, this.#sentMs + PERIOD_MS)
     if (this.#timer && this.#timer.dueMs <= dueMs) return
     this.#cancelTimer()
-    const cancel = this.#clock.after(dueMs - nowMs, () => {
-      this.#timer = undefined
-      this.#flush()
-    })
+    const cancel = this.#clock.after(dueMs - nowMs, () => this.#flush())
     this.#timer = { dueMs, cancel }
   }
 
@@ -114,6 +114,7 @@ export class Reporter {
   }
 
   #flush(): void {
+    this.#cancelTimer()
     while (this.#send && this.#unsent.size > 0 && this.#unacked.size < MAX_UNACKED) {
       const batch = new Map<string, TaskStatus>()
       for (const taskId of this.#unsent) {
@@ -128,12 +129,6 @@ export class Reporter {
       const tasks = [...batch].map(([taskId, status]) => ({ taskId, status }))
       this.#send({ message: 'report', report: { sequence: this.#sequence, tasks } })
     }
+    this.#isOverdue = this.#unsent.size > 0
   }
-}
-
-/**
- * Whether a status is urgent: the task has reached its desired state, has ended, or has an error.
- */
-function isUrgent({ desiredState }: Task, { state, error }: TaskStatus): boolean {
-  return state >= Math.min(desiredState, TaskState.RUNNING) || error !== ''
 }

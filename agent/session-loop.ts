@@ -17,8 +17,6 @@ export interface SessionLoopDeps extends SessionDeps {
   readonly random: Random
   /** Opens a session with the manager at `address`. Errors end the duplex. */
   connect(address: string): Duplex<ManagerMessage, AgentMessage>
-  /** Whether the node returns to a new leader before its turn. */
-  isUrgent(): boolean
   /** Called when an opened session has ended. */
   closed(): void
 }

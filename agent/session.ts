@@ -15,6 +15,7 @@ import { StatusError, hasCode, messageOf } from '../runtime/errors.ts'
 import type { Log } from '../runtime/log.ts'
 import type { AgentMetrics, SessionFailure } from './metrics.ts'
 import type { Remotes } from './remotes.ts'
+import type { SpareConnections } from './spare-connections.ts'
 
 /** Maximum time for a manager's answer to the first message (Swarm row DP-15) … */
 const WELCOME_MS = 5_000
@@ -30,6 +31,12 @@ const RETURNS = 10
 const TURN_MS = 60_000
 /** Number of heartbeat periods without any message after which a session ends (row DP-03). */
 const MISSED_PERIODS = 3
+/**
+ * From this period on, a heartbeat needs no answer when the one before it got one. The leader of so
+ * large a cluster saves a quarter of its work at rest, and has one period for an answer instead of
+ * two.
+ */
+const LONG_PERIOD_MS = 4_000
 /** Maximum number of unsent messages. More means that the manager does not read. */
 const MAX_BACKLOG = 5_000
 const PROTOCOL = 1
@@ -46,10 +53,13 @@ export interface SessionDeps {
   readonly log: Log
   readonly metrics: AgentMetrics
   readonly remotes: Remotes
+  readonly spares: Pick<SpareConnections, 'sized' | 'managersChanged'>
   /** The node's description for the first message. */
   description(): NodeDescription
   /** The endpoint tables that the session need not repeat. */
   knownTables(): KnownTables | undefined
+  /** Whether the node's tasks depend on its lease, which messages of the leader renew. */
+  isUrgent(): boolean
   /** Called when the session is open. `send` works until it ends. */
   opened(send: (message: AgentMessage) => void): void
   /**
@@ -90,6 +100,8 @@ export class Session {
   #returnWithinMs = 0
   #sequence = 0
   #sentMs = 0
+  /** Whether the last heartbeat was acknowledged. */
+  #isAnswered = false
   /** Time of the last message of any kind. */
   #heardMs = 0
   #heartbeatDueMs = 0
@@ -253,14 +265,18 @@ export class Session {
   #beat(nowMs: number): void {
     this.#sequence += 1
     this.#sentMs = nowMs
-    this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence } })
+    const needsNoAck =
+      this.#isAnswered && this.#heartbeatMs >= LONG_PERIOD_MS && !this.#deps.isUrgent()
+    this.#isAnswered = false
+    this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck } })
   }
 
   #acknowledged({ sequence, heartbeatMs, tablesVersion, returnWithinMs }: HeartbeatAck): void {
     this.#returnWithinMs = returnWithinMs || this.#returnWithinMs
+    this.#deps.spares.sized(this.#returnWithinMs)
     this.#deps.acknowledged(tablesVersion)
-    if (sequence === this.#sequence)
-      this.#deps.metrics.heartbeat((this.#heardMs - this.#sentMs) / 1_000)
+    this.#isAnswered = sequence === this.#sequence
+    if (this.#isAnswered) this.#deps.metrics.heartbeat((this.#heardMs - this.#sentMs) / 1_000)
     if (heartbeatMs > 0 && heartbeatMs !== this.#heartbeatMs) {
       this.#heartbeatMs = Math.max(MIN_HEARTBEAT_MS, heartbeatMs)
       this.#scheduleHeartbeat()
@@ -268,7 +284,8 @@ export class Session {
   }
 
   #managers(addresses: readonly string[]): void {
-    const { remotes, log } = this.#deps
+    const { remotes, spares, log } = this.#deps
+    spares.managersChanged(this.#returnWithinMs)
     remotes
       .replace(addresses)
       .catch((error: unknown) =>

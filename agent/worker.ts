@@ -160,6 +160,7 @@ export class Worker {
       return false
     }
     this.#revision = revision
+    this.#deps.reporter.slowDown(assignments.reportWithinMs)
     this.#deps.objects.apply(assignments)
     this.#applyNetworks(tables, revision)
     for (const task of assignments.tasks) this.#assign(task)
@@ -242,10 +243,11 @@ export class Worker {
   }
 
   #add(task: Task): TaskManager {
-    const { executor, objects, log, metrics } = this.#deps
+    const { clock, random, executor, objects, log, metrics } = this.#deps
     this.#macs.note(task)
     const manager = new TaskManager(task, {
-      ...this.#deps,
+      clock,
+      random,
       log: log.child({ task_id: task.id, service: task.serviceName }),
       controller: executor.controller(task, objects),
       waitsFor: () => this.#obstacleOf(task),

@@ -31,12 +31,12 @@ const SKIPPED: ReadonlySet<string> = new Set(['spec', 'previousSpec', 'meta', 'd
  */
 export function withoutFuture<T extends object>(object: T, nowMs: number): T {
   let corrected: Record<string, unknown> | undefined
-  for (const [key, value] of Object.entries(object)) {
-    if (SKIPPED.has(key)) continue
+  for (const key in object) {
+    const value = object[key]
     let now: unknown = value
     if (typeof value === 'number') {
-      if (PAST_TIMES.has(key) && value > nowMs + CLOCK_TOLERANCE_MS) now = nowMs
-    } else if (typeof value === 'object' && value !== null && !isList(value))
+      if (value > nowMs + CLOCK_TOLERANCE_MS && PAST_TIMES.has(key)) now = nowMs
+    } else if (typeof value === 'object' && value !== null && !isList(value) && !SKIPPED.has(key))
       now = withoutFuture(value, nowMs)
     if (now === value) continue
     corrected ??= { ...object } as Record<string, unknown>

@@ -1,3 +1,4 @@
+import { filterInSlices } from '../runtime/pace.ts'
 import type { LoopDeps, LeaderLoop } from './loop.ts'
 import type { LoopWriter, Work } from './loop-writer.ts'
 import { CLOCK_TOLERANCE_MS, withoutFuture } from './past-times.ts'
@@ -42,14 +43,12 @@ export function timekeeper(deps: LoopDeps): LeaderLoop {
     const isRight = highestMs !== undefined && offsetMs() > highestMs - CLOCK_TOLERANCE_MS
     if (isRight && ++periods % FULL_PERIODS !== 0) return
     highestMs = offsetMs()
-    const early = store.view(tx =>
-      KINDS.flatMap(kind =>
-        tx
-          .list(kind)
-          .filter(object => withoutFuture(object, nowMs) !== object)
-          .map(({ id }): Subject => ({ kind, id })),
-      ),
-    )
+    const early: Subject[] = []
+    for (const kind of KINDS) {
+      const objects = store.view(tx => tx.list(kind))
+      const found = await filterInSlices(clock, objects, one => withoutFuture(one, nowMs) !== one)
+      for (const { id } of found) early.push({ kind, id })
+    }
     for await (const _ of writer.write(early, work)) continue
     if (early.length === 0 && (isRight || isFirst)) return
     log.warn('the clock has been set back, or an earlier leader was ahead; waits are corrected', {

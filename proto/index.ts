@@ -191,6 +191,7 @@ export type AgentMessage = PlainOf<V1['AgentMessage']>
 export type ManagerMessage = PlainOf<V1['ManagerMessage']>
 export type Assignments = PlainOf<V1['Assignments']>
 export type KnownTables = PlainOf<V1['KnownTables']>
+export type Heartbeat = PlainOf<V1['Heartbeat']>
 export type HeartbeatAck = PlainOf<V1['HeartbeatAck']>
 export type NetworkTable = PlainOf<V1['NetworkTable']>
 export type EndpointEntry = PlainOf<V1['EndpointEntry']>

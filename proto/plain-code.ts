@@ -127,7 +127,7 @@ function casesOf(field: protobuf.Field): readonly string[] {
 function taken(field: protobuf.Field): string {
   const at = `o.${field.name}`
   if (field instanceof protobuf.MapField)
-    return `p.readEntry(${at}, r, r => ${readOf(field)}, ${defaultOf(field, true)})`
+    return `${at} = p.withEntry(${at}, r, r => ${readOf(field)}, ${defaultOf(field, true)})`
   if (field.repeated) return `${at} = p.added(${at}, ${readOf(field)})`
   const union = unionOf(field)
   const choice = union ? `p.choose(o, '${union}', '${field.name}'); ` : ''
@@ -205,8 +205,8 @@ function unionOf({ partOf }: protobuf.Field): string | undefined {
 }
 
 function defaultOf(field: protobuf.Field, ofItem = false): string {
-  if (!ofItem && field instanceof protobuf.MapField) return '{}'
-  if (!ofItem && field.repeated) return '[]'
+  if (!ofItem && field instanceof protobuf.MapField) return 'p.NO_ENTRIES'
+  if (!ofItem && field.repeated) return 'p.NO_ITEMS'
   if (field.resolvedType instanceof protobuf.Type) return 'null'
   return DEFAULTS[field.type] ?? '0'
 }

@@ -2,6 +2,12 @@
 import type { Reader } from 'protobufjs/minimal.js'
 
 export const NO_BYTES: Uint8Array = Buffer.alloc(0)
+/**
+ * Decoded messages share their empty lists and maps, of which a task has thirty. The list is not
+ * frozen, because V8 iterates over frozen ones slowly.
+ */
+export const NO_ITEMS: readonly never[] = []
+export const NO_ENTRIES: Readonly<Record<string, never>> = Object.freeze({})
 
 const KEY_TAG = (1 << 3) | 2
 const VALUE_FIELD = 2
@@ -99,13 +105,14 @@ export function packed(list: readonly number[], reader: Reader): readonly number
   return ended(reader, end, numbers)
 }
 
-/** Reads an entry of a map, which is encoded as a message with two fields. */
-export function readEntry(
-  map: Record<string, unknown>,
+/** Adds the next entry to a map. An entry is encoded as a message with two fields. */
+export function withEntry(
+  before: Record<string, unknown>,
   reader: Reader,
   read: (reader: Reader) => unknown,
   none: unknown,
-): void {
+): Record<string, unknown> {
+  const map = before === NO_ENTRIES ? {} : before
   const end = reach(reader)
   let key = ''
   let value = none
@@ -124,7 +131,7 @@ export function readEntry(
       writable: true,
     })
   else map[key] = value
-  ended(reader, end, map)
+  return ended(reader, end, map)
 }
 
 /** Selects a field of a oneof; the last one that arrives counts. */

@@ -72,7 +72,8 @@ export class TaskManager {
     this.#wasStopped = task.desiredState >= TaskState.SHUTDOWN
     this.#periods = new Periods(deps.clock)
     this.#periods.withdraw(task.leaving)
-    this.#loop = new Loop({ ...deps, name: 'task', pass: () => this.#pass() })
+    const { clock, random, log } = deps
+    this.#loop = new Loop({ name: 'task', clock, random, log, pass: () => this.#pass() })
   }
 
   /** The task with its latest status and desired state. */
@@ -238,7 +239,6 @@ export class TaskManager {
   async #act(action: Action): Promise<void> {
     const { clock, log, controller } = this.#deps
     const sinceMs = clock.monotonic()
-    const abort = new AbortController()
     this.#attempts += 1
     try {
       switch (action) {
@@ -249,9 +249,9 @@ export class TaskManager {
           await this.#refreshFiles()
           break
         case 'prepare':
-          this.#abortPrepare = abort
           if (this.#isFenced || this.#task.desiredState >= TaskState.SHUTDOWN) return
-          await controller.prepare(abort.signal)
+          this.#abortPrepare = new AbortController()
+          await controller.prepare(this.#abortPrepare.signal)
           this.#prepared = true
           break
         case 'start':
@@ -274,7 +274,7 @@ export class TaskManager {
       // Repeat an action that succeeds without any effect only after a pause.
       if (this.#attempts > MAX_ATTEMPTS) this.#retryDue = true
     } catch (thrown) {
-      if (abort.signal.aborted) return
+      if (this.#abortPrepare?.signal.aborted) return
       const error = toStatusError(thrown)
       log.warn('task action failed', { action, error: error.message, attempt: this.#attempts })
       if (worthRetrying(action, error, this.#attempts)) {

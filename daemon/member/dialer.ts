@@ -1,4 +1,5 @@
 import type * as grpc from '@grpc/grpc-js'
+import { connectivityState } from '@grpc/grpc-js'
 import { clientDuplex } from '../../proto/duplex.ts'
 import { clientFor, type Client } from '../../proto/grpc.ts'
 import { v1, type AgentMessage, type ManagerMessage, type StreamFrame } from '../../proto/index.ts'
@@ -32,7 +33,10 @@ const OPTIONS: grpc.ClientOptions = {
  */
 const SESSION_OPTIONS: grpc.ClientOptions = {
   ...OPTIONS,
-  'grpc.keepalive_time_ms': 60_000,
+  'grpc.keepalive_time_ms': 300_000,
+  'grpc.client_idle_timeout_ms': 2 ** 31 - 1,
+  // The agent opens the next session itself, so grpc-js need not keep copies of messages.
+  'grpc.enable_retries': 0,
   'grpc.keepalive_timeout_ms': 10_000,
   'grpc-node.flow_control_window': 2 * 1024 * 1024,
 }
@@ -55,6 +59,19 @@ export class Dialer {
     return clientDuplex(client.session() as never, ({ code }) => {
       if (code === 'DeadlineExceeded') this.#drop(client)
     })
+  }
+
+  /**
+   * Connects to these managers for a later session. Gives up other managers that cannot be reached,
+   * which grpc-js would dial every second.
+   */
+  keepConnected(addresses: readonly string[]): void {
+    const wanted = new Set<grpc.Client>(addresses.map(address => this.#dispatcher(address)))
+    for (const [key, client] of this.#clients) {
+      if (!key.startsWith('dispatcher ')) continue
+      const state = client.getChannel().getConnectivityState(wanted.has(client))
+      if (!wanted.has(client) && state !== connectivityState.READY) this.#drop(client)
+    }
   }
 
   /** Opens the stream that answers one request of the manager. */

@@ -144,6 +144,7 @@ export class Working {
       stateDir: agentDir(config.dataDir),
       managers: options.managers,
       connect: address => dialer.session(address),
+      keepConnected: addresses => dialer.keepConnected(addresses),
       openStream: address => dialer.stream(address),
       engineCall: (call, stream) =>
         serveEngineCall(call, stream, {

@@ -59,7 +59,7 @@ export function createRpcServer(clock: Clock = systemClock): grpc.Server {
     'grpc.max_concurrent_streams': 4_096,
     // Removes the connections of failed hosts. Heartbeats find a silent agent much earlier, and a
     // busy one may answer late. A ping costs as much as a heartbeat, so they are rare.
-    'grpc.keepalive_time_ms': 120_000,
+    'grpc.keepalive_time_ms': 300_000,
     'grpc.keepalive_timeout_ms': 20_000,
     // Channelz stays on although it is not used: without it grpc-js has no list of connections, and
     // forceShutdown() leaves them open.

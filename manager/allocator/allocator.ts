@@ -22,6 +22,8 @@ import { allocateTask } from './tasks.ts'
 
 /** Shortest time between two searches for unused gateways, which read the tasks of every node. */
 const EXAMINE_MS = 1_000
+/** The longest: the end of a task is no reason for a pass. */
+const EXAMINE_MAX_MS = GATEWAY_IDLE_MS / 2
 
 /**
  * Allocates subnets and VXLAN ids for networks, ports and virtual IPs for services, addresses for
@@ -156,7 +158,7 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       }
   }
 
-  const takeBackGateways = async (writer: LoopWriter): Promise<number | undefined> => {
+  const takeBackGateways = async (writer: LoopWriter): Promise<number> => {
     const nowMs = clock.monotonic()
     const wallTimeOf = (dueMs: number): number => clock.now() + Math.ceil(dueMs - nowMs)
     if (nowMs < examinedMs + EXAMINE_MS) return wallTimeOf(examinedMs + EXAMINE_MS)
@@ -180,14 +182,12 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       change: (tx, _, [id, idleAddresses]) => returnGateways(tx, id, idleAddresses),
     })
     for await (const _ of writer.write([...due], work)) continue
-    return idle.size === 0
-      ? undefined
-      : wallTimeOf(Math.min(...idle.values()) + GATEWAY_IDLE_MS + 1)
+    const releaseMs = Math.min(...idle.values()) + GATEWAY_IDLE_MS + 1
+    return wallTimeOf(Math.min(releaseMs, nowMs + EXAMINE_MAX_MS))
   }
 
   return new Reconciler(deps, {
     name: 'allocator',
-    resyncMs: GATEWAY_IDLE_MS / 2,
     notice,
     reset: () => {
       everything = true

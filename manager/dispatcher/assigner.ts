@@ -14,7 +14,7 @@ import {
   nodeSet,
   withPresentTables,
 } from './assignments.ts'
-import { Cadence } from './cadence.ts'
+import { Cadence, reportDelayMs } from './cadence.ts'
 import { Resumption } from './resumption.ts'
 import type { Roster } from './roster.ts'
 import { SentCounts } from './sent-counts.ts'
@@ -160,6 +160,7 @@ export class Assigner {
     const [patches, entries] = [new TableChanges(true), new TableChanges(false)]
     const delay = duration(registry, 'skein_dispatcher_assignment_delay_seconds', IO)
     const pace = new Pace(clock)
+    const reportWithinMs = reportDelayMs(this.#dirty.size)
     for (const nodeId of this.#waiting()) {
       const session = this.#roster.get(nodeId)
       if (session?.open && session.isBusy) continue
@@ -172,6 +173,7 @@ export class Assigner {
           shared: session.takesPatches ? patches : entries,
           kept: session.assigned ? undefined : this.#keptBy(tx, session),
           tablesVersion: this.#sentVersion,
+          reportWithinMs,
         }),
       )
       if (!changes) continue

@@ -15,6 +15,21 @@ const QUIET_MS = 0.05
 const PATIENCE_MS = 2
 const PATIENCE_MAX_MS = 4_000
 
+/** A leader stores the statuses of so many nodes without delay … */
+const FEW_NODES = 50
+/** … and lets them wait this long for each further one. */
+const REPORT_MS = 20
+const REPORT_MAX_MS = 2_000
+
+/**
+ * The time that a status of a new task may wait for the end of its monitoring period, so that the
+ * managers store one status instead of two.
+ * @param nodes number of nodes whose tasks change in one pass
+ */
+export function reportDelayMs(nodes: number): number {
+  return Math.min(REPORT_MAX_MS, Math.max(0, nodes - FEW_NODES) * REPORT_MS)
+}
+
 /** Times are monotonic ms. A change after a quiet time is sent at once. */
 export class Cadence {
   #restUntilMs = -Infinity

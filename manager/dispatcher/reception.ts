@@ -1,7 +1,13 @@
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
-import type { AgentMessage, ManagerMessage, Node, NodeDescription } from '../../proto/index.ts'
+import type {
+  AgentMessage,
+  Heartbeat,
+  ManagerMessage,
+  Node,
+  NodeDescription,
+} from '../../proto/index.ts'
 import type { LoopDeps } from '../loop.ts'
 import { SharedWrites } from '../state/store/shared-writes.ts'
 import type { Store } from '../state/store/types.ts'
@@ -126,14 +132,9 @@ export class Reception {
     const isHeartbeat = message.heartbeat !== null && message.heartbeat !== undefined
     this.#roster.heard(session.nodeId, isHeartbeat)
     switch (message.message) {
-      case 'heartbeat': {
-        const { sequence } = message.heartbeat
-        const { heartbeatMs, returnMs: returnWithinMs } = term.config()
-        this.#roster.ask(session.nodeId, heartbeatMs)
-        const tablesVersion = term.assigner.versionOf(session)
-        session.send({ heartbeatAck: { sequence, heartbeatMs, tablesVersion, returnWithinMs } })
+      case 'heartbeat':
+        this.#answer(term, session, message.heartbeat)
         break
-      }
       case 'report': {
         const { sequence, tasks } = message.report
         const ack = (): void => session.send({ reportAck: { sequence } })
@@ -158,6 +159,14 @@ export class Reception {
       case undefined:
         break
     }
+  }
+
+  #answer(term: Term, session: Session, { sequence, needsNoAck }: Heartbeat): void {
+    const { heartbeatMs, returnMs: returnWithinMs } = term.config()
+    if (needsNoAck && this.#roster.contact(session.nodeId)?.periodMs === heartbeatMs) return
+    this.#roster.ask(session.nodeId, heartbeatMs)
+    const tablesVersion = term.assigner.versionOf(session)
+    session.send({ heartbeatAck: { sequence, heartbeatMs, tablesVersion, returnWithinMs } })
   }
 
   /** Tells the agent that its turn will come if the registration takes long. */

@@ -44,6 +44,8 @@ export interface Delivery {
   readonly kept: Kept | undefined
   /** Version of the store whose changes the tables contain. */
   readonly tablesVersion: number
+  /** See Assignments.report_within_ms. */
+  readonly reportWithinMs: number
 }
 
 /** One agent's session, from its hello on. */
@@ -98,7 +100,7 @@ export class Session {
    * Sends the changes since the last call, or the complete assignments at first. Returns the sent
    * changes, if any.
    */
-  assign(set: NodeSet, { shared, kept, tablesVersion }: Delivery): Difference | undefined {
+  assign(set: NodeSet, { shared, kept, ...facts }: Delivery): Difference | undefined {
     const next = this.#revision + 1
     const changes = this.#sent
       ? difference(this.#sent, set, this.#revision, next, shared)
@@ -117,7 +119,7 @@ export class Session {
       this.#versions.set(networkId, [...versions, { revision: next, table }])
       this.#arrivals.sent(table)
     }
-    const own = { ...changes.own, tablesVersion }
+    const own = { ...changes.own, ...facts }
     const parts = changes.tables.map(({ message }) => message)
     const whole = wholeOf({ ...changes, own })
     this.#send(inParts(whole, [{ message: 'assignments', assignments: own }, ...parts]))

@@ -1,4 +1,4 @@
-import { NodeRole } from '../../proto/index.ts'
+import { type Node, NodeRole } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
@@ -33,6 +33,8 @@ export class RoleLoop implements LeaderLoop {
   readonly #loop: Loop
   readonly #writer: LoopWriter
   #unwatch: (() => void) | undefined
+  /** The nodes with a manager status; undefined after a change. Most passes follow none. */
+  #managers: readonly Node[] | undefined
 
   constructor(deps: LoopDeps, group: RaftGroup) {
     this.#deps = deps
@@ -46,8 +48,11 @@ export class RoleLoop implements LeaderLoop {
   }
 
   start(): void {
+    this.#managers = undefined
     this.#unwatch = this.#deps.store.watch(batch => {
-      if (batch.reset || batch.changes.some(change => change.kind === 'node')) this.#loop.trigger()
+      if (!batch.reset && !batch.changes.some(change => change.kind === 'node')) return
+      this.#managers = undefined
+      this.#loop.trigger()
     })
     this.#loop.trigger()
   }
@@ -70,7 +75,7 @@ export class RoleLoop implements LeaderLoop {
   }
 
   #decide(tx: ReadTx): readonly RoleChange[] {
-    const nodes = tx.list('node')
+    const nodes = (this.#managers ??= tx.list('node').filter(node => node.manager))
     return reconcileRoles({
       nodes,
       members: this.#group.members(),

@@ -73,6 +73,19 @@ t.test('a transitional state waits for more important ones', async t => {
   )
 })
 
+t.test('an acknowledgement does not hurry a status that may wait', async t => {
+  const clock = new SimClock()
+  const reporter = new Reporter(clock)
+  const sentMs: number[] = []
+  reporter.attach(() => sentMs.push(clock.monotonic()))
+  reporter.report(task('runs', ''))
+  clock.advance(10)
+  reporter.report(task('pulls', '', TaskState.PREPARING))
+  reporter.acknowledge(1)
+  clock.advance(2_000)
+  t.same(sentMs, [3, 1_010])
+})
+
 t.test('only a few messages are sent without an acknowledgement', async t => {
   const clock = new SimClock()
   const reporter = new Reporter(clock)

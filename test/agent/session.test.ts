@@ -50,6 +50,7 @@ function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
     log: silentLog,
     metrics: new AgentMetrics(new Registry()),
     remotes,
+    spares: { sized() {}, managersChanged() {} },
     connect: address => {
       const [agent, manager] = duplexPair<ManagerMessage, AgentMessage>()
       const one: Dialled = { address, atMs: clock.monotonic(), manager, received: [] }
@@ -212,6 +213,30 @@ t.test('a session ends after three periods without a message', async t => {
   t.equal(on.dialled.length, 1, 'two missing: it goes on')
   await advance(on.clock, 1_100, 50)
   t.equal(on.dialled.length, 2, 'three missing: it is over')
+})
+
+t.test('with long periods every second heartbeat needs an answer, with a lease each', async t => {
+  const asked = async (periodMs: number, isUrgent: boolean): Promise<readonly boolean[]> => {
+    const on = setUp()
+    const needs: boolean[] = []
+    on.behaviour.isUrgent = isUrgent
+    on.behaviour.onDial = ({ manager }) => {
+      manager.onMessage(({ heartbeat }) => {
+        if (!heartbeat) return
+        needs.push(!heartbeat.needsNoAck)
+        if (heartbeat.needsNoAck) return
+        manager.send(make(v1.ManagerMessage, { heartbeatAck: { sequence: heartbeat.sequence } }))
+      })
+      manager.send(welcome(periodMs))
+    }
+    on.session.start()
+    await advance(on.clock, 6.5 * periodMs, 100)
+    t.equal(on.dialled.length, 1)
+    return needs
+  }
+  t.same(await asked(4_000, false), [true, false, true, false, true, false])
+  t.same(await asked(4_000, true), Array(6).fill(true))
+  t.same(await asked(1_000, false), Array(6).fill(true))
 })
 
 t.test('an agent that was suspended reads what waits before it gives the manager up', async t => {

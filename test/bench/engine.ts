@@ -1,7 +1,13 @@
 // Observes both systems in the same way: through the APIs of the engines.
+import { cpus } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../lab/lab.ts'
 import { engineCall, onStart } from '../support/engine-api.ts'
 import { COMMAND, IMAGE } from './system.ts'
+
+const QUIET_MS = 300
+/** Cores that are busy on a quiet machine, at most. */
+const QUIET_CORES = 0.3
 
 /** Number of running containers on the hosts that have all the labels. */
 export async function countRunning(
@@ -37,6 +43,24 @@ export async function startWithoutManagers(hosts: readonly Host[], count: number
     ),
   )
   return seconds
+}
+
+/**
+ * Waits until the engines have no containers and the machine is quiet. Engines and the kernel clean
+ * up for seconds after the last container has stopped, which would delay the next measurement.
+ */
+export async function untilQuiet(hosts: readonly Host[]): Promise<void> {
+  const isEmpty = async (host: Host): Promise<boolean> =>
+    ((await engineCall(host, 'GET', '/containers/json?all=1')) as unknown[]).length === 0
+  await secondsUntil('removal', 300, async () =>
+    (await Promise.all(hosts.map(isEmpty))).every(Boolean),
+  )
+  const busyMs = (): number => cpus().reduce((sum, { times }) => sum + times.user + times.sys, 0)
+  await secondsUntil('a quiet machine', 60, async () => {
+    const beforeMs = busyMs()
+    await sleep(QUIET_MS)
+    return busyMs() - beforeMs < QUIET_CORES * QUIET_MS
+  })
 }
 
 /**

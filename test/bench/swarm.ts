@@ -4,7 +4,13 @@ import { readFileSync } from 'node:fs'
 import type { Lab } from '../lab/lab.ts'
 import { Cluster } from '../support/cluster.ts'
 import { dockerSwarm } from './docker-swarm.ts'
-import { countRunning, secondsToStart, secondsUntil, startWithoutManagers } from './engine.ts'
+import {
+  countRunning,
+  secondsToStart,
+  secondsUntil,
+  startWithoutManagers,
+  untilQuiet,
+} from './engine.ts'
 import type { Benchmark, Row } from './report.ts'
 import { skein } from './skein.ts'
 import { COMMAND, IMAGE, onLab, type System } from './system.ts'
@@ -87,6 +93,7 @@ async function measurePlain(
   log: (line: string) => void,
 ): Promise<void> {
   for (const [size, seconds] of into) {
+    await untilQuiet(lab.hosts)
     const taken = await startWithoutManagers(lab.hosts, size)
     seconds.push(taken)
     log(`  ${size} containers at the engines themselves: ${taken.toFixed(2)}`)
@@ -107,16 +114,13 @@ async function measure(
   for (const size of SIZES) {
     const name = `bench-${size}`
     const wanted = { count: size, label: system.label(name), limitS: 300 }
+    await untilQuiet(lab.hosts)
     const seconds = await secondsToStart(lab.hosts, wanted, () => system.create(name, size))
     note(`${size} replicas running`, seconds)
     if (size === 30) noteMemory(system, note)
     await system.remove(name)
-    await secondsUntil(
-      'removal',
-      300,
-      async () => (await countRunning(lab.hosts, system.label(name))) === 0,
-    )
   }
+  await untilQuiet(lab.hosts)
   if (isWhole) await failover(system, lab, note)
   return figures
 }

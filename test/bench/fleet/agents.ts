@@ -12,7 +12,7 @@ import { clientCredentials } from '../../../proto/tls.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { MemoryFs } from '../../../runtime/fs.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
-import { silentLog } from '../../../runtime/log.ts'
+import { type Log, silentLog } from '../../../runtime/log.ts'
 import { systemHostFiles } from '../../../runtime/host-files.ts'
 import { systemRandom } from '../../../runtime/random.ts'
 import { serveParent } from '../child.ts'
@@ -23,6 +23,8 @@ import { Link } from './link.ts'
 /** Nodes of one process that join at the same time. */
 const JOINING = 8
 const JOIN_LIMIT_MS = 60_000
+/** Reasons for the end of an open session. */
+const LOSSES = new Set(['heartbeat', 'closed', 'gap'])
 
 /** A node of the fleet. */
 export interface NodePlan {
@@ -58,8 +60,8 @@ export interface Count {
   readonly connected: number
   /** Running containers by the version of their service. */
   readonly running: Readonly<Record<string, number>>
-  /** Ended sessions and failed attempts, by reason. */
-  readonly failures: Readonly<Record<string, number>>
+  /** Sessions that ended after they were open, by their error. */
+  readonly ends: Readonly<Record<string, number>>
 }
 
 /** No containers are there to be measured. Samples have their usual size, without values. */
@@ -74,10 +76,19 @@ interface Member {
 
 type Joining = Extract<Question, { ask: 'join' }>
 
-const registry = new Registry()
-const metrics = new AgentMetrics(registry)
+const metrics = new AgentMetrics(new Registry())
 /** The agents whose hosts are not lost, by hostname. */
 const members = new Map<string, Member>()
+/** Number of sessions that ended after they were open, by the error that their agents logged. */
+const ends: Record<string, number> = {}
+const log: Log = {
+  ...silentLog,
+  warn(message, { reason, error } = {}) {
+    if (message !== 'session ended' || !LOSSES.has(String(reason))) return
+    const text = String(error).replaceAll(/\d+/g, 'N') || String(reason)
+    ends[text] = (ends[text] ?? 0) + 1
+  },
+}
 const engineSocket = serveEmptyEngine()
 
 serveParent<Question>(async question => {
@@ -133,7 +144,7 @@ async function start(
     clock: outOfStep(link),
     random: systemRandom,
     fs: new MemoryFs(),
-    log: silentLog,
+    log,
     registry: new Registry(),
     metrics,
     executor: engine,
@@ -142,6 +153,7 @@ async function start(
     stateDir: 'agent',
     managers,
     connect: address => link.carry(dialer.session(address)),
+    keepConnected: addresses => dialer.keepConnected(addresses),
     openStream: address => dialer.stream(address),
     engineCall: async (call, stream) =>
       serveEngineCall(call, stream, {
@@ -175,13 +187,10 @@ function outOfStep(link: Link): Clock {
   }
 }
 
-async function count(all: readonly Member[]): Promise<Count> {
+function count(all: readonly Member[]): Count {
   const running: Record<string, number> = {}
   for (const { engine } of all)
     for (const [version, number] of engine.running)
       running[version] = (running[version] ?? 0) + number
-  const name = 'skein_agent_session_failures_total'
-  const { values } = (await registry.getSingleMetric(name)?.get()) ?? { values: [] }
-  const failures = Object.fromEntries(values.map(({ labels, value }) => [labels['reason'], value]))
-  return { connected: all.filter(({ link }) => link.isOpen).length, running, failures }
+  return { connected: all.filter(({ link }) => link.isOpen).length, running, ends }
 }

@@ -88,7 +88,7 @@ export class Crowd {
     return {
       connected: sum(counts.map(count => count.connected)),
       running: summed(counts.map(count => count.running)),
-      failures: summed(counts.map(count => count.failures)),
+      ends: summed(counts.map(count => count.ends)),
     }
   }
 

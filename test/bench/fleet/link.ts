@@ -1,6 +1,7 @@
 // The sessions of one agent of the fleet, between its connection and the agent.
 import type { AgentMessage, ManagerMessage } from '../../../proto/index.ts'
 import type { Duplex } from '../../../runtime/duplex.ts'
+import { inTurn } from './turns.ts'
 
 type Session = Duplex<ManagerMessage, AgentMessage>
 
@@ -14,6 +15,8 @@ export class Link {
   isOpen = false
   /** A lost host is silent in both directions. */
   isLost = false
+  /** Number of messages that wait for their turn. */
+  #waiting = 0
 
   constructor(passesEndpoints: boolean) {
     this.passesEndpoints = passesEndpoints
@@ -34,13 +37,33 @@ export class Link {
       onMessage: listener =>
         inner.onMessage(message => {
           this.isOpen ||= message.message === 'welcome'
-          if (!this.isLost) listener(this.passesEndpoints ? message : withoutEndpoints(message))
+          this.#pass(this.passesEndpoints ? message : withoutEndpoints(message), listener)
         }),
-      onEnd: listener =>
-        inner.onEnd(error => {
-          if (!this.isLost) listener(error)
-        }),
+      onEnd: listener => inner.onEnd(error => this.#inOrder(0, () => listener(error))),
     }
+  }
+
+  #pass(message: ManagerMessage, listener: (message: ManagerMessage) => void): void {
+    if (message.message === 'heartbeatAck' && this.#waiting > 0) {
+      // It overtakes assignments, so it must not say that the agent has them.
+      const heartbeatAck = { ...message.heartbeatAck, tablesVersion: 0 }
+      if (!this.isLost) listener({ message: 'heartbeatAck', heartbeatAck })
+      return
+    }
+    this.#inOrder(message.assignments?.tasks.length ?? 0, () => listener(message))
+  }
+
+  /** Messages with tasks wait for their turn, and later ones behind them. */
+  #inOrder(tasks: number, deliver: () => void): void {
+    if (tasks === 0 && this.#waiting === 0) {
+      if (!this.isLost) deliver()
+      return
+    }
+    this.#waiting += 1
+    inTurn(tasks, () => {
+      this.#waiting -= 1
+      if (!this.isLost) deliver()
+    })
   }
 }
 

@@ -1,5 +1,6 @@
 // The life of a fleet: it grows, is updated, rests, loses nodes and its leader.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { returnWithinMs } from '../../../manager/dispatcher/node-health.ts'
 import { unary } from '../../../proto/call.ts'
 import { Crowd, runningOf } from './crowd.ts'
 import { FleetManagers, type StateStore } from './managers.ts'
@@ -12,8 +13,6 @@ const CREATING = 32
 const CALM_MS = 5_000
 const CALL_MS = 60_000
 const SINGLE_CHANGES = 10
-/** Reasons for the end of an open session (skein_agent_session_failures_total). */
-const LOSSES = ['heartbeat', 'closed', 'gap']
 
 /** What a fleet needed. Times are seconds. */
 export interface Figures {
@@ -83,6 +82,8 @@ class Fleet {
     const joined = await this.#timed(`${nodes} nodes joined`, () =>
       this.#crowd.join(this.#managers.addresses, token),
     )
+    // The last nodes connect to the other managers.
+    await sleep(returnWithinMs(nodes))
     const leader = await this.#managers.leader()
     const [before, agentsBefore] = [this.#managers.usage(), this.#crowd.cpuSeconds()]
     const created = await this.#timed(`${tasks} tasks running`, () => this.#create())
@@ -226,9 +227,9 @@ class Fleet {
 
   /** Number of sessions that have ended so far. */
   async #sessionsLost(): Promise<number> {
-    const { failures } = await this.#crowd.count()
-    this.#log(`ended sessions and failed attempts so far: ${JSON.stringify(failures)}`)
-    return LOSSES.reduce((sum, reason) => sum + (failures[reason] ?? 0), 0)
+    const { ends } = await this.#crowd.count()
+    this.#log(`ended sessions so far: ${JSON.stringify(ends)}`)
+    return Object.values(ends).reduce((sum, count) => sum + count, 0)
   }
 
   #toggleProfiles(): void {

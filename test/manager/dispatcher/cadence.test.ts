@@ -1,7 +1,7 @@
 // Goal: a busy large cluster gets few messages with many changes, any other its changes at once.
 // Method: the pure rule.
 import t from 'tap'
-import { Cadence } from '../../../manager/dispatcher/cadence.ts'
+import { Cadence, reportDelayMs } from '../../../manager/dispatcher/cadence.ts'
 
 function after(messages: number, tookMs = 0): Cadence {
   const cadence = new Cadence()
@@ -31,4 +31,8 @@ t.test('a change after a quiet time is sent at once', async t => {
   const cadence = after(2_000, 300)
   cadence.changed(10_000)
   t.ok(cadence.dueMs <= 10_000)
+})
+
+t.test('agents keep statuses back only when many of them get tasks at once', async t => {
+  t.same([1, 50, 100, 2_000].map(reportDelayMs), [0, 0, 1_000, 2_000])
 })

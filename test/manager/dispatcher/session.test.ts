@@ -28,7 +28,7 @@ t.test('a version between the applied and the newest one may still send to a tas
     const table = make(v1.NetworkTable, { networkId: 'back', endpoints })
     session.assign(
       { ...EMPTY_SET, networks: new Map([['back', table]]) },
-      { shared: new TableChanges(true), kept: undefined, tablesVersion: 1 },
+      { shared: new TableChanges(true), kept: undefined, reportWithinMs: 0, tablesVersion: 1 },
     )
   }
   send(EndpointState.ENDPOINT_STARTING)

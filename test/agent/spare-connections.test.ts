@@ -1,0 +1,95 @@
+// Goal: agents of a large cluster are connected to every manager before they need it, and do not
+// all connect at the same moment.
+// Method: the real schedule in virtual time; the real dialer with grpc-js servers on loopback.
+import * as grpc from '@grpc/grpc-js'
+import { type Socket, createServer } from 'node:net'
+import t, { type Test } from 'tap'
+import { SpareConnections } from '../../agent/spare-connections.ts'
+import { Dialer } from '../../daemon/member/dialer.ts'
+import { SimClock, sleep, systemClock } from '../../runtime/clock.ts'
+import { silentLog } from '../../runtime/log.ts'
+import { seededRandom } from '../../runtime/random.ts'
+import { advance } from './builders.ts'
+
+function agentOn(clock: SimClock, seed = 1) {
+  const calledMs: number[] = []
+  const spares = new SpareConnections({
+    clock,
+    random: seededRandom(seed),
+    log: silentLog,
+    remotes: { addresses: () => ['m1:1', 'm2:1'] },
+    keepConnected: () => calledMs.push(clock.monotonic()),
+  })
+  return { spares, calledMs }
+}
+
+t.test('agents begin when the cluster has grown, and follow changes of managers', async t => {
+  const clock = new SimClock()
+  const { spares, calledMs } = agentOn(clock)
+  spares.managersChanged(0)
+  spares.sized(400)
+  await advance(clock, 10_000)
+  t.same(calledMs, [])
+  for (const _ of [1, 2, 3]) {
+    spares.sized(500)
+    await advance(clock, 1_000)
+  }
+  t.equal(calledMs.length, 1)
+  spares.managersChanged(500)
+  await advance(clock, 1_000)
+  t.equal(calledMs.length, 2)
+  await advance(clock, 300_000, 10_000)
+  t.equal(calledMs.length, 3, 'broken connections are replaced')
+})
+
+t.test('agents spread their connections over the time that the leader names', async t => {
+  const clock = new SimClock()
+  const agents = Array.from({ length: 200 }, (_, seed) => agentOn(clock, seed))
+  for (const { spares } of agents) spares.managersChanged(10_000)
+  await advance(clock, 10_000)
+  const times = agents.flatMap(({ calledMs }) => calledMs)
+  t.equal(times.length, 200)
+  const early = times.filter(ms => ms < 5_000).length
+  t.ok(early > 70 && early < 130, `${early} in the first half`)
+})
+
+/** A port that counts its connections. */
+async function listening(t: Test, serve: (socket: Socket) => void) {
+  const sockets: Socket[] = []
+  const server = createServer(socket => {
+    sockets.push(socket)
+    serve(socket)
+  })
+  await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
+  t.teardown(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
+  const { port } = server.address() as { port: number }
+  const reached = async (count: number): Promise<void> => {
+    while (sockets.length < count) await sleep(systemClock, 10)
+  }
+  return { address: `127.0.0.1:${port}`, sockets, reached }
+}
+
+t.test('a session uses the spare connection; a former manager is not dialled on', async t => {
+  const injector = new grpc.Server().createConnectionInjector(
+    grpc.ServerCredentials.createInsecure(),
+  )
+  const manager = await listening(t, socket => injector.injectConnection(socket))
+  const former = await listening(t, socket => socket.destroy())
+  const dialer = new Dialer(grpc.credentials.createInsecure())
+  t.teardown(() => {
+    dialer.close()
+    injector.destroy()
+  })
+  dialer.keepConnected([manager.address, former.address])
+  await Promise.all([manager.reached(1), former.reached(2)])
+  const error = await new Promise(resolve => dialer.session(manager.address).onEnd(resolve))
+  t.match(error, { code: 'Unimplemented' }, 'the server has answered')
+  t.equal(manager.sockets.length, 1)
+  dialer.keepConnected([manager.address])
+  const attempts = former.sockets.length
+  await sleep(systemClock, 2_500)
+  t.ok(former.sockets.length <= attempts + 1, 'only an attempt that was under way arrives')
+})
