@@ -12,7 +12,7 @@ import { equal } from '../../runtime/equal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import type { Taking } from './addresses.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
-import { isDynamic, portsOfOthers, resolvePorts } from './ports.ts'
+import { checkUnallocated, isDynamic, portsOfOthers, resolvePorts } from './ports.ts'
 
 /**
  * Allocates `service.endpoint`: the ports that the user left open (row AL-09) and, unless the mode
@@ -26,6 +26,7 @@ export function allocateService(tx: Tx, taking: Taking, service: Service): void 
   try {
     const before = service.endpoint?.ports ?? []
     const wanted = spec?.ports ?? []
+    checkUnallocated(tx, wanted, service.id)
     const known = [...before, ...(service.endpoint?.formerPorts ?? [])]
     const ports =
       wanted.length > 0 ? resolvePorts(wanted, known, portsOfOthers(tx, service.id)) : []

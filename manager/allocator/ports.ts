@@ -37,21 +37,45 @@ export function findPortConflict(
     if (own.has(port)) return `port '${port.published}' is published twice`
     own.add(port)
   }
+  const conflict = conflictWithServices(tx, own, serviceId, portsOf)
+  if (conflict !== undefined) return conflict
+  for (const container of tx.list('container')) {
+    const { spec: other, id, taskId } = container
+    const port = other?.ports.find(each => own.has(each))
+    if (port && holdsPorts(container, tx.get('task', taskId)))
+      return `port '${port.published}' is already in use by container '${other?.annotations?.name ?? id}'`
+  }
+  return undefined
+}
+
+/**
+ * Refuses ports that the allocator has given to another service. Admission has checked them, but
+ * did not see an automatic rollback that was being committed at the same time.
+ *
+ * @throws StatusError FailedPrecondition naming that service
+ */
+export function checkUnallocated(tx: ReadTx, ports: readonly Port[], serviceId: string): void {
+  if (ports.length === 0) return
+  const allocated = ({ endpoint }: Service): readonly Port[] => endpoint?.ports ?? []
+  const conflict = conflictWithServices(tx, new PortSet(ports), serviceId, allocated)
+  if (conflict !== undefined) throw new StatusError('FailedPrecondition', conflict)
+}
+
+function conflictWithServices(
+  tx: ReadTx,
+  own: PortSet,
+  serviceId: string,
+  held: (service: Service) => readonly Port[],
+): string | undefined {
   for (const other of tx.list('service')) {
     if (other.id === serviceId) continue
-    for (const port of portsOf(other)) {
+    for (const port of held(other)) {
       const mine = own.find(port)
       if (!mine || (mine.mode === PublishMode.HOST && port.mode === PublishMode.HOST)) continue
       const name = other.spec?.annotations?.name ?? ''
       const mode = port.mode === PublishMode.HOST ? 'a host-published' : 'an ingress'
       return `port '${port.published}' is already in use by service '${name}' (${other.id}) as ${mode} port`
     }
-  }
-  for (const container of tx.list('container')) {
-    const { spec: other, id, taskId } = container
-    const port = other?.ports.find(each => own.has(each))
-    if (port && holdsPorts(container, tx.get('task', taskId)))
-      return `port '${port.published}' is already in use by container '${other?.annotations?.name ?? id}'`
   }
   return undefined
 }

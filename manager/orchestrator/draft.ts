@@ -1,4 +1,4 @@
-import type { LogDriver, Node, Service, Task, TaskSpec } from '../../proto/index.ts'
+import type { LogDriver, Node, Service, ServiceSpec, Task, TaskSpec } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
 import { NodeAvailability, NodeState, TaskState, v1 } from '../../proto/index.ts'
 import { monitorMs } from '../../services/model/monitor.ts'
@@ -31,6 +31,8 @@ export interface Situation {
   isServed(task: Task): boolean
   /** Whether a waiting task fits on a node, and whether its predecessors have to stop for that. */
   roomFor(task: Task, predecessors: readonly Task[]): Room
+  /** Why the service cannot publish the ports of an earlier spec again; undefined when it can. */
+  portConflict(spec: ServiceSpec): string | undefined
   /** Whether the task's node may go on running it; the node enforcer ends it otherwise. */
   mayStay(task: Task): boolean
   /** Whether the task joins the container of a task that has ended or has to stop. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import { newId } from '../../runtime/random.ts'
 import type { Addresses, Taking } from '../allocator/addresses.ts'
+import { findPortConflict } from '../allocator/ports.ts'
 import { allocatedAtOnce } from '../allocator/tasks.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
@@ -191,6 +192,7 @@ export function orchestrator(
             rooms.set(task.id, known)
             return known
           },
+          portConflict: spec => findPortConflict(tx, spec, id),
           mayStay: ({ id: taskId, nodeId }) => {
             const ids = unfit.get(nodeId) ?? unfitOn(tx, nodes.get(nodeId))
             unfit.set(nodeId, ids)

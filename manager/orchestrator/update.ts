@@ -211,11 +211,13 @@ function tooManyFailures(
     finish(draft, UpdateState.ROLLBACK_PAUSED, `rollback paused ${why}`, false)
   } else if (action === UpdateFailureAction.FAILURE_PAUSE) {
     finish(draft, UpdateState.UPDATE_PAUSED, `update paused ${why}`, false)
-  } else if (!service.previousSpec) {
-    const text = `update paused ${why}; cannot roll back: no previous spec is kept`
-    finish(draft, UpdateState.UPDATE_PAUSED, text, false)
   } else {
-    rollBack(draft, service, `update rolled back ${why}`)
+    const obstacle = service.previousSpec
+      ? draft.situation.portConflict(service.previousSpec)
+      : 'no previous spec is kept'
+    const paused = `update paused ${why}; cannot roll back: ${obstacle}`
+    if (obstacle === undefined) rollBack(draft, service, `update rolled back ${why}`)
+    else finish(draft, UpdateState.UPDATE_PAUSED, paused, false)
   }
   return true
 }

@@ -36,6 +36,7 @@ class Slot {
         defaultLogDriver: null,
         isServed: () => true,
         roomFor: () => 'none',
+        portConflict: () => undefined,
         mayStay: () => true,
         isBereft: () => false,
       })

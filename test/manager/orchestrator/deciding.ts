@@ -43,6 +43,7 @@ export function situationOf(
     defaultLogDriver: null,
     isServed: () => true,
     roomFor: () => 'none',
+    portConflict: () => undefined,
     mayStay: () => true,
     isBereft: () => false,
   }

@@ -55,6 +55,7 @@ class Stage {
         defaultLogDriver: null,
         isServed: () => true,
         roomFor: () => 'none',
+        portConflict: () => undefined,
         mayStay: () => true,
         isBereft: () => false,
       })

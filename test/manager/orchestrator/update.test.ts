@@ -18,6 +18,7 @@ import {
 import type { Plan } from '../../../manager/orchestrator/draft.ts'
 import { reconcile } from '../../../manager/orchestrator/reconcile.ts'
 import { aNode, aService, aTask, aTaskSpec, type SpecInit } from '../world.ts'
+import { situationOf } from './deciding.ts'
 
 const NOW = 10_000_000
 const NODES = new Map(['n1', 'n2'].map(id => [id, aNode(id)]))
@@ -39,6 +40,7 @@ function decide(
     defaultLogDriver: null,
     isServed: () => true,
     roomFor: () => 'none',
+    portConflict: () => undefined,
     mayStay: () => true,
     isBereft: () => false,
   })
@@ -190,6 +192,20 @@ t.test('a task that ran longer than the monitor, or was stopped by us, is no fai
   t.equal(decide(service, [ended(TaskState.SHUTDOWN, 100), ...rest]).service, undefined)
   t.match(decide(service, [ended(TaskState.FAILED, 4_000), ...rest]).service?.updateStatus, {
     state: UpdateState.UPDATE_PAUSED,
+  })
+})
+
+t.test('an update pauses when another service has taken a port of the previous spec', async t => {
+  const failureAction = UpdateFailureAction.FAILURE_ROLLBACK
+  const service = updating({ replicated: { replicas: 1 }, update: { failureAction } })
+  const plan = reconcile({
+    ...situationOf(service, [fresh(service, 1, TaskState.FAILED)], [...NODES.values()]),
+    portConflict: spec => (spec === service.previousSpec ? "port '80' is in use" : undefined),
+  })
+  t.equal(plan.service?.spec, service.spec)
+  t.match(plan.service?.updateStatus, {
+    state: UpdateState.UPDATE_PAUSED,
+    message: /; cannot roll back: port '80' is in use$/,
   })
 })
 
