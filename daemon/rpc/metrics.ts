@@ -74,5 +74,8 @@ function counter<L extends string>(
   collect: () => void = () => undefined,
 ): Counter<L> {
   const known = registry.getSingleMetric(name) as Counter<L> | undefined
-  return known ?? new Counter({ name, help, labelNames: [...labelNames], registers: [registry], collect })
+  return (
+    known ??
+    new Counter({ name, help, labelNames: [...labelNames], registers: [registry], collect })
+  )
 }

@@ -23,6 +23,7 @@ import { unfinishedHook } from './hooks.ts'
 import { Feasibility } from './feasibility.ts'
 import { takesTasks } from './invariants.ts'
 import { unfinished } from './jobs.ts'
+import { loseWriter } from './lost-writer.ts'
 import type { Nemesis } from './nemesis.ts'
 import { unfinishedRun } from './schedules.ts'
 import { revisionOf } from './specs.ts'
@@ -44,6 +45,7 @@ export async function calm(world: World, nemesis: Nemesis, workload: Workload): 
   nemesis.heal()
   if (world.chance(0.3)) await hangOn(world)
   if (world.seed % 4 === 1) await cutOff(world)
+  if (world.seed % 10 === 2) await loseWriter(world)
   const sinceMs = world.timeline.monotonic()
   let quietSinceMs = sinceMs
   let version = world.history.version

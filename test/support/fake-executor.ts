@@ -51,7 +51,7 @@ type Act = 'observe' | 'prepare' | 'start' | 'stop' | 'remove'
 export class FakeExecutor implements Executor {
   readonly #clock: Clock
   readonly #description: NodeDescription
-  readonly #times: FakeTimes
+  #times: FakeTimes
   readonly #listeners = new Set<(taskId: string | undefined) => void>()
   readonly #faults: { act: Act; taskId: string | undefined; error: StatusError; left: number }[] =
     []
@@ -81,6 +81,10 @@ export class FakeExecutor implements Executor {
         resources: { nanoCpus: 4e9, memoryBytes: 8 * 1024 ** 3 },
         engine: { version: '28.5.0', apiVersion: '1.51' },
       })
+  }
+
+  setTimes(times: Partial<FakeTimes>): void {
+    this.#times = { ...this.#times, ...times }
   }
 
   // --- for tests and simulations ---

@@ -1,6 +1,6 @@
-// Hundreds of agents share the event loop of a process. If it gave each of them its new tasks in one
-// turn, that would take seconds, and no agent would send a heartbeat meanwhile. Hosts of their own
-// do not wait for each other in this way.
+// Hundreds of agents share the event loop of a process. If it gave each of them its new tasks in
+// one turn, that would take seconds, and no agent would send a heartbeat meanwhile. Hosts of their
+// own do not wait for each other in this way.
 
 /** Tasks that agents get in one turn of the event loop. */
 const TASKS = 300

@@ -17,7 +17,7 @@ export const ALLOCATOR: readonly Mistake[] = [
   {
     name: 'a virtual address is given again at once',
     budget: 60,
-    found: 9,
+    found: 21,
     edits: [edit('manager/allocator/subnet-pool.ts', 'of [true, false])', 'of [false])')],
   },
   {

@@ -4,8 +4,8 @@ import { edit, type Mistake } from './mistake.ts'
 export const ASSIGNMENTS: readonly Mistake[] = [
   {
     name: 'a volume has two writers when a lost node returns',
-    budget: 400,
-    found: 345,
+    budget: 30,
+    found: 12,
     edits: [edit('agent/worker.ts', 'waitsFor: () => this.#obstacleOf(task),', '')],
   },
   {
@@ -25,7 +25,7 @@ export const ASSIGNMENTS: readonly Mistake[] = [
   {
     name: 'an agent is not told what it must drop',
     budget: 10,
-    found: 1,
+    found: 6,
     edits: [
       edit(
         'manager/dispatcher/diff.ts',
@@ -43,7 +43,7 @@ export const ASSIGNMENTS: readonly Mistake[] = [
   {
     name: 'an old status overwrites a newer one',
     budget: 60,
-    found: 6,
+    found: 2,
     edits: [
       edit(
         'manager/dispatcher/status-queue.ts',

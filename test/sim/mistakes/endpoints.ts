@@ -17,7 +17,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a busy node is waited for no longer than one that is away',
     budget: 50,
-    found: 3,
+    found: 6,
     edits: [
       edit(
         'manager/orchestrator/leaving.ts',
@@ -41,7 +41,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'an agent acknowledges what its kernel does not have yet',
     budget: 40,
-    found: 10,
+    found: 1,
     edits: [
       edit(
         'agent/tables/revision-marks.ts',
@@ -53,7 +53,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'an agent goes back to older tables when it restarts',
     budget: 100,
-    found: 2,
+    found: 10,
     edits: [
       edit(
         'agent/tables/journal.ts',
@@ -118,7 +118,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a drain wait ends unnoticed between two readings of the clock',
     budget: 80,
-    found: 18,
+    found: 8,
     edits: [
       edit(
         'agent/task/task-manager.ts',

@@ -5,7 +5,7 @@ export const NODES: readonly Mistake[] = [
   {
     name: 'a node is ready whatever its agent says of it',
     budget: 20,
-    found: 2,
+    found: 1,
     edits: [
       edit('services/model/node.ts', 'if (problems.length === 0)', 'if (problems.length >= 0)'),
     ],
@@ -13,7 +13,7 @@ export const NODES: readonly Mistake[] = [
   {
     name: 'an agent waits for a hanging engine without a word',
     budget: 20,
-    found: 2,
+    found: 1,
     edits: [
       edit('agent/ability.ts', 'clock.monotonic() - this.#silentSinceMs < PATIENCE_MS', 'true'),
     ],

@@ -41,7 +41,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'an update takes one slot too many at a time',
     budget: 60,
-    found: 48,
+    found: 6,
     edits: [
       edit(
         'manager/orchestrator/update.ts',
@@ -65,7 +65,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'a drain stops the old task first',
     budget: 20,
-    found: 3,
+    found: 13,
     edits: [
       edit(
         'manager/orchestrator/restart.ts',
@@ -77,7 +77,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'a global service goes to nodes it is kept from',
     budget: 30,
-    found: 4,
+    found: 5,
     edits: [edit('manager/orchestrator/global.ts', 'nodeMatches(draft.service, node)', 'true')],
   },
   {

@@ -82,7 +82,7 @@ export const SCHEDULER: readonly Mistake[] = [
   {
     name: 'an event wakes nobody who waits for room',
     budget: 60,
-    found: 31,
+    found: 9,
     edits: [
       edit(
         'manager/scheduler/waiting.ts',
@@ -96,7 +96,7 @@ export const SCHEDULER: readonly Mistake[] = [
   {
     name: 'a slot leaves its data behind',
     budget: 60,
-    found: 36,
+    found: 13,
     edits: [
       edit(
         'manager/scheduler/filters/capacity-filters.ts',

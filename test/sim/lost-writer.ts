@@ -1,0 +1,44 @@
+// A service is removed and created again while the host of its volume is lost. The host returns to
+// a new task while the old one still writes; volumes.ts checks that they do not write together.
+import { make } from '../../proto/codec.ts'
+import { MountType, v1 } from '../../proto/index.ts'
+import { Client } from './client.ts'
+import type { World } from './cluster.ts'
+import { finished, runningTask, serviceOf } from './episode.ts'
+
+const NAME = 'writer'
+/** Longer than a node needs to count as lost. */
+const LOST_MS = 15_000
+/** Longer than any host needs to start a task. */
+const STOP_MS = 900
+
+export async function loseWriter(world: World): Promise<void> {
+  world.trace('calm: a service is created again while its volume is away')
+  const client = new Client(world)
+  const mounts = [{ type: MountType.VOLUME, source: `${NAME}-{{.Task.Slot}}`, target: '/data' }]
+  const spec = make(v1.ServiceSpec, {
+    annotations: { name: NAME },
+    replicated: { replicas: 1 },
+    task: { container: { image: 'web:1', mounts, stopGraceMs: 1_000 } },
+  })
+  const create = async (): Promise<void> => {
+    await client.call((control, caller) => control.createService({ spec }, caller))
+  }
+  const remove = async (): Promise<void> => {
+    await client.call((control, caller) =>
+      control.removeService(make(v1.RemoveServiceRequest, { id: NAME }), caller),
+    )
+  }
+  const exists = (): boolean => serviceOf(world, NAME) !== undefined
+  if (!(await finished(world, create(), () => runningTask(world, NAME) !== undefined))) return
+  const task = world.invariants.tasks.get(runningTask(world, NAME) ?? '')
+  if (!task) return
+  world.hosts.find(({ id }) => id === task.nodeId)?.engine.setTimes({ stopMs: STOP_MS })
+  for (const { id } of world.hosts) {
+    world.network.cut(task.nodeId, id)
+    world.network.cut(id, task.nodeId)
+  }
+  await world.run(LOST_MS)
+  if (await finished(world, remove(), () => !exists())) await finished(world, create(), exists)
+  world.network.heal()
+}
