@@ -70,7 +70,9 @@ export function report(rows: readonly Row[]): string {
     row.what,
     figure(row.skein, row.unit),
     figure(row.peer, row.unit),
-    row.peer.length > 0 ? (median(row.skein) / median(row.peer)).toFixed(2) : '',
+    row.peer.length > 0 && row.skein.length > 0
+      ? (median(row.skein) / median(row.peer)).toFixed(2)
+      : '',
     row.target
       ? `${row.target.text} ${row.target.holds(median(row.skein), median(row.peer)) ? '✓' : '✗'}`
       : '',
