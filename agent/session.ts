@@ -33,8 +33,7 @@ const TURN_MS = 60_000
 const MISSED_PERIODS = 3
 /**
  * From this period on, a heartbeat needs no answer when the one before it got one. The leader of so
- * large a cluster saves a quarter of its work at rest, and has one period for an answer instead of
- * two.
+ * large a cluster sends half as many, and has one period for an answer instead of two.
  */
 const LONG_PERIOD_MS = 4_000
 /** Maximum number of unsent messages. More means that the manager does not read. */

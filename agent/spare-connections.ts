@@ -1,6 +1,5 @@
-// Most of a new leader's work for a returning node is the TLS handshake, and half of the nodes make
-// another one with a manager that only names the leader. Agents of a large cluster make these in
-// advance.
+// A node that returns to a new leader needs a TLS handshake, and half of the nodes make another one
+// with a manager that only names the leader. Agents of a large cluster make these in advance.
 import type { Clock } from '../runtime/clock.ts'
 import type { Log } from '../runtime/log.ts'
 import { Loop } from '../runtime/loop.ts'

@@ -3,8 +3,8 @@ import type { Reader } from 'protobufjs/minimal.js'
 
 export const NO_BYTES: Uint8Array = Buffer.alloc(0)
 /**
- * Decoded messages share their empty lists and maps, of which a task has thirty. The list is not
- * frozen, because V8 iterates over frozen ones slowly.
+ * Decoded messages share their empty lists and maps, of which a task has many. The list is not
+ * frozen, so that V8 sees one kind of array; its type forbids changes.
  */
 export const NO_ITEMS: readonly never[] = []
 export const NO_ENTRIES: Readonly<Record<string, never>> = Object.freeze({})
