@@ -118,7 +118,7 @@ export const OPTIONS = {
   etcdUser: text('', 'name', 'etcd user name'),
   etcdPasswordFile: text('', 'file', 'file with the password of the etcd user'),
   /** etcd needs at least 2. */
-  etcdLeaseSeconds: number(3, 's', 'seconds after which managers replace a failed leader'),
+  etcdLeaseSeconds: number(3, 's', 'seconds after which managers replace a silent leader'),
 }
 
 /** A value for each option. */

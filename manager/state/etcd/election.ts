@@ -58,11 +58,14 @@ export class Election {
    */
   consider(): void {
     if (this.#isOver) return
-    const { id, view, presence } = this.#options
+    const { id, view, presence, log } = this.#options
     const { leader } = view
     const isOwn = leader?.id === id && leader.lease === presence.lease
     const leads = isOwn && presence.isValid && leader.term !== this.#spentTerm
-    if (this.state.leader && (!leads || leader.term !== this.state.term)) this.#resign()
+    if (this.state.leader && (!leads || leader.term !== this.state.term)) {
+      if (!presence.isValid) log.warn('etcd: the leader resigns, its lease was not renewed in time')
+      this.#resign()
+    }
     this.#board.announce({
       leader: leads,
       term: leader?.term ?? this.state.term,
@@ -71,6 +74,11 @@ export class Election {
     // A key with this member's own name on a former lease is replaced without waiting for its
     // expiry.
     if (!leads && (leader === undefined || leader.id === id)) void this.#campaign(leader)
+  }
+
+  /** Takes over from a leader whose process has ended, without waiting for its lease. */
+  replace(leader: Leader): void {
+    if (!this.#isOver) void this.#campaign(leader)
   }
 
   /**

@@ -1,10 +1,12 @@
 import { type DataKeys, aesSealer } from 'raft-ts/storage'
 import { type Clock, sleep } from '../../../runtime/clock.ts'
+import type { Duplex } from '../../../runtime/duplex.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { Random } from '../../../runtime/random.ts'
 import type { GroupMember, GroupPeer, MemberStatus } from '../group.ts'
 import type { Leadership } from '../leadership.ts'
+import type { RaftEnvelope } from '../raft/envelope.ts'
 import type { ProposalObserver } from '../raft/raft-proposer.ts'
 import { MemoryStore, type StoreLimits, type StoreObserver } from '../store/memory-store.ts'
 import { EtcdClient, type EtcdConnection, type Write } from './client.ts'
@@ -13,6 +15,7 @@ import { Feed } from './feed.ts'
 import { foundInEtcd } from './founding.ts'
 import { GroupView } from './group-view.ts'
 import { EtcdKeys } from './keys.ts'
+import { LeaderWatch } from './leader-watch.ts'
 import { Presence } from './presence.ts'
 import { Replica } from './replica.ts'
 import { Snapshots } from './snapshots.ts'
@@ -23,8 +26,8 @@ export interface EtcdPlacement extends EtcdConnection {
   /** Keys that encrypt everything in etcd; the same on all managers. */
   readonly dataKeys: DataKeys
   /**
-   * Seconds until a dead leader is replaced; etcd accepts at least 2. Default 3, because followers
-   * hold a call for 5 s when there is no leader.
+   * Seconds until a silent leader is replaced; etcd accepts at least 2. Default 3, because
+   * followers hold a call for 5 s when there is no leader.
    */
   readonly leaseSeconds?: number
 }
@@ -41,6 +44,8 @@ export interface EtcdMemberOptions {
   readonly clock: Clock
   readonly random: Random
   readonly log: Log
+  /** Opens a stream to the Raft service at an address; failures appear as its end. */
+  readonly dial: (address: string) => Duplex<RaftEnvelope, RaftEnvelope>
   /** Called when the log is unreadable: the process must exit. */
   readonly onFatal: (error: Error) => void
   readonly storeLimits?: StoreLimits
@@ -67,6 +72,7 @@ export class EtcdMember implements GroupMember {
   readonly #snapshots: Snapshots
   readonly #feed: Feed
   readonly #election: Election
+  readonly #leaderWatch: LeaderWatch
 
   private constructor(options: EtcdMemberOptions) {
     const { etcd, clock, random, log, observer, storeLimits } = options
@@ -130,6 +136,12 @@ export class EtcdMember implements GroupMember {
       presence: this.#presence,
       arrived: revision => this.#arrived(revision),
       lost: () => this.#writer.giveUp(),
+    })
+    this.#leaderWatch = new LeaderWatch({
+      ...shared,
+      clusterId: options.clusterId,
+      dial: options.dial,
+      ended: leader => this.#election.replace(leader),
     })
   }
 
@@ -198,13 +210,8 @@ export class EtcdMember implements GroupMember {
     return new Set()
   }
 
-  handleMessages(_peer: string, stream: { end(error: StatusError): void }): void {
-    stream.end(
-      new StatusError(
-        'FailedPrecondition',
-        'this cluster keeps its state in etcd; start the daemon with the same --etcd-* options as the other managers',
-      ),
-    )
+  handleMessages(peer: string, stream: Duplex<RaftEnvelope, RaftEnvelope>): void {
+    this.#leaderWatch.serve(peer, stream)
   }
 
   /** Reads the newest entry's revision from etcd and waits until it is applied here. */
@@ -263,6 +270,7 @@ export class EtcdMember implements GroupMember {
       )
     }
     this.#election.stop()
+    this.#leaderWatch.stop()
     await this.#snapshots.stop()
     await this.#presence
       .stop(isCrash)
@@ -292,6 +300,8 @@ export class EtcdMember implements GroupMember {
 
   #changed(): void {
     this.#election.consider()
+    const { leader } = this.#view
+    this.#leaderWatch.watch(leader?.id === this.#options.raftId ? undefined : leader)
     this.#options.observer?.changed?.(this.status())
   }
 

@@ -1,12 +1,12 @@
 import type { Clock } from '../../../runtime/clock.ts'
-import type { StatusError } from '../../../runtime/errors.ts'
+import { type StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { Loop } from '../../../runtime/loop.ts'
 import type { Random } from '../../../runtime/random.ts'
 import type { EtcdClient } from './client.ts'
 
 export interface PresenceOptions {
-  readonly client: EtcdClient
+  readonly client: Pick<EtcdClient, 'grantLease' | 'renewLease' | 'revokeLease' | 'write'>
   /** Key that exists as long as this member is alive. */
   readonly key: string
   readonly seconds: number
@@ -16,6 +16,12 @@ export interface PresenceOptions {
   /** Called after each renewal or failed renewal, and when the lease may have expired. */
   readonly changed: () => void
 }
+
+/**
+ * Renewals within the time of one lease. None waits for the answer to the one before: a busy
+ * manager reads answers late, and one of etcd's endpoints may be silent.
+ */
+const RENEWALS = 6
 
 /**
  * Keeps a lease and this member's presence key. The lease's time counts here from before each
@@ -37,8 +43,8 @@ export class Presence {
     this.#loop = new Loop({
       ...options,
       name: 'lease in etcd',
-      everyMs: (options.seconds * 1000) / 4,
-      pass: () => this.#renew(),
+      everyMs: (options.seconds * 1000) / RENEWALS,
+      pass: async () => (this.lease === '' ? this.#acquire() : void this.#renew(this.lease)),
     })
   }
 
@@ -53,34 +59,59 @@ export class Presence {
 
   /** Ends the lease. With `expire` it is left to expire, as after a crash. */
   async stop(expire: boolean): Promise<void> {
-    this.#cancel?.()
     await this.#loop.stop()
+    this.#cancel?.()
     const { lease } = this
     this.lease = ''
     if (lease !== '' && !expire) await this.#options.client.revokeLease(lease)
   }
 
-  async #renew(): Promise<void> {
-    const { client, key, seconds, clock, changed } = this.#options
+  async #acquire(): Promise<void> {
+    const { client, key, seconds, clock } = this.#options
     const startMs = clock.monotonic()
     try {
-      // Short enough to try another endpoint before the lease expires.
-      const limitMs = (seconds * 1000) / 3
-      if (this.lease === '' || !(await client.renewLease(this.lease, limitMs))) {
-        this.lease = ''
-        const lease = await client.grantLease(seconds)
-        await client.write([], [{ put: key, value: '', lease }])
-        this.lease = lease
-      }
+      const lease = await client.grantLease(seconds)
+      await client.write([], [{ put: key, value: '', lease }])
+      this.lease = lease
     } catch (error) {
-      this.trouble = error as StatusError
-      changed()
+      this.#failed(error)
       throw error
     }
+    this.#lastsFrom(startMs)
+  }
+
+  async #renew(lease: string): Promise<void> {
+    const { client, seconds, clock, log, changed } = this.#options
+    const startMs = clock.monotonic()
+    // Whether no later request has succeeded meanwhile.
+    const isNews = (): boolean => lease === this.lease && startMs + seconds * 1000 > this.#untilMs
+    let lives: boolean
+    try {
+      lives = await client.renewLease(lease, seconds * 1000)
+    } catch (error) {
+      if (!isNews()) return
+      if (!this.trouble) log.warn('etcd: the lease cannot be renewed', { error: messageOf(error) })
+      return this.#failed(error)
+    }
+    if (!isNews()) return
+    if (lives) return this.#lastsFrom(startMs)
+    log.warn('etcd: the lease has expired; this manager was cut off or too busy to renew it')
+    this.lease = ''
+    this.#loop.trigger()
+    changed()
+  }
+
+  #lastsFrom(startMs: number): void {
+    const { seconds, clock, changed } = this.#options
     this.trouble = undefined
     this.#untilMs = startMs + seconds * 1000
     this.#cancel?.()
     this.#cancel = clock.after(this.#untilMs - clock.monotonic() + 1, changed)
     changed()
+  }
+
+  #failed(error: unknown): void {
+    this.trouble = error as StatusError
+    this.#options.changed()
   }
 }

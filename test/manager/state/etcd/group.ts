@@ -2,7 +2,10 @@
 // them.
 import type { Test } from 'tap'
 import { EtcdMember, type EtcdMemberOptions } from '../../../../manager/state/etcd/member.ts'
+import type { RaftEnvelope } from '../../../../manager/state/raft/envelope.ts'
 import { systemClock } from '../../../../runtime/clock.ts'
+import { type Duplex, duplexPair } from '../../../../runtime/duplex.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
 import { MemoryLog } from '../../../../runtime/log.ts'
 import { systemRandom } from '../../../../runtime/random.ts'
 import { until } from '../../../daemon/node-fixture.ts'
@@ -16,6 +19,12 @@ export class EtcdGroup {
   readonly fatal: Error[] = []
   readonly log = new MemoryLog()
   readonly members = new Map<number, EtcdMember>()
+  /** Ids of the members whose hosts refuse connections. */
+  readonly refusing = new Set<number>()
+  /** Number of envelopes that each member has received on its own streams, by its id. */
+  readonly answers = new Map<number, number>()
+  /** Number of refused connections. */
+  refusals = 0
   readonly #server: EtcdServer
   readonly #test: Pick<Test, 'teardown'>
 
@@ -40,7 +49,30 @@ export class EtcdGroup {
       clock: systemClock,
       random: systemRandom,
       log: this.log,
+      dial: address => this.#dial(id, Number(address.slice(1))),
       onFatal: error => this.fatal.push(error),
+    }
+  }
+
+  #dial(from: number, to: number): Duplex<RaftEnvelope, RaftEnvelope> {
+    if (this.refusing.has(to)) {
+      this.refusals += 1
+      throw new StatusError('Unavailable', 'refused', { cause: { code: 'ECONNREFUSED' } })
+    }
+    const [near, far] = duplexPair<RaftEnvelope, RaftEnvelope>()
+    const member = this.members.get(to)
+    if (member) member.handleMessages(`node${from}`, far)
+    else far.end()
+    return {
+      backlog: 0,
+      send: envelope => near.send(envelope),
+      end: error => near.end(error),
+      onEnd: listener => near.onEnd(listener),
+      onMessage: listener =>
+        near.onMessage(envelope => {
+          this.answers.set(from, (this.answers.get(from) ?? 0) + 1)
+          listener(envelope)
+        }),
     }
   }
 

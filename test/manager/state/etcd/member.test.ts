@@ -41,6 +41,45 @@ t.test('members over etcd', { skip: withoutEtcd() }, async t => {
     t.same(group.fatal, [])
   })
 
+  await t.test('a leader whose process has ended is replaced while its lease lasts', async t => {
+    const group = new EtcdGroup(t, server)
+    const first = await group.found({ etcd: { ...group.options(1).etcd, leaseSeconds: 600 } })
+    const others = [await group.join(2), await group.join(3)]
+    await create(first, 'a')
+    await until(() => group.answers.has(2) && group.answers.has(3), 'the leader to answer')
+    group.refusing.add(1)
+    await first.stop({ transfer: false })
+    await until(() => others.some(({ leadership }) => leadership.leader), 'another one to lead')
+    const [leader, follower] = others[0]!.leadership.leader ? others : others.toReversed()
+    await create(leader!, 'b')
+    await follower!.readIndex()
+    t.same(tasks(follower!), ['a', 'b'])
+    t.equal(follower!.leadership.term, leader!.leadership.term)
+    t.notOk(follower!.leadership.leader)
+  })
+
+  await t.test('a leader behind a firewall that refuses connections stays', async t => {
+    const group = new EtcdGroup(t, server)
+    const first = await group.found()
+    const { term } = first.leadership
+    group.refusing.add(1)
+    await group.join(2)
+    await until(() => group.refusals >= 4, 'several attempts')
+    await first.readIndex()
+    t.match(first.leadership, { leader: true, term })
+  })
+
+  await t.test('a manager that sends Raft messages is told about etcd', async t => {
+    const group = new EtcdGroup(t, server)
+    await group.found()
+    const stream = group.options(2).dial('m1')
+    stream.send({ clusterId: 'lab', messages: [Uint8Array.of(1)] })
+    t.match(await new Promise(resolve => stream.onEnd(resolve)), {
+      code: 'FailedPrecondition',
+      message: /keeps its state in etcd/,
+    })
+  })
+
   await t.test('a deposed leader that does not know it yet can write nothing', async t => {
     const group = new EtcdGroup(t, server)
     const first = await group.found()

@@ -1,0 +1,81 @@
+// Notices that the leader's process has ended, long before its lease does. Each follower keeps a
+// stream to the leader, on which they only greet each other. When the stream breaks and the leader's
+// host refuses the next connection, nothing listens there any more.
+import type { Duplex } from '../../../runtime/duplex.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import type { RaftEnvelope } from '../raft/envelope.ts'
+import { Peer, type PeerDeps } from '../raft/peer.ts'
+import type { Leader } from './group-view.ts'
+
+type Stream = Duplex<RaftEnvelope, RaftEnvelope>
+
+export interface LeaderWatchOptions
+  extends Pick<PeerDeps, 'clusterId' | 'clock' | 'random' | 'log' | 'dial'> {
+  /** Called for each refused connection to a leader that has answered before. */
+  readonly ended: (leader: Leader) => void
+}
+
+export class LeaderWatch {
+  readonly #options: LeaderWatchOptions
+  /** Streams of the followers, by their nodes. */
+  readonly #served = new Map<string, Stream>()
+  #watched: { readonly term: number; readonly peer: Peer } | undefined
+  #isStopped = false
+
+  constructor(options: LeaderWatchOptions) {
+    this.#options = options
+  }
+
+  /** Watches this leader instead of the former one. */
+  watch(leader: Leader | undefined): void {
+    if (this.#isStopped || leader?.term === this.#watched?.term) return
+    this.#watched?.peer.close()
+    this.#watched = leader && { term: leader.term, peer: this.#peerOf(leader) }
+    this.#watched?.peer.open()
+  }
+
+  /** Serves a follower's stream, which replaces an earlier one of that node. */
+  serve(nodeId: string, stream: Stream): void {
+    if (this.#isStopped) return stream.end()
+    const former = this.#served.get(nodeId)
+    this.#served.set(nodeId, stream)
+    former?.end()
+    stream.onEnd(() => {
+      if (this.#served.get(nodeId) === stream) this.#served.delete(nodeId)
+    })
+    stream.onMessage(({ messages }) => {
+      if (messages.length === 0) stream.send({ clusterId: this.#options.clusterId, messages })
+      else stream.end(usesRaft())
+    })
+  }
+
+  stop(): void {
+    this.watch(undefined)
+    this.#isStopped = true
+    for (const stream of [...this.#served.values()]) stream.end()
+  }
+
+  #peerOf(leader: Leader): Peer {
+    // A firewall refuses connections too. Two managers with one between them would otherwise take
+    // the leadership from each other for ever.
+    let hasAnswered = false
+    return new Peer(leader.address, {
+      ...this.#options,
+      receive: () => {
+        hasAnswered = true
+      },
+      lost: refused => {
+        if (refused && hasAnswered) this.#options.ended(leader)
+      },
+      sent: () => undefined,
+      dropped: () => undefined,
+    })
+  }
+}
+
+function usesRaft(): StatusError {
+  return new StatusError(
+    'FailedPrecondition',
+    'this cluster keeps its state in etcd; start the daemon with the same --etcd-* options as the other managers',
+  )
+}
