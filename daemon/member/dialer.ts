@@ -41,6 +41,18 @@ const SESSION_OPTIONS: grpc.ClientOptions = {
   'grpc-node.flow_control_window': 2 * 1024 * 1024,
 }
 
+/**
+ * For images. They have a connection of their own, so that heartbeats do not wait behind them, and
+ * keepalive finds a failed host. On a slow link its answer waits behind a full window.
+ */
+const IMAGE_OPTIONS: grpc.ClientOptions = {
+  ...SESSION_OPTIONS,
+  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_timeout_ms': 30_000,
+  'grpc.keepalive_permit_without_calls': 0,
+  'grpc.client_idle_timeout_ms': 60_000,
+}
+
 /** Connections from this node to managers: one per service and address, kept until close(). */
 export class Dialer {
   readonly #credentials: grpc.ChannelCredentials
@@ -84,7 +96,7 @@ export class Dialer {
    * Opens a stream that delivers an image for this node's engine, through the leader at `address`.
    */
   image(address: string): Duplex<StreamFrame, StreamFrame> {
-    const client = this.#dispatcher(address)
+    const client = this.#client('image', address, () => v1.Dispatcher, IMAGE_OPTIONS)
     return clientDuplex(client.image() as never)
   }
 
