@@ -25,24 +25,26 @@ export async function countRunning(
  * Creates and starts containers at the engines themselves, with the same number on each host and
  * all at once.
  *
- * @returns seconds until all run
+ * @returns seconds until all run, and a function that removes them
  */
-export async function startWithoutManagers(hosts: readonly Host[], count: number): Promise<number> {
+export async function startWithoutManagers(
+  hosts: readonly Host[],
+  count: number,
+): Promise<{ readonly seconds: number; remove(): Promise<unknown> }> {
+  const each = (work: (host: Host, name: string) => Promise<unknown>): Promise<unknown> =>
+    Promise.all(
+      Array.from({ length: count }, (_, n) => work(hosts[n % hosts.length] as Host, `plain-${n}`)),
+    )
   const startMs = performance.now()
-  const start = async (host: Host, name: string): Promise<void> => {
+  await each(async (host, name) => {
     const body = { Image: IMAGE, Cmd: COMMAND }
     await engineCall(host, 'POST', `/containers/create?name=${name}`, body)
     await engineCall(host, 'POST', `/containers/${name}/start`)
+  })
+  return {
+    seconds: (performance.now() - startMs) / 1000,
+    remove: () => each((host, name) => engineCall(host, 'DELETE', `/containers/${name}?force=1`)),
   }
-  const names = Array.from({ length: count }, (_, n) => `plain-${n}`)
-  await Promise.all(names.map((name, n) => start(hosts[n % hosts.length] as Host, name)))
-  const seconds = (performance.now() - startMs) / 1000
-  await Promise.all(
-    names.map((name, n) =>
-      engineCall(hosts[n % hosts.length] as Host, 'DELETE', `/containers/${name}?force=1`),
-    ),
-  )
-  return seconds
 }
 
 /**
@@ -55,12 +57,16 @@ export async function untilQuiet(hosts: readonly Host[]): Promise<void> {
   await secondsUntil('removal', 300, async () =>
     (await Promise.all(hosts.map(isEmpty))).every(Boolean),
   )
-  const busyMs = (): number => cpus().reduce((sum, { times }) => sum + times.user + times.sys, 0)
   await secondsUntil('a quiet machine', 60, async () => {
     const beforeMs = busyMs()
     await sleep(QUIET_MS)
     return busyMs() - beforeMs < QUIET_CORES * QUIET_MS
   })
+}
+
+/** CPU time of all processes of the machine so far. */
+export function busyMs(): number {
+  return cpus().reduce((sum, { times }) => sum + times.user + times.sys, 0)
 }
 
 /**

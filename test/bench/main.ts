@@ -17,6 +17,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   raft: async () => (await import('./raft.ts')).raftBenchmark,
   rest: async () => (await import('./rest.ts')).restBenchmark,
   scheduler: async () => (await import('./scheduler.ts')).schedulerBenchmark,
+  starts: async () => (await import('./starts.ts')).startsBenchmark,
   store: async () => (await import('./store.ts')).storeBenchmark,
   volume: async () => (await import('./volume.ts')).volumeBenchmark,
   update: async () => (await import('./update.ts')).updateBenchmark,

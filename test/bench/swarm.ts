@@ -94,7 +94,8 @@ async function measurePlain(
 ): Promise<void> {
   for (const [size, seconds] of into) {
     await untilQuiet(lab.hosts)
-    const taken = await startWithoutManagers(lab.hosts, size)
+    const { seconds: taken, remove } = await startWithoutManagers(lab.hosts, size)
+    await remove()
     seconds.push(taken)
     log(`  ${size} containers at the engines themselves: ${taken.toFixed(2)}`)
   }

@@ -1,0 +1,87 @@
+// What the daemons cost while containers start. Starts keep all cores busy, so the daemons' share
+// of the CPU time is the least by which they delay them. Unlike times from separate runs, that
+// share is hardly changed by a machine whose speed varies.
+import type { Lab } from '../lab/lab.ts'
+import { busyMs, secondsToStart, startWithoutManagers, untilQuiet } from './engine.ts'
+import type { Benchmark, Row } from './report.ts'
+import { ticksOf } from './rest/processes.ts'
+import { skein } from './skein.ts'
+import { onLab } from './system.ts'
+
+const SIZES = [30, 100]
+/** USER_HZ. */
+const TICKS_PER_SECOND = 100
+
+/** Times are seconds. */
+interface Start {
+  readonly size: number
+  readonly by: 'Skein' | 'engines'
+  readonly seconds: number
+  /** CPU time of Skein's daemons, and of all other processes. */
+  readonly daemons: number
+  readonly others: number
+}
+
+export const startsBenchmark: Benchmark = async ({ rounds, log }) => {
+  const starts = await onLab(lab => measured(lab, rounds, log), log)
+  return SIZES.flatMap((size): readonly Row[] => {
+    const of = (by: Start['by'], figure: 'seconds' | 'daemons' | 'others'): readonly number[] =>
+      starts.filter(start => start.size === size && start.by === by).map(start => start[figure])
+    return [
+      {
+        what: `${size} replicas running, beside the engines while the daemons are idle`,
+        unit: 's',
+        skein: of('Skein', 'seconds'),
+        peer: of('engines', 'seconds'),
+        target: { text: '≤ 1.03 ×', holds: (a, b) => a <= 1.03 * b },
+      },
+      {
+        what: '  CPU time of the daemons, beside that of all other processes',
+        unit: 's',
+        skein: of('Skein', 'daemons'),
+        peer: of('Skein', 'others'),
+      },
+      {
+        what: '  the same while the daemons are idle',
+        unit: 's',
+        skein: of('engines', 'daemons'),
+        peer: of('engines', 'others'),
+      },
+    ]
+  })
+}
+
+/** Skein and the engines themselves take turns on the same three hosts, all of them managers. */
+async function measured(lab: Lab, rounds: number, log: (line: string) => void): Promise<Start[]> {
+  const system = skein()
+  await system.up(lab)
+  const pids = lab.hosts.map(host => system.cluster().daemonPid(host))
+  const daemonsCpu = (): number =>
+    pids.map(ticksOf).reduce((sum, { own, ended }) => sum + own + ended, 0) / TICKS_PER_SECOND
+  const bySkein = async (count: number, name: string): ReturnType<typeof startWithoutManagers> => {
+    const wanted = { count, label: system.label(name), limitS: 300 }
+    const seconds = await secondsToStart(lab.hosts, wanted, () => system.create(name, count))
+    return { seconds, remove: () => system.remove(name) }
+  }
+  const starts: Start[] = []
+  for (let round = 1; round <= rounds; round++)
+    for (const size of SIZES)
+      for (const by of ['engines', 'Skein'] as const) {
+        await untilQuiet(lab.hosts)
+        const [daemonsBefore, allBeforeMs] = [daemonsCpu(), busyMs()]
+        const { seconds, remove } = await (by === 'Skein'
+          ? bySkein(size, `starts-${round}-${size}`)
+          : startWithoutManagers(lab.hosts, size))
+        const daemons = daemonsCpu() - daemonsBefore
+        starts.push({
+          size,
+          by,
+          seconds,
+          daemons,
+          others: (busyMs() - allBeforeMs) / 1000 - daemons,
+        })
+        log(`round ${round} of ${rounds}: ${size} containers by ${by}: ${seconds.toFixed(2)} s`)
+        await remove()
+      }
+  return starts
+}
