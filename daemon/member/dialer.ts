@@ -29,7 +29,7 @@ const OPTIONS: grpc.ClientOptions = {
 /**
  * For connections that carry the agent's session. Its heartbeats find a silent manager, and a busy
  * process reads the waiting answers first; keepalive would end the connection before. The window
- * lets a large endpoint table arrive in one piece, during which no other message can.
+ * lets a large endpoint table arrive without pauses, during which no other message can.
  */
 const SESSION_OPTIONS: grpc.ClientOptions = {
   ...OPTIONS,

@@ -17,6 +17,7 @@ import { authorize } from './authorize.ts'
 import { encodeLongList, passingEncoded } from './long-list.ts'
 import { serverMetrics, type MethodMetrics } from './metrics.ts'
 import type { AnyCall } from './peer.ts'
+import { writeInPieces } from './pieces.ts'
 import { requestRoom } from './request-room.ts'
 import { answerOf, grpcStatus, headerText } from './status.ts'
 import { widerWindows } from './windows.ts'
@@ -29,6 +30,8 @@ const ROOM_WAIT_MS = 5_000
 const ARRIVAL_MS = 30_000
 /** Methods with which managers send each other large batches of entries. */
 const WIDE_PATHS = new Set(['/skein.v1.Raft/Messages'])
+/** Methods of which a leader serves one call for each node, with some large messages. */
+const PIECE_PATHS = new Set(['/skein.v1.Dispatcher/Session'])
 
 export interface RpcOptions {
   /** certificateIdentifier() or localIdentifier(). */
@@ -63,7 +66,7 @@ export function createRpcServer(clock: Clock = systemClock): grpc.Server {
     'grpc.keepalive_timeout_ms': 20_000,
     // Channelz stays on although it is not used: without it grpc-js has no list of connections, and
     // forceShutdown() leaves them open.
-    interceptors: [widerWindows(WIDE_PATHS, MAX_REQUEST_BYTES), room],
+    interceptors: [widerWindows(WIDE_PATHS, MAX_REQUEST_BYTES), writeInPieces(PIECE_PATHS), room],
   })
 }
 

@@ -1,0 +1,39 @@
+// Writes large messages in pieces. Node keeps the buffer of a TLS connection's largest write for as
+// long as the connection is open (`NodeBIO::FreeEmpty`). A leader that has sent whole endpoint
+// tables to thousands of agents would otherwise keep the memory of each copy.
+import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js'
+import type { Writable } from 'node:stream'
+
+/** Two TLS records. */
+const PIECE_BYTES = 32 * 1024
+/**
+ * Each piece takes a turn of the event loop, and the receiver gets no other message meanwhile, so
+ * the pieces of a very large message are larger.
+ */
+const MOST_PIECES = 12
+
+type Done = (error?: Error | null) => void
+
+/** The part of a served call that grpc-js exposes. It writes one message at a time. */
+interface Served {
+  readonly stream?: Pick<Writable, 'writable'> & { write(bytes: Buffer, done: Done): boolean }
+}
+
+/** Applies to the calls of `paths`, such as `/skein.v1.Dispatcher/Session`. */
+export function writeInPieces(paths: ReadonlySet<string>): ServerInterceptor {
+  return (method, call) => {
+    const { stream } = call as unknown as Served
+    if (stream === undefined || !paths.has(method.path)) return call as ServerInterceptingCall
+    const write = stream.write.bind(stream)
+    const writeRest = (rest: Buffer, size: number, done: Done): boolean => {
+      if (rest.length <= size) return write(rest, done)
+      return write(rest.subarray(0, size), error => {
+        if (error || !stream.writable) done(error ?? new Error('the stream has ended'))
+        else writeRest(rest.subarray(size), size, done)
+      })
+    }
+    stream.write = (bytes, done) =>
+      writeRest(bytes, Math.max(PIECE_BYTES, Math.ceil(bytes.length / MOST_PIECES)), done)
+    return call as ServerInterceptingCall
+  }
+}
