@@ -101,6 +101,8 @@ export class Session {
   #sentMs = 0
   /** Whether the last heartbeat was acknowledged. */
   #isAnswered = false
+  /** Whether the last heartbeat needed no answer, so that silence means nothing yet. */
+  #neededNoAck = false
   /** Time of the last message of any kind. */
   #heardMs = 0
   #heartbeatDueMs = 0
@@ -244,7 +246,8 @@ export class Session {
     const nowMs = this.#deps.clock.monotonic()
     // The check runs once in each period. Half a period of tolerance keeps it from being one period
     // late.
-    if (nowMs - this.#heardMs >= (MISSED_PERIODS - 0.5) * this.#heartbeatMs) {
+    const isSilent = nowMs - this.#heardMs >= (MISSED_PERIODS - 0.5) * this.#heartbeatMs
+    if (isSilent && !this.#neededNoAck) {
       if (nowMs - this.#heartbeatDueMs > STALL_MS && this.#catchUps < MAX_CATCH_UPS) {
         this.#catchUps += 1
         // The manager has not heard from this process either.
@@ -267,6 +270,7 @@ export class Session {
     const needsNoAck =
       this.#isAnswered && this.#heartbeatMs >= LONG_PERIOD_MS && !this.#deps.isUrgent()
     this.#isAnswered = false
+    this.#neededNoAck = needsNoAck
     this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck } })
   }
 

@@ -239,6 +239,23 @@ t.test('with long periods every second heartbeat needs an answer, with a lease e
   t.same(await asked(1_000, false), Array(6).fill(true))
 })
 
+t.test('a manager has a period for its answer also when the question comes late', async t => {
+  const on = setUp()
+  let starvedMs = 0
+  on.clock.monotonic = () => SimClock.prototype.monotonic.call(on.clock) + starvedMs
+  on.behaviour.onDial = ({ manager }) => manager.send(welcome(8_000))
+  on.session.start()
+  await advance(on.clock, 8_100, 100)
+  on.dialled[0]?.manager.send(make(v1.ManagerMessage, { heartbeatAck: { sequence: 1 } }))
+  // The second heartbeat needs no answer; the third is five seconds late.
+  await advance(on.clock, 10_000, 100)
+  starvedMs = 5_000
+  await advance(on.clock, 13_500, 100)
+  t.equal(on.dialled.length, 1)
+  await advance(on.clock, 1_500, 100)
+  t.equal(on.dialled.length, 2, 'no answer within a period')
+})
+
 t.test('an agent that was suspended reads what waits before it gives the manager up', async t => {
   const on = setUp()
   let suspendedMs = 0
