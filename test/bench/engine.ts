@@ -30,7 +30,7 @@ export async function countRunning(
 export async function startWithoutManagers(
   hosts: readonly Host[],
   count: number,
-): Promise<{ readonly seconds: number; remove(): Promise<unknown> }> {
+): Promise<{ readonly seconds: number; readonly remove: () => Promise<unknown> }> {
   const each = (work: (host: Host, name: string) => Promise<unknown>): Promise<unknown> =>
     Promise.all(
       Array.from({ length: count }, (_, n) => work(hosts[n % hosts.length] as Host, `plain-${n}`)),

@@ -52,7 +52,7 @@ export class LeaderWatch {
   stop(): void {
     this.watch(undefined)
     this.#isStopped = true
-    for (const stream of [...this.#served.values()]) stream.end()
+    for (const stream of this.#served.values()) stream.end()
   }
 
   #peerOf(leader: Leader): Peer {
