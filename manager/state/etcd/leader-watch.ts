@@ -1,6 +1,6 @@
 // Notices that the leader's process has ended, long before its lease does. Each follower keeps a
-// stream to the leader, on which they only greet each other. When the stream breaks and the leader's
-// host refuses the next connection, nothing listens there any more.
+// stream to the leader, on which they only greet each other. When the stream breaks and the
+// leader's host refuses the next connection, nothing listens there any more.
 import type { Duplex } from '../../../runtime/duplex.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { RaftEnvelope } from '../raft/envelope.ts'
