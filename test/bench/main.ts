@@ -26,7 +26,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
 
 /** Benchmarks that run in this process, which is then started like a daemon. */
 const IN_PROCESS = new Set(['scheduler'])
-/** Failover times vary too much for a median of three. A round of the fleet takes 17 minutes. */
+/** Failover times vary too much for a median of three. A round of the fleet takes 25 minutes. */
 const ROUNDS: Readonly<Record<string, number>> = { failover: 10, fleet: 1 }
 const LAUNCHED = 'SKEIN_BENCH_LAUNCHED'
 

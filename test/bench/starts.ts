@@ -1,6 +1,6 @@
-// What the daemons cost while containers start. Starts keep all cores busy, so the daemons' share
-// of the CPU time is the least by which they delay them. Unlike times from separate runs, that
-// share is hardly changed by a machine whose speed varies.
+// What the daemons cost while containers start. Starts keep all cores busy, so the daemons' CPU
+// time delays them. Unlike times from separate runs, its share of all CPU time is hardly changed by
+// a machine whose speed varies.
 import type { Lab } from '../lab/lab.ts'
 import { busyMs, secondsToStart, startWithoutManagers, untilQuiet } from './engine.ts'
 import type { Benchmark, Row } from './report.ts'
