@@ -2,86 +2,17 @@
 // status.
 // Method: the real session, reporter and remotes with simulated managers in memory, in virtual
 // time.
-import { Registry } from 'prom-client'
 import t from 'tap'
-import { AgentMetrics } from '../../agent/metrics.ts'
 import { Remotes } from '../../agent/remotes.ts'
-import { Reporter } from '../../agent/reporter.ts'
-import { SessionLoop, leaderOf } from '../../agent/session-loop.ts'
+import { leaderOf } from '../../agent/session-loop.ts'
 import { make } from '../../proto/codec.ts'
-import {
-  type AgentMessage,
-  type Assignments,
-  type ManagerMessage,
-  TaskState,
-  v1,
-} from '../../proto/index.ts'
-import { SimClock } from '../../runtime/clock.ts'
-import { type Duplex, duplexPair } from '../../runtime/duplex.ts'
+import { TaskState, v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { MemoryFs } from '../../runtime/fs.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { seededRandom } from '../../runtime/random.ts'
 import { advance, anAssignment } from './builders.ts'
-
-interface Dialled {
-  readonly address: string
-  readonly atMs: number
-  readonly manager: Duplex<AgentMessage, ManagerMessage>
-  readonly received: AgentMessage[]
-}
-
-function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
-  const clock = new SimClock(5_000)
-  const random = seededRandom(7)
-  const dialled: Dialled[] = []
-  const reporter = new Reporter(clock)
-  const applied: Assignments[] = []
-  const remotes = new Remotes({ fs, log: silentLog, random, path: '/managers', addresses })
-  /** The reaction of a manager to a new connection. */
-  const behaviour: { onDial(one: Dialled): void; takes: boolean; isUrgent: boolean } = {
-    onDial() {},
-    takes: true,
-    isUrgent: false,
-  }
-  const session = new SessionLoop({
-    clock,
-    random,
-    log: silentLog,
-    metrics: new AgentMetrics(new Registry()),
-    remotes,
-    spares: { sized() {}, managersChanged() {} },
-    connect: address => {
-      const [agent, manager] = duplexPair<ManagerMessage, AgentMessage>()
-      const one: Dialled = { address, atMs: clock.monotonic(), manager, received: [] }
-      manager.onMessage(message => one.received.push(message))
-      dialled.push(one)
-      behaviour.onDial(one)
-      return agent
-    },
-    description: () => make(v1.NodeDescription, { hostname: 'h1' }),
-    opened: send => reporter.attach(send),
-    closed: () => reporter.detach(),
-    assignments: assignments => {
-      applied.push(assignments)
-      return behaviour.takes
-    },
-    isUrgent: () => behaviour.isUrgent,
-    acknowledged: () => {},
-    knownTables: () => undefined,
-    reported: sequence => reporter.acknowledge(sequence),
-    stream: () => {},
-    node: () => {},
-    roots: () => {},
-  })
-  t.teardown(() => session.stop('test ends'))
-  return { clock, session, dialled, reporter, remotes, applied, behaviour, fs }
-}
-
-const welcome = (heartbeatMs = 1_000, returnWithinMs = 0): ManagerMessage => ({
-  message: 'welcome',
-  welcome: { sessionId: 's', heartbeatMs, clusterId: 'c', node: null, returnWithinMs },
-})
+import { setUp, welcome } from './session-fixture.ts'
 
 const running = make(v1.Task, { id: 't1', status: { state: TaskState.RUNNING } })
 
@@ -190,134 +121,6 @@ t.test('an agent waits for its turn, but not for ever', async t => {
   t.equal(on.dialled.length, 1)
   await advance(on.clock, 2_000, 100)
   t.equal(on.dialled.length, 2)
-})
-
-t.test('a session ends after three periods without a message', async t => {
-  const on = setUp()
-  on.behaviour.onDial = one => {
-    one.manager.send(welcome(1_000))
-    one.manager.onMessage(message => {
-      one.received.push(message)
-      if (message.message !== 'heartbeat' || on.clock.monotonic() > 15_000) return
-      const { sequence } = message.heartbeat
-      one.manager.send({
-        message: 'heartbeatAck',
-        heartbeatAck: { sequence, heartbeatMs: 1_000, tablesVersion: 0, returnWithinMs: 0 },
-      })
-    })
-  }
-  on.session.start()
-  await advance(on.clock, 10_000, 50)
-  t.equal(on.dialled.length, 1, 'acknowledged: it goes on')
-  await advance(on.clock, 2_500, 50)
-  t.equal(on.dialled.length, 1, 'two missing: it goes on')
-  await advance(on.clock, 1_100, 50)
-  t.equal(on.dialled.length, 2, 'three missing: it is over')
-})
-
-t.test('with long periods every second heartbeat needs an answer, with a lease each', async t => {
-  const asked = async (periodMs: number, isUrgent: boolean): Promise<readonly boolean[]> => {
-    const on = setUp()
-    const needs: boolean[] = []
-    on.behaviour.isUrgent = isUrgent
-    on.behaviour.onDial = ({ manager }) => {
-      manager.onMessage(({ heartbeat }) => {
-        if (!heartbeat) return
-        needs.push(!heartbeat.needsNoAck)
-        if (heartbeat.needsNoAck) return
-        manager.send(make(v1.ManagerMessage, { heartbeatAck: { sequence: heartbeat.sequence } }))
-      })
-      manager.send(welcome(periodMs))
-    }
-    on.session.start()
-    await advance(on.clock, 6.5 * periodMs, 100)
-    t.equal(on.dialled.length, 1)
-    return needs
-  }
-  t.same(await asked(4_000, false), [true, false, true, false, true, false])
-  t.same(await asked(4_000, true), Array(6).fill(true))
-  t.same(await asked(1_000, false), Array(6).fill(true))
-})
-
-t.test('a manager has a period for its answer also when the question comes late', async t => {
-  const on = setUp()
-  let starvedMs = 0
-  on.clock.monotonic = () => SimClock.prototype.monotonic.call(on.clock) + starvedMs
-  on.behaviour.onDial = ({ manager }) => manager.send(welcome(8_000))
-  on.session.start()
-  await advance(on.clock, 8_100, 100)
-  on.dialled[0]?.manager.send(make(v1.ManagerMessage, { heartbeatAck: { sequence: 1 } }))
-  // The second heartbeat needs no answer; the third is five seconds late.
-  await advance(on.clock, 10_000, 100)
-  starvedMs = 5_000
-  await advance(on.clock, 13_500, 100)
-  t.equal(on.dialled.length, 1)
-  await advance(on.clock, 1_500, 100)
-  t.equal(on.dialled.length, 2, 'no answer within a period')
-})
-
-t.test('an agent that was suspended reads what waits before it gives the manager up', async t => {
-  const on = setUp()
-  let suspendedMs = 0
-  on.clock.monotonic = () => SimClock.prototype.monotonic.call(on.clock) + suspendedMs
-  on.behaviour.onDial = ({ manager }) => manager.send(welcome(1_000))
-  on.session.start()
-  await advance(on.clock, 500)
-  suspendedMs = 10_000
-  on.dialled[0]?.manager.send({
-    message: 'heartbeatAck',
-    heartbeatAck: { sequence: 0, heartbeatMs: 1_000, tablesVersion: 0, returnWithinMs: 0 },
-  })
-  // Timers fire before the message is read.
-  on.clock.advance(600)
-  await advance(on.clock, 1_500)
-  t.equal(on.dialled.length, 1)
-  await advance(on.clock, 2_000)
-  t.equal(on.dialled.length, 2, 'silent from then on')
-})
-
-t.test('an agent that stays starved keeps reading, and keeps its session', async t => {
-  const on = setUp()
-  let starvedMs = 0
-  on.clock.monotonic = () => SimClock.prototype.monotonic.call(on.clock) + starvedMs
-  on.behaviour.onDial = ({ manager, received }) => {
-    manager.onMessage(message => received.push(message))
-    manager.send(welcome(1_000))
-  }
-  on.session.start()
-  await advance(on.clock, 500)
-  // Each timer fires 400 ms late, and nothing of the manager is read meanwhile.
-  starvedMs = 5_000
-  await advance(on.clock, 500)
-  for (let timers = 0; timers < 6; timers++) {
-    starvedMs += 400
-    await advance(on.clock, 250)
-  }
-  t.equal(on.dialled.length, 1)
-  const beats = on.dialled[0]?.received.filter(({ message }) => message === 'heartbeat').length ?? 0
-  t.ok(beats >= 3, `the manager hears from it meanwhile: ${beats} heartbeats`)
-  await advance(on.clock, 2_000)
-  t.equal(on.dialled.length, 2, 'silent from then on')
-})
-
-t.test('the heartbeat period that a manager sends applies at once', async t => {
-  const on = setUp()
-  on.behaviour.onDial = one => {
-    one.manager.send(welcome(1_000))
-    one.manager.onMessage(message => {
-      one.received.push(message)
-      if (message.message !== 'heartbeat') return
-      const { sequence } = message.heartbeat
-      one.manager.send({
-        message: 'heartbeatAck',
-        heartbeatAck: { sequence, heartbeatMs: 200, tablesVersion: 0, returnWithinMs: 0 },
-      })
-    })
-  }
-  on.session.start()
-  await advance(on.clock, 3_000, 20)
-  const beats = on.dialled[0]?.received.filter(({ message }) => message === 'heartbeat').length ?? 0
-  t.ok(beats >= 9 && beats <= 11, `${beats} heartbeats`)
 })
 
 t.test(
