@@ -1,11 +1,12 @@
 // `skein doctor`: looks at this host without changing it, whether the daemon runs or not.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { Command, CommanderError } from 'commander'
+import { CommanderError } from 'commander'
 import { withPort } from '../runtime/address.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { systemFs } from '../runtime/fs.ts'
-import { CONFIG_FILE, configFile, resolveConfig } from './config.ts'
+import { configFile, resolveConfig } from './config.ts'
+import { doctorCommand } from './doctor/command.ts'
 import { checkEngine } from './doctor/engine.ts'
 import { type Finding, findingLines, type RunProgram } from './doctor/finding.ts'
 import { checkDisk, checkKernel, checkPorts, checkPrograms } from './doctor/host.ts'
@@ -26,14 +27,7 @@ const run: RunProgram = ([program = '', ...args]) =>
   })
 
 async function main(): Promise<void> {
-  const command = new Command('skein doctor')
-    .description(
-      'Check whether this host can be a node: engine, programs, kernel, disk, ports, and the way to the managers. Changes nothing. Exits with 1 when something has to be mended.',
-    )
-    .option('--config <file>', "the daemon's configuration file (YAML)", CONFIG_FILE)
-    .option('--manager <host:port...>', 'also check the way to these managers')
-    .exitOverride()
-    .parse()
+  const command = doctorCommand().exitOverride().parse()
   const { config: file, manager = [] } = command.opts<{ config: string; manager?: string[] }>()
   const config = resolveConfig({}, process.env, await configFile(systemFs, file))
   const findings: Finding[] = []

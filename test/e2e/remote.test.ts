@@ -2,19 +2,22 @@
 // add` brings a further host into it; then both kinds of installation go to the next version.
 // Method: the commands of the manual on fresh Debian systems. The first release is installed as its
 // own manual says, by npm; the next version is this one with another number.
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import t from 'tap'
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import { ensurePackages } from '../lab/install.ts'
 import type { Host } from '../lab/lab.ts'
+import { releaseFile } from '../released/releases.ts'
+import { until } from '../support/cluster.ts'
 import { DebianHost } from '../support/debian-host.ts'
 import { labFor } from '../support/e2e.ts'
 import { ManualPage } from '../support/manual-page.ts'
 import { builtPackages, renamedPackage } from '../support/packages.ts'
 
-const FIRST = resolve(import.meta.dirname, '../released/3f04f90/program.tar.xz')
-const NEWER = '0.3.0'
+const FIRST = releaseFile('3f04f90', 'program.tar.xz')
+const SECOND = releaseFile('4986d8ef', 'program.tar.xz')
+const NEWER = '0.4.0'
 /** As an operator may have changed it. */
 const UNIT = '[Service]\nExecStart=/usr/bin/env skein daemon --log-level warn\n'
 
@@ -43,7 +46,7 @@ async function onFreshDebian(root: string): Promise<void> {
   const container = (): Promise<string> =>
     h2.docker('ps', '-q', '--no-trunc', '--filter', 'label=io.skein.service.name=web')
 
-  t.test('the first release goes to this version', async t => {
+  t.test('the first release is upgraded to this version through the second', async t => {
     for (const host of [first, second]) {
       await host.addNode()
       await host.run(`apt install ${DEPENDS.join(' ')}`)
@@ -63,9 +66,21 @@ async function onFreshDebian(root: string): Promise<void> {
 
     await first.run(page.typed('tar -xf skein-*.tar.xz'))
     const check = page.typed('skein-*/lib/skein/deploy/skein upgrade --check')
+    await t.rejects(first.run(check), /h1 has 0\.1\.0/, 'a minor version cannot be skipped')
+    for (const host of [first, second]) {
+      await host.outside(`cd ${host.files}/usr/lib/node_modules/skein
+        rm -r dist && tar -xf ${SECOND}`)
+      await host.run('systemctl restart skein')
+      await host.untilUp()
+    }
+    await until(
+      async () => /h1 \(leader\): 0\.2\.0.*\n.*h2 \(worker\): 0\.2\.0/.test(await first.run(check)),
+      30_000,
+      () => 'the nodes do not report version 0.2.0',
+    )
     const checked = await first.run(check)
     t.match(checked, /opens the state of the cluster \(index \d+\): .*2 nodes, 1 service/)
-    t.match(checked, /1\. h1 \(leader\): 0\.1\.0 → .*\n2\. h2 \(worker\)/)
+    t.match(checked, /1\. h1 \(leader\): 0\.2\.0 → .*\n2\. h2 \(worker\)/)
     t.match(await first.run(page.typed('skein-*/lib/skein/deploy/skein upgrade')), /All nodes/)
     t.match(await first.run(check), /All nodes have/)
     t.equal(await container(), before, 'the container ran on')

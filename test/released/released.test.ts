@@ -6,8 +6,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { hostCommands } from '../../agent/tools/commands.ts'
+import { Restic } from '../../agent/volumes/restic.ts'
+import { ensurePackages } from '../lab/install.ts'
 import { readDataDir, readRestored } from './open.ts'
 import { losses, plain } from './plain.ts'
+import { RELEASES, releaseFile } from './releases.ts'
 import { surface } from './surface.ts'
 
 interface Objects {
@@ -15,19 +19,15 @@ interface Objects {
   readonly events: unknown
 }
 
-const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
-  .filter(entry => entry.isDirectory())
-  .map(({ name }) => name)
-
 function directory(t: Test): string {
   const path = mkdtempSync(join(tmpdir(), 'skein-released-'))
   t.teardown(() => rmSync(path, { recursive: true }))
   return path
 }
 
-t.ok(releases.length > 0, 'there are releases to keep')
-for (const release of releases) {
-  const path = (name: string): string => join(import.meta.dirname, release, name)
+t.ok(RELEASES.length > 0, 'there are releases to keep')
+for (const release of RELEASES) {
+  const path = (name: string): string => releaseFile(release, name)
   const recorded = JSON.parse(readFileSync(path('objects.json'), 'utf8')) as Objects
   // Texts of events are derived from the log, here with the singular that the release lacked.
   const events = JSON.stringify(recorded.events).replace(/\b1 (replica|task)s\b/g, '1 $1')
@@ -35,7 +35,9 @@ for (const release of releases) {
 
   t.test(`the data directory of ${release} opens with every object unchanged`, async t => {
     const dataDir = directory(t)
-    execFileSync('tar', ['-xzf', path('state.tar.gz'), '-C', dataDir])
+    // Each archive has one top-level directory: `.` or `skein`.
+    const archive = readdirSync(path('.')).find(name => name.startsWith('state.tar.')) ?? ''
+    execFileSync('tar', ['-xf', path(archive), '--strip-components=1', '-C', dataDir])
     t.same(losses(stored, plain(await readDataDir(dataDir))), [])
   })
 
@@ -53,7 +55,12 @@ for (const release of releases) {
 
   t.test(`every command and flag of ${release} is accepted`, async t => {
     const accepted = new Set(await surface())
-    const offered = readFileSync(path('surface.txt'), 'utf8').trimEnd().split('\n')
+    const lines = readFileSync(path('surface.txt'), 'utf8').trimEnd().split('\n')
+    // `skein network|net` lists a command and its alias.
+    const offered = lines.flatMap(line => {
+      const [, parent, names] = /^(.* )(\S+\|\S+)$/.exec(line) ?? []
+      return names?.split('|').map(name => `${parent}${name}`) ?? line
+    })
     t.ok(offered.length > 100, `${offered.length} commands and flags`)
     t.same(
       offered.filter(line => !accepted.has(line)),
@@ -61,3 +68,13 @@ for (const release of releases) {
     )
   })
 }
+
+t.test('the volume backup of 4986d8ef is restored with its content', async t => {
+  await ensurePackages(['restic'])
+  const [unpacked, target] = [directory(t), directory(t)]
+  const archive = releaseFile('4986d8ef', 'volume-backups.tar.xz')
+  execFileSync('tar', ['-xf', archive, '-C', unpacked])
+  const restic = new Restic(hostCommands, join(unpacked, 'skein-backups/shop_data'), {})
+  await restic.restore((await restic.find('')).id, target)
+  t.equal(readFileSync(join(target, 'f'), 'utf8').trim(), 'precious')
+})

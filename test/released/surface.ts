@@ -5,6 +5,7 @@ import { programFor } from '../../cli/program.ts'
 import type { Group, Leaf } from '../../cli/tree/entry.ts'
 import { TREE } from '../../cli/tree.ts'
 import { daemonCommand } from '../../daemon/config.ts'
+import { doctorCommand } from '../../daemon/doctor/command.ts'
 import { buildCommand, unusedContext } from '../support/built-commands.ts'
 
 /** Sorted lines such as `skein service ls` and `skein service ls --quiet`. */
@@ -12,7 +13,11 @@ export async function surface(): Promise<readonly string[]> {
   const { program } = await programFor(unusedContext(), [])
   const below = await Promise.all(TREE.map(entry => linesOf('skein', '', entry)))
   const lines = [...flagsOf('skein', program), ...below.flat(), 'skein daemon']
-  return [...lines, ...flagsOf('skein daemon', daemonCommand())].toSorted()
+  lines.push(
+    ...flagsOf('skein daemon', daemonCommand()),
+    ...flagsOf('skein doctor', doctorCommand()),
+  )
+  return [...new Set(lines)].toSorted()
 }
 
 /** @param group the group's own name, also when `above` contains an alias */

@@ -1,0 +1,12 @@
+import { Command } from 'commander'
+import { CONFIG_FILE } from '../config.ts'
+
+/** The command line of `skein doctor`. */
+export function doctorCommand(): Command {
+  return new Command('skein doctor')
+    .description(
+      'Check whether this host can be a node: engine, tools, kernel, disk, ports, and connectivity to the managers. Changes nothing. Exits with 1 when a check fails.',
+    )
+    .option('--config <file>', "the daemon's configuration file (YAML)", CONFIG_FILE)
+    .option('--manager <host:port...>', 'also check connectivity to these managers')
+}
