@@ -5,6 +5,7 @@ import type { ManagerFacts, Task } from '../proto/index.ts'
 import type { Caller, HandlersOf } from '../proto/service.ts'
 import { sleep } from '../runtime/clock.ts'
 import { StatusError, messageOf } from '../runtime/errors.ts'
+import { onFirstMessage } from '../runtime/first-message.ts'
 import type { Log } from '../runtime/log.ts'
 import type { Addresses } from './allocator/addresses.ts'
 import { type AccessHandlers, accessHandlers } from './access/handlers.ts'
@@ -213,18 +214,10 @@ export class Manager {
             this.#leading(stream, dispatcher => dispatcher.session(peerOf(caller), stream)),
           ),
         image: (stream, caller) => this.#leading(stream, () => sendImage(stream, caller)),
-        stream: (stream, caller) => {
-          let attached = false
-          stream.onMessage(first => {
-            // The dispatcher handles all later frames. One that was queued with the first must not
-            // attach again.
-            if (attached) return
-            attached = true
-            this.#leading(stream, dispatcher =>
-              dispatcher.attachStream(peerOf(caller), first, stream),
-            )
-          })
-        },
+        stream: (stream, caller) =>
+          onFirstMessage(stream, (first, rest) =>
+            this.#leading(rest, dispatcher => dispatcher.attachStream(peerOf(caller), first, rest)),
+          ),
       },
       Engines: engineHandlers({ ...deps, openStream }),
       Logs: logsHandlers({ ...deps, openStream }),

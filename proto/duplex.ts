@@ -2,6 +2,7 @@ import type * as grpc from '@grpc/grpc-js'
 import { Metadata } from '@grpc/grpc-js'
 import type { Duplex } from '../runtime/duplex.ts'
 import { grpcCode, type StatusError } from '../runtime/errors.ts'
+import { EndSignal, Inbox } from '../runtime/listeners.ts'
 import { fromServiceError } from './call.ts'
 
 /**
@@ -48,23 +49,16 @@ function grpcDuplex<In, Out>(
   call: Call<In, Out>,
   finish: (error: StatusError | undefined) => void,
 ): Duplex<In, Out> {
-  const inbox: In[] = []
-  let onMessage: ((message: In) => void) | undefined
-  let onEnd: ((error: StatusError | undefined) => void) | undefined
-  let ended: { error: StatusError | undefined } | undefined
+  const inbox = new Inbox<In>()
+  const ending = new EndSignal()
   let backlog = 0
   let closing = false
 
   const settle = (error: StatusError | undefined): void => {
-    if (ended) return
-    ended = { error }
     closing = true
-    onEnd?.(error)
+    ending.emit(error)
   }
-  call.on('data', (message: In) => {
-    if (onMessage) onMessage(message)
-    else inbox.push(message)
-  })
+  call.on('data', (message: In) => inbox.push(message))
   call.on('end', () => settle(undefined))
   call.on('cancelled', () => settle(undefined))
   call.on('close', () => settle(undefined))
@@ -93,13 +87,7 @@ function grpcDuplex<In, Out>(
       finish(error)
       settle(error)
     },
-    onMessage(listener) {
-      onMessage = listener
-      for (const message of inbox.splice(0)) listener(message)
-    },
-    onEnd(listener) {
-      onEnd = listener
-      if (ended) listener(ended.error)
-    },
+    onMessage: listener => inbox.listen(listener),
+    onEnd: listener => ending.listen(listener),
   }
 }

@@ -10,6 +10,7 @@ import { splitAddress } from '../runtime/address.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Duplex } from '../runtime/duplex.ts'
 import { StatusError, codeFromGrpc, messageOf } from '../runtime/errors.ts'
+import { type EndListener, EndSignal, Inbox } from '../runtime/listeners.ts'
 import { FrameReader, framed } from './raw-frame.ts'
 
 /** Time limits for connecting and for answers to pings, and the interval between pings. */
@@ -56,10 +57,9 @@ class RawStream implements Duplex<Uint8Array, Bytes> {
   #session: http2.ClientHttp2Session | undefined
   #stream: http2.ClientHttp2Stream | undefined
   #cancelTimer: (() => void) | undefined
-  readonly #inbox: Uint8Array[] = []
-  #onMessage: ((message: Uint8Array) => void) | undefined
-  #onEnd: ((error: StatusError | undefined) => void) | undefined
-  #ended: { readonly error: StatusError | undefined } | undefined
+  readonly #inbox = new Inbox<Uint8Array>()
+  readonly #end = new EndSignal()
+  #ended = false
 
   constructor(call: RawCall) {
     this.#call = call
@@ -88,13 +88,11 @@ class RawStream implements Duplex<Uint8Array, Bytes> {
   }
 
   onMessage(listener: (message: Uint8Array) => void): void {
-    this.#onMessage = listener
-    for (const message of this.#inbox.splice(0)) listener(message)
+    this.#inbox.listen(listener)
   }
 
-  onEnd(listener: (error: StatusError | undefined) => void): void {
-    this.#onEnd = listener
-    if (this.#ended) listener(this.#ended.error)
+  onEnd(listener: EndListener): void {
+    this.#end.listen(listener)
   }
 
   async #connect(): Promise<void> {
@@ -161,8 +159,7 @@ class RawStream implements Duplex<Uint8Array, Bytes> {
     try {
       for (const message of this.#reader.push(chunk)) {
         if (this.#ended) return
-        if (this.#onMessage) this.#onMessage(message)
-        else this.#inbox.push(message)
+        this.#inbox.push(message)
       }
     } catch (error) {
       this.#fail(error)
@@ -233,13 +230,13 @@ class RawStream implements Duplex<Uint8Array, Bytes> {
 
   #settle(error: StatusError | undefined): void {
     if (this.#ended) return
-    this.#ended = { error }
+    this.#ended = true
     this.#cancelTimer?.()
     this.#waiting = []
     if (this.#session === undefined) this.#socket?.destroy()
     else if (error === undefined) this.#close(this.#session)
     else this.#destroy(this.#session)
-    this.#onEnd?.(error)
+    this.#end.emit(error)
   }
 }
 

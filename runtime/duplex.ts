@@ -1,4 +1,5 @@
 import type { StatusError } from './errors.ts'
+import { type EndListener, EndSignal, Inbox } from './listeners.ts'
 
 /**
  * One side of a bidirectional stream of messages. gRPC carries it in production, memory in tests
@@ -20,13 +21,17 @@ export interface Duplex<In, Out> {
   resume?(): void
   /** Ends both directions. The other side receives `error` (code and message), or a clean end. */
   end(error?: StatusError): void
-  /** Sets the only listener. Earlier messages are kept for it. */
+  /**
+   * Sets the only message listener. Earlier messages are queued for it. To hand the stream over
+   * after its first message, use onFirstMessage().
+   * @throws Error when the stream has a message listener already
+   */
   onMessage(listener: (message: In) => void): void
   /**
-   * Sets a listener that is called once, after the last message. Without an error the other side
-   * ended cleanly.
+   * Adds a listener that is called once, after the last message, or immediately if the stream has
+   * ended. Without an error the other side ended cleanly.
    */
-  onEnd(listener: (error: StatusError | undefined) => void): void
+  onEnd(listener: EndListener): void
 }
 
 /**
@@ -41,13 +46,10 @@ export function duplexPair<A, B>(): [Duplex<A, B>, Duplex<B, A>] {
 }
 
 class MemoryDuplex<In, Out> implements Duplex<In, Out> {
-  #isPaused = false
-  #wasEndDelivered = false
+  readonly #inbox = new Inbox<In>()
+  readonly #end = new EndSignal()
   #peer: MemoryDuplex<Out, In> | undefined
   #ended = false
-  #inbox: In[] = []
-  #onMessage: ((message: In) => void) | undefined
-  #onEnd: ((error: StatusError | undefined) => void) | undefined
   #endedWith: { error: StatusError | undefined } | undefined
 
   connect(peer: MemoryDuplex<Out, In>): void {
@@ -60,7 +62,7 @@ class MemoryDuplex<In, Out> implements Duplex<In, Out> {
 
   /** Number of messages that wait while this side is paused. */
   get held(): number {
-    return this.#isPaused ? this.#inbox.length : 0
+    return this.#inbox.isPaused ? this.#inbox.size : 0
   }
 
   send(message: Out): void {
@@ -69,17 +71,12 @@ class MemoryDuplex<In, Out> implements Duplex<In, Out> {
   }
 
   pause(): void {
-    this.#isPaused = true
+    this.#inbox.pause()
   }
 
   resume(): void {
-    this.#isPaused = false
-    while (!this.#isPaused && this.#onMessage) {
-      const message = this.#inbox.shift()
-      if (message === undefined) break
-      this.#onMessage(message)
-    }
-    if (this.#endedWith && this.#inbox.length === 0) this.#deliverEnd()
+    this.#inbox.resume()
+    if (this.#endedWith && this.#inbox.size === 0) this.#end.emit(this.#endedWith.error)
   }
 
   end(error?: StatusError): void {
@@ -92,19 +89,15 @@ class MemoryDuplex<In, Out> implements Duplex<In, Out> {
   }
 
   onMessage(listener: (message: In) => void): void {
-    this.#onMessage = listener
-    if (!this.#isPaused) for (const message of this.#inbox.splice(0)) listener(message)
+    this.#inbox.listen(listener)
   }
 
-  onEnd(listener: (error: StatusError | undefined) => void): void {
-    this.#onEnd = listener
-    if (this.#endedWith && this.held === 0) listener(this.#endedWith.error)
+  onEnd(listener: EndListener): void {
+    this.#end.listen(listener)
   }
 
   receive(message: In): void {
-    if (this.#endedWith) return
-    if (this.#onMessage && !this.#isPaused) this.#onMessage(message)
-    else this.#inbox.push(message)
+    if (!this.#endedWith) this.#inbox.push(message)
   }
 
   finish(error: StatusError | undefined): void {
@@ -113,12 +106,6 @@ class MemoryDuplex<In, Out> implements Duplex<In, Out> {
     this.#endedWith = { error }
     // A clean end follows the messages that were held back.
     if (error === undefined && this.held > 0) return
-    this.#deliverEnd()
-  }
-
-  #deliverEnd(): void {
-    if (this.#wasEndDelivered || !this.#endedWith) return
-    this.#wasEndDelivered = true
-    this.#onEnd?.(this.#endedWith.error)
+    this.#end.emit(error)
   }
 }

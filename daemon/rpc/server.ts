@@ -223,8 +223,7 @@ function open(
  */
 function counted(run: Run, inner: Duplex<unknown, unknown>): Duplex<unknown, unknown> {
   const { info, metrics, options } = run
-  let onEnd: ((error: StatusError | undefined) => void) | undefined
-  let ended: { error: StatusError | undefined } | undefined
+  let hasEnded = false
   let code: string | undefined
 
   const end = (error?: StatusError): void => {
@@ -233,16 +232,15 @@ function counted(run: Run, inner: Duplex<unknown, unknown>): Duplex<unknown, unk
   }
   metrics.started()
   inner.onEnd(error => {
-    ended = { error }
+    hasEnded = true
     metrics.handled(code ?? error?.code ?? (info.requestStream ? 'OK' : 'Cancelled'), 0)
-    onEnd?.(error)
   })
   return {
     get backlog() {
       return inner.backlog
     },
     send(message) {
-      if (ended) return
+      if (hasEnded) return
       metrics.sent()
       inner.send(message)
     },
@@ -264,10 +262,7 @@ function counted(run: Run, inner: Duplex<unknown, unknown>): Duplex<unknown, unk
         }
       })
     },
-    onEnd(listener) {
-      onEnd = listener
-      if (ended) listener(ended.error)
-    },
+    onEnd: listener => inner.onEnd(listener),
   }
 }
 

@@ -115,6 +115,10 @@ function narrowed(
     })
   }
   look()
+  outlet.onEnd(() => {
+    ended = true
+    cancel()
+  })
   return {
     get backlog() {
       return outlet.backlog
@@ -125,11 +129,6 @@ function narrowed(
       if (shown !== undefined) outlet.send(shown)
     },
     end: error => outlet.end(error),
-    onEnd: listener =>
-      outlet.onEnd(error => {
-        ended = true
-        cancel()
-        listener(error)
-      }),
+    onEnd: listener => outlet.onEnd(listener),
   }
 }

@@ -2,6 +2,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { StreamFrame, StreamRequest } from '../../proto/index.ts'
+import { prepend } from '../../runtime/first-message.ts'
 
 /** How long an agent may take to open a requested stream. */
 export const RENDEZVOUS_LIMIT_MS = 10_000
@@ -80,47 +81,14 @@ export class Rendezvous {
       stream.end(new StatusError('NotFound', `nobody waits for stream ${first.streamId}`))
       return
     }
-    waiting.resolve(takeOver(first, stream))
+    // The first frame may carry data as well.
+    waiting.resolve(hasPayload(first) ? prepend(first, stream) : stream)
   }
 
   /** Fails the requests to one lost node, or all requests. */
   fail(error: StatusError, nodeId?: string): void {
     for (const waiting of this.#waiting.values())
       if (nodeId === undefined || waiting.nodeId === nodeId) waiting.fail(error)
-  }
-}
-
-/** Limit of frames buffered until the requester listens. */
-const KEPT_MAX = 1_000
-
-/**
- * Buffers frames until the requester listens, because agents send at once. The first frame may
- * carry data as well.
- */
-function takeOver(
-  first: StreamFrame,
-  stream: Duplex<StreamFrame, StreamFrame>,
-): Duplex<StreamFrame, StreamFrame> {
-  const kept: StreamFrame[] = hasPayload(first) ? [first] : []
-  let listen: ((frame: StreamFrame) => void) | undefined
-  stream.onMessage(frame => {
-    if (listen) listen(frame)
-    else if (kept.length < KEPT_MAX) kept.push(frame)
-    else stream.end(new StatusError('ResourceExhausted', 'nobody reads the stream'))
-  })
-  return {
-    get backlog() {
-      return stream.backlog
-    },
-    send: frame => stream.send(frame),
-    end: error => stream.end(error),
-    pause: () => stream.pause?.(),
-    resume: () => stream.resume?.(),
-    onEnd: listener => stream.onEnd(listener),
-    onMessage(listener) {
-      listen = listener
-      for (const frame of kept.splice(0)) listener(frame)
-    },
   }
 }
 

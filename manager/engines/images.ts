@@ -6,6 +6,7 @@ import { type ImageOrder, type StreamFrame, v1 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import { onFirstMessage } from '../../runtime/first-message.ts'
 import { newId } from '../../runtime/random.ts'
 import { type InspectedImage, isImage } from '../../services/docker/images/content.ts'
 import { type ImageHolder, newestImage } from '../../services/docker/images/holders.ts'
@@ -89,11 +90,8 @@ export function imageHandler(deps: ImagesDeps): (asking: Frames, caller: Caller)
     }
   }
 
-  return (asking, caller) => {
-    let begun = false
-    asking.onMessage(first => {
-      if (begun) return
-      begun = true
+  return (stream, caller) => {
+    onFirstMessage(stream, (first, asking) => {
       if (!first.image || open >= MAX_WAITING) {
         const message = first.image ? 'too many nodes wait for images' : 'no image is named'
         return asking.end(new StatusError('ResourceExhausted', message))

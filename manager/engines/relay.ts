@@ -4,6 +4,7 @@ import type { HandlersOf } from '../../proto/service.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import { onFirstMessage } from '../../runtime/first-message.ts'
 import { newId, type Random } from '../../runtime/random.ts'
 import type { OpenStream } from '../dispatcher/streams.ts'
 
@@ -29,12 +30,8 @@ export interface RelayDeps {
 export function engineHandlers(deps: RelayDeps): HandlersOf<'Engines'> {
   let open = 0
   return {
-    call(asking) {
-      let begun = false
-      asking.onMessage(first => {
-        // After the first frame the relay receives the messages.
-        if (begun) return
-        begun = true
+    call(stream) {
+      onFirstMessage(stream, (first, asking) => {
         const { order } = first
         if (!order?.call || order.nodeId === '') {
           asking.end(new StatusError('InvalidArgument', 'the first frame names no node and call'))

@@ -20,15 +20,14 @@ t.test('a session ends after three periods without a message', async t => {
   const on = setUp()
   on.behaviour.onDial = one => {
     one.manager.send(welcome(1_000))
-    one.manager.onMessage(message => {
-      one.received.push(message)
+    one.respond = message => {
       if (message.message !== 'heartbeat' || on.clock.monotonic() > 15_000) return
       const { sequence } = message.heartbeat
       one.manager.send({
         message: 'heartbeatAck',
         heartbeatAck: { sequence, heartbeatMs: 1_000, tablesVersion: 0, returnWithinMs: 0 },
       })
-    })
+    }
   }
   on.session.start()
   await advance(on.clock, 10_000, 50)
@@ -44,13 +43,14 @@ t.test('with long periods every second heartbeat needs an answer, with a lease e
     const on = setUp()
     const needs: boolean[] = []
     on.behaviour.isUrgent = isUrgent
-    on.behaviour.onDial = ({ manager }) => {
-      manager.onMessage(({ heartbeat }) => {
+    on.behaviour.onDial = one => {
+      const { manager } = one
+      one.respond = ({ heartbeat }) => {
         if (!heartbeat) return
         needs.push(!heartbeat.needsNoAck)
         if (heartbeat.needsNoAck) return
         manager.send(make(v1.ManagerMessage, { heartbeatAck: { sequence: heartbeat.sequence } }))
-      })
+      }
       manager.send(welcome(periodMs))
     }
     on.session.start()
@@ -101,10 +101,7 @@ t.test('an agent that was suspended reads what waits before it gives the manager
 t.test('an agent that stays starved keeps reading, and keeps its session', async t => {
   const on = setUp()
   const stall = stalling(on.clock)
-  on.behaviour.onDial = ({ manager, received }) => {
-    manager.onMessage(message => received.push(message))
-    manager.send(welcome(1_000))
-  }
+  on.behaviour.onDial = ({ manager }) => manager.send(welcome(1_000))
   on.session.start()
   await advance(on.clock, 500)
   // Each timer fires 400 ms late, and nothing of the manager is read meanwhile.
@@ -125,15 +122,14 @@ t.test('the heartbeat period that a manager sends applies at once', async t => {
   const on = setUp()
   on.behaviour.onDial = one => {
     one.manager.send(welcome(1_000))
-    one.manager.onMessage(message => {
-      one.received.push(message)
+    one.respond = message => {
       if (message.message !== 'heartbeat') return
       const { sequence } = message.heartbeat
       one.manager.send({
         message: 'heartbeatAck',
         heartbeatAck: { sequence, heartbeatMs: 200, tablesVersion: 0, returnWithinMs: 0 },
       })
-    })
+    }
   }
   on.session.start()
   await advance(on.clock, 3_000, 20)

@@ -18,6 +18,8 @@ interface Dialled {
   readonly atMs: number
   readonly manager: Duplex<AgentMessage, ManagerMessage>
   readonly received: AgentMessage[]
+  /** The manager's reaction to a message of the agent. */
+  respond?: (message: AgentMessage) => void
 }
 
 export function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
@@ -43,7 +45,10 @@ export function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
     connect: address => {
       const [agent, manager] = duplexPair<ManagerMessage, AgentMessage>()
       const one: Dialled = { address, atMs: clock.monotonic(), manager, received: [] }
-      manager.onMessage(message => one.received.push(message))
+      manager.onMessage(message => {
+        one.received.push(message)
+        one.respond?.(message)
+      })
       dialled.push(one)
       behaviour.onDial(one)
       return agent

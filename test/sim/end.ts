@@ -1,6 +1,7 @@
 // One end of a simulated stream.
 import type { Duplex } from '../../runtime/duplex.ts'
 import type { StatusError } from '../../runtime/errors.ts'
+import { type EndListener, EndSignal, Inbox } from '../../runtime/listeners.ts'
 import type { Lane } from './lane.ts'
 import type { Life } from './time.ts'
 
@@ -13,10 +14,8 @@ export class End implements Duplex<unknown, unknown> {
   #lane: Lane | undefined
   #closed: () => void = () => undefined
   #ended = false
-  #inbox: unknown[] = []
-  #onMessage: ((message: unknown) => void) | undefined
-  #onEnd: ((error: StatusError | undefined) => void) | undefined
-  #endedWith: { readonly error: StatusError | undefined } | undefined
+  readonly #inbox = new Inbox<unknown>()
+  readonly #end = new EndSignal()
 
   constructor(host: string, life: Life | undefined, isClient: boolean) {
     this.host = host
@@ -49,20 +48,16 @@ export class End implements Duplex<unknown, unknown> {
   }
 
   onMessage(listener: (message: unknown) => void): void {
-    this.#onMessage = listener
-    for (const message of this.#inbox.splice(0)) listener(message)
+    this.#inbox.listen(listener)
   }
 
-  onEnd(listener: (error: StatusError | undefined) => void): void {
-    this.#onEnd = listener
-    if (this.#endedWith) listener(this.#endedWith.error)
+  onEnd(listener: EndListener): void {
+    this.#end.listen(listener)
   }
 
   receive(message: unknown): void {
     this.life?.run(() => {
-      if (this.#ended) return
-      if (this.#onMessage) this.#onMessage(message)
-      else this.#inbox.push(message)
+      if (!this.#ended) this.#inbox.push(message)
     })
   }
 
@@ -75,14 +70,12 @@ export class End implements Duplex<unknown, unknown> {
   /** Its process died: nobody is told. */
   vanish(): void {
     this.#ended = true
-    this.#inbox = []
   }
 
   #settle(error: StatusError | undefined): void {
     if (this.#ended) return
     this.#ended = true
-    this.#endedWith = { error }
-    this.#onEnd?.(error)
+    this.#end.emit(error)
     this.#closed()
   }
 }

@@ -1,19 +1,19 @@
 import type { Outlet } from '../../../proto/service.ts'
 import type { StatusError } from '../../../runtime/errors.ts'
+import { type EndListener, EndSignal } from '../../../runtime/listeners.ts'
 
 /** Queues the messages of a stream for its reader. The sender sees in `backlog` how many wait. */
 export class OutletQueue<T> implements Outlet<T>, AsyncIterable<T> {
   #held: T[] = []
-  #ended: { readonly error: StatusError | undefined } | undefined
+  readonly #end = new EndSignal()
   #wake: (() => void) | undefined
-  #onEnd: ((error: StatusError | undefined) => void) | undefined
 
   get backlog(): number {
     return this.#held.length
   }
 
   send(message: T): void {
-    if (this.#ended) return
+    if (this.#end.hasEnded) return
     this.#held.push(message)
     this.#wake?.()
   }
@@ -22,15 +22,12 @@ export class OutletQueue<T> implements Outlet<T>, AsyncIterable<T> {
    * Ends the stream from either side. Queued messages are still delivered, then `error` is thrown.
    */
   end(error?: StatusError): void {
-    if (this.#ended) return
-    this.#ended = { error }
     this.#wake?.()
-    this.#onEnd?.(error)
+    this.#end.emit(error)
   }
 
-  onEnd(listener: (error: StatusError | undefined) => void): void {
-    this.#onEnd = listener
-    if (this.#ended) listener(this.#ended.error)
+  onEnd(listener: EndListener): void {
+    this.#end.listen(listener)
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void, undefined> {
@@ -38,10 +35,10 @@ export class OutletQueue<T> implements Outlet<T>, AsyncIterable<T> {
       for (;;) {
         const message = this.#held.shift()
         if (message !== undefined) yield message
-        else if (this.#ended) break
+        else if (this.#end.hasEnded) break
         else await new Promise<void>(resolve => (this.#wake = resolve))
       }
-      if (this.#ended?.error) throw this.#ended.error
+      if (this.#end.error) throw this.#end.error
     } finally {
       this.end()
     }

@@ -16,7 +16,8 @@ import { passedOn } from '../../../daemon/engine/http.ts'
 import { pathsRequest } from '../../../daemon/engine/paths.ts'
 import { serveEngineCall } from '../../../daemon/engine/serve.ts'
 import { engineHandlers } from '../../../manager/engines/relay.ts'
-import type { StreamFrame } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { type StreamFrame, v1 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
@@ -89,6 +90,27 @@ t.test('a request with its status, headers and bytes', async t => {
   t.match(answer.headers, { 'x-of-the-engine': 'yes', 'content-type': 'text/plain' })
   t.notOk('transfer-encoding' in answer.headers, 'what is of one connection stays there')
   t.equal(await text(answer.output), 'GET /v1.41/containers/json?all=1')
+})
+
+t.test('the relay serves more requests in a row than it allows concurrently', async t => {
+  const { call } = engineHandlers({
+    clock,
+    random: seededRandom(1),
+    openStream: async () => {
+      const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
+      setImmediate(() => node.end())
+      return manager
+    },
+  })
+  const order = { nodeId: 'n2', call: make(v1.EngineCall, get('/_ping')) }
+  const errors = new Set<string | undefined>()
+  for (let request = 0; request < 5_000; request++) {
+    const [near, far] = duplexPair<StreamFrame, StreamFrame>()
+    call(far as Parameters<typeof call>[0], caller)
+    near.send(make(v1.StreamFrame, { order }))
+    errors.add(await new Promise(resolve => near.onEnd(error => resolve(error?.message))))
+  }
+  t.same([...errors], [undefined])
 })
 
 t.test('a body is streamed', async t => {

@@ -229,13 +229,12 @@ t.test('a peer that opens a second stream loses its first', async t => {
 })
 
 t.test('a stream that takes nothing is given up, and the queue stays bounded', async t => {
-  const [near] = duplexPair<RaftEnvelope, RaftEnvelope>()
   const stuck: Stream = {
     send: () => undefined,
     backlog: 1_000,
     end: () => undefined,
-    onMessage: listener => near.onMessage(listener),
-    onEnd: listener => near.onEnd(listener),
+    onMessage: () => undefined,
+    onEnd: () => undefined,
   }
   const one: Ends = new Ends(1, () => stuck)
   one.transport.setMembers(members)

@@ -1,0 +1,54 @@
+import type { Duplex } from './duplex.ts'
+import { StatusError } from './errors.ts'
+import { Inbox } from './listeners.ts'
+
+/** Number of messages that may arrive before the rest of the stream has a listener. */
+const MAX_UNREAD = 1_000
+
+/**
+ * For streams whose first message determines who reads the others. `rest` is the same stream from
+ * the second message on, without a message listener.
+ */
+export function onFirstMessage<In, Out>(
+  stream: Duplex<In, Out>,
+  listener: (first: In, rest: Duplex<In, Out>) => void,
+): void {
+  const inbox = new Inbox<In>()
+  let isFirst = true
+  stream.onMessage(message => {
+    if (isFirst) {
+      isFirst = false
+      listener(
+        message,
+        withInbox(stream, consumer => inbox.listen(consumer)),
+      )
+    } else if (inbox.size < MAX_UNREAD) inbox.push(message)
+    else
+      stream.end(new StatusError('ResourceExhausted', `stream has ${MAX_UNREAD} unread messages`))
+  })
+}
+
+/** Puts a message back in front of the rest of its stream. */
+export function prepend<In, Out>(first: In, rest: Duplex<In, Out>): Duplex<In, Out> {
+  return withInbox(rest, consumer => {
+    consumer(first)
+    rest.onMessage(consumer)
+  })
+}
+
+function withInbox<In, Out>(
+  stream: Duplex<In, Out>,
+  onMessage: Duplex<In, Out>['onMessage'],
+): Duplex<In, Out> {
+  return {
+    get backlog() {
+      return stream.backlog
+    },
+    send: message => stream.send(message),
+    end: error => stream.end(error),
+    pause: () => stream.pause?.(),
+    resume: () => stream.resume?.(),
+    onEnd: listener => stream.onEnd(listener),
+    onMessage,
+  }
+}

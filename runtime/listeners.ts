@@ -1,0 +1,86 @@
+// The listeners of a stream. Every Duplex and Outlet keeps them in these two classes, so that
+// registering a listener can never replace another one.
+import type { StatusError } from './errors.ts'
+
+export type EndListener = (error: StatusError | undefined) => void
+
+/** The end of a stream: it happens once, and any number of listeners are notified. */
+export class EndSignal {
+  #listeners: EndListener[] = []
+  #outcome: { readonly error: StatusError | undefined } | undefined
+
+  get hasEnded(): boolean {
+    return this.#outcome !== undefined
+  }
+
+  /** Undefined before the end and after a clean end. */
+  get error(): StatusError | undefined {
+    return this.#outcome?.error
+  }
+
+  /** Adds a listener. After the end it is called immediately. */
+  listen(listener: EndListener): void {
+    if (this.#outcome) listener(this.#outcome.error)
+    else this.#listeners.push(listener)
+  }
+
+  /**
+   * Calls the listeners in the order of registration; later calls do nothing. Listeners release
+   * resources, so all of them run even if one throws. The first exception is then rethrown.
+   */
+  emit(error: StatusError | undefined): void {
+    if (this.#outcome) return
+    this.#outcome = { error }
+    const thrown: unknown[] = []
+    for (const listener of this.#listeners.splice(0)) {
+      try {
+        listener(error)
+      } catch (exception) {
+        thrown.push(exception)
+      }
+    }
+    if (thrown.length > 0) throw thrown[0]
+  }
+}
+
+/** Delivers messages to their single consumer, and queues them until it listens or resumes. */
+export class Inbox<T> {
+  readonly #queue: T[] = []
+  #consumer: ((message: T) => void) | undefined
+  #isPaused = false
+
+  /** Number of queued messages. */
+  get size(): number {
+    return this.#queue.length
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  /** @throws Error when there is a consumer already */
+  listen(consumer: (message: T) => void): void {
+    if (this.#consumer) throw new Error('the stream already has a message listener')
+    this.#consumer = consumer
+    this.#flush()
+  }
+
+  push(message: T): void {
+    if (this.#consumer && !this.#isPaused && this.#queue.length === 0) this.#consumer(message)
+    else this.#queue.push(message)
+  }
+
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  resume(): void {
+    this.#isPaused = false
+    this.#flush()
+  }
+
+  #flush(): void {
+    while (this.#consumer && !this.#isPaused && this.#queue.length > 0)
+      this.#consumer(this.#queue.shift() as T)
+  }
+}
