@@ -6,11 +6,10 @@ import type {
   ManagerMessage,
   Node,
   NodeDescription,
+  RootCertificates,
   StreamFrame,
   Task,
 } from '../proto/index.ts'
-import { make } from '../proto/codec.ts'
-import { v1, type RootCertificates } from '../proto/index.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import type { Duplex } from '../runtime/duplex.ts'
@@ -21,6 +20,7 @@ import type { Log } from '../runtime/log.ts'
 import { Loop } from '../runtime/loop.ts'
 import type { Random } from '../runtime/random.ts'
 import { hasExclusiveVolume } from '../services/model/fencing.ts'
+import { Describer, type HostFacts } from './describer.ts'
 import type { Executor } from './executor/types.ts'
 import type { AgentMetrics } from './metrics.ts'
 import type { Networks } from './network/types.ts'
@@ -36,36 +36,15 @@ import { SAMPLE_MS } from './usage/course.ts'
 import { UsageRecorder } from './usage/usage.ts'
 import { Worker } from './worker.ts'
 
-/** Interval between descriptions of the node (Swarm row DP-16). */
-const DESCRIBE_MS = 20_000
 /**
  * Intervals between checks of the kernel's progress: while it is behind the tables, and otherwise.
  */
 const ACK_BUSY_MS = 25
 const ACK_IDLE_MS = 5_000
-/** Limit of the first description: a node whose engine hangs still reports its tasks. */
-const FIRST_MS = 5_000
 /** Time limit for the networks of the stored tables before the first session. */
 const NETWORKS_MS = 5_000
 /** Maximum time for stop() to wait for running work. */
 const STOP_MS = 10_000
-
-/** Facts about the node that the engine does not know. */
-export type HostFacts = Pick<
-  NodeDescription,
-  | 'hostname'
-  | 'skeinVersion'
-  | 'dataPathAddress'
-  | 'metricsAddress'
-  | 'wireguardPublicKey'
-  | 'underlayMtu'
-  | 'hostRoutes'
-  | 'ipv6'
-  | 'apiAddress'
-  | 'certificateIssuer'
-  | 'trustedRoots'
-  | 'logFormat'
->
 
 export interface AgentDeps {
   readonly clock: Clock
@@ -126,15 +105,13 @@ export class Agent {
   readonly #spares: SpareConnections
   readonly #objects: ObjectStore
   readonly #streams: StreamServer
-  readonly #describeLoop: Loop
+  readonly #describer: Describer
   readonly #ability: Ability
   readonly #abilityLoop: Loop
   readonly #ackLoop: Loop
   readonly #usageLoop: Loop | undefined
-  #description: NodeDescription = make(v1.NodeDescription, {})
   /** As the hello of the latest session has it. */
   #introducedAs: NodeDescription | undefined
-  #problems: readonly NodeProblem[] = []
   #send: ((message: AgentMessage) => void) | undefined
   #acked = ''
 
@@ -151,7 +128,7 @@ export class Agent {
       storage: new Storage({ fs, log, dir: stateDir }),
       reporter: this.#reporter,
       objects: this.#objects,
-      address: () => this.#description.dataPathAddress,
+      address: () => this.#describer.description.dataPathAddress,
       describe: () => this.describe(),
     })
     const usage =
@@ -175,7 +152,7 @@ export class Agent {
       remotes: this.#remotes,
       spares: this.#spares,
       connect: address => deps.connect(address),
-      description: () => (this.#introducedAs = this.#description),
+      description: () => (this.#introducedAs = this.#describer.description),
       opened: send => this.#opened(send),
       closed: () => this.#closed(),
       // The lease of exclusive volumes may end before all nodes of a large cluster have returned.
@@ -188,11 +165,10 @@ export class Agent {
       node: node => this.#node(node),
       roots: roots => deps.onRoots?.(roots),
     })
-    this.#describeLoop = new Loop({
+    this.#describer = new Describer({
       ...deps,
-      name: 'describe node',
-      pass: () => this.#describe(),
-      everyMs: DESCRIBE_MS,
+      host: () => deps.host(),
+      changed: description => this.#described(description),
     })
     this.#ability = new Ability({
       ...deps,
@@ -216,16 +192,9 @@ export class Agent {
    * have been adopted.
    */
   async start(): Promise<void> {
-    try {
-      await withTimeout(this.#deps.clock, FIRST_MS, 'describing the engine', this.#describe())
-    } catch (error) {
-      // Continue without an engine: the node still has tasks to report. The loop describes it when
-      // the engine answers again.
-      this.#deps.log.error('the engine cannot be described', { error: messageOf(error) })
-    }
+    await this.#describer.start()
     await this.#remotes.load()
     await this.#worker.start()
-    this.#describeLoop.triggerIn(this.#description.engine ? DESCRIBE_MS : 0)
     this.#abilityLoop.trigger()
     this.#usageLoop?.trigger()
     // A node with a session counts as ready: its name server must answer before. Tasks of other
@@ -240,7 +209,7 @@ export class Agent {
     const ended = Promise.all([
       this.#session.stop('the agent stops'),
       this.#spares.stop(),
-      this.#describeLoop.stop(),
+      this.#describer.stop(),
       this.#abilityLoop.stop(),
       this.#ackLoop.stop(),
       this.#usageLoop?.stop(),
@@ -265,7 +234,7 @@ export class Agent {
 
   /** Updates the node's description soon, after one of its facts changed. */
   describe(): void {
-    this.#describeLoop.trigger()
+    this.#describer.refresh()
   }
 
   /** Reports the networks' problems, after they have changed. */
@@ -291,7 +260,7 @@ export class Agent {
     this.#worker.sessionOpened()
     this.#reporter.attach(send)
     // During an election a manager holds the hello for seconds, and the node may change meanwhile.
-    const description = this.#description
+    const { description } = this.#describer
     if (description !== this.#introducedAs) send({ message: 'description', description })
     this.#ackLoop.trigger()
   }
@@ -325,36 +294,20 @@ export class Agent {
     this.#ackLoop.triggerIn(behind ? ACK_BUSY_MS : ACK_IDLE_MS)
   }
 
-  async #describe(): Promise<void> {
-    const engine = await this.#deps.executor.describe().catch(async (error: unknown) => {
-      // The host's own facts do not depend on the engine.
-      await this.#describeHost()
-      throw error
-    })
-    this.#setDescription({ ...engine, ...(await this.#deps.host()) })
-  }
-
-  async #describeHost(): Promise<void> {
-    this.#setDescription({ ...this.#description, ...(await this.#deps.host()) })
-  }
-
   async #checkAbility(): Promise<void> {
     const problems = await this.#ability.problems()
     const text = JSON.stringify(problems)
-    if (text === JSON.stringify(this.#problems)) return
+    if (text === JSON.stringify(this.#describer.description.problems)) return
     this.#deps.log.warn(
       problems.length > 0 ? 'this node cannot start tasks' : 'this node can start tasks again',
       { problems },
     )
-    this.#problems = problems
-    this.#setDescription(this.#description)
+    this.#describer.setProblems(problems)
   }
 
-  #setDescription(found: NodeDescription): void {
-    const description = { ...found, problems: this.#problems }
-    if (JSON.stringify(description) === JSON.stringify(this.#description)) return
-    this.#description = description
+  #described(description: NodeDescription): void {
     this.#objects.setDescription(description)
+    this.#worker.checkAddress()
     this.#send?.({ message: 'description', description })
   }
 }

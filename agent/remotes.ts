@@ -35,7 +35,7 @@ export class Remotes {
     this.#log = deps.log
     this.#random = deps.random
     this.#path = deps.path
-    for (const address of deps.addresses) this.#weights.set(address, 0)
+    for (const address of deps.addresses) this.#add(address)
   }
 
   /** Adds the managers that an earlier process stored. */
@@ -45,10 +45,7 @@ export class Remotes {
       if (!bytes) return
       const parsed: unknown = JSON.parse(new TextDecoder().decode(bytes))
       if (!Array.isArray(parsed)) throw new Error('not a list')
-      for (const address of parsed) {
-        if (typeof address === 'string' && !this.#weights.has(address))
-          this.#weights.set(address, 0)
-      }
+      for (const address of parsed) if (typeof address === 'string') this.#add(address)
     } catch (error) {
       this.#log.error('list of managers is damaged, skipped', {
         file: this.#path,
@@ -65,7 +62,8 @@ export class Remotes {
    * Replaces the list of managers. An empty list is ignored, since it would cut the node off for
    * good.
    */
-  async replace(addresses: readonly string[]): Promise<void> {
+  async replace(listed: readonly string[]): Promise<void> {
+    const addresses = listed.filter(address => address !== '')
     if (addresses.length === 0) return
     const before = this.addresses()
     this.#weights = new Map(addresses.map(address => [address, this.#weights.get(address) ?? 0]))
@@ -80,8 +78,9 @@ export class Remotes {
 
   /** Selects the leader that a manager named for the next session. */
   follow(leader: string): void {
+    if (leader === '') return
     this.#leader = leader
-    if (!this.#weights.has(leader)) this.#weights.set(leader, 0)
+    this.#add(leader)
   }
 
   /** Records whether a session with `address` was opened. */
@@ -111,5 +110,10 @@ export class Remotes {
       if (drawn < 0) return address
     }
     return shares.at(-1)?.[0]
+  }
+
+  /** Skips the empty address, which the previous release may have stored. */
+  #add(address: string): void {
+    if (address !== '' && !this.#weights.has(address)) this.#weights.set(address, 0)
   }
 }

@@ -67,6 +67,8 @@ export class Worker {
   #tables: Tables = NO_TABLES
   /** Version of the managers' store whose changes the tables contain; 0: unknown. */
   #tablesVersion = 0
+  /** The data-path address that the networks last received. */
+  #address: string | undefined
   /** Revision in this session. Undefined before its complete set of assignments. */
   #revision: number | undefined
   /**
@@ -134,6 +136,12 @@ export class Worker {
 
   task(id: string): Task | undefined {
     return this.#entries.get(id)?.manager.task
+  }
+
+  /** Programs the networks again if the node's data-path address has changed. */
+  checkAddress(): void {
+    if (this.#stopped || this.#address === undefined) return
+    if (this.#address !== this.#deps.address()) this.#programNetworks()
   }
 
   /** Starts a session, whose first assignments must be a complete set. */
@@ -228,7 +236,8 @@ export class Worker {
     this.#tableJournal.note(this.#tables, revision)
     const { peers } = this.#tables
     const tables = { networks: this.#macs.applyTo(this.#tables.networks), peers }
-    networks.update({ nodeId, address: this.#deps.address(), revision, ...tables })
+    this.#address = this.#deps.address()
+    networks.update({ nodeId, address: this.#address, revision, ...tables })
   }
 
   #assign(task: Task): void {

@@ -41,7 +41,9 @@ export const REASON = 'skein-reason'
 export function fromServiceError(error: Error): StatusError {
   if (error instanceof StatusError) return error
   const { code, details, metadata } = error as Partial<grpc.ServiceError>
-  const trailer = (key: string): string | undefined => metadata?.get(key)[0]?.toString()
+  // A manager without a leader sends an empty address when it ends a stream.
+  const trailer = (key: string): string | undefined =>
+    metadata?.get(key)[0]?.toString() || undefined
   const reason = trailer(REASON)
   return new StatusError(
     codeFromGrpc(code ?? grpc.status.UNKNOWN),

@@ -166,6 +166,7 @@ function unless(status: number): (error: unknown) => undefined {
   }
 }
 
-function statusOf(error: unknown): number | undefined {
+/** The HTTP status of an engine's error; undefined when the engine did not respond. */
+export function statusOf(error: unknown): number | undefined {
   return (error as { readonly statusCode?: number }).statusCode
 }

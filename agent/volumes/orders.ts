@@ -10,6 +10,7 @@ import {
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, grpcCode, toStatusError } from '../../runtime/errors.ts'
 import { type BackupDeps, backupVolume, listBackups, restoreVolume } from './backup.ts'
+import { statusOf } from './engine-volumes.ts'
 import { resumeAll } from './standstill.ts'
 import { fetchVolume, offerVolume } from './transfer.ts'
 import { Workspace } from './workspace.ts'
@@ -35,14 +36,22 @@ interface Work {
 export class VolumeOrders {
   readonly #deps: BackupDeps
   readonly #work = new Map<string, Work>()
+  #resumed: Promise<void> | undefined
 
   constructor(deps: BackupDeps) {
     this.#deps = deps
   }
 
-  /** Lets containers continue that an earlier run of the agent left still for a backup. */
+  /**
+   * Resumes containers that an earlier run of the agent paused or stopped for a backup. Does nothing
+   * once it has succeeded. @throws when the engine does not respond; call it again then
+   */
   resume(): Promise<void> {
-    return resumeAll(this.#deps)
+    return (this.#resumed ??= resumeAll(this.#deps).catch((error: unknown) => {
+      // An error response of the engine is final: it must not block all later backups.
+      this.#resumed = statusOf(error) === undefined ? undefined : Promise.resolve()
+      throw error
+    }))
   }
 
   /** Carries out one order on its stream. The end of the stream cancels it. Never rejects. */
@@ -103,6 +112,8 @@ export class VolumeOrders {
       return report({ reserved: !order.fetch.last })
     }
     if (order.kind === 'backup') {
+      // A later attempt would resume the containers in the middle of this backup.
+      await this.resume()
       const onPhase = (backupPhase: BackupPhase): void => report({ backupPhase })
       return report(await backupVolume(this.#deps, volume, order.backup, signal, onPhase))
     }

@@ -35,6 +35,7 @@ import type { Fs } from '../../runtime/fs.ts'
 import { systemHostFiles } from '../../runtime/host-files.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import type { Log } from '../../runtime/log.ts'
+import { Loop } from '../../runtime/loop.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
 import type { Random } from '../../runtime/random.ts'
 import { rootDigest } from '../../proto/join-token.ts'
@@ -89,6 +90,7 @@ export class Working {
   readonly #facts: HostFactsReader
   readonly #metrics: AgentMetrics
   readonly #keys: WireguardKeys
+  #resumeLoop: Loop | undefined
   /** The network interface to the other nodes, as the last check has found it. */
   #device = ''
   /** Facts of the last identity. To find them, certificates are parsed. */
@@ -166,6 +168,8 @@ export class Working {
 
   /** Stops the agent. Containers and their networks keep running. */
   async stop(): Promise<void> {
+    // Not awaited: its pass may be waiting for an engine that hangs.
+    this.#resumeLoop?.stop().catch(() => undefined)
     await this.agent.stop()
     await this.#networks.stop()
   }
@@ -202,11 +206,16 @@ export class Working {
     const dirs = { runDir, stateDir: agentDir(dataDir) }
     const deps = { clock, fs, links, ...dirs, volumes, hostFiles, commands: hostCommands }
     const orders = new VolumeOrders(deps)
-    orders.resume().catch((error: unknown) =>
-      log.error('containers that were paused for a backup still are', {
-        error: messageOf(error),
-      }),
-    )
+    // Retried until the engine responds.
+    const pass = (): Promise<void> => orders.resume()
+    this.#resumeLoop = new Loop({
+      name: 'resume containers after a backup',
+      clock,
+      random,
+      log,
+      pass,
+    })
+    this.#resumeLoop.trigger()
     return (request, order, stream) => orders.serve(request, order, stream)
   }
 

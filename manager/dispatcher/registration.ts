@@ -84,7 +84,7 @@ export function register(
     const isSame = node.status?.state === state
     const registered: Node = {
       ...node,
-      description,
+      description: withEngineFacts(description, node.description),
       status: {
         state,
         message,
@@ -98,6 +98,19 @@ export function register(
     tx.update('node', registered)
     return registered
   })
+}
+
+/**
+ * An agent whose engine has not responded since it started describes only its host. The stored
+ * facts of the engine are kept, or tasks with reservations and constraints would be evicted.
+ */
+function withEngineFacts(
+  description: NodeDescription,
+  stored: NodeDescription | null,
+): NodeDescription {
+  if (description.engine || description.resources || !stored) return description
+  const { engine, platform, resources } = stored
+  return { ...description, engine, platform, resources }
 }
 
 /** Sends a session's first messages: the welcome, the managers' addresses, the trusted roots. */

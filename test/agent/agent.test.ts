@@ -131,6 +131,40 @@ t.test('hello describes the engine and the host; later changes follow', async t 
   await node.agent.stop()
 })
 
+t.test('an engine that hangs at start delays neither the host facts nor the networks', async t => {
+  const on = world()
+  const before = await start(on)
+  before.assign({
+    complete: true,
+    revision: 1,
+    networks: [make(v1.NetworkTable, { networkId: 'net' })],
+  })
+  await advance(on.clock, 2_000, 100)
+  await before.agent.stop()
+  const again = { ...on, networks: new FakeNetworks() }
+  on.engine.setHanging(true)
+  const starting = start(again)
+  await advance(on.clock, 6_000, 100)
+  const node = await starting
+  const host = { hostname: 'h1', dataPathAddress: '10.0.0.1' }
+  t.match(node.received[0], { hello: { description: host } })
+  const addresses = () => again.networks.states.map(({ address }) => address)
+  t.same(addresses(), ['10.0.0.1'])
+
+  Object.assign(node.facts, { dataPathAddress: '10.0.0.9' })
+  node.agent.describe()
+  await advance(on.clock, 100)
+  t.same(addresses(), ['10.0.0.1', '10.0.0.9'], 'a new address needs no new assignments')
+
+  on.engine.setHanging(false)
+  await advance(on.clock, 100)
+  t.match(
+    node.received.findLast(({ message }) => message === 'description'),
+    { description: { dataPathAddress: '10.0.0.9', engine: { version: '28.5.0' } } },
+  )
+  await node.agent.stop()
+})
+
 t.test('a change between hello and welcome is told once the session is open', async t => {
   const on = world()
   const node = await start(on, 3_000)

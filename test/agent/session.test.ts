@@ -2,7 +2,9 @@
 // status.
 // Method: the real session, reporter and remotes with simulated managers in memory, in virtual
 // time.
+import { Metadata } from '@grpc/grpc-js'
 import t from 'tap'
+import { LEADER, fromServiceError } from '../../proto/call.ts'
 import { Remotes } from '../../agent/remotes.ts'
 import { leaderOf } from '../../agent/session-loop.ts'
 import { make } from '../../proto/codec.ts'
@@ -204,4 +206,26 @@ t.test('only a FailedPrecondition error names a leader', async t => {
   )
   t.equal(leaderOf(new StatusError('Unavailable', 'no', { leader: '10.0.0.2:2377' })), undefined)
   t.equal(leaderOf(undefined), undefined)
+})
+
+t.test('the empty address is never dialled, wherever it comes from', async t => {
+  const fs = new MemoryFs()
+  await fs.write('/managers', JSON.stringify(['', 'm2:1']))
+  const on = setUp(['m1:1', ''], fs)
+  await on.remotes.load()
+  on.behaviour.onDial = ({ manager }) =>
+    manager.end(new StatusError('FailedPrecondition', 'no leader yet', { leader: '' }))
+  on.session.start()
+  await advance(on.clock, 5_000, 50)
+  t.same(new Set(on.dialled.map(({ address }) => address)), new Set(['m1:1', 'm2:1']))
+  t.same(on.remotes.addresses(), ['m1:1', 'm2:1'])
+  await on.remotes.replace([''])
+  t.same(on.remotes.addresses(), ['m1:1', 'm2:1'])
+})
+
+t.test('an empty leader trailer means that no leader is known', async t => {
+  const metadata = new Metadata()
+  metadata.set(LEADER, '')
+  const error = Object.assign(new Error('no leader'), { code: 9, metadata })
+  t.equal(fromServiceError(error).leader, undefined)
 })

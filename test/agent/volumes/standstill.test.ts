@@ -2,6 +2,7 @@
 // meanwhile.
 // Method: one agent's half with volumes in directories; a user of the volume is a name in a set.
 import t from 'tap'
+import { VolumeOrders } from '../../../agent/volumes/orders.ts'
 import { resumeAll, whileStopped } from '../../../agent/volumes/standstill.ts'
 import { twoNodes } from './two-nodes.ts'
 
@@ -29,4 +30,20 @@ t.test('a restarted agent starts what was stopped', async t => {
   while (users.size > 0) await new Promise(resume => setTimeout(resume, 5))
   await resumeAll(side)
   t.same([...users], ['box'])
+})
+
+t.test('resuming is retried while the engine is absent, and ends with its success', async t => {
+  const [side] = await twoNodes(t)
+  const record = `${side.stateDir}/stopped/db`
+  await side.fs.write(record, 'box')
+  const absent = { ...side.volumes, start: () => Promise.reject(new Error('connect ENOENT')) }
+  const deps = { ...side, volumes: absent as typeof side.volumes }
+  const orders = new VolumeOrders(deps)
+  await t.rejects(orders.resume(), { message: 'connect ENOENT' })
+  deps.volumes = side.volumes
+  await orders.resume()
+  t.same([...side.volumes.users], ['box'])
+  await side.fs.write(record, 'other')
+  await orders.resume()
+  t.same([...side.volumes.users], ['box'], 'the containers of a later backup stay stopped')
 })

@@ -1,0 +1,115 @@
+// The node's description has two sources, the host and the engine. Each is read by its own loop, so
+// a slow or absent engine never delays the host's name and addresses.
+import { make } from '../proto/codec.ts'
+import { type NodeDescription, v1 } from '../proto/index.ts'
+import type { Clock } from '../runtime/clock.ts'
+import { withTimeout } from '../runtime/deadline.ts'
+import { messageOf } from '../runtime/errors.ts'
+import type { Log } from '../runtime/log.ts'
+import { Loop } from '../runtime/loop.ts'
+import type { Random } from '../runtime/random.ts'
+import type { NodeProblem } from './ability.ts'
+import type { Executor } from './executor/types.ts'
+
+/** Interval between descriptions of the node (Swarm row DP-16). */
+const DESCRIBE_MS = 20_000
+/** Limit of the first description: a node whose engine hangs still reports its tasks. */
+const FIRST_MS = 5_000
+
+/** Facts about the node that the engine does not know. */
+export type HostFacts = Pick<
+  NodeDescription,
+  | 'hostname'
+  | 'skeinVersion'
+  | 'dataPathAddress'
+  | 'metricsAddress'
+  | 'wireguardPublicKey'
+  | 'underlayMtu'
+  | 'hostRoutes'
+  | 'ipv6'
+  | 'apiAddress'
+  | 'certificateIssuer'
+  | 'trustedRoots'
+  | 'logFormat'
+>
+
+export interface DescriberDeps {
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Log
+  readonly executor: Pick<Executor, 'describe'>
+  host(): Promise<Partial<HostFacts>>
+  /** Called after each change of the description. */
+  changed(description: NodeDescription): void
+}
+
+interface Source {
+  readonly name: string
+  readonly read: () => Promise<void>
+  readonly loop: Loop
+}
+
+/** Keeps the node's description up to date. */
+export class Describer {
+  readonly #deps: DescriberDeps
+  readonly #sources: readonly Source[]
+  #engine: NodeDescription = make(v1.NodeDescription, {})
+  #host: Partial<HostFacts> = {}
+  #problems: readonly NodeProblem[] = []
+  #description = this.#engine
+
+  constructor(deps: DescriberDeps) {
+    this.#deps = deps
+    const source = (name: string, load: () => Promise<unknown>): Source => {
+      const read = (): Promise<void> => load().then(() => this.#update())
+      const loop = new Loop({ ...deps, name: `describe ${name}`, pass: read, everyMs: DESCRIBE_MS })
+      return { name, read, loop }
+    }
+    this.#sources = [
+      source('host', async () => (this.#host = await deps.host())),
+      source('engine', async () => (this.#engine = await deps.executor.describe())),
+    ]
+  }
+
+  /** The same object until something changes. */
+  get description(): NodeDescription {
+    return this.#description
+  }
+
+  /** Reads both sources, for at most FIRST_MS. A source that fails is retried in the background. */
+  async start(): Promise<void> {
+    const { clock, log } = this.#deps
+    await Promise.all(
+      this.#sources.map(async ({ name, read, loop }) => {
+        try {
+          await withTimeout(clock, FIRST_MS, `describing the ${name}`, read())
+          loop.triggerIn(DESCRIBE_MS)
+        } catch (error) {
+          log.error(`the ${name} cannot be described`, { error: messageOf(error) })
+          loop.trigger()
+        }
+      }),
+    )
+  }
+
+  /** Reads both sources again soon. */
+  refresh(): void {
+    for (const { loop } of this.#sources) loop.trigger()
+  }
+
+  setProblems(problems: readonly NodeProblem[]): void {
+    this.#problems = problems
+    this.#update()
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#sources.map(({ loop }) => loop.stop()))
+  }
+
+  #update(): void {
+    const description = { ...this.#engine, ...this.#host, problems: this.#problems }
+    if (JSON.stringify(description) === JSON.stringify(this.#description)) return
+    this.#description = description
+    this.#deps.changed(description)
+  }
+}
