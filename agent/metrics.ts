@@ -30,6 +30,7 @@ export type FreeBytes = (path: string) => Promise<number>
 
 /** The agent's metrics. */
 export class AgentMetrics {
+  readonly registry: Registry
   readonly #connected: Gauge
   readonly #sessionFailures: Counter<'reason'>
   readonly #heartbeatRtt: Histogram
@@ -52,6 +53,7 @@ export class AgentMetrics {
   readonly #drift: Counter<'kind'>
 
   constructor(registry: Registry) {
+    this.registry = registry
     const registers = [registry]
     const gauge = (name: string, help: string): Gauge => new Gauge({ name, help, registers })
     const counter = (name: string, help: string): Counter => new Counter({ name, help, registers })

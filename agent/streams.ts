@@ -1,3 +1,4 @@
+import type { Registry } from 'prom-client'
 import { make } from '../proto/codec.ts'
 import {
   v1,
@@ -13,20 +14,15 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Duplex } from '../runtime/duplex.ts'
 import { StatusError, grpcCode, messageOf, toStatusError } from '../runtime/errors.ts'
 import type { Log } from '../runtime/log.ts'
+import { ResourcePool, limitReached } from '../runtime/resources.ts'
 import type { Executor } from './executor/types.ts'
 import { serveLogs } from './logs.ts'
 import type { Networks } from './network/types.ts'
 
-/**
- * Maximum numbers of concurrent streams on a node: for all purposes except engine calls, and for
- * engine calls.
- */
-const MAX_STREAMS = 256
-const MAX_ENGINE_CALLS = 512
-
 export interface StreamServerDeps {
   readonly clock: Clock
   readonly log: Log
+  readonly registry: Registry
   readonly executor: Executor
   readonly networks: Networks
   /** Opens a stream to the manager that requested it. */
@@ -55,29 +51,30 @@ export interface StreamServerDeps {
  */
 export class StreamServer {
   readonly #deps: StreamServerDeps
-  #streams = 0
-  #engineCalls = 0
+  readonly #streams: ResourcePool
+  readonly #engineCalls: ResourcePool
 
   constructor(deps: StreamServerDeps) {
     this.#deps = deps
+    this.#streams = new ResourcePool(deps.registry, 'agent_streams')
+    this.#engineCalls = new ResourcePool(deps.registry, 'engine_calls')
   }
 
   serve(request: StreamRequest, address: string): void {
     const { log } = this.#deps
     const stream = this.#deps.openStream(address)
     if (request.kind === 'engine') return this.#engine(request, request.engine, stream)
-    if (this.#streams >= MAX_STREAMS) {
-      return refuse(request, stream, `this node serves ${MAX_STREAMS} streams already`)
-    }
-    const served = this.#work(request, stream)
-    if (served === undefined)
-      return refuse(request, stream, 'this node cannot answer such a stream')
-    this.#streams += 1
-    served
-      .catch((error: unknown) => log.error('stream failed', { error: messageOf(error) }))
-      .finally(() => {
-        this.#streams -= 1
+    const release = this.#streams.tryAcquire()
+    if (!release) return refuse(request, stream, limitReached('agent_streams').message)
+    const work = async (): Promise<void> =>
+      this.#work(request, stream) ??
+      refuse(request, stream, 'this node cannot answer such a stream')
+    work()
+      .catch((error: unknown) => {
+        log.error('stream failed', { error: messageOf(error) })
+        stream.end(toStatusError(error))
       })
+      .finally(release)
   }
 
   #engine(
@@ -87,17 +84,15 @@ export class StreamServer {
   ): void {
     const { log, engineCall } = this.#deps
     if (!engineCall) return refuse(request, stream, 'this node cannot answer such a stream')
-    if (this.#engineCalls >= MAX_ENGINE_CALLS) {
-      const message = `this node's engine answers ${MAX_ENGINE_CALLS} calls already`
-      return refuse(request, stream, message)
-    }
+    const release = this.#engineCalls.tryAcquire()
+    if (!release) return refuse(request, stream, limitReached('engine_calls').message)
     stream.send(make(v1.StreamFrame, { streamId: request.id }))
-    this.#engineCalls += 1
     engineCall(call, stream)
-      .catch((error: unknown) => log.error('engine call failed', { error: messageOf(error) }))
-      .finally(() => {
-        this.#engineCalls -= 1
+      .catch((error: unknown) => {
+        log.error('engine call failed', { error: messageOf(error) })
+        stream.end(toStatusError(error))
       })
+      .finally(release)
   }
 
   #work(

@@ -1,11 +1,12 @@
 import { StatusError } from '../runtime/errors.ts'
+import type { Release, ResourcePool } from '../runtime/resources.ts'
 
 /** Bodies below this size take no room. */
 export const SMALL_BYTES = 64 * 1024
 
 interface Waiting {
   readonly bytes: number
-  readonly enter: () => void
+  readonly enter: (release: Release) => void
 }
 
 /**
@@ -13,28 +14,29 @@ interface Waiting {
  * requests wait in the order in which they came.
  */
 export class BodyRoom {
-  #freeBytes: number
+  readonly #pool: ResourcePool
   readonly #waiting = new Set<Waiting>()
 
-  constructor(bytes: number) {
-    this.#freeBytes = bytes
+  /** @param pool counts bytes */
+  constructor(pool: ResourcePool) {
+    this.#pool = pool
   }
 
   /**
-   * Waits for room. Returns its release, which the request calls once when its answer is known.
+   * Waits for room. Returns its release, which the request calls when its response is known.
    * @throws StatusError Cancelled when the client disconnects
    */
-  async enter(bytes: number, signal: AbortSignal): Promise<() => void> {
+  async enter(bytes: number, signal: AbortSignal): Promise<Release> {
     if (bytes <= SMALL_BYTES) return () => undefined
-    if (this.#waiting.size > 0 || bytes > this.#freeBytes) await this.#turn(bytes, signal)
-    else this.#freeBytes -= bytes
+    const free = this.#waiting.size === 0 ? this.#pool.tryAcquire(bytes) : undefined
+    const release = free ?? (await this.#turn(bytes, signal))
     return () => {
-      this.#freeBytes += bytes
+      release()
       this.#admit()
     }
   }
 
-  #turn(bytes: number, signal: AbortSignal): Promise<void> {
+  #turn(bytes: number, signal: AbortSignal): Promise<Release> {
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         this.#waiting.delete(waiting)
@@ -43,9 +45,9 @@ export class BodyRoom {
       }
       const waiting = {
         bytes,
-        enter: () => {
+        enter: (release: Release) => {
           signal.removeEventListener('abort', leave)
-          resolve()
+          resolve(release)
         },
       }
       this.#waiting.add(waiting)
@@ -56,10 +58,10 @@ export class BodyRoom {
 
   #admit(): void {
     for (const waiting of this.#waiting) {
-      if (waiting.bytes > this.#freeBytes) return
+      const release = this.#pool.tryAcquire(waiting.bytes)
+      if (!release) return
       this.#waiting.delete(waiting)
-      this.#freeBytes -= waiting.bytes
-      waiting.enter()
+      waiting.enter(release)
     }
   }
 }

@@ -103,7 +103,7 @@ async function main(): Promise<void> {
     site: async () => {
       const { consoleSite } = await import('./console/site.ts')
       return calls =>
-        consoleSite({ calls, clock: systemClock, log: log.child({ room: 'console' }) })
+        consoleSite({ calls, registry, clock: systemClock, log: log.child({ room: 'console' }) })
     },
   })
   const http = httpServer({

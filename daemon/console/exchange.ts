@@ -3,12 +3,10 @@ import type { Caller } from '../../proto/service.ts'
 import type { Refusal } from '../../proto/console.ts'
 import { StatusError, httpStatus, toStatusError } from '../../runtime/errors.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
-import { BodyRoom } from '../body-room.ts'
+import type { BodyRoom } from '../body-room.ts'
 import type { bytesToJson } from './bridge.ts'
 
 const MAX_BODY_BYTES: number = LIMITS.requestBytes.most
-/** For the bodies of all requests together. */
-const bodies = new BodyRoom(4 * MAX_BODY_BYTES)
 
 /** A request of a page, with its answer. */
 export class Exchange {
@@ -18,8 +16,15 @@ export class Exchange {
   readonly url: URL
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal
+  readonly #bodies: BodyRoom
 
-  constructor(request: IncomingMessage, response: ServerResponse, caller: Caller) {
+  constructor(
+    request: IncomingMessage,
+    response: ServerResponse,
+    caller: Caller,
+    bodies: BodyRoom,
+  ) {
+    this.#bodies = bodies
     this.request = request
     this.response = response
     this.caller = caller
@@ -41,7 +46,7 @@ export class Exchange {
     if (!/^application\/json\b/.test(this.request.headers['content-type'] ?? ''))
       throw new StatusError('InvalidArgument', 'the body must be application/json')
     const length = Number(this.request.headers['content-length'] ?? MAX_BODY_BYTES)
-    const release = await bodies.enter(Math.min(length, MAX_BODY_BYTES), this.signal)
+    const release = await this.#bodies.enter(Math.min(length, MAX_BODY_BYTES), this.signal)
     try {
       return await work(parsed(await this.#text(), reviver))
     } finally {

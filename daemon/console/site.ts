@@ -1,8 +1,11 @@
 // The console's pages and the calls they make. The listener for people has identified the caller;
 // PersonCalls decides what the caller may do.
+import type { Registry } from 'prom-client'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
+import { BodyRoom } from '../body-room.ts'
 import { send } from '../docker/answer.ts'
 import { Call } from '../docker/call.ts'
 import { splitVersion } from '../docker/wire/versions.ts'
@@ -25,6 +28,7 @@ export interface ConsoleDeps {
   readonly calls: PersonCalls
   readonly clock: Clock
   readonly log: Log
+  readonly registry: Registry
   /** Directory of the built pages. Default: that of this program. */
   readonly directory?: string
 }
@@ -36,14 +40,15 @@ type Handle = (exchange: Exchange, rest: string) => Promise<void>
 
 /** Makes the site that answers `/`, `/assets/…` and `/api/…`. `close` ends its timers. */
 export function consoleSite(deps: ConsoleDeps): Site & { close(): void } {
-  const { clock, log } = deps
+  const { clock, log, registry } = deps
   const days = new DayReader(deps.calls, clock)
   days.start()
   const routes = Object.entries(routesOf({ ...deps, days }))
-  const sockets = new Sockets(clock)
+  const sockets = new Sockets(clock, new ResourcePool(registry, 'console_sockets'))
+  const bodies = new BodyRoom(new ResourcePool(registry, 'console_request_bytes'))
   return {
     request(request, response, caller) {
-      const exchange = new Exchange(request, response, caller)
+      const exchange = new Exchange(request, response, caller, bodies)
       const asked = `${request.method === 'HEAD' ? 'GET' : request.method} ${exchange.url.pathname}`
       const [path = '', handle] =
         routes.find(([path]) =>
@@ -79,7 +84,9 @@ export function routesOf({
   clock,
   directory = pagesDirectory(),
   days = new DayReader(calls, clock),
-}: ConsoleDeps & { readonly days?: DayReader }): Readonly<Record<string, Handle>> {
+}: Omit<ConsoleDeps, 'registry'> & { readonly days?: DayReader }): Readonly<
+  Record<string, Handle>
+> {
   return {
     'GET /': exchange => sendPage(exchange, directory),
     'GET /assets/…': exchange => sendAsset(exchange, directory),

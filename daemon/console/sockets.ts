@@ -2,10 +2,13 @@ import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer, type WebSocket } from 'ws'
 import type { Clock } from '../../runtime/clock.ts'
+import type { ResourcePool } from '../../runtime/resources.ts'
 
 const MAX_MESSAGE_BYTES = 1024 * 1024
 /** A client that answers no ping within this time is gone. */
 const PING_MS = 15_000
+/** WebSocket close code. */
+const TRY_AGAIN_LATER = 1013
 
 /** Accepts connections that pages keep open in both directions. */
 export class Sockets {
@@ -15,8 +18,10 @@ export class Sockets {
     perMessageDeflate: false,
   })
   readonly #clock: Clock
+  readonly #pool: ResourcePool
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, pool: ResourcePool) {
+    this.#pool = pool
     this.#clock = clock
   }
 
@@ -31,12 +36,16 @@ export class Sockets {
       const gone = new AbortController()
       connection.on('close', () => gone.abort())
       connection.on('error', () => gone.abort())
+      const release = this.#pool.tryAcquire()
+      if (!release) return connection.close(TRY_AGAIN_LATER)
       this.#watch(connection, gone.signal)
       const client = new Client(connection, gone.signal)
-      serve(client).then(
-        () => connection.close(),
-        () => connection.terminate(),
-      )
+      serve(client)
+        .finally(release)
+        .then(
+          () => connection.close(),
+          () => connection.terminate(),
+        )
     })
   }
 

@@ -13,6 +13,7 @@ import type { Registry } from 'prom-client'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
+import { ResourcePool, limitConnections } from '../../runtime/resources.ts'
 import { type Answer, refusal, send } from './answer.ts'
 import { BodyRoom } from '../body-room.ts'
 import { Call, MAX_BODY_BYTES } from './call.ts'
@@ -35,9 +36,6 @@ const REQUEST_LIMIT_MS = 3_600_000
  * meanwhile.
  */
 const KEEP_ALIVE_MS = 120_000
-export const MAX_CONNECTIONS = 1_024
-/** For the bodies of all requests together: each takes several times its size while it is read. */
-const BODIES_BYTES = 4 * MAX_BODY_BYTES
 
 export interface DockerServerDeps {
   readonly clock: Clock
@@ -75,7 +73,7 @@ export function dockerServer(router: Routing, deps: DockerServerDeps, tls?: Dock
         listener,
       )
     : createServer(HTTP_OPTIONS, listener)
-  server.maxConnections = MAX_CONNECTIONS
+  limitConnections(server, new ResourcePool(deps.registry, 'docker_connections'))
   server.on('clientError', (error, socket) => docker.clientError(error, socket as Socket))
   server.on('upgrade', (request, socket: Socket, head) =>
     docker.upgrade(router, request, socket, head),
@@ -88,12 +86,13 @@ export class DockerHttp {
   readonly #deps: DockerServerDeps
   readonly #count: CountRequest
   readonly #rawInputs = new RawInputs()
-  readonly #bodies = new BodyRoom(BODIES_BYTES)
+  readonly #bodies: BodyRoom
   readonly #common: Readonly<Record<string, string>>
 
   constructor(deps: DockerServerDeps) {
     this.#deps = deps
     this.#count = dockerMetrics(deps.registry)
+    this.#bodies = new BodyRoom(new ResourcePool(deps.registry, 'docker_request_bytes'))
     this.#common = {
       'Api-Version': MAX_VERSION,
       'Docker-Experimental': 'false',

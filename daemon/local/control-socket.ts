@@ -57,7 +57,7 @@ export async function serveControlSocket(
   }
   await rm(path, { force: true })
 
-  const server = createRpcServer()
+  const server = createRpcServer(deps.clock, deps.registry)
   const rpc = { ...deps, identify: localIdentifier(() => node.membership?.identity.nodeId ?? '') }
   const local = localHandlers(node, deps)
   addService(server, 'Local', auditedHandlers('Local', local, deps.audit), rpc)

@@ -92,6 +92,7 @@ export class Managing {
     this.#proxy = new LeaderProxy({
       leadership: manager,
       credentials: clientCredentials,
+      registry: options.registry,
       clock,
       log,
     })
@@ -198,7 +199,7 @@ export class Managing {
 
   #serve(plain: ManagerHandlers): grpc.Server {
     const { clock, log, processRegistry } = this.#options
-    const server = createRpcServer()
+    const server = createRpcServer(clock, processRegistry)
     const rpc: RpcOptions = {
       clock,
       log,

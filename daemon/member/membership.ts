@@ -8,6 +8,7 @@ import { NodeRole, type Node, type RootCertificates } from '../../proto/index.ts
 import { clientCredentials } from '../../proto/tls.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { shareResourceMetrics } from '../../runtime/resources.ts'
 import { CertificateKeeper } from './certificate-keeper.ts'
 import { Dialer } from './dialer.ts'
 import { etcdPlacement } from './etcd.ts'
@@ -52,6 +53,7 @@ export class Membership {
     this.#identity = options.identity
     this.#place = options.place
     this.#interfaces = interfacesOf(options.clock)
+    shareResourceMetrics(options.processRegistry, this.registry)
     this.#metrics = stateMetrics(this.registry)
     this.#credentials = clientCredentials(() => trustOf(this.#identity))
     this.#dialer = new Dialer(this.#credentials)

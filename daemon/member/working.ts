@@ -222,10 +222,17 @@ export class Working {
   #buildNetworks(): OverlayNetworks {
     const { config, clock, random, fs, log, registry } = this.#options
     const commands = new Readings(this.#options.commands)
-    const sockets = systemDnsSockets(clock)
+    const sockets = systemDnsSockets(clock, registry)
     const metrics = new NetworkMetrics(registry, systemKernelFiles)
     const networkLog = log.child({ room: 'network' })
-    const forwarder = new Forwarder({ clock, random, fs, sockets, own: () => dns.addresses() })
+    const forwarder = new Forwarder({
+      clock,
+      random,
+      fs,
+      sockets,
+      registry,
+      own: () => dns.addresses(),
+    })
     const dns: DnsServer = new DnsServer({
       clock,
       random,
@@ -243,7 +250,7 @@ export class Working {
       firewall: new Firewall(commands),
       holder: new PortHolder(
         systemPortSockets,
-        new Relay({ clock, relayed: result => metrics.relayed(result) }),
+        new Relay({ clock, registry, relayed: result => metrics.relayed(result) }),
       ),
       tunnel: new Tunnel(commands, this.#keys),
       dns,

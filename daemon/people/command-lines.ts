@@ -34,7 +34,7 @@ export function commandLines(deps: CommandLineDeps): (connection: Duplex) => voi
 }
 
 function started(deps: CommandLineDeps): (connection: Duplex) => void {
-  const server = createRpcServer(deps.clock)
+  const server = createRpcServer(deps.clock, deps.registry)
   const add = <K extends Served>(name: K): void => {
     const handlers = delegate(name, () => deps.handlers(name) as HandlersOf<K>)
     addService(server, name, auditedHandlers(name, handlers, deps.audit), deps)

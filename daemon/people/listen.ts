@@ -9,9 +9,10 @@ import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Random } from '../../runtime/random.ts'
+import { ResourcePool, limitConnections } from '../../runtime/resources.ts'
 import type { Audit } from '../audit/audit.ts'
 import type { DaemonConfig } from '../options.ts'
-import { HTTPS_OPTIONS, MAX_CONNECTIONS } from '../docker/server.ts'
+import { HTTPS_OPTIONS } from '../docker/server.ts'
 import { healthHandlers } from '../health.ts'
 import { accessOf, controlOf, localHandlers, logsOf } from '../local/local.ts'
 import type { SkeinNode } from '../node/node.ts'
@@ -143,7 +144,7 @@ async function peopleServer(
     if (socket.alpnProtocol === 'h2') command(socket)
     else http1?.call(server, socket)
   })
-  server.maxConnections = MAX_CONNECTIONS
+  limitConnections(server, new ResourcePool(deps.registry, 'https_connections'))
   server.on('close', close)
   server.on('clientError', (error, socket) => http.clientError(error, socket as Socket))
   server.on('upgrade', (request, socket: Socket, head) => people.upgrade(request, socket, head))

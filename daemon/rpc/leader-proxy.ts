@@ -3,6 +3,7 @@
 // not notice it. A write whose connection broke is not sent again, because it may have happened.
 // Calls to a replaced leader that does not answer are given up.
 import * as grpc from '@grpc/grpc-js'
+import type { Registry } from 'prom-client'
 import { type Method, isRead } from '../../proto/grpc.ts'
 import { type ServiceName, interceptHandlers } from '../../proto/handlers.ts'
 import { fromServiceError } from '../../proto/call.ts'
@@ -10,6 +11,7 @@ import type { Caller, HandlersOf, Outlet } from '../../proto/service.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, hasCode, toStatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
 import { Encoded, decodeLongList } from './long-list.ts'
 import { metadataFor, relay, send } from './pass-on.ts'
 import { ANSWERED } from './status.ts'
@@ -30,6 +32,7 @@ export interface LeaderProxyOptions {
   readonly credentials: grpc.ChannelCredentials
   readonly clock: Clock
   readonly log: Log
+  readonly registry: Registry
   /** How long a call waits for a leader. Default 5,000 ms. */
   readonly waitMs?: number
   /** Limit of one forwarded call. Default 15,000 ms. */
@@ -54,10 +57,12 @@ interface Answer<T> {
 
 export class LeaderProxy {
   readonly #options: LeaderProxyOptions
+  readonly #forwarded: ResourcePool
   #kept: { address: string; client: grpc.Client } | undefined
 
   constructor(options: LeaderProxyOptions) {
     this.#options = options
+    this.#forwarded = new ResourcePool(options.registry, 'forwarded_calls')
   }
 
   /**
@@ -77,8 +82,10 @@ export class LeaderProxy {
           ? next()
           : this.#route(caller, {
               here: next,
-              there: (address, giveUpMs) =>
-                this.#forward(address, method, request, caller, giveUpMs),
+              there: (address, giveUpMs) => {
+                const release = this.#forwarded.acquire()
+                return this.#forward(address, method, request, caller, giveUpMs).finally(release)
+              },
             }),
       stream: (method, request, outlet, caller, next) =>
         isHere(method) ? next() : this.#routeStream(method, next, request, outlet, caller),
@@ -98,6 +105,7 @@ export class LeaderProxy {
     caller: Caller,
   ): void {
     const open = (client: grpc.Client): void => {
+      outlet.onEnd(this.#forwarded.acquire())
       const call = client.makeServerStreamRequest(
         method.path,
         method.requestSerialize,

@@ -8,6 +8,7 @@ import {
 import type { Readable } from 'node:stream'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import type { ResourcePool } from '../../runtime/resources.ts'
 import { BodyRoom, SMALL_BYTES } from '../body-room.ts'
 import { grpcStatus } from './status.ts'
 
@@ -15,8 +16,8 @@ import { grpcStatus } from './status.ts'
 const PREFIX_BYTES = 5
 
 export interface RequestRoomOptions {
-  /** For all requests together. */
-  readonly bytes: number
+  /** Counts the bytes of all requests together. */
+  readonly pool: ResourcePool
   /** Largest request. The server refuses larger ones by itself. */
   readonly mostBytes: number
   /** How long a request waits for room. Clients see the refusal before their own deadline. */
@@ -31,7 +32,7 @@ export interface RequestRoomOptions {
  * between managers and from agents, neither take room nor wait for it.
  */
 export function requestRoom(options: RequestRoomOptions): ServerInterceptor {
-  const room = new BodyRoom(options.bytes)
+  const room = new BodyRoom(options.pool)
   return (method, call) => {
     // grpc-js shows a message to interceptors only after it has read and decoded it.
     const { stream } = call as unknown as { readonly stream?: Readable }
@@ -147,10 +148,10 @@ class LargeRequest {
   }
 }
 
-function noRoom({ bytes, waitMs }: RequestRoomOptions): StatusError {
+function noRoom({ pool, waitMs }: RequestRoomOptions): StatusError {
   return new StatusError(
     'Unavailable',
-    `other large requests have filled the ${bytes / 1024 / 1024} MiB for requests for ${waitMs / 1_000} s; nothing was done, try again in a moment`,
+    `other large requests have filled the ${pool.limit / 1024 / 1024} MiB for requests for ${waitMs / 1_000} s; nothing was done, try again in a moment`,
     { reason: 'busy' },
   )
 }

@@ -1,7 +1,7 @@
 // Connects plain handlers to grpc-js: identifies and authorizes callers, converts errors to
 // statuses, counts calls. Neither a caller's data nor a handler's exception can end the process.
 import * as grpc from '@grpc/grpc-js'
-import type { Registry } from 'prom-client'
+import { Registry } from 'prom-client'
 import { LEADER } from '../../proto/call.ts'
 import { serverDuplex } from '../../proto/duplex.ts'
 import { serviceDefinition } from '../../proto/grpc.ts'
@@ -12,6 +12,7 @@ import { type Clock, systemClock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
 import { authorize } from './authorize.ts'
 import { encodeLongList, passingEncoded } from './long-list.ts'
@@ -24,8 +25,6 @@ import { widerWindows } from './windows.ts'
 
 /** Largest request, bytes. */
 export const MAX_REQUEST_BYTES: number = LIMITS.requestBytes.most
-/** For all requests together: each takes several times its size while it is answered. */
-const REQUESTS_BYTES = 4 * MAX_REQUEST_BYTES
 const ROOM_WAIT_MS = 5_000
 const ARRIVAL_MS = 30_000
 /** Methods with which managers send each other large batches of entries. */
@@ -48,10 +47,14 @@ export interface RpcOptions {
  * ReplaceableCredentials, or on a unix socket without TLS.
  *
  * @param clock measures how long large requests wait for room
+ * @param registry reports the bytes of large requests
  */
-export function createRpcServer(clock: Clock = systemClock): grpc.Server {
+export function createRpcServer(
+  clock: Clock = systemClock,
+  registry = new Registry(),
+): grpc.Server {
   const room = requestRoom({
-    bytes: REQUESTS_BYTES,
+    pool: new ResourcePool(registry, 'grpc_request_bytes'),
     mostBytes: MAX_REQUEST_BYTES,
     waitMs: ROOM_WAIT_MS,
     arrivalMs: ARRIVAL_MS,

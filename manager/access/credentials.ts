@@ -4,6 +4,8 @@ import { formatPersonToken, hashOfSecret } from '../../proto/person-token.ts'
 import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { newId, type Random } from '../../runtime/random.ts'
+import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
+import { limitReached } from '../../runtime/resources.ts'
 import { originsOf } from '../../services/net/origin.ts'
 import { redactCredential } from '../controlapi/redact.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
@@ -14,7 +16,6 @@ import { checkRoles } from './roles.ts'
 /** For `skein ui`. */
 const CODE_MS = 60_000
 const CERTIFICATE_MS = 365 * 24 * 3_600_000
-const MAX_CREDENTIALS = 10_000
 const NAME = /^[a-z0-9][\w.@+-]{0,199}$/i
 
 /** Creates the secret of a credential: 256 random bits in base 36. */
@@ -109,8 +110,7 @@ function withOwner(tx: ReadTx, spec: CredentialSpec): CredentialSpec {
 
 function checkFree(tx: ReadTx, name: string): void {
   const all = tx.list('credential')
-  if (all.length >= MAX_CREDENTIALS)
-    throw new StatusError('ResourceExhausted', `there are ${MAX_CREDENTIALS} tokens and sessions`)
+  if (all.length >= RESOURCE_LIMITS.credentials.limit) throw limitReached('credentials')
   const isTaken = all.some(
     ({ spec }) => spec?.kind === CredentialKind.TOKEN && spec.annotations?.name === name,
   )

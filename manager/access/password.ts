@@ -1,23 +1,24 @@
 import { scrypt, timingSafeEqual } from 'node:crypto'
+import type { Registry } from 'prom-client'
 import type { PasswordHash } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Random } from '../../runtime/random.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
 
 /** scrypt's N: 32 MiB and about a tenth of a second for each password. */
 const COST = 2 ** 15
 const HASH_BYTES = 32
 const MIN_LENGTH = 10
 const MAX_LENGTH = 1_000
-/** Passwords that are computed or wait: more would take all memory. */
-const MAX_WAITING = 20
 
 /** Hashes passwords one after the other. */
 export class Passwords {
   readonly #random: Random
   #turn: Promise<unknown> = Promise.resolve()
-  #waiting = 0
+  readonly #checks: ResourcePool
 
-  constructor(random: Random) {
+  constructor(random: Random, registry: Registry) {
+    this.#checks = new ResourcePool(registry, 'password_checks')
     this.#random = random
   }
 
@@ -43,9 +44,7 @@ export class Passwords {
   }
 
   async #derive(password: string, salt: Uint8Array, cost: number): Promise<Uint8Array> {
-    if (this.#waiting >= MAX_WAITING)
-      throw new StatusError('ResourceExhausted', 'too many people log in now; try again')
-    this.#waiting += 1
+    const release = this.#checks.acquire()
     const before = this.#turn
     const result = before.then(
       () =>
@@ -60,7 +59,7 @@ export class Passwords {
     try {
       return await result
     } finally {
-      this.#waiting -= 1
+      release()
     }
   }
 }

@@ -1,3 +1,5 @@
+import type { Registry } from 'prom-client'
+import { ResourcePool } from '../../runtime/resources.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import type { HandlersOf } from '../../proto/service.ts'
 import { authorOf } from './author.ts'
@@ -73,7 +75,10 @@ import { watch } from './watch/watch.ts'
  * The handlers of service Control. The leader answers: on a follower LeaderProxy.wrap() passes on
  * all calls except ANSWERED_HERE.
  */
-export function controlHandlers(deps: ControlDeps): HandlersOf<'Control'> {
+export function controlHandlers(
+  deps: ControlDeps & { readonly registry: Registry },
+): HandlersOf<'Control'> {
+  const watches = new ResourcePool(deps.registry, 'watches')
   const lanes = new Lanes()
   // Runs these calls one after the other. They read objects that they do not write (the owner of a
   // port, the users of a network), and the store detects only conflicting writes to the same
@@ -188,7 +193,10 @@ export function controlHandlers(deps: ControlDeps): HandlersOf<'Control'> {
 
     getUsage: request => read(() => getUsage(deps, request)),
     listEvents: request => read(() => listEvents(deps, request)),
-    watch: (request, outlet) => watch(deps, request, outlet),
+    watch: (request, outlet) => {
+      outlet.onEnd(watches.acquire())
+      watch(deps, request, outlet)
+    },
     getManagerStatus: request => getManagerStatus(deps, request),
   }
 }

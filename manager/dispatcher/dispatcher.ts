@@ -49,7 +49,7 @@ export class Dispatcher implements LeaderLoop {
   constructor(deps: LoopDeps, registry: Pick<Store, 'update'>) {
     this.#deps = deps
     this.#roster = new Roster(deps)
-    this.#rendezvous = new Rendezvous(deps.clock)
+    this.#rendezvous = new Rendezvous(deps.clock, deps.registry)
     this.#reception = new Reception(
       deps,
       registry,

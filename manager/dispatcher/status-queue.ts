@@ -1,4 +1,5 @@
 import { Loop } from '../../runtime/loop.ts'
+import { type Release, ResourcePool } from '../../runtime/resources.ts'
 import {
   Monitoring,
   type Task,
@@ -22,11 +23,6 @@ const DEBOUNCE_MS = 1
  * one of their task.
  */
 const REST_MAX_MS = 200
-/**
- * Limit of one node's waiting reports. An agent waits for acknowledgements after a fifth of this,
- * so that a busy leader slows its agents down instead of ending their sessions.
- */
-export const NODE_QUEUE_MAX = 10_000
 
 interface Entry {
   readonly nodeId: string
@@ -45,8 +41,9 @@ export class StatusQueue {
   readonly #writer: LoopWriter
   /** The latest report of each task whose status the store refused. */
   readonly #refusedReports = new Map<string, Entry>()
-  /** Number of reports without an acknowledgement, by node. */
-  readonly #waiting = new Map<string, number>()
+  /** Counts the reports without an acknowledgement, by node. */
+  readonly #waiting = new Map<string, ResourcePool>()
+  readonly #releases = new Set<Release>()
   #entries: Entry[] = []
   #isFlushing = false
   #restUntilMs = -Infinity
@@ -68,17 +65,23 @@ export class StatusQueue {
    * node has too many in the queue.
    */
   put(nodeId: string, reports: readonly TaskReport[], done: () => void): boolean {
-    if ((this.#waiting.get(nodeId) ?? 0) + reports.length > NODE_QUEUE_MAX) return false
     if (reports.length === 0) {
       done()
       return true
     }
     let left = reports.length
-    this.#count(nodeId, reports.length)
+    const pool =
+      this.#waiting.get(nodeId) ?? new ResourcePool(this.#deps.registry, 'status_reports')
+    const release = pool.tryAcquire(reports.length)
+    if (!release) return false
+    this.#waiting.set(nodeId, pool)
+    this.#releases.add(release)
     const one = (): void => {
       left -= 1
       if (left > 0) return
-      this.#count(nodeId, -reports.length)
+      release()
+      this.#releases.delete(release)
+      if (pool.inUse === 0) this.#waiting.delete(nodeId)
       done()
     }
     for (const report of reports) this.#entries.push({ nodeId, report, done: one })
@@ -89,12 +92,7 @@ export class StatusQueue {
   async stop(): Promise<void> {
     await this.#loop.stop()
     this.#entries = []
-  }
-
-  #count(nodeId: string, more: number): void {
-    const count = (this.#waiting.get(nodeId) ?? 0) + more
-    if (count === 0) this.#waiting.delete(nodeId)
-    else this.#waiting.set(nodeId, count)
+    for (const release of this.#releases) release()
   }
 
   #trigger(): void {

@@ -1,13 +1,13 @@
+import type { Registry } from 'prom-client'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
 import type { StreamFrame, StreamRequest } from '../../proto/index.ts'
 import { prepend } from '../../runtime/first-message.ts'
 
 /** How long an agent may take to open a requested stream. */
 export const RENDEZVOUS_LIMIT_MS = 10_000
-/** Limit of requested streams that are not open yet. */
-export const RENDEZVOUS_MAX = 1_000
 
 /**
  * Asks a node through its session to answer `request` on a stream.
@@ -28,9 +28,11 @@ interface Waiting {
 /** Matches the streams that agents open with the requests for them, by id. */
 export class Rendezvous {
   readonly #clock: Clock
+  readonly #pool: ResourcePool
   readonly #waiting = new Map<string, Waiting>()
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, registry: Registry) {
+    this.#pool = new ResourcePool(registry, 'pending_streams')
     this.#clock = clock
   }
 
@@ -40,13 +42,10 @@ export class Rendezvous {
    *   Unavailable (node lost)
    */
   expect(nodeId: string, id: string): Promise<Duplex<StreamFrame, StreamFrame>> {
-    if (this.#waiting.size >= RENDEZVOUS_MAX)
-      return Promise.reject(
-        new StatusError('ResourceExhausted', `${RENDEZVOUS_MAX} streams wait for agents already`),
-      )
     if (this.#waiting.has(id))
       return Promise.reject(new StatusError('AlreadyExists', `stream ${id} is waited for already`))
     return new Promise((resolve, reject) => {
+      const release = this.#pool.acquire()
       const cancel = this.#clock.after(RENDEZVOUS_LIMIT_MS, () =>
         settle(() =>
           reject(
@@ -59,6 +58,7 @@ export class Rendezvous {
       )
       const settle = (then: () => void): void => {
         cancel()
+        release()
         this.#waiting.delete(id)
         then()
       }

@@ -1,6 +1,7 @@
 // Distributes images that exist only on nodes: built, committed, loaded or imported there. A node
 // that must run such an image receives it from a node that has it, through the leader, which stores
 // nothing of it. No registry is involved.
+import type { Registry } from 'prom-client'
 import { make } from '../../proto/codec.ts'
 import { type ImageOrder, type StreamFrame, v1 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
@@ -8,6 +9,7 @@ import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { onFirstMessage } from '../../runtime/first-message.ts'
 import { newId } from '../../runtime/random.ts'
+import { ResourcePool, limitReached } from '../../runtime/resources.ts'
 import { type InspectedImage, isImage } from '../../services/docker/images/content.ts'
 import { type ImageHolder, newestImage } from '../../services/docker/images/holders.ts'
 import { imageArchitecture } from '../../services/model/platform.ts'
@@ -17,8 +19,6 @@ import type { ReadTx, Store } from '../state/store/types.ts'
 import { type Found, askAllFor } from './question.ts'
 import { type RelayDeps, join } from './relay.ts'
 
-/** Limit of nodes that wait for images or are receiving them. */
-const MAX_WAITING = 1_000
 /**
  * Time that a node waits until one with the image is free. Each node that has received the image
  * can send it too.
@@ -29,13 +29,14 @@ type Frames = Duplex<StreamFrame, StreamFrame>
 
 export interface ImagesDeps extends RelayDeps {
   readonly store: Store
+  readonly registry: Registry
 }
 
 /** The handler of Dispatcher.Image. Each node sends one image to one other node at a time. */
 export function imageHandler(deps: ImagesDeps): (asking: Frames, caller: Caller) => void {
   const sending = new Set<string>()
   const waiting = new Set<() => void>()
-  let open = 0
+  const transfers = new ResourcePool(deps.registry, 'image_transfers')
 
   const freed = (limitMs: number): Promise<void> =>
     new Promise(resolve => {
@@ -92,17 +93,12 @@ export function imageHandler(deps: ImagesDeps): (asking: Frames, caller: Caller)
 
   return (stream, caller) => {
     onFirstMessage(stream, (first, asking) => {
-      if (!first.image || open >= MAX_WAITING) {
-        const message = first.image ? 'too many nodes wait for images' : 'no image is named'
-        return asking.end(new StatusError('ResourceExhausted', message))
-      }
+      if (!first.image) return asking.end(new StatusError('InvalidArgument', 'no image is named'))
+      const release = transfers.tryAcquire()
+      if (!release) return asking.end(limitReached('image_transfers'))
+      asking.onEnd(release)
       asking.pause?.()
-      open += 1
-      send(first.image, asking, caller)
-        .catch((error: unknown) => asking.end(toStatusError(error)))
-        .finally(() => {
-          open -= 1
-        })
+      send(first.image, asking, caller).catch((error: unknown) => asking.end(toStatusError(error)))
     })
   }
 }

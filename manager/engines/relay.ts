@@ -1,3 +1,4 @@
+import type { Registry } from 'prom-client'
 import { make } from '../../proto/codec.ts'
 import { type StreamFrame, type StreamRequest, v1 } from '../../proto/index.ts'
 import type { HandlersOf } from '../../proto/service.ts'
@@ -6,13 +7,12 @@ import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { onFirstMessage } from '../../runtime/first-message.ts'
 import { newId, type Random } from '../../runtime/random.ts'
+import { ResourcePool, limitReached } from '../../runtime/resources.ts'
 import type { OpenStream } from '../dispatcher/streams.ts'
 
 /** Number of frames, each of at most 64 KiB, that may wait for their reader. */
 const MAX_BACKLOG = 16
 const POLL_MS = 1
-/** Limit of open relays, for all clients of the cluster. */
-const MAX_RELAYS = 4_096
 
 type Frames = Duplex<StreamFrame, StreamFrame>
 
@@ -27,8 +27,10 @@ export interface RelayDeps {
  * node's agent opens. The leader does not read the frames. A slow reader slows its sender down, and
  * the end of one side ends the other.
  */
-export function engineHandlers(deps: RelayDeps): HandlersOf<'Engines'> {
-  let open = 0
+export function engineHandlers(
+  deps: RelayDeps & { readonly registry: Registry },
+): HandlersOf<'Engines'> {
+  const relays = new ResourcePool(deps.registry, 'engine_relays')
   return {
     call(stream) {
       onFirstMessage(stream, (first, asking) => {
@@ -37,15 +39,9 @@ export function engineHandlers(deps: RelayDeps): HandlersOf<'Engines'> {
           asking.end(new StatusError('InvalidArgument', 'the first frame names no node and call'))
           return
         }
-        if (open >= MAX_RELAYS) {
-          const message = `${MAX_RELAYS} requests to engines are open already`
-          asking.end(new StatusError('ResourceExhausted', message))
-          return
-        }
-        open += 1
-        asking.onEnd(() => {
-          open -= 1
-        })
+        const release = relays.tryAcquire()
+        if (!release) return asking.end(limitReached('engine_relays'))
+        asking.onEnd(release)
         asking.pause?.()
         const id = newId(deps.random)
         openOn(deps, order.nodeId, { id, kind: 'engine', engine: order.call }).then(

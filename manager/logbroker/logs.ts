@@ -1,4 +1,5 @@
 import { Counter, Gauge, type Registry } from 'prom-client'
+import { ResourcePool } from '../../runtime/resources.ts'
 import type { HandlersOf } from '../../proto/service.ts'
 import { LogSubscription, type SubscriptionDeps } from './subscription.ts'
 import { resolveTargets } from './targets.ts'
@@ -12,10 +13,12 @@ export interface LogsDeps extends SubscriptionDeps {
  * (Swarm row LG-01).
  */
 export function logsHandlers(deps: LogsDeps): HandlersOf<'Logs'> {
+  const subscriptions = new ResourcePool(deps.registry, 'log_subscriptions')
   const metrics = logMetrics(deps.registry)
   return {
     subscribe(request, outlet) {
       const targets = deps.store.view(tx => resolveTargets(tx, request.targets))
+      outlet.onEnd(subscriptions.acquire())
       const subscription = new LogSubscription(deps, targets, request.query, outlet, bytes =>
         metrics.bytes.inc(bytes),
       )

@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client'
+import { observeResource } from '../../runtime/resources.ts'
 import { FAST } from '../metrics.ts'
 import { counter, gauge, histogram } from './instruments.ts'
 import { KINDS } from './store/kinds.ts'
@@ -31,6 +32,7 @@ export interface StateMetrics {
 export function stateMetrics(registry: Registry): StateMetrics {
   const shown: Shown = { member: undefined }
   let cancelWatch: (() => void) | undefined
+  let cancelCount: (() => void) | undefined
   const events = counter(registry, 'skein_store_watch_events_total', 'Change events published', [
     'kind',
     'action',
@@ -54,7 +56,10 @@ export function stateMetrics(registry: Registry): StateMetrics {
     },
     show(member) {
       cancelWatch?.()
+      cancelCount?.()
       shown.member = member
+      cancelCount =
+        member && observeResource(registry, 'credentials', () => member.store.counts().credential)
       cancelWatch = member?.store.watch(({ changes }) => {
         for (const { kind, before, after } of changes) {
           const action = before === undefined ? 'create' : after === undefined ? 'remove' : 'update'

@@ -1,6 +1,7 @@
 import { BackupPhase, type Volume, type VolumeBackup } from '../../proto/index.ts'
 import { messageOf, toStatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
 import type { LeaderLoop, LoopDeps } from '../loop.ts'
 import { outcome } from '../metrics.ts'
 import { Reconciler } from '../reconciler.ts'
@@ -14,7 +15,6 @@ const NAME = 'volume-backups'
 /** How long an unreachable node is retried before the backup counts as failed. */
 const PATIENCE_MS = 120_000
 const RETRY_MS = 5_000
-const BACKUPS_MAX = 8
 /** Longest time between two checks for late backups. */
 const LOOK_MS = 60_000
 
@@ -33,6 +33,7 @@ export function volumeBackups(
   let stopping = new AbortController()
   /** Running backups by run id. */
   const running = new Map<string, Promise<void>>()
+  const backups = new ResourcePool(registry, 'volume_backups')
   let retryAtMs = 0
 
   const notice = (change: Change): boolean =>
@@ -82,9 +83,11 @@ export function volumeBackups(
     const { backup, move } = volume
     // A moving volume is backed up after the move.
     if (!backup || backup.runId === '' || running.has(backup.runId) || move) return
-    if (running.size >= BACKUPS_MAX) return
+    const release = backups.tryAcquire()
+    if (!release) return
     const { runId } = backup
     const work = run(volume, backup).finally(() => {
+      release()
       running.delete(runId)
       loop.trigger()
     })

@@ -7,6 +7,7 @@ import {
 } from '../../proto/index.ts'
 import { messageOf, toStatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter } from '../loop-writer.ts'
 import { outcome } from '../metrics.ts'
@@ -37,8 +38,6 @@ import { type Companions, companionsOf, movingWith } from './together.ts'
 import { tasksUsing } from './users.ts'
 
 const NAME = 'volume-mover'
-/** Concurrent copies: a drained node may have a hundred volumes. */
-const COPIES_MAX = 4
 /** Interval between two writes of a copy's progress to the store. */
 const SAVE_MS = 2_000
 const RETRY_MS = 1_000
@@ -70,6 +69,8 @@ export function volumeMover(
   const progressWriter = deps.writer(NAME)
   /** By move id. */
   const jobs = new Map<string, Job>()
+  /** A drained node may have a hundred volumes. */
+  const copies = new ResourcePool(registry, 'volume_copies')
 
   const notice = (change: Change): boolean => {
     if (change.kind === 'volume') return Boolean(change.before?.move ?? change.after?.move)
@@ -127,9 +128,11 @@ export function volumeMover(
   ): Promise<void> => {
     if (step.do === 'wait') return
     if (step.do === 'copy') {
-      const copying = [...jobs.values()].filter(({ work }) => work !== undefined).length
-      if (!step.last && copying >= COPIES_MAX) return
+      // The volume's tasks are stopped during the last copy.
+      const release = step.last ? copies.acquireBeyondLimit() : copies.tryAcquire()
+      if (!release) return
       job.work = copy(id, move, job, step.last).finally(() => {
+        release()
         job.work = undefined
         loop.trigger()
       })

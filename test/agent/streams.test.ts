@@ -2,6 +2,7 @@
 // are answered too.
 // Method: the stream server with simulated networks and streams in memory.
 import t from 'tap'
+import { Registry } from 'prom-client'
 import { StreamServer } from '../../agent/streams.ts'
 import { make } from '../../proto/codec.ts'
 import { v1, type NetworkAnswer, type StreamFrame, type StreamRequest } from '../../proto/index.ts'
@@ -23,6 +24,7 @@ async function ask(
   const frames: StreamFrame[] = []
   manager.onMessage(frame => void frames.push(frame))
   const server = new StreamServer({
+    registry: new Registry(),
     clock,
     log: silentLog,
     executor: new FakeExecutor(clock),

@@ -83,7 +83,12 @@ const clock = { ...systemClock, monotonic: () => 0 }
 const commands = new Readings(standingCommands(systemClock, systemKernelFiles))
 const common = { clock, random: systemRandom, log: silentLog, sockets }
 const metrics = new NetworkMetrics(new Registry())
-const forwarder = new Forwarder({ ...common, fs: new MemoryFs(), own: () => new Set() })
+const forwarder = new Forwarder({
+  registry: new Registry(),
+  ...common,
+  fs: new MemoryFs(),
+  own: () => new Set(),
+})
 const dns = new DnsServer({ ...common, forwarder, metrics })
 const firewall = new Firewall(commands)
 const pass = new NetworkPass({
@@ -93,7 +98,7 @@ const pass = new NetworkPass({
   firewall,
   holder: new PortHolder(
     { hold: async () => undefined },
-    new Relay({ clock, relayed: () => undefined }),
+    new Relay({ registry: new Registry(), clock, relayed: () => undefined }),
   ),
   dns,
   metrics,

@@ -1,13 +1,14 @@
 // Goal: the memory of all request bodies together has a bound, and no request is passed over.
 // Method: the room by itself.
 import t from 'tap'
+import { aPool } from '../support/resources.ts'
 import { BodyRoom } from '../../daemon/body-room.ts'
 
 const KIB = 1024
 const never = new AbortController().signal
 
 t.test('large bodies wait for room, in the order in which they came', async t => {
-  const room = new BodyRoom(300 * KIB)
+  const room = new BodyRoom(aPool('docker_request_bytes', 300 * KIB))
   const entered: string[] = []
   const enter = async (name: string, kib: number, signal = never): Promise<() => void> => {
     const release = await room.enter(kib * KIB, signal)

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { PassThrough } from 'node:stream'
 import t, { type Test } from 'tap'
 import { WebSocket } from 'ws'
+import { Registry } from 'prom-client'
 import { consoleSite } from '../../daemon/console/site.ts'
 import { created, ok } from '../../daemon/docker/answer.ts'
 import type { Call } from '../../daemon/docker/call.ts'
@@ -43,7 +44,7 @@ async function site(t: Test, more: Partial<PersonCalls> = {}) {
     ...more,
   }
   const log = new MemoryLog()
-  const made2 = consoleSite({ calls, clock: systemClock, log })
+  const made2 = consoleSite({ registry: new Registry(), calls, clock: systemClock, log })
   const server = createServer((request, response) => made2.request(request, response, ANNA))
   server.on('upgrade', (request, socket, head) => made2.upgrade(request, socket, head, ANNA))
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))

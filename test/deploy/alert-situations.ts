@@ -256,6 +256,15 @@ export const SITUATIONS: Readonly<Record<string, Situation>> = {
     labels: { ...H1, kind: 'nft' },
     quiet: { [node('skein_dataplane_sync_errors_total', ', kind="nft"')]: '0x80' },
   },
+  SkeinResourceNearLimit: {
+    series: {
+      [node('skein_resource_in_use', ', resource="engine_relays"')]: '4000x80',
+      [node('skein_resource_limit', ', resource="engine_relays"')]: '4096x80',
+    },
+    at: '12m',
+    labels: { ...H1, resource: 'engine_relays' },
+    quiet: { [node('skein_resource_in_use', ', resource="engine_relays"')]: '100x80' },
+  },
   SkeinNetworkNearlyFull: {
     series: {
       [node('skein_network_addresses_used', ', network="blue"')]: '250x40',

@@ -1,4 +1,5 @@
 // docs/limits.md: what managers take, from the table by which they judge.
+import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
 import { table } from './table.ts'
 
@@ -7,6 +8,15 @@ export function limitsPage(): string {
     what,
     name.endsWith('Bytes') ? `${Math.round(most / 1024)} KiB` : most.toLocaleString('en-US'),
   ])
+  const resources = Object.entries(RESOURCE_LIMITS).map(
+    ([name, { what, limit, per, whenFull }]) => [
+      `\`${name}\``,
+      what,
+      name.endsWith('_bytes') ? `${limit / 1024 / 1024} MiB` : limit.toLocaleString('en-US'),
+      per,
+      whenFull,
+    ],
+  )
   return `# Limits
 
 What is larger is refused when it is created or changed, with the limit in the message. What was taken can always be updated, scaled, rolled
@@ -20,5 +30,12 @@ Deploy a larger stack in steps: first a file with some of its parts, without \`-
 
 Large requests that come together are read one after another, because each takes several times its size in a manager's memory. One that
 finds no room for 5 seconds is refused with \`Unavailable\`, and nothing of it was done: send it again.
+
+## Open connections, streams and queues
+Each daemon reports these resources as \`skein_resource_in_use{resource}\` and \`skein_resource_limit{resource}\`. Where a limit applies
+to each listener, agent or network separately, the gauge shows the fullest. \`SkeinResourceNearLimit\` fires when one stays above 80 %
+for 10 minutes ([monitoring](monitoring.md)). On an idle cluster, use that only grows is a leak: please report it.
+
+${table(['resource', 'counts', 'limit', 'per', 'further work'], resources)}
 `
 }

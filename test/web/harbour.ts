@@ -4,6 +4,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { PassThrough } from 'node:stream'
+import { Registry } from 'prom-client'
 import { consoleSite } from '../../daemon/console/site.ts'
 import { deployText } from '../../daemon/console/stack.ts'
 import { created, ok } from '../../daemon/docker/answer.ts'
@@ -126,6 +127,7 @@ export class Harbour {
     const { store, random, clock } = this.world
     clock.wrongMs = Date.now() - clock.now() - PAST_MS
     const control = controlHandlers({
+      registry: new Registry(),
       store,
       clock,
       random,
@@ -139,7 +141,12 @@ export class Harbour {
       getManagerStatus: () => this.#managers() as never,
       listVolumeBackups: () => make(v1.ListVolumeBackupsResponse, { backups: BACKUPS }) as never,
     }
-    const access = accessHandlers({ store, clock, random }) as unknown as typeof control
+    const access = accessHandlers({
+      registry: new Registry(),
+      store,
+      clock,
+      random,
+    }) as unknown as typeof control
     this.calls = {
       unary: async (service, method, request, caller) => {
         if (method === 'listAudit') return make(v1.ListAuditResponse, { entries: AUDIT })
@@ -159,7 +166,12 @@ export class Harbour {
         return { status: 101, stream: echo, input: echo }
       },
     }
-    this.site = consoleSite({ calls: this.calls, clock: systemClock, log: this.log })
+    this.site = consoleSite({
+      registry: new Registry(),
+      calls: this.calls,
+      clock: systemClock,
+      log: this.log,
+    })
   }
 
   /** A cluster in which nothing is deployed yet. */

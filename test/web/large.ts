@@ -1,6 +1,7 @@
 // A cluster of 100 nodes with 2,000 tasks behind the console's pages: the control API on a store in
 // memory, whose tasks change without end.
 import type { Page } from 'playwright-core'
+import { Registry } from 'prom-client'
 import { consoleSite } from '../../daemon/console/site.ts'
 import type { PersonCalls } from '../../daemon/people/site.ts'
 import { controlHandlers } from '../../manager/controlapi/control.ts'
@@ -30,6 +31,7 @@ export class LargeCluster {
 
   private constructor(directory?: string) {
     const control = controlHandlers({
+      registry: new Registry(),
       store: this.#store,
       clock: systemClock,
       random: this.#random,
@@ -44,6 +46,7 @@ export class LargeCluster {
       docker: async () => ({ status: 200, json: [] }),
     }
     this.site = consoleSite({
+      registry: new Registry(),
       calls,
       clock: systemClock,
       log: silentLog,

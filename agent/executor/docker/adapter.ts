@@ -1,8 +1,11 @@
 import type { Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
+import { Registry } from 'prom-client'
 import type { LogsQuery } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { RESOURCE_LIMITS } from '../../../runtime/resource-limits.ts'
+import { ResourcePool } from '../../../runtime/resources.ts'
 import type { FileLink } from '../files.ts'
 import type { ContainerSummary } from '../types.ts'
 import type { ConnectBody, VolumeBody } from './body.ts'
@@ -20,7 +23,7 @@ import { CLUSTER, NODE_ID, TASK_ID } from './labels.ts'
  * within these bounds. The work needs cores. More at once would only wait for each other's locks,
  * so that each takes as long as all of them and may exceed its time limit.
  */
-const [MIN_STARTING, MAX_STARTING] = [2, 8]
+const [MIN_STARTING, MAX_STARTING] = [RESOURCE_LIMITS.container_starts.limit, 8]
 /**
  * The events to follow. Health probes are exec calls with three events each; only their result,
  * `health_status`, matters.
@@ -55,11 +58,13 @@ interface Listed {
 /** The engine calls of the executor. All throw StatusError with the engine's message. */
 export class Adapter {
   readonly #engine: Engine
+  readonly #starts: ResourcePool
   readonly #starting: Gate
 
-  constructor(engine: Engine, clock: Clock) {
+  constructor(engine: Engine, clock: Clock, registry = new Registry()) {
     this.#engine = engine
-    this.#starting = new Gate(MIN_STARTING, STARTING_MS, clock)
+    this.#starts = new ResourcePool(registry, 'container_starts')
+    this.#starting = new Gate(this.#starts, STARTING_MS, clock)
   }
 
   inspect(name: string): Promise<Inspect | undefined> {
@@ -289,7 +294,7 @@ export class Adapter {
   async info(): Promise<EngineInfo> {
     const request = { operation: 'info', method: 'GET', path: '/info' } as const
     const info = await this.#engine.call<EngineInfo>(request)
-    this.#starting.limit = Math.min(Math.max(info.NCPU, MIN_STARTING), MAX_STARTING)
+    this.#starts.limit = Math.min(Math.max(info.NCPU, MIN_STARTING), MAX_STARTING)
     return info
   }
 

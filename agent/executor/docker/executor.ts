@@ -85,7 +85,7 @@ export class DockerExecutor implements Executor {
   constructor(deps: DockerExecutorDeps) {
     this.#deps = deps
     const engine = new Engine(deps.docker, deps.clock, deps.metrics)
-    this.#adapter = new Adapter(engine, deps.clock)
+    this.#adapter = new Adapter(engine, deps.clock, deps.metrics.registry)
     this.#facts = new EngineFacts(this.#adapter, deps.clock)
     this.#localNetworks = new LocalNetworks(engine)
     this.#processes = new Processes(deps.kernelFiles)

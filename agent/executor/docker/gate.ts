@@ -1,33 +1,31 @@
 import type { Clock } from '../../../runtime/clock.ts'
+import type { Release, ResourcePool } from '../../../runtime/resources.ts'
 
 /**
- * Limits concurrent work to `limit`, in order of arrival, with urgent work first. Work that runs
- * longer than `patienceMs` stops counting: it probably waits for something that others do not need,
- * such as a volume's server.
+ * Limits concurrent work to the pool's limit, in order of arrival, with urgent work first. Work
+ * that runs longer than `patienceMs` stops counting: it probably waits for something that others do
+ * not need, such as a volume's server.
  */
 export class Gate {
-  /** May change at any time. Running work continues. */
-  limit: number
+  readonly #pool: ResourcePool
   readonly #patienceMs: number
   readonly #clock: Clock
-  #running = 0
-  readonly #urgent: (() => void)[] = []
-  readonly #waiting: (() => void)[] = []
+  readonly #urgent: ((release: Release) => void)[] = []
+  readonly #waiting: ((release: Release) => void)[] = []
 
-  constructor(limit: number, patienceMs: number, clock: Clock) {
-    this.limit = limit
+  constructor(pool: ResourcePool, patienceMs: number, clock: Clock) {
+    this.#pool = pool
     this.#patienceMs = patienceMs
     this.#clock = clock
   }
 
   async run<T>(work: () => Promise<T>, { isUrgent = false } = {}): Promise<T> {
     const queue = isUrgent ? this.#urgent : this.#waiting
-    if (this.#running >= this.limit) await new Promise<void>(resolve => queue.push(resolve))
-    else this.#running += 1
-    let isInside = true
+    const release =
+      this.#pool.tryAcquire() ?? (await new Promise<Release>(resolve => queue.push(resolve)))
     const leave = (): void => {
-      if (isInside) this.#leave()
-      isInside = false
+      release()
+      this.#admit()
     }
     const cancel = this.#clock.after(this.#patienceMs, leave)
     try {
@@ -39,13 +37,11 @@ export class Gate {
   }
 
   /** Counts the next work before it starts, so that no later call can take its place. */
-  #leave(): void {
-    this.#running -= 1
-    while (this.#running < this.limit) {
+  #admit(): void {
+    while (this.#pool.inUse < this.#pool.limit) {
       const next = this.#urgent.shift() ?? this.#waiting.shift()
       if (next === undefined) return
-      this.#running += 1
-      next()
+      next(this.#pool.acquire())
     }
   }
 }

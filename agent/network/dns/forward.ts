@@ -1,10 +1,11 @@
+import type { Registry } from 'prom-client'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Random } from '../../../runtime/random.ts'
+import { ResourcePool } from '../../../runtime/resources.ts'
 import { MAX_SERVERS, parseResolvConf, type ResolvConf } from './resolv-conf.ts'
 import type { DnsSockets, Transport } from './sockets.ts'
 
-const MAX_PENDING = 256
 const SERVER_TIMEOUT_MS = 2_000
 const RESOLV_CONF = '/etc/resolv.conf'
 const RESOLV_CONF_AGE_MS = 5_000
@@ -19,6 +20,7 @@ export interface ForwarderDeps {
   readonly random: Random
   readonly fs: Fs
   readonly sockets: DnsSockets
+  readonly registry: Registry
   /** Addresses of this node's own name servers, which must not be asked. */
   readonly own: () => ReadonlySet<string>
 }
@@ -26,7 +28,7 @@ export interface ForwarderDeps {
 /** Forwards questions about names outside the cluster to other resolvers, one after the other. */
 export class Forwarder {
   readonly #deps: ForwarderDeps
-  #pending = 0
+  readonly #pending: ResourcePool
   /** The server that answered last, by server list. */
   readonly #preferred = new Map<string, string>()
   #host: Promise<ResolvConf> = Promise.resolve(parseResolvConf(''))
@@ -34,6 +36,7 @@ export class Forwarder {
 
   constructor(deps: ForwarderDeps) {
     this.#deps = deps
+    this.#pending = new ResourcePool(deps.registry, 'dns_forwards')
   }
 
   /**
@@ -46,8 +49,8 @@ export class Forwarder {
     transport: Transport,
     given: readonly string[] = [],
   ): Promise<Uint8Array | undefined> {
-    if (this.#pending >= MAX_PENDING) return undefined
-    this.#pending += 1
+    const release = this.#pending.tryAcquire()
+    if (!release) return undefined
     try {
       const wanted = given.length > 0 ? given : (await this.host()).servers
       const own = this.#deps.own()
@@ -70,7 +73,7 @@ export class Forwarder {
       }
       return failure
     } finally {
-      this.#pending -= 1
+      release()
     }
   }
 

@@ -1,13 +1,14 @@
 import { createSocket } from 'node:dgram'
 import { connect, createServer, isIPv4, isIPv6, type Socket } from 'node:net'
+import type { Registry } from 'prom-client'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { ResourcePool, limitConnections } from '../../../runtime/resources.ts'
 
 // Sockets for DNS: datagrams, and streams with a length of two bytes before each message (RFC 1035
 // 4.2).
 
 const MAX_MESSAGE_BYTES = 65_535
-const MAX_CONNECTIONS = 128
 const IDLE_MS = 10_000
 
 /** Answers one message from `source` (dotted IPv4). Undefined: no answer is sent. Never rejects. */
@@ -37,12 +38,13 @@ export interface DnsSockets {
   ): Promise<Uint8Array>
 }
 
-export function systemDnsSockets(clock: Clock): DnsSockets {
+export function systemDnsSockets(clock: Clock, registry: Registry): DnsSockets {
   return {
     async listen(address, port, handler, onDead) {
       const udp = await listenUdp(address, port, handler, onDead)
       try {
-        const tcp = await listenTcp(clock, address, port, handler, onDead)
+        const pool = new ResourcePool(registry, 'dns_connections')
+        const tcp = await listenTcp({ clock, pool }, address, port, handler, onDead)
         return { close: async () => void (await Promise.all([udp.close(), tcp.close()])) }
       } catch (error) {
         await udp.close()
@@ -99,7 +101,7 @@ function listenUdp(
 }
 
 function listenTcp(
-  clock: Clock,
+  { clock, pool }: { readonly clock: Clock; readonly pool: ResourcePool },
   address: string,
   port: number,
   handler: Handler,
@@ -112,7 +114,7 @@ function listenTcp(
       socket.on('close', () => sockets.delete(socket))
       void serveConnection(clock, socket, handler)
     })
-    server.maxConnections = MAX_CONNECTIONS
+    limitConnections(server, pool)
     let bound = false
     server.on('error', error => {
       if (bound) {

@@ -1,5 +1,6 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import type { Clock } from '../../../runtime/clock.ts'
+import type { ResourcePool } from '../../../runtime/resources.ts'
 
 const IDLE_MS = 90_000
 
@@ -12,14 +13,18 @@ interface Flow {
  * Relays datagrams that reach an IPv6 socket to the same port of 127.0.0.1, and the answers back,
  * until the socket closes. Each client has a socket of its own, which closes after 90 s without a
  * datagram from the client.
+ * @param pool counts the clients; datagrams of further ones are dropped
  */
-export function relayDatagrams(clock: Clock, server: Socket): void {
+export function relayDatagrams(clock: Clock, server: Socket, pool: ResourcePool): void {
   const { port } = server.address()
   const flows = new Map<string, Flow>()
   let cancel = (): void => undefined
 
-  const open = (key: string, client: RemoteInfo): Flow => {
+  const open = (key: string, client: RemoteInfo): Flow | undefined => {
+    const release = pool.tryAcquire()
+    if (!release) return undefined
     const socket = createSocket('udp4')
+    socket.on('close', release)
     const flow = { socket, usedMs: 0 }
     socket.on('message', answer => server.send(answer, client.port, client.address))
     // The datagram is lost, as it would be on the way.
@@ -41,6 +46,7 @@ export function relayDatagrams(clock: Clock, server: Socket): void {
   server.on('message', (data, client) => {
     const key = `${client.address} ${client.port}`
     const flow = flows.get(key) ?? open(key, client)
+    if (!flow) return
     flow.usedMs = clock.monotonic()
     flow.socket.send(data, port, '127.0.0.1')
   })

@@ -1,6 +1,8 @@
 import type { Socket as DatagramSocket } from 'node:dgram'
 import { connect, type Socket } from 'node:net'
+import type { Registry } from 'prom-client'
 import type { Clock } from '../../../runtime/clock.ts'
+import { ResourcePool } from '../../../runtime/resources.ts'
 import type { PortBackend } from '../plan/balance.ts'
 import { relayDatagrams } from './datagrams.ts'
 import { proxyHeader } from './proxy-header.ts'
@@ -11,7 +13,6 @@ import { proxyHeader } from './proxy-header.ts'
 // address is still the one that the client asked for.
 
 const CONNECT_MS = 2_000
-const CONNECTIONS_MAX = 10_000
 const KEEPALIVE_MS = 60_000
 
 /** `passed`: connected to a task; `refused`: no task accepted; `full`: too many connections. */
@@ -19,6 +20,7 @@ export type RelayResult = 'passed' | 'refused' | 'full'
 
 export interface RelayDeps {
   readonly clock: Clock
+  readonly registry: Registry
   /** Reports the result of each connection. */
   readonly relayed: (result: RelayResult) => void
   /** Maximum number of simultaneous connections. Default 10,000. */
@@ -34,10 +36,14 @@ interface Relayed {
 export class Relay {
   readonly #deps: RelayDeps
   readonly #standing = new Set<Relayed>()
+  readonly #connections: ResourcePool
+  readonly #flows: ResourcePool
   #turn = 0
 
   constructor(deps: RelayDeps) {
     this.#deps = deps
+    this.#connections = new ResourcePool(deps.registry, 'port_connections', deps.most)
+    this.#flows = new ResourcePool(deps.registry, 'port_flows')
   }
 
   /**
@@ -59,8 +65,9 @@ export class Relay {
     client.on('close', () => this.#standing.delete(relayed))
     // The client disconnected before it was accepted.
     if (remoteAddress === undefined || localAddress === undefined) return void client.destroy()
-    if (this.#standing.size >= (this.#deps.most ?? CONNECTIONS_MAX))
-      return this.#refuse(client, 'full')
+    const release = this.#connections.tryAcquire()
+    if (!release) return this.#refuse(client, 'full')
+    client.on('close', release)
     this.#standing.add(relayed)
     const tried = new Set<string>()
     for (;;) {
@@ -86,7 +93,7 @@ export class Relay {
 
   /** Relays the datagrams of an IPv6 socket to its port's IPv4 side until the socket closes. */
   passDatagrams(socket: DatagramSocket): void {
-    relayDatagrams(this.#deps.clock, socket)
+    relayDatagrams(this.#deps.clock, socket, this.#flows)
   }
 
   /** Resets the connections to addresses that no task has any more. */

@@ -235,6 +235,20 @@ groups:
           summary: "A volume could not be moved; its data is where it was"
           next_step: "skein events --since 1h --no-follow"
 
+  - name: skein-resources
+    rules:
+      # Work that is meant to queue keeps its resource full in normal use.
+      - alert: SkeinResourceNearLimit
+        expr: >-
+          max by (cluster, node, resource) (
+            skein_resource_in_use{resource!~"container_starts|volume_backups|volume_copies"} / skein_resource_limit
+          ) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} uses {{ $value | humanizePercentage }} of its limit for {{ $labels.resource }}"
+          next_step: "find the clients that hold it; docs/limits.md describes each resource"
+
   - name: skein-networks
     rules:
       - alert: SkeinNetworkNotApplied

@@ -3,6 +3,7 @@
 // Method: the controller, the gate and the cached facts with an engine in memory that counts its
 // calls.
 import t from 'tap'
+import { aPool } from '../../support/resources.ts'
 import { LocalNetworks } from '../../../agent/executor/docker/local-networks.ts'
 import { Adapter } from '../../../agent/executor/docker/adapter.ts'
 import { DockerController } from '../../../agent/executor/docker/controller.ts'
@@ -102,7 +103,7 @@ t.test('the engine is asked for the container of a task that was accepted earlie
 
 t.test('a long operation releases its place in the gate, once', async t => {
   const clock = new SimClock()
-  const gate = new Gate(1, 1_000, clock)
+  const gate = new Gate(aPool('container_starts', 1), 1_000, clock)
   const ends: (() => void)[] = []
   const work = (): Promise<void> => new Promise(resolve => void ends.push(resolve))
   const all = [gate.run(work), gate.run(work), gate.run(work)]

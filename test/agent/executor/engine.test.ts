@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import Dockerode from 'dockerode'
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
+import { aPool } from '../../support/resources.ts'
 import { Adapter } from '../../../agent/executor/docker/adapter.ts'
 import { Engine } from '../../../agent/executor/docker/engine.ts'
 import { followEvents } from '../../../agent/executor/docker/events.ts'
@@ -242,7 +243,7 @@ t.test(
 )
 
 t.test('a gate keeps its limit and its order despite failures', async t => {
-  const gate = new Gate(2, 60_000, systemClock)
+  const gate = new Gate(aPool('container_starts', 2), 60_000, systemClock)
   let running = 0
   let most = 0
   const order: number[] = []
@@ -264,7 +265,7 @@ t.test('a gate keeps its limit and its order despite failures', async t => {
 })
 
 t.test('urgent work goes ahead of other waiting work', async t => {
-  const gate = new Gate(1, 60_000, systemClock)
+  const gate = new Gate(aPool('container_starts', 1), 60_000, systemClock)
   const order: string[] = []
   const run = (name: string, isUrgent = false): Promise<void> =>
     gate.run(async () => void order.push(name), { isUrgent })

@@ -8,6 +8,8 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { Registry } from 'prom-client'
+import { aPool } from '../../support/resources.ts'
 import type { MeshPort } from '../../../agent/network/plan/balance.ts'
 import { relayDatagrams } from '../../../agent/network/ports/datagrams.ts'
 import { PortHolder, systemPortSockets } from '../../../agent/network/ports/hold.ts'
@@ -49,7 +51,12 @@ async function freePort(): Promise<number> {
 async function published(target: number, most?: number, hostIp = '127.0.0.1') {
   const results: RelayResult[] = []
   const relayed = (result: RelayResult): void => void results.push(result)
-  const relay = new Relay({ clock: systemClock, relayed, ...(most !== undefined && { most }) })
+  const relay = new Relay({
+    registry: new Registry(),
+    clock: systemClock,
+    relayed,
+    ...(most !== undefined && { most }),
+  })
   const holder = new PortHolder(systemPortSockets, relay)
   const port = await freePort()
   const to = (...tasks: readonly string[]): Promise<unknown> => {
@@ -129,7 +136,7 @@ t.test('datagrams to an IPv6 address reach the port’s IPv4 side, and answers r
   ipv6.bind(port, '::1')
   await once(ipv6, 'listening')
   const clock = new SimClock()
-  relayDatagrams(clock, ipv6)
+  relayDatagrams(clock, ipv6, aPool('port_flows'))
   const asked = async (word: string): Promise<string> => {
     client.send(word, port, '::1')
     return String((await once(client, 'message'))[0])

@@ -60,6 +60,7 @@ export class World {
     }
     const metrics = new NetworkMetrics(this.registry, { read: () => this.#traffic() })
     const forwarder = new Forwarder({
+      registry: new Registry(),
       clock,
       random,
       fs: new MemoryFs(),
@@ -93,7 +94,7 @@ export class World {
             return { release: async () => void this.held.delete(key) }
           },
         },
-        new Relay({ clock, relayed: result => metrics.relayed(result) }),
+        new Relay({ registry: new Registry(), clock, relayed: result => metrics.relayed(result) }),
       ),
       tunnel: new Tunnel(commands, this.keys),
       nodeName: 'h1',

@@ -130,6 +130,7 @@ async function serve(dir: string, leader: string | undefined): Promise<Paths> {
 /** Handlers that forward calls to the manager at a socket. */
 function following(leader: string, own: HandlersOf<'Control'>): HandlersOf<'Control'> {
   const proxy = new LeaderProxy({
+    registry: new Registry(),
     leadership: {
       isLeader: () => false,
       leaderAddress: () => `unix:${leader}`,

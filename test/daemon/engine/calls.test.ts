@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import t, { type Test } from 'tap'
+import { Registry } from 'prom-client'
 import { type EngineCalls, engineCalls } from '../../../daemon/engine/calls.ts'
 import { passedOn } from '../../../daemon/engine/http.ts'
 import { pathsRequest } from '../../../daemon/engine/paths.ts'
@@ -53,6 +54,7 @@ async function rig(t: Test, engine: RequestListener): Promise<Rig> {
     rmSync(directory, { recursive: true })
   })
   const { call } = engineHandlers({
+    registry: new Registry(),
     clock,
     random: seededRandom(1),
     openStream: async (nodeId, request) => {
@@ -94,6 +96,7 @@ t.test('a request with its status, headers and bytes', async t => {
 
 t.test('the relay serves more requests in a row than it allows concurrently', async t => {
   const { call } = engineHandlers({
+    registry: new Registry(),
     clock,
     random: seededRandom(1),
     openStream: async () => {

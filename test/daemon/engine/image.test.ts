@@ -8,6 +8,7 @@ import { createServer, type RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { Registry } from 'prom-client'
 import { bringImage } from '../../../daemon/engine/image.ts'
 import { serveEngineCall } from '../../../daemon/engine/serve.ts'
 import { imageHandler } from '../../../manager/engines/images.ts'
@@ -77,6 +78,7 @@ async function rig(t: Test) {
     }
   })
   const handler = imageHandler({
+    registry: new Registry(),
     store,
     clock,
     random: seededRandom(1),

@@ -45,7 +45,7 @@ export async function peopleAt(
   const random = seededRandom(9)
   const gate = { store, clock: systemClock, ruleOf }
   const plain = {
-    ...accessHandlers({ store, clock: systemClock, random }),
+    ...accessHandlers({ registry: new Registry(), store, clock: systemClock, random }),
     listAudit: async () => ({ entries: [] }),
   }
   const access = guarded('Access', plain, gate)

@@ -3,6 +3,7 @@
 // Method: calls generated from the table of rules, by one token for each shipped role.
 import t from 'tap'
 import { WebSocket } from 'ws'
+import { Registry } from 'prom-client'
 import { SOCKETS, consoleSite, routesOf } from '../../../daemon/console/site.ts'
 import { backend } from '../../../daemon/docker/backend.ts'
 import { dockerRoutes } from '../../../daemon/docker/routes.ts'
@@ -96,7 +97,7 @@ t.test('the console, by HTTP and by WebSocket', async t => {
     t,
     () => undefined,
     calls => {
-      const site = consoleSite({ calls, ...deps })
+      const site = consoleSite({ registry: new Registry(), calls, ...deps })
       t.teardown(() => site.close())
       return site
     },

@@ -3,6 +3,7 @@
 // Method: two managers over real TLS with a hand-moved leadership; a leader that dies during a
 // call.
 import t from 'tap'
+import { Registry } from 'prom-client'
 import { trustOf, type Identity } from '../../../agent/identity/identity.ts'
 import { LeaderProxy, type Leadership } from '../../../daemon/rpc/leader-proxy.ts'
 import { addService } from '../../../daemon/rpc/server.ts'
@@ -50,7 +51,14 @@ async function member(waitMs = 2_000): Promise<Member> {
   const identity = await cluster.node('manager')
   const leadership = new HandMoved()
   const credentials = clientCredentials(() => trustOf(identity))
-  const proxy = new LeaderProxy({ leadership, credentials, clock, log: silentLog, waitMs })
+  const proxy = new LeaderProxy({
+    registry: new Registry(),
+    leadership,
+    credentials,
+    clock,
+    log: silentLog,
+    waitMs,
+  })
   const calls: Caller[] = []
   const self = { identity, leadership, calls, handle: async () => ({ nodeId: identity.nodeId }) }
   const answer = (_request: unknown, caller: Caller): Promise<object> => {
@@ -231,7 +239,13 @@ t.test('a stream from the leader is read through a follower, to its end or its e
   }
   const start = (leadership: Leadership) => {
     const credentials = clientCredentials(() => trustOf(identity))
-    const proxy = new LeaderProxy({ leadership, credentials, clock, log: silentLog })
+    const proxy = new LeaderProxy({
+      registry: new Registry(),
+      leadership,
+      credentials,
+      clock,
+      log: silentLog,
+    })
     t.teardown(() => proxy.close())
     return serve(identity, server =>
       addService(server, 'Logs', proxy.wrap('Logs', logs), cluster.rpcOptions()),

@@ -16,6 +16,7 @@ import { v1 } from '../../../proto/index.ts'
 import type { HandlersOf } from '../../../proto/service.ts'
 import { SimClock, systemClock } from '../../../runtime/clock.ts'
 import { silentLog } from '../../../runtime/log.ts'
+import { aPool } from '../../support/resources.ts'
 import { socketPath } from '../../support/socket-path.ts'
 
 const MIB = 1024 * 1024
@@ -78,7 +79,7 @@ async function until(isTrue: () => boolean): Promise<void> {
 function small(): { readonly server: grpc.Server; readonly clock: SimClock } {
   const clock = new SimClock()
   const room = requestRoom({
-    bytes: 2 * MIB,
+    pool: aPool('grpc_request_bytes', 2 * MIB),
     mostBytes: MIB,
     waitMs: 5_000,
     arrivalMs: 30_000,

@@ -1,4 +1,5 @@
 // A control API on a store in memory, and objects made the short way.
+import { Registry } from 'prom-client'
 import { controlHandlers } from '../../../manager/controlapi/control.ts'
 import type { ControlDeps } from '../../../manager/controlapi/deps.ts'
 import { createRootCa } from '../../../manager/ca/root.ts'
@@ -41,6 +42,7 @@ export async function bench(deps: Partial<ControlDeps> = {}): Promise<Bench> {
     tx.create('node', aNode('m1', { manager: true }))
   })
   const control = controlHandlers({
+    registry: new Registry(),
     store,
     clock,
     random,

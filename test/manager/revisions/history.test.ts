@@ -1,6 +1,7 @@
 // Goal: every accepted spec of a service is a revision, and a service goes back to any of them.
 // Method: the leader's loops with agents in memory, and the control API beside them.
 import t, { type Test } from 'tap'
+import { Registry } from 'prom-client'
 import { controlHandlers } from '../../../manager/controlapi/control.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
@@ -13,7 +14,14 @@ const withImage = (image: string) =>
   aSpec('web', { task: { container: { image, pull: { registryAuth: `key of ${image}` } } } })
 
 function controlOf({ store, clock, random, log }: World) {
-  return controlHandlers({ store, clock, random, log, nodeId: () => 'n1' })
+  return controlHandlers({
+    registry: new Registry(),
+    store,
+    clock,
+    random,
+    log,
+    nodeId: () => 'n1',
+  })
 }
 
 async function withService(t: Test) {

@@ -1,5 +1,6 @@
 // A cluster of agents in memory whose services have rollouts.
 import type { Test } from 'tap'
+import { Registry } from 'prom-client'
 import { controlHandlers } from '../../../manager/controlapi/control.ts'
 import type { Service, ServiceSpecInit } from '../../../proto/index.ts'
 import { aSpec, caller } from '../controlapi/fixture.ts'
@@ -12,7 +13,14 @@ export const THREE = { replicated: { replicas: 3 } }
 export async function aCluster(t: Test, nodes: readonly string[] = ['n1', 'n2', 'n3']) {
   const w = await aWorld(t, nodes)
   const { store, clock, random, log } = w
-  const control = controlHandlers({ store, clock, random, log, nodeId: () => 'n1' })
+  const control = controlHandlers({
+    registry: new Registry(),
+    store,
+    clock,
+    random,
+    log,
+    nodeId: () => 'n1',
+  })
   const service = (name: string): Service =>
     w.store.view(tx => tx.byName('service', name)[0]) as Service
   /** Creates the service, or changes it. */

@@ -1,6 +1,7 @@
 // Goal: a job with a schedule runs at its times, ends, and shows how.
 // Method: the leader's loops with agents in memory, and the control API beside them.
 import t, { type Test } from 'tap'
+import { Registry } from 'prom-client'
 import { controlHandlers } from '../../../manager/controlapi/control.ts'
 import { make } from '../../../proto/codec.ts'
 import { JobResult, type Schedule, TaskState, v1 } from '../../../proto/index.ts'
@@ -10,7 +11,14 @@ import { aWorld, SECOND } from '../world.ts'
 async function withJob(t: Test, schedule: Partial<Schedule>, spec: object = {}) {
   const w = await aWorld(t, ['n1'])
   const { store, clock, random, log } = w
-  const control = controlHandlers({ store, clock, random, log, nodeId: () => 'n1' })
+  const control = controlHandlers({
+    registry: new Registry(),
+    store,
+    clock,
+    random,
+    log,
+    nodeId: () => 'n1',
+  })
   for (const agent of w.agents.values()) agent.outcome = () => TaskState.COMPLETE
   const job = aSpec('job', {
     replicatedJob: { maxConcurrent: 1, totalCompletions: 1 },

@@ -5,6 +5,7 @@ import t from 'tap'
 import { createSocket } from 'node:dgram'
 import { connect } from 'node:net'
 import * as packet from 'dns-packet'
+import { Registry } from 'prom-client'
 import { Forwarder } from '../../../../agent/network/dns/forward.ts'
 import { parseQuery } from '../../../../agent/network/dns/message.ts'
 import { DnsServer, type DnsResult } from '../../../../agent/network/dns/server.ts'
@@ -58,7 +59,7 @@ function harness(
 ) {
   const asked: Exchange[] = []
   const counts: Record<string, number> = {}
-  const real = systemDnsSockets(systemClock)
+  const real = systemDnsSockets(systemClock, new Registry())
   const sockets: DnsSockets = {
     listen: (...args) => real.listen(...args),
     exchange: async (transport, server, bytes) => {
@@ -73,7 +74,14 @@ function harness(
   fs.files.set('/etc/resolv.conf', new TextEncoder().encode(resolvConf))
   const clock = new SimClock()
   const random = seededRandom(3)
-  const forwarder = new Forwarder({ clock, random, fs, sockets, own: () => new Set() })
+  const forwarder = new Forwarder({
+    registry: new Registry(),
+    clock,
+    random,
+    fs,
+    sockets,
+    own: () => new Set(),
+  })
   const port = 20_000 + (process.pid % 20_000)
   const count = (key: string): void => void (counts[key] = (counts[key] ?? 0) + 1)
   const server = new DnsServer({
@@ -286,7 +294,10 @@ t.test('a resolver with an IPv6 address is queried', async t => {
   t.teardown(() => socket.close())
   if (!isBound) return t.comment('port 53 of ::1 is taken or not allowed')
   const sent = query('a.b')
-  t.same(await systemDnsSockets(systemClock).exchange('udp', '::1', sent, 5_000), sent)
+  t.same(
+    await systemDnsSockets(systemClock, new Registry()).exchange('udp', '::1', sent, 5_000),
+    sent,
+  )
 })
 
 t.test('a missing resolver or a wrong answer results in SERVFAIL', async t => {
@@ -303,6 +314,7 @@ t.test('a missing resolver or a wrong answer results in SERVFAIL', async t => {
   t.match(await overUdp(port, query('good.example')), { id: 7, rcode: 'SERVFAIL', answers: [] })
   t.strictSame(counts, { servfail: 1 })
   const forwarder = new Forwarder({
+    registry: new Registry(),
     clock: new SimClock(),
     random: seededRandom(1),
     fs: new MemoryFs(),
@@ -331,6 +343,7 @@ t.test('at most 256 queries wait for resolvers', async t => {
     },
   }
   const forwarder = new Forwarder({
+    registry: new Registry(),
     clock: new SimClock(),
     random: seededRandom(1),
     fs,
@@ -369,6 +382,7 @@ t.test('a closed socket is opened again', async t => {
   const clock = new SimClock()
   const random = seededRandom(1)
   const forwarder = new Forwarder({
+    registry: new Registry(),
     clock,
     random,
     fs: new MemoryFs(),

@@ -41,6 +41,7 @@ async function nameServer(
     exchange: () => Promise.reject(new Error('no upstream')),
   }
   const forwarder = new Forwarder({
+    registry: new Registry(),
     clock,
     random,
     fs: new MemoryFs(),

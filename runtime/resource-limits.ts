@@ -1,0 +1,152 @@
+// Every bounded resource of the daemon. `npm run docs` writes this table to docs/limits.md.
+
+const MIB = 1024 * 1024
+
+export interface ResourceLimit {
+  readonly limit: number
+  /** What is counted, as a plural noun for error messages. */
+  readonly what: string
+  /** What one limit applies to. */
+  readonly per: string
+  /** What happens to further work while the resource is full. */
+  readonly whenFull: 'rejected' | 'waits' | 'dropped' | 'session closed'
+}
+
+/** By the value of the label `resource`. Names that end in `_bytes` count bytes. */
+export const RESOURCE_LIMITS = {
+  engine_relays: {
+    limit: 4_096,
+    what: 'open requests to the engines of nodes',
+    per: 'leader',
+    whenFull: 'rejected',
+  },
+  pending_streams: {
+    limit: 1_000,
+    what: 'streams that agents have been asked to open',
+    per: 'leader',
+    whenFull: 'rejected',
+  },
+  image_transfers: {
+    limit: 1_000,
+    what: 'waiting or running image transfers between nodes',
+    per: 'leader',
+    whenFull: 'rejected',
+  },
+  log_subscriptions: {
+    limit: 10_000,
+    what: 'open log requests',
+    per: 'leader',
+    whenFull: 'rejected',
+  },
+  password_checks: {
+    limit: 20,
+    what: 'waiting or running password checks',
+    per: 'leader',
+    whenFull: 'rejected',
+  },
+  volume_backups: { limit: 8, what: 'running volume backups', per: 'leader', whenFull: 'waits' },
+  volume_copies: { limit: 4, what: 'running volume copies', per: 'leader', whenFull: 'waits' },
+  // An agent waits for acknowledgements after a fifth of this, so that a busy leader slows its
+  // agents down instead of closing their sessions.
+  status_reports: {
+    limit: 10_000,
+    what: 'task status reports that are not stored yet',
+    per: 'agent, on the leader',
+    whenFull: 'session closed',
+  },
+  credentials: {
+    limit: 10_000,
+    what: 'stored tokens, user certificates and login sessions',
+    per: 'cluster',
+    whenFull: 'rejected',
+  },
+  watches: { limit: 10_000, what: 'open watches', per: 'manager', whenFull: 'rejected' },
+  forwarded_calls: {
+    limit: 20_000,
+    what: 'open calls forwarded to the leader',
+    per: 'manager',
+    whenFull: 'rejected',
+  },
+  https_connections: {
+    limit: 1_024,
+    what: 'connections of the console and remote clients',
+    per: 'manager',
+    whenFull: 'dropped',
+  },
+  console_sockets: {
+    limit: 1_024,
+    what: 'open log and shell WebSockets of the console',
+    per: 'manager',
+    whenFull: 'rejected',
+  },
+  // Each body takes several times its size while it is parsed. Four of the largest fit.
+  console_request_bytes: {
+    limit: 16 * MIB,
+    what: 'console request bodies over 64 KiB',
+    per: 'manager',
+    whenFull: 'waits',
+  },
+  grpc_request_bytes: {
+    limit: 16 * MIB,
+    what: 'gRPC requests over 64 KiB',
+    per: 'listener',
+    whenFull: 'waits',
+  },
+  docker_request_bytes: {
+    limit: 16 * MIB,
+    what: 'Docker API request bodies over 64 KiB',
+    per: 'listener',
+    whenFull: 'waits',
+  },
+  docker_connections: {
+    limit: 1_024,
+    what: 'Docker API connections',
+    per: 'listener',
+    whenFull: 'dropped',
+  },
+  engine_calls: {
+    limit: 512,
+    what: "open requests to this node's engine",
+    per: 'node',
+    whenFull: 'rejected',
+  },
+  agent_streams: {
+    limit: 256,
+    what: 'open log, volume, usage and network requests to this node',
+    per: 'node',
+    whenFull: 'rejected',
+  },
+  // The agent raises the limit on hosts with more cores.
+  container_starts: {
+    limit: 2,
+    what: 'containers being created or started (more on hosts with more cores)',
+    per: 'node',
+    whenFull: 'waits',
+  },
+  dns_forwards: {
+    limit: 256,
+    what: 'DNS queries forwarded to other servers',
+    per: 'node',
+    whenFull: 'rejected',
+  },
+  dns_connections: {
+    limit: 128,
+    what: 'TCP connections to the DNS server',
+    per: 'network of a node',
+    whenFull: 'dropped',
+  },
+  port_connections: {
+    limit: 10_000,
+    what: 'TCP connections that the agent relays (PROXY protocol, IPv6)',
+    per: 'node',
+    whenFull: 'dropped',
+  },
+  port_flows: {
+    limit: 10_000,
+    what: 'UDP clients that the agent relays (IPv6)',
+    per: 'node',
+    whenFull: 'dropped',
+  },
+} as const satisfies Readonly<Record<string, ResourceLimit>>
+
+export type ResourceName = keyof typeof RESOURCE_LIMITS

@@ -1,0 +1,158 @@
+// Counts the use of bounded resources, and exports it with the limits as two gauges.
+
+import { Gauge, type Registry } from 'prom-client'
+import { StatusError } from './errors.ts'
+import { RESOURCE_LIMITS, type ResourceName } from './resource-limits.ts'
+
+/** Returns what was acquired. Only the first call has an effect. */
+export type Release = () => void
+
+/**
+ * One limit on a resource. A resource may have several pools, such as one for each listener; its
+ * gauge then reports the fullest. A pool needs no closing: the registry refers to it only while it
+ * is in use.
+ */
+export class ResourcePool {
+  readonly #name: ResourceName
+  readonly #account: Account
+  #limit: number
+  #inUse = 0
+
+  /** @param limit Default: that of RESOURCE_LIMITS */
+  constructor(registry: Registry, name: ResourceName, limit: number = RESOURCE_LIMITS[name].limit) {
+    this.#name = name
+    this.#account = resourceMetrics(registry)[name]
+    this.#limit = limit
+    this.#account.limit = limit
+  }
+
+  get inUse(): number {
+    return this.#inUse
+  }
+
+  /** May change at any time. Holders keep what they have. */
+  get limit(): number {
+    return this.#limit
+  }
+
+  set limit(limit: number) {
+    this.#limit = limit
+    this.#account.limit = limit
+  }
+
+  /** @throws StatusError ResourceExhausted when the amount does not fit */
+  acquire(amount = 1): Release {
+    const release = this.tryAcquire(amount)
+    if (release) return release
+    throw limitReached(this.#name, this.#limit)
+  }
+
+  /** Returns undefined when the amount does not fit. */
+  tryAcquire(amount = 1): Release | undefined {
+    return this.#inUse + amount <= this.#limit ? this.acquireBeyondLimit(amount) : undefined
+  }
+
+  /** Counts work that must not wait, even when the pool is full. */
+  acquireBeyondLimit(amount = 1): Release {
+    let isHeld = true
+    this.#add(amount)
+    return () => {
+      if (isHeld) this.#add(-amount)
+      isHeld = false
+    }
+  }
+
+  #add(amount: number): void {
+    this.#inUse += amount
+    if (this.#inUse === 0) this.#account.users.delete(this)
+    else this.#account.users.add(this)
+  }
+}
+
+/** The error for a request that a full resource rejects. */
+export function limitReached(
+  name: ResourceName,
+  limit: number = RESOURCE_LIMITS[name].limit,
+): StatusError {
+  const message = `too many ${RESOURCE_LIMITS[name].what} (limit ${limit})`
+  return new StatusError('ResourceExhausted', message)
+}
+
+/**
+ * Reports a resource whose use is stored state, which nobody acquires or releases. `read` is called
+ * at each scrape. Returns a function that stops the reporting.
+ */
+export function observeResource(
+  registry: Registry,
+  name: ResourceName,
+  read: () => number,
+): () => void {
+  const { users } = resourceMetrics(registry)[name]
+  const user = {
+    get inUse() {
+      return read()
+    },
+  }
+  users.add(user)
+  return () => void users.delete(user)
+}
+
+/** The part of a `net.Server` that limitConnections() uses. */
+interface ConnectionServer {
+  maxConnections: number
+  on(event: 'connection', listener: (socket: Connection) => void): unknown
+}
+
+interface Connection {
+  once(event: 'close', listener: () => void): unknown
+}
+
+/** Makes the server drop connections beyond the pool's limit, and counts the others. */
+export function limitConnections(server: ConnectionServer, pool: ResourcePool): void {
+  server.maxConnections = pool.limit
+  server.on('connection', socket => socket.once('close', pool.acquireBeyondLimit()))
+}
+
+interface Account {
+  limit: number
+  readonly users: Set<{ readonly inUse: number }>
+}
+
+type Accounts = Readonly<Record<ResourceName, Account>>
+
+const accountsByRegistry = new WeakMap<Registry, Accounts>()
+
+/** Declares the two gauges, once per registry, with a series for every resource. */
+export function resourceMetrics(registry: Registry): Accounts {
+  const known = accountsByRegistry.get(registry)
+  if (known) return known
+  const entries = Object.entries(RESOURCE_LIMITS).map(([name, { limit }]): [string, Account] => [
+    name,
+    { limit, users: new Set() },
+  ])
+  const gauge = (name: string, help: string, read: (account: Account) => number): Gauge =>
+    new Gauge({
+      name,
+      help,
+      labelNames: ['resource'],
+      registers: [registry],
+      collect() {
+        for (const [resource, account] of entries) this.set({ resource }, read(account))
+      },
+    })
+  gauge('skein_resource_in_use', 'Use of a bounded resource, in its fullest pool', ({ users }) =>
+    [...users].reduce((most, { inUse }) => Math.max(most, inUse), 0),
+  )
+  gauge('skein_resource_limit', 'Limit of a bounded resource', ({ limit }) => limit)
+  const accounts = Object.fromEntries(entries) as Accounts
+  accountsByRegistry.set(registry, accounts)
+  return accounts
+}
+
+/**
+ * Makes the gauges of `owner` report the pools of `registry` as well, so that the two registries
+ * can be merged. Call it before `registry` has a pool.
+ */
+export function shareResourceMetrics(owner: Registry, registry: Registry): void {
+  accountsByRegistry.set(registry, resourceMetrics(owner))
+}

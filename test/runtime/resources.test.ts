@@ -1,0 +1,88 @@
+// Goal: a bounded resource is counted once, released once, and reported with its limit.
+// Method: pools in a registry that is scraped; a real listener for connections.
+
+import t from 'tap'
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { Registry } from 'prom-client'
+import {
+  ResourcePool,
+  limitConnections,
+  observeResource,
+  shareResourceMetrics,
+} from '../../runtime/resources.ts'
+import { resourcesInUse } from '../support/resources.ts'
+
+t.test('rejects what exceeds the limit, until something is released', async t => {
+  const pool = new ResourcePool(new Registry(), 'watches', 3)
+  const release = pool.acquire(2)
+  t.equal(pool.tryAcquire(2), undefined)
+  pool.acquire()
+  t.throws(() => pool.acquire(), {
+    code: 'ResourceExhausted',
+    message: 'too many open watches (limit 3)',
+  })
+  release()
+  t.ok(pool.tryAcquire(2))
+})
+
+t.test('a second release has no effect', async t => {
+  const pool = new ResourcePool(new Registry(), 'watches')
+  const [release] = [pool.acquire(), pool.acquire()]
+  release()
+  release()
+  t.equal(pool.inUse, 1)
+})
+
+t.test('the gauges report the fullest pool and the current limit', async t => {
+  const registry = new Registry()
+  const one = new ResourcePool(registry, 'docker_connections')
+  const other = new ResourcePool(registry, 'docker_connections')
+  one.acquire(2)
+  const release = other.acquire(5)
+  t.same(await resourcesInUse(registry), { docker_connections: 5 })
+  release()
+  t.same(await resourcesInUse(registry), { docker_connections: 2 })
+  new ResourcePool(registry, 'container_starts').limit = 7
+  const text = await registry.metrics()
+  t.match(text, 'skein_resource_limit{resource="container_starts"} 7\n')
+  t.match(text, 'skein_resource_limit{resource="engine_relays"} 4096\n')
+  t.match(text, 'skein_resource_in_use{resource="engine_relays"} 0\n')
+})
+
+t.test('stored state is read at each scrape, until it is no longer observed', async t => {
+  const registry = new Registry()
+  let stored = 1
+  const cancel = observeResource(registry, 'credentials', () => stored)
+  stored = 4
+  t.same(await resourcesInUse(registry), { credentials: 4 })
+  cancel()
+  t.same(await resourcesInUse(registry), {})
+})
+
+t.test('registries that share the gauges can be merged', async t => {
+  const [process, membership] = [new Registry(), new Registry()]
+  shareResourceMetrics(process, membership)
+  new ResourcePool(process, 'docker_connections').acquire()
+  new ResourcePool(membership, 'engine_calls').acquire()
+  t.same(await resourcesInUse(Registry.merge([process, membership])), {
+    docker_connections: 1,
+    engine_calls: 1,
+  })
+})
+
+t.test('a listener drops connections beyond the limit and releases closed ones', async t => {
+  const pool = new ResourcePool(new Registry(), 'dns_connections', 1)
+  const server = createServer(socket => socket.resume())
+  limitConnections(server, pool)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => server.close())
+  const { port } = server.address() as AddressInfo
+  const first = connect(port, '127.0.0.1')
+  const [accepted] = (await once(server, 'connection')) as [Socket]
+  await once(connect(port, '127.0.0.1').resume(), 'close')
+  t.equal(pool.inUse, 1)
+  first.end()
+  await once(accepted, 'close')
+  t.equal(pool.inUse, 0)
+})

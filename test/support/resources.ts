@@ -1,0 +1,20 @@
+import { Registry } from 'prom-client'
+import type { ResourceName } from '../../runtime/resource-limits.ts'
+import { ResourcePool } from '../../runtime/resources.ts'
+
+/** A pool in a registry of its own. */
+export function aPool(name: ResourceName, limit?: number): ResourcePool {
+  return new ResourcePool(new Registry(), name, limit)
+}
+
+/** The resources that a scrape reports as in use, with their amounts. */
+export async function resourcesInUse(registry: Registry): Promise<Record<string, number>> {
+  const gauge = registry.getSingleMetric('skein_resource_in_use')
+  if (!gauge) throw new Error('the registry has no resource gauges')
+  const { values } = await gauge.get()
+  return Object.fromEntries(
+    values
+      .filter(({ value }) => value !== 0)
+      .map(({ labels, value }) => [labels['resource'], value]),
+  ) as Record<string, number>
+}
