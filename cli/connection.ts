@@ -12,9 +12,10 @@ import { Backoff } from '../runtime/backoff.ts'
 import { type Clock, sleep } from '../runtime/clock.ts'
 import { StatusError, hasCode } from '../runtime/errors.ts'
 import type { Random } from '../runtime/random.ts'
-import { askDocker, dockerSocket } from './docker-api.ts'
+import { askDocker, dockerSocket, scopedRequest } from './docker-api.ts'
 import { Failure } from './failure.ts'
 import type { Remote } from './remote.ts'
+import { Scope } from './scope.ts'
 import { type UploadTarget, upload } from './upload.ts'
 
 /** Time for which a read is repeated while the managers elect a leader. */
@@ -51,8 +52,8 @@ export interface Api {
   /** Sends a whole backup file to the daemon. Rejects with StatusError. */
   restore(backup: Uint8Array, target: UploadTarget): Promise<RestoreResponse>
   /**
-   * Sends a request to the cluster's Docker API. The answer is a stream. Rejects with StatusError,
-   * also after `limitMs`; by default it waits.
+   * Sends a request to the cluster's Docker API. The response is a stream. Rejects with
+   * StatusError. `limitMs` covers the request and its response; by default there is no limit.
    */
   docker(
     method: 'GET' | 'POST' | 'DELETE',
@@ -61,6 +62,7 @@ export interface Api {
   ): Promise<IncomingMessage>
   /** Address of the cluster's Docker API, as DOCKER_HOST has it. */
   readonly dockerHost: string
+  /** Cancels all calls, streams and responses that are still open, and disconnects. */
   close(): void
 }
 
@@ -90,30 +92,27 @@ export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
   const access = clientFor(v1.Access, v1, target, credentials, options)
   const logs = clientFor(v1.Logs, v1, target, credentials, options)
   const health = clientFor(v1.Health, v1, target, credentials, options)
+  const scope = new Scope(deps.clock, deps.interrupt)
   return {
-    local: asking('Local', local, deps),
-    control: asking('Control', control, deps),
-    access: asking('Access', access, deps),
-    health: asking('Health', health, deps),
-    watch: (request, signal) => streamed(control.watch(request), signal),
-    logs: (request, signal) => streamed(logs.subscribe(request), signal),
-    backup: (request, signal) => streamed(local.backup(request), signal),
-    restore: (backup, target) => {
-      const stream = clientDuplex(local.restore())
-      return upload<RestoreResponse>(stream, backup, target, deps.clock)
-    },
-    docker: async (method, path, limitMs) => {
-      const limit = new AbortController()
-      const cancel = deps.clock.after(limitMs ?? 2 ** 31 - 1, () => limit.abort())
-      const signal = AbortSignal.any([deps.interrupt, limit.signal])
-      try {
-        return await ask(method, path, signal)
-      } finally {
-        cancel()
-      }
-    },
+    local: asking('Local', local, scope, deps),
+    control: asking('Control', control, scope, deps),
+    access: asking('Access', access, scope, deps),
+    health: asking('Health', health, scope, deps),
+    watch: (request, signal) => streamed(() => control.watch(request), scope, signal),
+    logs: (request, signal) => streamed(() => logs.subscribe(request), scope, signal),
+    backup: (request, signal) => streamed(() => local.backup(request), scope, signal),
+    restore: (backup, target) =>
+      scope.run(signal => {
+        signal.throwIfAborted()
+        const call = local.restore()
+        signal.addEventListener('abort', () => call.cancel(), { once: true })
+        return upload<RestoreResponse>(clientDuplex(call), backup, target, scope.clock)
+      }),
+    docker: (method, path, limitMs) =>
+      scopedRequest(scope, signal => ask(method, path, signal), limitMs),
     dockerHost,
     close() {
+      scope.close()
       for (const client of [local, control, access, logs, health]) client.close()
     },
   }
@@ -180,6 +179,7 @@ function unreachable(path: string, error: NodeJS.ErrnoException): Failure {
 function asking<K extends 'Access' | 'Control' | 'Health' | 'Local'>(
   service: K,
   client: grpc.Client,
+  scope: Scope,
   deps: ConnectDeps,
 ): CallsOf<K> {
   return callsOf(service, ({ key, path }) => {
@@ -188,12 +188,12 @@ function asking<K extends 'Access' | 'Control' | 'Health' | 'Local'>(
     const isRepeated = isRead(path)
     const timeoutMs = isRepeated ? (deps.questionMs ?? READ_MS) : CALL_MS
     const once = (request: unknown): Promise<unknown> =>
-      unary(client, method, request, { timeoutMs, signal: deps.interrupt }).catch(
-        (error: unknown) => {
+      scope
+        .run(signal => unary(client, method, request, { timeoutMs, signal }))
+        .catch((error: unknown) => {
           throw hasCode(error, 'DeadlineExceeded') ? silent(timeoutMs, isRepeated, error) : error
-        },
-      )
-    return isRepeated ? request => repeated(() => once(request), deps) : once
+        })
+    return isRepeated ? request => repeated(() => once(request), scope, deps) : once
   })
 }
 
@@ -211,7 +211,7 @@ function silent(timeoutMs: number, isRead: boolean, cause: unknown): StatusError
 }
 
 /** Repeats `ask` while it fails with Unavailable, for RETRY_MS at most. */
-async function repeated<T>(ask: () => Promise<T>, deps: ConnectDeps): Promise<T> {
+async function repeated<T>(ask: () => Promise<T>, scope: Scope, deps: ConnectDeps): Promise<T> {
   const untilMs = deps.clock.monotonic() + RETRY_MS
   const backoff = new Backoff(deps.random, { firstMs: 50, maxMs: 500 })
   for (;;) {
@@ -219,26 +219,32 @@ async function repeated<T>(ask: () => Promise<T>, deps: ConnectDeps): Promise<T>
       return await ask()
     } catch (error) {
       if (!hasCode(error, 'Unavailable') || deps.clock.monotonic() > untilMs) throw error
-      await sleep(deps.clock, backoff.nextMs(), deps.interrupt)
+      await scope.run(signal => sleep(scope.clock, backoff.nextMs(), signal))
     }
   }
 }
 
 async function* streamed<T>(
-  call: grpc.ClientReadableStream<T>,
+  start: () => grpc.ClientReadableStream<T>,
+  scope: Scope,
   signal: AbortSignal,
 ): AsyncGenerator<T, void, undefined> {
+  const call = start()
+  const operation = scope.open()
   // Cancelling makes the call emit a last error, which has no other listener.
   call.on('error', () => undefined)
   const cancel = (): void => call.cancel()
   signal.addEventListener('abort', cancel, { once: true })
+  operation.signal.addEventListener('abort', cancel, { once: true })
   try {
     if (signal.aborted) return
+    operation.signal.throwIfAborted()
     for await (const message of call) yield message as T
   } catch (error) {
     if (!signal.aborted) throw fromServiceError(error as Error)
   } finally {
     signal.removeEventListener('abort', cancel)
+    operation.done()
     call.cancel()
   }
 }

@@ -3,6 +3,7 @@ import type { Random } from '../runtime/random.ts'
 import type { Api } from './connection.ts'
 import type { FoundPath } from '../services/compose/stack.ts'
 import type { Paint } from './output/color.ts'
+import type { Scope } from './scope.ts'
 
 /** Standard output or standard error of the process. */
 export interface Stream {
@@ -41,8 +42,10 @@ export interface Context {
   readonly env: Readonly<Record<string, string | undefined>>
   readonly clock: Clock
   readonly random: Random
-  /** Aborted by Ctrl-C. */
+  /** Aborted by Ctrl-C, and when the command has finished. */
   readonly interrupt: AbortSignal
+  /** Provides a signal like `interrupt` for each of several concurrent operations. */
+  readonly scope: Scope
   readonly progress: ProgressMode
   readonly paint: Paint
   readonly version: string

@@ -2,6 +2,7 @@ import { type ClientRequest, type IncomingMessage, type RequestOptions, request 
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { StatusError } from '../runtime/errors.ts'
+import type { Scope } from './scope.ts'
 
 /** Headers of a request without a body. */
 export const NO_BODY = { 'content-length': 0 }
@@ -25,6 +26,36 @@ export async function askDocker(
 ): Promise<IncomingMessage> {
   const beside = dockerSocket(socketPath)
   return answered({ socketPath: beside, method, path, signal, headers: NO_BODY }, request, beside)
+}
+
+/**
+ * Sends a request whose response belongs to the scope until it has been read. An unread response
+ * keeps its socket, and with it the process, alive.
+ * @param limitMs for the request and its response. Default: none
+ */
+export async function scopedRequest(
+  scope: Scope,
+  send: (signal: AbortSignal) => Promise<IncomingMessage>,
+  limitMs?: number,
+): Promise<IncomingMessage> {
+  const { signal, done } = scope.open()
+  signal.throwIfAborted()
+  const request = new AbortController()
+  signal.addEventListener('abort', () => request.abort(signal.reason), { once: true })
+  const expire = (): void =>
+    request.abort(new StatusError('DeadlineExceeded', 'the Docker API did not respond in time'))
+  const cancelTimer = limitMs === undefined ? undefined : scope.clock.after(limitMs, expire)
+  const release = (): void => {
+    cancelTimer?.()
+    done()
+  }
+  try {
+    return (await send(request.signal)).once('close', release)
+  } catch (error) {
+    release()
+    request.signal.throwIfAborted()
+    throw error
+  }
 }
 
 /** @param place the name of the listener for messages */

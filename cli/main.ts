@@ -101,11 +101,11 @@ process.exitCode = await run(process.argv.slice(2), {
   findPath,
   showProgram: async (name, args, options) => {
     const { showProgram } = await import('./run-program.ts')
-    await showProgram(name, args, { ...options, signal: interrupt.signal })
+    await showProgram(name, args, options)
   },
-  runProgram: async (name, args, input) => {
+  runProgram: async (name, args, input, signal) => {
     const { runProgram } = await import('./run-program.ts')
-    return runProgram(name, args, input)
+    return runProgram(name, args, input, signal)
   },
   writePrivateFile: async (path, chunks) => {
     const { writePrivateFile } = await import('./private-file.ts')

@@ -54,9 +54,15 @@ export async function runProgram(
   name: string,
   args: readonly string[],
   input: string | Uint8Array,
+  signal: AbortSignal = new AbortController().signal,
 ): Promise<string> {
-  const child = spawn(name, [...args], { stdio: 'pipe', signal: AbortSignal.timeout(TIMEOUT_MS) })
-  const ended = ending(child, name)
+  // Not spawn's own `timeout`: its timer keeps running when the program is not installed.
+  const limit = AbortSignal.timeout(TIMEOUT_MS)
+  const child = spawn(name, [...args], { stdio: 'pipe', signal: AbortSignal.any([signal, limit]) })
+  const ended = ending(child, name).catch((error: unknown) => {
+    if (!limit.aborted) throw error
+    throw new StatusError('Internal', `${name} did not finish within ${TIMEOUT_MS / 1_000} s`)
+  })
   child.stdin.on('error', () => undefined)
   child.stdin.end(input)
   const [code, stdout, stderr] = await Promise.all([ended, text(child.stdout), text(child.stderr)])

@@ -2,12 +2,13 @@ import { CommanderError } from 'commander'
 import type { Clock } from '../runtime/clock.ts'
 import type { Random } from '../runtime/random.ts'
 import type { Api } from './connection.ts'
-import type { Context, Stream } from './context.ts'
+import type { Context, ShowOptions, Stream } from './context.ts'
 import { Exit, Failure, failureText, toFailure, usage } from './failure.ts'
 import { type Globals, readGlobals } from './globals.ts'
 import { paint, wantsColor } from './output/color.ts'
 import { doorTo } from './output/door.ts'
 import { pathOf, programFor, refuseUnknown } from './program.ts'
+import { Scope } from './scope.ts'
 
 /** The effects that the process provides. */
 export interface Outside {
@@ -23,15 +24,28 @@ export interface Outside {
   readonly readFileSync: (path: string) => Uint8Array
   readonly findPath: Context['findPath']
   writePrivateFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void>
-  runProgram(name: string, args: readonly string[], input: string | Uint8Array): Promise<string>
-  readonly showProgram: Context['showProgram']
+  runProgram(
+    name: string,
+    args: readonly string[],
+    input: string | Uint8Array,
+    signal: AbortSignal,
+  ): Promise<string>
+  showProgram(
+    name: string,
+    args: readonly string[],
+    options: ShowOptions & { readonly signal: AbortSignal },
+  ): Promise<void>
   ask(question: string): Promise<string | undefined>
   connect(host: string): Promise<Api>
 }
 
-/** Runs one command line. @returns the exit code; never rejects */
+/**
+ * Runs one command line, and releases whatever the command has left open.
+ * @returns the exit code; never rejects
+ */
 export async function run(argv: readonly string[], outside: Outside): Promise<number> {
   const [stdout, stderr] = [doorTo(outside.stdout), doorTo(outside.stderr)]
+  const scope = new Scope(outside.clock, outside.interrupt)
   let api: Promise<Api> | undefined
   let globals: Globals | undefined
   let called: readonly string[] = []
@@ -44,6 +58,13 @@ export async function run(argv: readonly string[], outside: Outside): Promise<nu
       ...outside,
       stdout,
       stderr,
+      scope,
+      clock: scope.clock,
+      interrupt: scope.signal,
+      runProgram: (name, args, input) =>
+        scope.run(signal => outside.runProgram(name, args, input, signal)),
+      showProgram: (name, args, options) =>
+        scope.run(signal => outside.showProgram(name, args, { ...options, signal })),
       progress: globals.progress,
       paint: paint(wantsColor(globals.color, outside.env, outside.stderr.isTty)),
       connect: () => (api ??= outside.connect(host)),
@@ -69,6 +90,7 @@ export async function run(argv: readonly string[], outside: Outside): Promise<nu
     if (globals?.debug === true) stderr.write(`${traceOf(thrown)}\n`)
     return outside.interrupt.aborted ? Exit.INTERRUPTED : failure.exit
   } finally {
+    scope.close()
     await api?.then(open => open.close()).catch(() => undefined)
   }
 }

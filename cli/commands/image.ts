@@ -47,7 +47,14 @@ export async function pinnedImage(context: Context, spec: ServiceSpec): Promise<
   const container = spec.task?.container
   if (spec.task === null || !container) return spec
   const credentials = (await storedCredentials(context, container.image)) ?? {}
-  const { image, platforms } = await resolveImage(container.image, credentials, fetch)
+  // The operation stays open until the command has finished, which releases unread responses.
+  const { signal } = context.scope.open()
+  const { image, platforms } = await resolveImage(container.image, credentials, (url, init) =>
+    fetch(url, {
+      ...init,
+      signal: AbortSignal.any([signal, ...(init?.signal ? [init.signal] : [])]),
+    }),
+  )
   const placement = {
     ...(spec.task.placement ?? make(v1.Placement, {})),
     platforms,

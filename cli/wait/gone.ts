@@ -39,7 +39,7 @@ export async function waitUntilGone(
   service: { readonly id: string; readonly name: string },
   timeoutMs: number | undefined,
 ): Promise<void> {
-  const { clock, interrupt } = context
+  const { clock, interrupt, scope } = context
   const startMs = clock.monotonic()
   const limitMs = timeoutMs ?? (canRedraw(context) ? Number.POSITIVE_INFINITY : DEFAULT_TIMEOUT_MS)
   let answeredMs = startMs
@@ -64,7 +64,8 @@ export async function waitUntilGone(
         next: ['skein ps lists them'],
       })
     }
-    await sleep(clock, Math.min(POLL_MS, limitMs - passedMs), interrupt).catch(() => undefined)
+    const pauseMs = Math.min(POLL_MS, limitMs - passedMs)
+    await scope.run(signal => sleep(clock, pauseMs, signal)).catch(() => undefined)
     if (interrupt.aborted) throw interrupted(service.name)
   }
 }

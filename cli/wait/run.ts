@@ -55,8 +55,8 @@ export async function waitForService(
   const startMs = clock.monotonic()
   const limitMs = options.timeoutMs ?? (isAttended ? Number.POSITIVE_INFINITY : DEFAULT_TIMEOUT_MS)
   const feed = new ServiceFeed(api, context, service.id)
-  const stop = (): void => feed.stop()
-  interrupt.addEventListener('abort', stop, { once: true })
+  const operation = context.scope.open()
+  operation.signal.addEventListener('abort', () => feed.stop(), { once: true })
   feed.start()
   let memory: Memory = BLANK
   let last: Progress | undefined
@@ -103,7 +103,7 @@ export async function waitForService(
       await feed.changed(Math.min(EVALUATE_MS, limitMs - passedMs))
     }
   } finally {
-    interrupt.removeEventListener('abort', stop)
+    operation.done()
     feed.stop()
   }
 }

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import type { Context } from '../../cli/context.ts'
 import { paint } from '../../cli/output/color.ts'
 import { doorTo } from '../../cli/output/door.ts'
+import { Scope } from '../../cli/scope.ts'
 import type { Group, Leaf } from '../../cli/tree/entry.ts'
 import { TREE } from '../../cli/tree.ts'
 import { daemonCommand } from '../../daemon/config.ts'
@@ -67,6 +68,7 @@ export function unusedContext(): Context {
     clock: systemClock,
     random: systemRandom,
     interrupt: new AbortController().signal,
+    scope: new Scope(systemClock, new AbortController().signal),
     progress: 'plain',
     paint: paint(false),
     version: '0',

@@ -52,8 +52,7 @@ export async function commandLine(
       readFileSync: readNow,
       findPath,
       runProgram,
-      showProgram: (name, args, options) =>
-        showProgram(name, args, { ...options, signal: interrupt.signal }),
+      showProgram,
       writePrivateFile,
       ask: () => Promise.resolve(undefined),
       // The caller's host has its own sockets only; it shares the other files with the test.

@@ -12,7 +12,8 @@ export function command(context: Context): Command {
       const api = await context.connect()
       await forEach(context, names, async name => {
         const query = flags.force === true ? '?force=1' : ''
-        await api.docker('DELETE', `/volumes/${encodeURIComponent(name)}${query}`)
+        const response = await api.docker('DELETE', `/volumes/${encodeURIComponent(name)}${query}`)
+        response.resume()
         return name
       })
     })
