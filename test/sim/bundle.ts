@@ -1,12 +1,9 @@
 // The simulation as one file of plain JavaScript: starts in a moment, and can be given a planted
 // mistake on the way.
-import { execFile } from 'node:child_process'
-import { readFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { build, type Plugin } from 'esbuild'
-import type { Outcome } from './share.ts'
 
 /** A change of one file's text, which must be found there exactly once. */
 export interface Edit {
@@ -15,24 +12,6 @@ export interface Edit {
   readonly from: string
   readonly to: string
 }
-
-export interface Seeds {
-  readonly first: number
-  readonly step: number
-  /** The first that is not run. */
-  readonly end: number
-  readonly stormMs: number
-  /** The run ends early after so many. */
-  readonly failuresMax?: number
-}
-
-/**
- * What a seed makes is garbage a moment later: with more space for it, hardly any is looked at. And
- * hardly any code runs often.
- */
-const FLAGS = ['--max-semi-space-size=64', '--always-sparkplug']
-/** A search for one failure ends before optimized code has paid for itself. */
-const SEARCHING = '--no-opt'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
@@ -53,15 +32,18 @@ export async function bundle(outfile: string, edits: readonly Edit[] = []): Prom
   })
 }
 
-/** Runs every `step`-th seed in a process of its own. */
-export async function runBundle(program: string, seeds: Seeds): Promise<Outcome> {
-  const { first, step, end, stormMs, failuresMax } = seeds
-  const flags = failuresMax === 1 ? [...FLAGS, SEARCHING] : FLAGS
-  const args = [...flags, program, first, step, end, stormMs, ...(failuresMax ? [failuresMax] : [])]
-  const running = promisify(execFile)(process.execPath, args.map(String))
-  running.child.stderr?.pipe(process.stderr)
-  const { stdout } = await running
-  return JSON.parse(stdout) as Outcome
+/** Calls `work` with a temporary bundle, which is inside the repository to find its packages. */
+export async function withBundle<T>(work: (program: string) => Promise<T>): Promise<T> {
+  const cache = join(root, 'node_modules/.cache')
+  await mkdir(cache, { recursive: true })
+  const dir = await mkdtemp(join(cache, 'sim-'))
+  try {
+    const program = join(dir, 'share.mjs')
+    await bundle(program)
+    return await work(program)
+  } finally {
+    await rm(dir, { recursive: true, force: true })
+  }
 }
 
 /** Packages are loaded as they are; raft-ts is ours, and is taken from its sources. */

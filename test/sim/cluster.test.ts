@@ -4,9 +4,12 @@
 // runs as many.
 import { join } from 'node:path'
 import t from 'tap'
-import { bundle, runBundle } from './bundle.ts'
+import { bundle } from './bundle.ts'
+import { runSeeds, seedRange } from './pool.ts'
 
 const PROCESSES = 2
+/** More failures would say nothing new about a broken build. */
+const FAILURES_MAX = 5
 /**
  * Short storms and many seeds find more in a minute than few long ones; `npm run sim` takes longer
  * ones.
@@ -23,21 +26,11 @@ t.setTimeout(LIMIT_MS)
 t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
   const program = join(t.testdir(), 'share.mjs')
   await bundle(program)
-  const step = Math.min(PROCESSES, count)
-  const shares = Array.from({ length: step }, (_, i) =>
-    runBundle(program, { first: first + i, step, end: first + count, stormMs: STORM_MS }),
-  )
-  const totals: Record<string, number> = {}
-  for (const outcome of await Promise.all(shares)) {
-    for (const { seed, text } of outcome.failures) {
-      const replay = `npm run sim -- --storm ${STORM_MS} --seed ${seed}`
-      t.fail(
-        `seed ${seed}; replay it with SIM_SEED=${seed}, or see it happen with ${replay}\n${text}`,
-      )
-    }
-    for (const [key, value] of Object.entries(outcome.totals))
-      totals[key] = (totals[key] ?? 0) + value
-  }
+  const runs = [...seedRange(first, count, STORM_MS)].map((run, i) => ({ ...run, twice: i < 2 }))
+  const options = { jobs: PROCESSES, failuresMax: FAILURES_MAX }
+  const { totals, failures } = await runSeeds(program, runs, options)
+  for (const { seed, text } of failures)
+    t.fail(`${text}\nreplay it with: npm run sim -- --storm ${STORM_MS} --seed ${seed}`)
   t.comment(JSON.stringify(totals))
   t.equal(totals['seeds'], count)
   if (count < 50) return

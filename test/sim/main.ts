@@ -1,13 +1,22 @@
-// npm run sim -- [--seeds N] [--from S] [--seed S] [--storm MS] [--room cluster|raft [--without
-// FAULT,...]]
+// npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS] [--room cluster|raft
+// [--without FAULT,...]]
+import { randomInt } from 'node:crypto'
+import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { main as raft } from '../../packages/raft-ts/test/sim/main.ts'
+import { withBundle } from './bundle.ts'
+import { runSeeds, seedRange } from './pool.ts'
 import { type Report, STORM_MS, runSeed } from './run.ts'
+
+/** Random starts lie above the seeds that tests and people choose, and within 32 bits. */
+const RANDOM_FROM = [1_000_000, 2_000_000_000] as const
+const PROGRESS_SEEDS = 50
 
 const { values } = parseArgs({
   options: {
     seeds: { type: 'string', default: '100' },
-    from: { type: 'string', default: '1' },
+    from: { type: 'string', default: String(randomInt(...RANDOM_FROM)) },
+    jobs: { type: 'string', default: String(availableParallelism()) },
     seed: { type: 'string' },
     storm: { type: 'string', default: String(STORM_MS) },
     room: { type: 'string', default: 'cluster' },
@@ -15,30 +24,57 @@ const { values } = parseArgs({
   },
 })
 
-process.exitCode = values.room === 'raft' ? await raft(values) : await cluster()
+process.exitCode = await main()
 process.exit()
 
-async function cluster(): Promise<number> {
+async function main(): Promise<number> {
+  const problem = usageError()
+  if (problem !== undefined) {
+    process.stderr.write(`${problem}\n`)
+    return 2
+  }
+  if (values.room === 'raft') return raft(values)
   const stormMs = Number(values.storm)
   if (values.seed !== undefined) return replay(Number(values.seed), stormMs)
-  const [from, count] = [Number(values.from), Number(values.seeds)]
-  const startMs = performance.now()
-  let virtualMs = 0
-  for (let seed = from; seed < from + count; seed++) {
-    try {
-      virtualMs += (await runSeed(seed, { stormMs })).virtualMs
-    } catch (error) {
-      say(`seed ${seed} FAILED: ${(error as Error).stack ?? String(error)}`)
-      say(`replay it with a trace: npm run sim -- --seed ${seed}`)
-      return 1
-    }
+  return search(Number(values.from), Number(values.seeds), stormMs)
+}
+
+function usageError(): string | undefined {
+  if (values.room !== 'cluster' && values.room !== 'raft') return '--room must be cluster or raft'
+  for (const name of ['seeds', 'from', 'jobs', 'seed', 'storm'] as const) {
+    const least = name === 'seeds' || name === 'jobs' ? 1 : 0
+    const value = values[name]
+    if (value !== undefined && !(/^\d+$/.test(value) && Number(value) >= least))
+      return `--${name} must be an integer of at least ${least}, not "${value}"`
   }
-  const seconds = (performance.now() - startMs) / 1000
-  const minutes = (virtualMs / 60_000).toFixed(1)
-  say(
-    `${count} seeds from ${from}: ${minutes} virtual minutes in ${seconds.toFixed(1)} s, no fault found`,
+  return undefined
+}
+
+async function search(from: number, count: number, stormMs: number): Promise<number> {
+  const storm = stormMs === STORM_MS ? '' : ` --storm ${stormMs}`
+  say(`seeds ${from} to ${from + count - 1}`)
+  say(`repeat with: npm run sim -- --from ${from} --seeds ${count}${storm}`)
+  const startMs = performance.now()
+  const elapsed = (): string => `${((performance.now() - startMs) / 1000).toFixed(0)} s`
+  let finished = 0
+  const { totals, failures } = await withBundle(program =>
+    runSeeds(program, seedRange(from, count, stormMs), {
+      jobs: Number(values.jobs),
+      onResult: ({ seed }, { failure }) => {
+        if (failure !== undefined) say(`seed ${seed} FAILED: ${failure}`)
+        finished += 1
+        if (finished % PROGRESS_SEEDS === 0) say(`${finished} of ${count} seeds in ${elapsed()}`)
+      },
+    }),
   )
-  return 0
+  const minutes = ((totals['virtual seconds'] ?? 0) / 60).toFixed(1)
+  say(
+    `${count} seeds from ${from}: ${totals['seeds']} passed, ${failures.length} failed; ${minutes} virtual minutes in ${elapsed()}`,
+  )
+  if (failures.length === 0) return 0
+  say(`failed seeds: ${failures.map(({ seed }) => seed).join(' ')}`)
+  say(`replay one with a trace: npm run sim -- --seed ${failures[0]?.seed}${storm}`)
+  return 1
 }
 
 /** Twice: with a trace, and once more to see that nothing but the seed decides. */

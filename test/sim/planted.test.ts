@@ -6,8 +6,9 @@
 // SIM_MISTAKE=text plants only those with the text in their name.
 import { join } from 'node:path'
 import t from 'tap'
-import { bundle, runBundle } from './bundle.ts'
+import { bundle } from './bundle.ts'
 import { MISTAKES } from './mistakes.ts'
+import { runSeeds, seedRange } from './pool.ts'
 
 const PROCESSES = 2
 const STORM_MS = 8_000
@@ -32,13 +33,14 @@ for (const { name, budget, found, edits } of MISTAKES.filter(each => each.name.i
   t.test(name, { timeout: LIMIT_MS, buffered: true }, async t => {
     const program = join(t.testdir(), 'share.mjs')
     await bundle(program, edits)
-    const search = async (first: number, end: number) => {
-      const seeds = { first, step: 1, end, stormMs: STORM_MS, failuresMax: 1 }
-      return (await runBundle(program, seeds)).failures[0]
+    const search = async (first: number, count: number) => {
+      const runs = seedRange(first, count, STORM_MS)
+      return (await runSeeds(program, runs, { jobs: 1, failuresMax: 1 })).failures[0]
     }
     t.ok(found >= 1 && found <= budget, 'the seed that is tried first is one of the budget')
-    const failure = (await search(found, found + 1)) ?? (await search(1, 1 + budget))
+    const failure = (await search(found, 1)) ?? (await search(1, budget))
     t.ok(failure, `found within ${budget} seeds`)
+    t.notMatch(failure?.text, /^the worker process/, 'a check fails, not the program')
     t.comment(`seed ${failure?.seed} of ${budget}: ${failure?.text.slice(0, 160)}`)
     if (failure?.seed !== found) t.comment(`it is found by seed ${failure?.seed} now, not ${found}`)
   })

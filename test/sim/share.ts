@@ -1,50 +1,34 @@
-// Runs seeds in a process of its own: tap's hooks on every promise would double the time.
+// Worker process of pool.ts: runs one seed for each request. Seeds run outside the test process
+// because tap's promise hooks would double the time.
 import { runSeed } from './run.ts'
 
-export interface Outcome {
-  readonly totals: Readonly<Record<string, number>>
-  readonly failures: readonly { readonly seed: number; readonly text: string }[]
+export interface SeedRun {
+  readonly seed: number
+  readonly stormMs: number
+  /** Run the seed a second time and compare the fingerprints. */
+  readonly twice?: boolean
 }
 
-// Errors are part of the game here, and say where they come from in a replay.
+export interface SeedResult {
+  /** Empty after a failure. */
+  readonly counts: Readonly<Record<string, number>>
+  readonly failure?: string
+}
+
+// Errors are routine in a storm, and stack traces are expensive. A replay with --seed has them.
 Error.stackTraceLimit = 0
 
-/** After so many a broken build is known to be one. */
-const FAILURES_MAX = 3
-
-async function runShare(
-  first: number,
-  step: number,
-  end: number,
-  stormMs: number,
-  failuresMax: number,
-): Promise<Outcome> {
-  const totals: Record<string, number> = { seeds: 0 }
-  const add = (key: string, value: number): void => {
-    totals[key] = (totals[key] ?? 0) + value
+async function run({ seed, stormMs, twice }: SeedRun): Promise<SeedResult> {
+  try {
+    const { counts, virtualMs, fingerprint } = await runSeed(seed, { stormMs })
+    const again = twice ? (await runSeed(seed, { stormMs })).fingerprint : fingerprint
+    if (again !== fingerprint)
+      return { counts: {}, failure: `not deterministic: fingerprints ${fingerprint} and ${again}` }
+    return { counts: { ...counts, 'virtual seconds': Math.round(virtualMs / 1000), seeds: 1 } }
+  } catch (error) {
+    return { counts: {}, failure: error instanceof Error ? error.message : String(error) }
   }
-  const failures: { seed: number; text: string }[] = []
-  for (let seed = first; seed < end && failures.length < failuresMax; seed += step) {
-    try {
-      const { counts, virtualMs, fingerprint } = await runSeed(seed, { stormMs })
-      for (const [key, value] of Object.entries(counts)) add(key, value)
-      add('virtual seconds', Math.round(virtualMs / 1000))
-      add('seeds', 1)
-      // Who looks for one failure only does not ask whether it happens twice.
-      if (seed !== first || failuresMax === 1) continue
-      const again = await runSeed(seed, { stormMs })
-      if (again.fingerprint !== fingerprint)
-        failures.push({ seed, text: `not the same twice: ${fingerprint}, ${again.fingerprint}` })
-    } catch (error) {
-      const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-      failures.push({ seed, text })
-    }
-  }
-  return { totals, failures }
 }
 
-const [first = 1, step = 1, end = 2, stormMs = 8_000, failuresMax = FAILURES_MAX] = process.argv
-  .slice(2)
-  .map(Number)
-const outcome = await runShare(first, step, end, stormMs, failuresMax)
-process.stdout.write(JSON.stringify(outcome), () => process.exit())
+process.on('message', async (request: SeedRun) => process.send?.(await run(request)))
+process.on('disconnect', () => process.exit())

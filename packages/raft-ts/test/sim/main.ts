@@ -1,4 +1,4 @@
-// The program of `npm run sim -- --room raft`: runs many seeds in two processes, or reduces one
+// The program of `npm run sim -- --room raft`: runs many seeds in several threads, or reduces one
 // seed to the faults that its failure needs.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,12 +7,13 @@ import { bundle, runBundle } from './bundle.ts'
 import { type Failure, failureOf, shrink } from './shrink.ts'
 import { runSeed } from './storm.ts'
 
-const PROCESSES = 2
 const TRACE_LINES = 150
 
 export interface Arguments {
   readonly seeds: string
   readonly from: string
+  /** Number of threads. */
+  readonly jobs: string
   /** Only this seed, with a trace. */
   readonly seed?: string | undefined
   /** With `seed`: leave out these faults instead of searching for the relevant ones. */
@@ -21,34 +22,46 @@ export interface Arguments {
 
 /** @returns the exit code */
 export async function main(values: Arguments): Promise<number> {
-  if (values.seed === undefined) return many(Number(values.from), Number(values.seeds))
+  if (values.seed === undefined)
+    return many(Number(values.from), Number(values.seeds), Number(values.jobs))
   const seed = Number(values.seed)
   return values.without === undefined ? one(seed) : replay(seed, values.without.split(','))
 }
 
-async function many(first: number, count: number): Promise<number> {
+async function many(first: number, count: number, jobs: number): Promise<number> {
+  const end = first + count
+  say(`seeds ${first} to ${end - 1}`)
+  say(`repeat with: npm run sim -- --room raft --from ${first} --seeds ${count}`)
   const dir = await mkdtemp(join(tmpdir(), 'raft-sim-'))
   const startMs = performance.now()
   try {
     const program = join(dir, 'share.mjs')
     await bundle(program)
-    const step = Math.min(PROCESSES, count)
-    const shares = Array.from({ length: step }, (_, i) =>
-      runBundle(program, { first: first + i, step, end: first + count }),
-    )
+    const step = Math.min(jobs, count)
     const totals: Record<string, number> = {}
     const failed: number[] = []
-    for (const { totals: of, failure } of await Promise.all(shares)) {
-      for (const [key, value] of Object.entries(of)) totals[key] = (totals[key] ?? 0) + value
-      if (failure === undefined) continue
-      failed.push(failure.seed)
-      say(`seed ${failure.seed} FAILED: ${failure.text}`)
+    // A thread stops at a failure; the next one continues after that seed.
+    const share = async (from: number): Promise<void> => {
+      for (let next = from; next < end; ) {
+        const { totals: of, failure } = await runBundle(program, { first: next, step, end })
+        for (const [key, value] of Object.entries(of)) totals[key] = (totals[key] ?? 0) + value
+        if (failure === undefined) return
+        failed.push(failure.seed)
+        say(`seed ${failure.seed} FAILED: ${failure.text}`)
+        next = failure.seed + step
+      }
     }
+    await Promise.all(Array.from({ length: step }, (_, i) => share(first + i)))
     say(JSON.stringify(totals))
-    const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
-    say(`${totals['seeds'] ?? 0} seeds from ${first} in ${seconds} s without a fault`)
-    const [worst] = failed.toSorted((a, b) => a - b)
-    return worst === undefined ? 0 : one(worst)
+    const seconds = ((performance.now() - startMs) / 1000).toFixed(0)
+    say(
+      `${count} seeds from ${first}: ${totals['seeds'] ?? 0} passed, ${failed.length} failed in ${seconds} s`,
+    )
+    if (failed.length === 0) return 0
+    failed.sort((a, b) => a - b)
+    say(`failed seeds: ${failed.join(' ')}`)
+    say(`reduce one to the faults it needs: npm run sim -- --room raft --seed ${failed[0]}`)
+    return 1
   } finally {
     await rm(dir, { recursive: true, force: true })
   }

@@ -1,0 +1,125 @@
+// Runs seeds in worker processes. A worker that crashes or hangs fails its seed and is replaced.
+import { type ChildProcess, fork } from 'node:child_process'
+import type { SeedResult, SeedRun } from './share.ts'
+
+export interface SeedFailure extends SeedRun {
+  readonly text: string
+}
+
+export interface PoolOutcome {
+  /** Sums of the counts of all seeds that passed. */
+  readonly totals: Readonly<Record<string, number>>
+  /** Sorted by seed. */
+  readonly failures: readonly SeedFailure[]
+}
+
+export interface PoolOptions {
+  /** Number of worker processes. */
+  readonly jobs: number
+  /** No further seed starts after this many failures. Default: no limit. */
+  readonly failuresMax?: number
+  /** Real time for one seed. */
+  readonly timeoutMs?: number
+  onResult?(run: SeedRun, result: SeedResult): void
+}
+
+/**
+ * Most objects are short-lived, so a large young generation saves copying. Helper threads of the
+ * collector only compete with the other workers.
+ */
+const FLAGS = ['--max-semi-space-size=64', '--always-sparkplug', '--single-threaded-gc']
+/** A search for one failure ends before optimized code has paid for itself. */
+const SEARCHING = '--no-opt'
+/** glibc keeps freed buffers instead of mapping and faulting in new pages for each large spec. */
+const MALLOC = {
+  MALLOC_MMAP_THRESHOLD_: String(32 * 2 ** 20),
+  MALLOC_TRIM_THRESHOLD_: String(512 * 2 ** 20),
+}
+/** Workers are replaced after this many seeds, which bounds their memory in a run of any length. */
+const SEEDS_PER_WORKER = 100
+/** A seed takes seconds; the limit allows for a crowded machine. */
+const SEED_TIMEOUT_MS = 600_000
+
+export function* seedRange(first: number, count: number, stormMs: number): Generator<SeedRun> {
+  for (let seed = first; seed < first + count; seed++) yield { seed, stormMs }
+}
+
+/** @param program a bundle of share.ts */
+export async function runSeeds(
+  program: string,
+  runs: Iterable<SeedRun>,
+  options: PoolOptions,
+): Promise<PoolOutcome> {
+  const { jobs, failuresMax = Infinity, timeoutMs = SEED_TIMEOUT_MS } = options
+  const flags = failuresMax === 1 ? [...FLAGS, SEARCHING] : FLAGS
+  const queue = runs[Symbol.iterator]()
+  const totals: Record<string, number> = { seeds: 0 }
+  const failures: SeedFailure[] = []
+  const work = async (): Promise<void> => {
+    const worker = new SeedWorker(program, flags)
+    try {
+      while (failures.length < failuresMax) {
+        const { done, value: run } = queue.next()
+        if (done) return
+        const result = await worker.run(run, timeoutMs)
+        for (const [key, value] of Object.entries(result.counts))
+          totals[key] = (totals[key] ?? 0) + value
+        if (result.failure !== undefined) failures.push({ ...run, text: result.failure })
+        options.onResult?.(run, result)
+      }
+    } finally {
+      worker.stop()
+    }
+  }
+  await Promise.all(Array.from({ length: jobs }, work))
+  return { totals, failures: failures.toSorted((a, b) => a.seed - b.seed) }
+}
+
+/** Starts its process on demand. */
+class SeedWorker {
+  readonly #program: string
+  readonly #flags: readonly string[]
+  #child: ChildProcess | undefined
+  #seeds = 0
+
+  constructor(program: string, flags: readonly string[]) {
+    this.#program = program
+    this.#flags = flags
+  }
+
+  async run(run: SeedRun, timeoutMs: number): Promise<SeedResult> {
+    const child = (this.#child ??= fork(this.#program, {
+      execArgv: [...this.#flags],
+      // Without the loaders of tap and tsx.
+      env: { ...process.env, ...MALLOC, NODE_OPTIONS: '' },
+    }))
+    const result = await request(child, run, timeoutMs)
+    this.#seeds += 1
+    // A failed world may have left work behind that would disturb the next one.
+    if (result.failure !== undefined || this.#seeds >= SEEDS_PER_WORKER) this.stop()
+    return result
+  }
+
+  stop(): void {
+    this.#child?.kill('SIGKILL')
+    this.#child = undefined
+    this.#seeds = 0
+  }
+}
+
+function request(child: ChildProcess, run: SeedRun, timeoutMs: number): Promise<SeedResult> {
+  return new Promise(resolve => {
+    const finish = (result: SeedResult): void => {
+      clearTimeout(timer)
+      child.off('message', finish).off('exit', exited).off('error', broke)
+      resolve(result)
+    }
+    const fail = (failure: string): void => finish({ counts: {}, failure })
+    const exited = (code: number | null, signal: string | null): void =>
+      fail(`the worker process exited with ${code ?? signal}`)
+    const broke = (error: Error): void => fail(`the worker process failed: ${error.message}`)
+    const timer = setTimeout(() => fail(`no result within ${timeoutMs / 1000} s`), timeoutMs)
+    child.on('message', finish).on('exit', exited).on('error', broke)
+    child.send(run)
+  })
+}
