@@ -7,7 +7,7 @@ import type { Log } from '../../runtime/log.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { Random } from '../../runtime/random.ts'
 import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
+import { isJobTask, isTerminal, observedState } from '../../services/model/task.ts'
 import { copyOfStatus, copyOfTask } from '../../services/model/task-fields.ts'
 import type { Controller, Observation } from '../executor/types.ts'
 import { Observer, isReported } from './observer.ts'
@@ -53,6 +53,8 @@ export class TaskManager {
   #removed = false
   /** Whether the container was told to stop, perhaps by an earlier process. */
   #wasStopped: boolean
+  /** Kept because a shutdown request overwrites the desired state that marks a job's task. */
+  #isJob: boolean
   #condemned: string | undefined
   #failure: StatusError | undefined
   #attempts = 0
@@ -70,6 +72,7 @@ export class TaskManager {
     this.#deps = deps
     this.#observer = new Observer(deps.clock, deps.controller)
     this.#wasStopped = task.desiredState >= TaskState.SHUTDOWN
+    this.#isJob = isJobTask(task)
     this.#periods = new Periods(deps.clock)
     this.#periods.withdraw(task.leaving)
     const { clock, random, log } = deps
@@ -115,6 +118,7 @@ export class TaskManager {
       controller.rewire(networks)
     }
     if (desiredState > before.desiredState) this.#task = { ...this.#task, desiredState }
+    this.#isJob ||= isJobTask(this.#task)
     if (leaving?.withdrawnAtMs !== before.leaving?.withdrawnAtMs) {
       this.#task = { ...this.#task, leaving }
       this.#periods.withdraw(leaving)
@@ -318,7 +322,7 @@ export class TaskManager {
       missing: this.#missing(),
       released: this.#released,
       removed: this.#removed,
-      worksOn: this.#task.jobIteration > 0 && !this.#wasStopped,
+      worksOn: this.#isJob && !this.#wasStopped,
       failure: this.#failure,
       isOutdated:
         this.#task.refreshedAtMs > 0 && this.#task.status?.filesVersion !== this.#task.specVersion,

@@ -1,7 +1,7 @@
 // A job does its work once: a slot of a run gets a second container only after the first has
 // failed, or when its node was DOWN and the result is unknown.
 import { type Node, NodeState, type Task } from '../../proto/index.ts'
-import { taskName } from '../../services/model/task.ts'
+import { isJobTask, taskName } from '../../services/model/task.ts'
 import type { FakeContainer } from '../support/fake-executor.ts'
 import type { Host } from './host.ts'
 import type { Invariants } from './invariants.ts'
@@ -22,6 +22,8 @@ export class SecondRuns {
   readonly #downMs = new Map<string, number>()
   /** When containers were told to stop, monotonic ms. */
   readonly #stoppedMs = new Map<string, number>()
+  /** Ids of the tasks of jobs. */
+  readonly #jobTasks = new Set<string>()
   /** Number of second containers. */
   count = 0
 
@@ -39,6 +41,10 @@ export class SecondRuns {
       this.#downMs.set(before.id, nowMs)
   }
 
+  task(task: Task | undefined): void {
+    if (task && isJobTask(task)) this.#jobTasks.add(task.id)
+  }
+
   stops(taskId: string, nowMs: number): void {
     if (!this.#stoppedMs.has(taskId)) this.#stoppedMs.set(taskId, nowMs)
   }
@@ -46,7 +52,7 @@ export class SecondRuns {
   runs(host: Host, taskId: string): void {
     const container = host.engine.containers.get(taskId)
     const task = this.#invariants.tasks.get(taskId)
-    if (container?.phase !== 'running' || !task || task.jobIteration === 0 || task.slot === 0)
+    if (container?.phase !== 'running' || !task || !this.#jobTasks.has(taskId) || task.slot === 0)
       return
     const key = `${task.serviceId}/${task.jobIteration}/${task.slot}`
     const begun = this.#begun.get(key) ?? []

@@ -323,3 +323,33 @@ t.test('a task stops after its drain wait, whenever that ends between two readin
     await manager.stop()
   }
 })
+
+for (const { name, first, states, ends } of [
+  { name: 'a job’s first run', first: { jobIteration: 0 }, states: [TaskState.COMPLETE] },
+  { name: 'a job’s later run', first: { jobIteration: 3 }, states: [TaskState.COMPLETE] },
+  { name: 'a retry in a job’s first run', states: [TaskState.READY, TaskState.COMPLETE] },
+  { name: 'a service', states: [TaskState.RUNNING], ends: TaskState.SHUTDOWN },
+])
+  t.test(`${name}: the container exits with 0 just before the task is shut down`, async t => {
+    const clock = new SimClock(1_000_000)
+    const { on, controller } = counted()
+    const manager = new TaskManager(aTask({ ...first, desiredState: states[0] as TaskState }), {
+      clock,
+      random: seededRandom(1),
+      log: new MemoryLog(),
+      controller,
+      onStatus: () => {},
+      onPhase: () => {},
+    })
+    t.teardown(() => manager.stop())
+    for (const desiredState of states) {
+      manager.desire({ desiredState, leaving: null })
+      await advance(clock, 100)
+    }
+    t.equal(observedState(manager.task), TaskState.RUNNING)
+    on.phase('exited')
+    manager.desire({ desiredState: TaskState.SHUTDOWN, leaving: null })
+    manager.poke()
+    await advance(clock, 100)
+    t.equal(observedState(manager.task), ends ?? TaskState.COMPLETE)
+  })
