@@ -31,6 +31,7 @@ export class Addresses implements LeaderLoop {
     this.#unwatch = this.#store.watch(batch => {
       if (batch.reset) this.#isBuilt = false
       else if (this.#isBuilt) for (const change of batch.changes) this.#notice(change)
+      else for (const change of batch.changes) this.#noticeBeforeBuild(change)
     })
   }
 
@@ -90,6 +91,17 @@ export class Addresses implements LeaderLoop {
     }
   }
 
+  /** The store has no record of a released virtual IP, so pools built later would reuse it first. */
+  #noticeBeforeBuild(change: Change): void {
+    if (change.kind !== 'service' || !change.before) return
+    const holder = virtualHolder(change.before.id)
+    for (const { networkId, address } of releasedVirtualIps(change.before, change.after)) {
+      const pool = this.pool(networkId)
+      pool?.hold(address, holder)
+      pool?.release(address, holder.id)
+    }
+  }
+
   #task(before: Task | undefined, after: Task | undefined): void {
     if (before && after && holdsTheSame(before, after)) return
     const kept = after && holdsAddresses(after) ? after.networks : []
@@ -108,11 +120,9 @@ export class Addresses implements LeaderLoop {
 
   #service(before: Service | undefined, after: Service | undefined): void {
     const id = (after ?? before)?.id ?? ''
-    const now = virtualIpsOf(after)
-    for (const { networkId, address } of virtualIpsOf(before))
-      if (!now.some(vip => vip.networkId === networkId && vip.address === address))
-        this.#pools.get(networkId)?.release(address, virtualHolder(id).id)
-    for (const { networkId, address } of now)
+    for (const { networkId, address } of releasedVirtualIps(before, after))
+      this.#pools.get(networkId)?.release(address, virtualHolder(id).id)
+    for (const { networkId, address } of virtualIpsOf(after))
       this.#pools.get(networkId)?.hold(address, virtualHolder(id))
   }
 
@@ -267,6 +277,16 @@ function addressesOf({ address, ipv6Address }: NetworkAttachment): readonly stri
 
 function virtualIpsOf(service: Service | undefined): readonly VirtualIp[] {
   return service?.endpoint?.virtualIps ?? []
+}
+
+function releasedVirtualIps(
+  before: Service | undefined,
+  after: Service | undefined,
+): readonly VirtualIp[] {
+  const kept = virtualIpsOf(after)
+  return virtualIpsOf(before).filter(
+    old => !kept.some(vip => vip.networkId === old.networkId && vip.address === old.address),
+  )
 }
 
 function slotGroup(serviceId: string, slot: number): string {

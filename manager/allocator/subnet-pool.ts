@@ -154,12 +154,14 @@ export class SubnetPool {
       : this.takeHighest(holder)
   }
 
-  /** Takes the highest free address for a node; undefined when none is free. */
+  /**
+   * Takes the highest unused address, or else the one that was released first; undefined when none
+   * is free.
+   */
   takeHighest(holder: Holder): string | undefined {
-    for (const avoidFreed of [true, false])
-      for (let number = this.#subnet.last; number >= this.#subnet.first; number--)
-        if (this.#isFree(number) && !(avoidFreed && this.#freed.has(number)))
-          return this.#take(number, holder)
+    for (let number = this.#subnet.last; number >= this.#subnet.first; number--)
+      if (this.#isFree(number) && !this.#freed.has(number)) return this.#take(number, holder)
+    for (const number of this.#freed) if (this.#isFree(number)) return this.#take(number, holder)
     return undefined
   }
 

@@ -171,3 +171,13 @@ t.test('ports at different addresses of a host are different ports', async t => 
   for (const hostIp of ['10.0.0.5', '', '0.0.0.0', '10.0.0.0/24'])
     t.equal(taken.has(at(hostIp)), true, hostIp)
 })
+
+t.test('virtual addresses are reused in the order of their release', async t => {
+  const pool = new AddressPool(aNetwork('web', { subnet: '10.0.0.0/29' }))
+  const taken = Array.from({ length: 12 }, () => {
+    const address = pool.takeVirtual(task('vip'))
+    pool.release(address, 'vip')
+    return Number(address.split('.')[3])
+  })
+  t.strictSame(taken, [6, 5, 4, 3, 2, 1, 6, 5, 4, 3, 2, 1])
+})
