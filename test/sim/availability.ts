@@ -14,7 +14,7 @@ import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import { exclusiveReason } from '../../services/model/motion.ts'
 import { serviceAsRun } from '../../services/model/rollout.ts'
-import { observedState, taskName } from '../../services/model/task.ts'
+import { isRunnable, observedState, taskName } from '../../services/model/task.ts'
 
 export type TaskChange = Extract<Change, { kind: 'task' }>
 
@@ -96,7 +96,12 @@ function tooManyAtOnce(
       const stays =
         node?.status?.state === NodeState.NODE_READY &&
         node.spec?.availability === NodeAvailability.ACTIVE
-      return other.specVersion !== after.specVersion && isServing(was) && stays
+      return (
+        other.specVersion !== after.specVersion &&
+        isServing(was) &&
+        stays &&
+        !lostJoinedTask(was, state)
+      )
     })
     if (replaced) taken.add(after.slot)
   }
@@ -126,6 +131,12 @@ function tooManyTaken(
   return taken.size > surplus
     ? `${taken.size} running slots are taken away of ${slots.size}, ${surplus} were too many`
     : undefined
+}
+
+/** A task that joins another task's container is replaced when that one ends, update or not. */
+function lostJoinedTask({ joinedTaskId }: Task, { tasks }: State): boolean {
+  const joined = tasks.get(joinedTaskId)
+  return joinedTaskId !== '' && (joined === undefined || !isRunnable(joined))
 }
 
 function slotOf(task: Task, { tasks }: State): readonly Task[] {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { bundle } from './bundle.ts'
 import { runSeeds, seedRange } from './pool.ts'
+import { REGRESSIONS } from './regressions.ts'
 
 const PROCESSES = 2
 /** More failures would say nothing new about a broken build. */
@@ -56,4 +57,13 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
     'withdrawn',
   ])
     t.ok((totals[key] ?? 0) > count / 10, `${key}: ${totals[key]}`)
+})
+
+t.test('seeds that once failed', { timeout: LIMIT_MS, skip: one !== undefined }, async t => {
+  const program = join(t.testdir(), 'share.mjs')
+  await bundle(program)
+  const runs = REGRESSIONS.map(({ seed, stormMs }) => ({ seed, stormMs }))
+  const { totals, failures } = await runSeeds(program, runs, { jobs: PROCESSES })
+  t.strictSame(failures, [])
+  t.equal(totals['seeds'], REGRESSIONS.length)
 })

@@ -1,5 +1,6 @@
 // Worker process of pool.ts: runs one seed for each request. Seeds run outside the test process
 // because tap's promise hooks would double the time.
+import { on } from 'node:events'
 import { runSeed } from './run.ts'
 
 export interface SeedRun {
@@ -30,5 +31,5 @@ async function run({ seed, stormMs, twice }: SeedRun): Promise<SeedResult> {
   }
 }
 
-process.on('message', async (request: SeedRun) => process.send?.(await run(request)))
 process.on('disconnect', () => process.exit())
+for await (const [request] of on(process, 'message')) process.send?.(await run(request as SeedRun))
