@@ -1,5 +1,6 @@
 import type { Task } from '../proto/index.ts'
 import type { Clock } from '../runtime/clock.ts'
+import { detach } from '../runtime/detach.ts'
 import { messageOf } from '../runtime/errors.ts'
 import type { Log } from '../runtime/log.ts'
 import type { Storage } from './storage.ts'
@@ -39,7 +40,7 @@ export class TaskJournal {
     const known = this.#delayed.get(id)
     const cancel =
       known?.cancel ??
-      this.#clock.after(SOON_MS, () => void this.save(this.#delayed.get(id)?.task ?? task))
+      this.#clock.after(SOON_MS, () => this.#saveDetached(this.#delayed.get(id)?.task ?? task))
     this.#delayed.set(id, { task, cancel })
   }
 
@@ -49,8 +50,12 @@ export class TaskJournal {
 
   /** Resolves when all writes have ended, those of saveSoon() included. */
   async settled(): Promise<void> {
-    for (const { task } of this.#delayed.values()) void this.save(task)
+    for (const { task } of this.#delayed.values()) this.#saveDetached(task)
     await Promise.all(this.#writing.values())
+  }
+
+  #saveDetached(task: Task): void {
+    detach(this.#log, 'task journal', this.save(task))
   }
 
   #want(id: string, wanted: Task | 'removed'): Promise<void> {

@@ -25,6 +25,7 @@ import { SkeinNode } from './node/node.ts'
 import { servePeople } from './people/listen.ts'
 import { raisePriority } from './priority.ts'
 import { processMetrics } from './process-metrics.ts'
+import { surviveUnhandledRejections } from './unhandled.ts'
 import { VERSION } from './version.ts'
 
 const STOP_LIMIT_MS = 25_000
@@ -53,7 +54,7 @@ async function main(): Promise<void> {
     process.exit(1)
   }
   process.on('uncaughtException', error => die('uncaught exception', error))
-  process.on('unhandledRejection', error => die('unhandled rejection', error))
+  surviveUnhandledRejections(log, registry)
 
   const node = new SkeinNode({
     config,

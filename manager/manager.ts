@@ -4,6 +4,7 @@ import type { Registry } from 'prom-client'
 import type { ManagerFacts, Task } from '../proto/index.ts'
 import type { Caller, HandlersOf } from '../proto/service.ts'
 import { sleep } from '../runtime/clock.ts'
+import { detach, logBackgroundFailure } from '../runtime/detach.ts'
 import { StatusError, messageOf } from '../runtime/errors.ts'
 import { onFirstMessage } from '../runtime/first-message.ts'
 import type { Log } from '../runtime/log.ts'
@@ -209,10 +210,11 @@ export class Manager {
       CA: caHandlers(deps),
       Control: controlHandlers(control),
       Dispatcher: {
-        session: (stream, caller) =>
-          void this.#leaderKnown().then(() =>
-            this.#leading(stream, dispatcher => dispatcher.session(peerOf(caller), stream)),
-          ),
+        session: (stream, caller) => {
+          const serve = (dispatcher: Dispatcher): void => dispatcher.session(peerOf(caller), stream)
+          const served = this.#leaderKnown().then(() => this.#leading(stream, serve))
+          detach(this.#log, 'agent session', served)
+        },
         image: (stream, caller) => this.#leading(stream, () => sendImage(stream, caller)),
         stream: (stream, caller) =>
           onFirstMessage(stream, (first, rest) =>
@@ -277,12 +279,15 @@ export class Manager {
   }
 
   #leadershipChanged(): void {
-    this.#turn = this.#turn.then(async () => {
-      const { leader, term } = this.#member.leadership
-      if (this.#term && (!leader || this.#term.number !== term)) await this.#endTerm()
-      if (leader && !this.#term) this.#beginTerm(term)
-      for (const listener of this.#listeners) listener()
-    })
+    // A leader without its control loops would block the cluster, so that failure is fatal.
+    this.#turn = this.#turn.then(() => this.#followLeadership()).catch(this.#options.onFatal)
+  }
+
+  async #followLeadership(): Promise<void> {
+    const { leader, term } = this.#member.leadership
+    if (this.#term && (!leader || this.#term.number !== term)) await this.#endTerm()
+    if (leader && !this.#term) this.#beginTerm(term)
+    for (const listener of this.#listeners) listener()
   }
 
   #beginTerm(number: number): void {
@@ -299,7 +304,7 @@ export class Manager {
     }
     this.#term = term
     this.#log.info('leading', { term: number })
-    void this.#startLoops(term)
+    this.#startLoops(term).catch(this.#options.onFatal)
   }
 
   /**
@@ -326,7 +331,9 @@ export class Manager {
     this.#term = undefined
     if (!term) return
     this.#log.info('no longer leading', { term: term.number })
-    await Promise.all(term.loops.map(loop => loop.stop()))
+    const stop = (loop: LeaderLoop): Promise<void> =>
+      loop.stop().catch((error: unknown) => logBackgroundFailure(this.#log, loop.name, error))
+    await Promise.all(term.loops.map(stop))
   }
 
   #raftGroup(): RaftGroup {

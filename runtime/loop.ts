@@ -1,4 +1,5 @@
 import type { Clock } from './clock.ts'
+import { detach } from './detach.ts'
 import type { Log } from './log.ts'
 import { Backoff } from './backoff.ts'
 import { messageOf } from './errors.ts'
@@ -55,8 +56,14 @@ export class Loop {
 
   /** Requests a pass after `delayMs`, unless one is due earlier. */
   triggerIn(delayMs: number): void {
+    const { log, name } = this.#options
     if (!this.#running) this.#schedule(delayMs)
-    else void this.#running.then(() => this.#schedule(delayMs))
+    else
+      detach(
+        log,
+        name,
+        this.#running.then(() => this.#schedule(delayMs)),
+      )
   }
 
   /** Ends the loop. Resolves when a running pass has ended. */

@@ -61,10 +61,7 @@ export class Links {
       if (!this.#offers.delete(token)) return
       for (const connection of offer.connections) connection.destroy()
       if (this.#offers.size > 0) return
-      void this.#listening?.then(
-        listener => listener.close(),
-        () => undefined,
-      )
+      this.#listening?.then(listener => listener.close()).catch(() => undefined)
       this.#listening = undefined
     }
     try {

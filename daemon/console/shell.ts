@@ -74,7 +74,7 @@ function connect(
       return
     }
     const [, rows, columns] = /^\[(\d{1,4}),(\d{1,4})\]$/.exec(data.toString()) ?? []
-    if (rows !== undefined) void resize([Number(rows), Number(columns)])
+    if (rows !== undefined) resize([Number(rows), Number(columns)]).catch(() => connection.close())
   })
 }
 

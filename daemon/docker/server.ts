@@ -11,6 +11,7 @@ import { createServer as createTlsServer } from 'node:https'
 import type { Socket } from 'node:net'
 import type { Registry } from 'prom-client'
 import type { Clock } from '../../runtime/clock.ts'
+import { logBackgroundFailure } from '../../runtime/detach.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { ResourcePool, limitConnections } from '../../runtime/resources.ts'
@@ -107,19 +108,28 @@ export class DockerHttp {
     const gone = new AbortController()
     response.on('close', () => gone.abort())
     request.on('error', () => gone.abort())
-    void serve(this.#serving(router), request, response, gone.signal)
+    serve(this.#serving(router), request, response, gone.signal).catch((error: unknown) =>
+      this.#failed(error, response),
+    )
   }
 
   /** Container streams and build sessions upgrade their connection. */
   upgrade(router: Routing, request: IncomingMessage, socket: Socket, head: Buffer): void {
     if (head.length > 0) socket.unshift(head)
-    void serveUpgrade(this.#serving(router), request, socket, this.#common)
+    serveUpgrade(this.#serving(router), request, socket, this.#common).catch((error: unknown) =>
+      this.#failed(error, socket),
+    )
   }
 
   clientError(error: NodeJS.ErrnoException, socket: Socket): void {
     if (this.#rawInputs.has(socket)) return
     this.#deps.log.debug('a request to the Docker API was no HTTP', { error: error.message })
     refuseRaw(error, socket)
+  }
+
+  #failed(error: unknown, connection: ServerResponse | Socket): void {
+    logBackgroundFailure(this.#deps.log, 'Docker API request', error)
+    connection.destroy()
   }
 
   #serving(router: Routing): Serving {

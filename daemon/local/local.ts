@@ -65,9 +65,9 @@ export function localHandlers(
     },
     backup: ({ stale }, outlet) => {
       const { manager } = managing(node)
-      void import('./backup.ts').then(({ backupOf }) =>
-        sendAll(backupOf(manager, { stale, clock }), outlet, clock),
-      )
+      import('./backup.ts')
+        .then(({ backupOf }) => sendAll(backupOf(manager, { stale, clock }), outlet, clock))
+        .catch((error: unknown) => outlet.end(toStatusError(error)))
     },
     restore: stream => {
       receiveAll(stream)

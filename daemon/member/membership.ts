@@ -7,7 +7,9 @@ import { stateMetrics, type StateMetrics } from '../../manager/state/metrics.ts'
 import { NodeRole, type Node, type RootCertificates } from '../../proto/index.ts'
 import { clientCredentials } from '../../proto/tls.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
+import { detach } from '../../runtime/detach.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { Loop } from '../../runtime/loop.ts'
 import { shareResourceMetrics } from '../../runtime/resources.ts'
 import { CertificateKeeper } from './certificate-keeper.ts'
 import { Dialer } from './dialer.ts'
@@ -40,6 +42,9 @@ export class Membership {
   readonly #keeper: CertificateKeeper
   readonly #group: GroupKeeper
   readonly #lock: LockKeeper
+  /** Stores the root certificates that the managers sent last, and retries until that succeeds. */
+  readonly #rootsLoop: Loop
+  #roots: RootCertificates | undefined
   readonly #ended = new AbortController()
   readonly #interfaces: ReturnType<typeof interfacesOf>
   #identity: Identity
@@ -79,6 +84,11 @@ export class Membership {
       managers: () => this.managers(),
       renew: (identity, managers) => this.#renew(identity, managers),
       renewed: renewed => options.exclusive(() => this.#adopt(renewed)),
+    })
+    this.#rootsLoop = new Loop({
+      ...options,
+      name: 'root certificates',
+      pass: async () => this.#roots && this.#rootsChanged(this.#roots),
     })
   }
 
@@ -151,7 +161,10 @@ export class Membership {
       managers: this.#managing ? [this.ownAddress, ...managers] : managers,
       isManager: () => this.#managing !== undefined,
       onNode: node => this.#nodeChanged(node),
-      onRoots: roots => void this.#rootsChanged(roots),
+      onRoots: roots => {
+        this.#roots = roots
+        this.#rootsLoop.trigger()
+      },
       currentIdentity: () => this.#identity,
     })
     await this.#working.agent.start()
@@ -163,9 +176,8 @@ export class Membership {
     this.#ended.abort(new StatusError('Cancelled', 'the node stops'))
     // Not awaited: their passes may wait for the exclusive turn that is running here, and have no
     // effect afterwards.
-    void this.#keeper.stop()
-    void this.#group.stop()
-    void this.#lock.stop()
+    for (const loop of [this.#keeper, this.#group, this.#lock, this.#rootsLoop])
+      detach(this.#options.log, 'stopping a loop', loop.stop())
     await this.#working?.stop()
     await this.#managing?.stop()
     this.#dialer.close()
@@ -231,8 +243,15 @@ export class Membership {
     if (pems.join() !== rootPems.join()) {
       await this.#options.exclusive(async () => {
         if (this.#ended.signal.aborted) return
-        this.#identity = { ...this.#identity, rootPems: pems }
-        await this.#saveIdentity()
+        const before = this.#identity
+        this.#identity = { ...before, rootPems: pems }
+        try {
+          await this.#saveIdentity()
+        } catch (error) {
+          // The node must not report roots that it would lose in a restart.
+          this.#identity = before
+          throw error
+        }
         this.#managing?.certificateChanged()
         this.#working?.agent.describe()
       })

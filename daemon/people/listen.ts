@@ -6,6 +6,7 @@ import type { Registry } from 'prom-client'
 import type { Store } from '../../manager/state/store/types.ts'
 import { splitAddress } from '../../runtime/address.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { detach } from '../../runtime/detach.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Random } from '../../runtime/random.ts'
@@ -74,7 +75,7 @@ export function servePeople(node: SkeinNode, deps: PeopleDeps): { close(): void 
     return SETTLED_MS
   }
   const again = (): void => {
-    void look()
+    const scheduled = look()
       .catch((error: unknown) => {
         log.warn('people cannot reach this manager', { error: messageOf(error) })
         return RETRY_MS
@@ -82,6 +83,7 @@ export function servePeople(node: SkeinNode, deps: PeopleDeps): { close(): void 
       .then(delayMs => {
         cancel = clock.after(delayMs, again)
       })
+    detach(log, 'HTTPS listener', scheduled)
   }
   again()
   return {

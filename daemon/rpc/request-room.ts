@@ -42,7 +42,7 @@ export function requestRoom(options: RequestRoomOptions): ServerInterceptor {
     onLength(stream, options.mostBytes, bytes => {
       if (isCancelled || bytes <= SMALL_BYTES || bytes > options.mostBytes) return
       request = new LargeRequest(call, stream, options)
-      void request.enter(room, bytes)
+      request.enter(room, bytes).catch((error: Error) => stream.destroy(error))
     })
     return new ServerInterceptingCall(call, {
       start: next =>

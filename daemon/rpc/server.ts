@@ -9,6 +9,7 @@ import { v1 } from '../../proto/index.ts'
 import type { ServiceName } from '../../proto/handlers.ts'
 import type { Caller, HandlersOf } from '../../proto/service.ts'
 import { type Clock, systemClock } from '../../runtime/clock.ts'
+import { detach } from '../../runtime/detach.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -167,7 +168,7 @@ function unaryCall(run: Run, handler: UnaryHandler): grpc.handleUnaryCall<unknow
     const finish = (code: string): void =>
       metrics.handled(code, (options.clock.monotonic() - startedMs) / 1000)
     metrics.started()
-    void answer(call).then(
+    const answered = answer(call).then(
       response => {
         finish('OK')
         reply(null, response)
@@ -178,6 +179,7 @@ function unaryCall(run: Run, handler: UnaryHandler): grpc.handleUnaryCall<unknow
         reply(grpcStatus(error, trailers(options)))
       },
     )
+    detach(options.log, info.path, answered)
   }
 }
 

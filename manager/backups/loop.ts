@@ -1,7 +1,9 @@
 import type { Cluster, VolumeBackup } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
+import { BackgroundRuns } from '../background-runs.ts'
 import type { LeaderLoop, LoopDeps } from '../loop.ts'
+import type { LoopWriter } from '../loop-writer.ts'
 import { outcome } from '../metrics.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { ReadTx } from '../state/store/types.ts'
@@ -21,16 +23,17 @@ export type SaveState = (
   environment: Readonly<Record<string, string>>,
 ) => Promise<Pick<VolumeBackup, 'snapshot' | 'totalBytes' | 'addedBytes'>>
 
+type Result = Parameters<typeof afterRun>[1]
+
 /**
  * Runs the backups of the cluster's state that users requested and those that are due by schedule.
  */
 export function clusterBackups(deps: LoopDeps, save: SaveState): LeaderLoop {
   const { store, clock, random, registry, log } = deps
-  /** Writes results of backups that end between two passes. */
-  const writer = deps.writer(NAME)
-  let isRunning = false
+  const runs = new BackgroundRuns<Result>(log, NAME, () => loop.trigger())
 
-  const pass = async (): Promise<number | undefined> => {
+  const pass = async (writer: LoopWriter): Promise<number | undefined> => {
+    await runs.storeResults((runId, result) => storeResult(writer, runId, result))
     const nowMs = clock.now()
     const id = store.view(tx => planned(tx, nowMs)?.id)
     if (id !== undefined)
@@ -44,19 +47,14 @@ export function clusterBackups(deps: LoopDeps, save: SaveState): LeaderLoop {
       })
     const backup = store.view(tx => tx.list('cluster')[0]?.backup)
     if (!backup) return undefined
-    if (backup.runId !== '' && !isRunning) {
-      isRunning = true
-      // It goes on when this manager stops leading. The next leader starts the run again.
-      void run(backup).finally(() => {
-        isRunning = false
-        loop.trigger()
-      })
-    }
+    // A run continues when this manager stops leading. The next leader starts it again.
+    if (backup.runId !== '' && runs.size === 0 && !runs.has(backup.runId))
+      runs.start(backup.runId, run(backup))
     return Math.min(nowMs + LOOK_MS, (backup.runId === '' && nextBackupMs(backup)) || Infinity)
   }
 
-  const run = async (backup: VolumeBackup): Promise<void> => {
-    let result: Parameters<typeof afterRun>[1]
+  const run = async (backup: VolumeBackup): Promise<Result> => {
+    let result: Result
     try {
       const environment = store.view(tx => environmentFrom(tx, backup.secret))
       result = await save(backup, environment)
@@ -66,16 +64,22 @@ export function clusterBackups(deps: LoopDeps, save: SaveState): LeaderLoop {
     const isGood = !('error' in result)
     outcome(registry, 'skein_cluster_backups_total', { result: isGood ? 'made' : 'failed' })
     if (!isGood) log.warn('the state of the cluster could not be backed up', { ...result })
+    return result
+  }
+
+  const storeResult = async (
+    writer: LoopWriter,
+    runId: string,
+    result: Result,
+  ): Promise<boolean> => {
     const id = store.view(tx => tx.list('cluster')[0]?.id ?? '')
-    await writer
-      .one({ kind: 'cluster', id }, tx => {
-        const cluster = tx.get('cluster', id)
-        if (cluster?.backup?.runId !== backup.runId) return
+    const isStored = await writer.one({ kind: 'cluster', id }, tx => {
+      const cluster = tx.get('cluster', id)
+      if (cluster?.backup?.runId === runId)
         tx.update('cluster', { ...cluster, backup: afterRun(cluster.backup, result, clock.now()) })
-      })
-      .catch((error: unknown) =>
-        log.warn('the result of a backup is not stored', { error: messageOf(error) }),
-      )
+      return true
+    })
+    return isStored === true
   }
 
   const loop = new Reconciler(deps, {

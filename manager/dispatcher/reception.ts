@@ -1,3 +1,4 @@
+import { detach } from '../../runtime/detach.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
@@ -88,7 +89,8 @@ export class Reception {
       }
       greeted = true
       cancel()
-      if (message.hello) void this.#greet(session, message.hello)
+      if (message.hello)
+        detach(this.#deps.log, 'session registration', this.#greet(session, message.hello))
       else stream.end(new StatusError('InvalidArgument', 'the first message must be a hello'))
     })
     stream.onEnd(error => {

@@ -6,6 +6,7 @@ import {
   TaskState,
 } from '../../proto/index.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
+import { detach } from '../../runtime/detach.ts'
 import { newId } from '../../runtime/random.ts'
 import { isCanarySlot, isUnderWay } from '../../services/model/rollout.ts'
 import { isTerminal, isWanted, observedState } from '../../services/model/task.ts'
@@ -111,7 +112,8 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
         return service && isBaked(service, clock.now()) ? [withTasks(tx, service)] : []
       }),
     )
-    for (const { service, tasks } of baked) void compare(service, tasks)
+    for (const { service, tasks } of baked)
+      detach(log, 'canary comparison', compare(service, tasks))
     let dueAtMs: number | undefined
     for await (const done of writer.write([...open, ...jobs], work))
       for (const { value } of done) {

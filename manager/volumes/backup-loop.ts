@@ -2,7 +2,9 @@ import { BackupPhase, type Volume, type VolumeBackup } from '../../proto/index.t
 import { messageOf, toStatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
 import { ResourcePool } from '../../runtime/resources.ts'
+import { BackgroundRuns } from '../background-runs.ts'
 import type { LeaderLoop, LoopDeps } from '../loop.ts'
+import type { LoopWriter } from '../loop-writer.ts'
 import { outcome } from '../metrics.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Change, ReadTx } from '../state/store/types.ts'
@@ -18,6 +20,11 @@ const RETRY_MS = 5_000
 /** Longest time between two checks for late backups. */
 const LOOK_MS = 60_000
 
+interface Finished {
+  readonly volumeId: string
+  readonly result: Parameters<typeof afterRun>[1]
+}
+
 /** Runs the backups that users requested and those that are due by schedule. */
 export function volumeBackups(
   deps: LoopDeps,
@@ -28,22 +35,22 @@ export function volumeBackups(
     ...deps,
     openStream: (nodeId, request) => nodes.openStream(nodeId, request),
   }
-  /** Writes results of backups that end between two passes. */
-  const writer = deps.writer(NAME)
+  /** Stops and starts tasks for backups, between two passes. */
+  const holdWriter = deps.writer(NAME)
   let stopping = new AbortController()
-  /** Running backups by run id. */
-  const running = new Map<string, Promise<void>>()
+  const runs = new BackgroundRuns<Finished>(log, NAME, () => loop.trigger())
   const backups = new ResourcePool(registry, 'volume_backups')
   let retryAtMs = 0
 
   const notice = (change: Change): boolean =>
     change.kind === 'volume' && Boolean(change.after?.backup)
 
-  const pass = async (): Promise<number | undefined> => {
+  const pass = async (writer: LoopWriter): Promise<number | undefined> => {
+    await runs.storeResults((runId, finished) => storeResult(writer, runId, finished))
     const volumes = store.view(tx => tx.list('volume').filter(({ backup }) => backup !== null))
     if (volumes.length === 0) return undefined
     const nowMs = clock.now()
-    for (const { id } of volumes) await plan(id, nowMs)
+    for (const { id } of volumes) await plan(writer, id, nowMs)
     if (retryAtMs > nowMs) return retryAtMs
     const due = [nowMs + LOOK_MS]
     for (const volume of store.view(tx => tx.list('volume'))) {
@@ -55,7 +62,7 @@ export function volumeBackups(
   }
 
   /** Stores that a backup is due, or late. */
-  const plan = async (id: string, nowMs: number): Promise<void> => {
+  const plan = async (writer: LoopWriter, id: string, nowMs: number): Promise<void> => {
     const changed = store.view(tx => planned(tx, id, nowMs))
     if (!changed) return
     const after = await writer.one({ kind: 'volume', id }, tx => {
@@ -82,22 +89,15 @@ export function volumeBackups(
   const begin = (volume: Volume): void => {
     const { backup, move } = volume
     // A moving volume is backed up after the move.
-    if (!backup || backup.runId === '' || running.has(backup.runId) || move) return
+    if (!backup || backup.runId === '' || runs.has(backup.runId) || move) return
     const release = backups.tryAcquire()
-    if (!release) return
-    const { runId } = backup
-    const work = run(volume, backup).finally(() => {
-      release()
-      running.delete(runId)
-      loop.trigger()
-    })
-    running.set(runId, work)
+    if (release) runs.start(backup.runId, run(volume, backup).finally(release))
   }
 
-  const run = async (volume: Volume, backup: VolumeBackup): Promise<void> => {
+  const run = async (volume: Volume, backup: VolumeBackup): Promise<Finished | undefined> => {
     const { signal } = stopping
     const { runId } = backup
-    let result: Parameters<typeof afterRun>[1] = { error: 'the node did not say how it went' }
+    let result: Finished['result'] = { error: 'the node did not say how it went' }
     try {
       const [copy, second] = volume.copies
       const name = volume.spec?.annotations?.name ?? ''
@@ -121,19 +121,19 @@ export function volumeBackups(
       }
     } catch (thrown) {
       const error = toStatusError(thrown)
-      if (signal.aborted) return
+      if (signal.aborted) return undefined
       if (isPassing(error) && clock.now() < backup.askedAtMs + PATIENCE_MS) {
         retryAtMs = clock.now() + RETRY_MS
-        return
+        return undefined
       }
       result = { error: error.message }
     }
-    await end(volume.id, backup.runId, result)
+    return { volumeId: volume.id, result }
   }
 
   /** Stops the volume's tasks until everything is read, or lets new ones start. */
   const hold = async (id: string, runId: string, isHeld: boolean): Promise<void> => {
-    await writer.one({ kind: 'volume', id }, tx => {
+    await holdWriter.one({ kind: 'volume', id }, tx => {
       const volume = tx.get('volume', id)
       if (volume?.backup?.runId !== runId) return
       const nowMs = clock.now()
@@ -143,21 +143,22 @@ export function volumeBackups(
     })
   }
 
-  const end = async (
-    id: string,
+  const storeResult = async (
+    writer: LoopWriter,
     runId: string,
-    result: Parameters<typeof afterRun>[1],
-  ): Promise<void> => {
+    { volumeId: id, result }: Finished,
+  ): Promise<boolean> => {
     const isOurs = await writer.one({ kind: 'volume', id }, tx => {
       const volume = tx.get('volume', id)
       if (volume?.backup?.runId !== runId) return false
       tx.update('volume', { ...volume, backup: afterRun(volume.backup, result, clock.now()) })
       return true
     })
-    if (isOurs !== true) return
+    if (isOurs !== true) return isOurs !== undefined
     const isGood = !('error' in result)
     outcome(registry, 'skein_volume_backups_total', { result: isGood ? 'made' : 'failed' })
     if (!isGood) log.warn('a volume could not be backed up', { volume: id, ...result })
+    return true
   }
 
   const loop = new Reconciler(deps, {
@@ -175,8 +176,7 @@ export function volumeBackups(
     async stop() {
       stopping.abort()
       await loop.stop()
-      await Promise.all(running.values())
-      running.clear()
+      await runs.drain()
     },
   }
 }

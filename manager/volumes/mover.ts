@@ -5,6 +5,7 @@ import {
   type Volume,
   type VolumeMove,
 } from '../../proto/index.ts'
+import { detach } from '../../runtime/detach.ts'
 import { messageOf, toStatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
 import { ResourcePool } from '../../runtime/resources.ts'
@@ -136,6 +137,7 @@ export function volumeMover(
         job.work = undefined
         loop.trigger()
       })
+      detach(log, NAME, job.work)
       return
     }
     const all = [id, ...store.view(tx => movingWith(tx, move)).map(volume => volume.id)]
@@ -277,7 +279,7 @@ export function volumeMover(
     async stop() {
       for (const { abort } of jobs.values()) abort.abort()
       await loop.stop()
-      await Promise.all([...jobs.values()].map(async ({ work }) => work))
+      await Promise.allSettled([...jobs.values()].map(async ({ work }) => work))
       jobs.clear()
     },
   }

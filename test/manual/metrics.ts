@@ -6,6 +6,7 @@ import { CertificateKeeper } from '../../daemon/member/certificate-keeper.ts'
 import { dockerMetrics } from '../../daemon/docker/metrics.ts'
 import { processMetrics } from '../../daemon/process-metrics.ts'
 import { serverMetrics } from '../../daemon/rpc/metrics.ts'
+import { unhandledRejections } from '../../daemon/unhandled.ts'
 import { caHandlers } from '../../manager/ca/server.ts'
 import { collectClusterMetrics } from '../../manager/cluster-metrics.ts'
 import { GaugeText } from '../../manager/gauge-text.ts'
@@ -81,6 +82,7 @@ export async function metricRows(): Promise<{ node: MetricRow[]; cluster: Metric
   const leader = Object.entries(LEADER_METRICS).map(([name, metric]) => ({ name, ...metric }))
   const own = new Registry()
   processMetrics(own)
+  unhandledRejections(own)
   const build = rowsOf(own).filter(row => row.name.startsWith('skein_'))
   const cluster = new GaugeText()
   await collectClusterMetrics(cluster, store, new SimClock())

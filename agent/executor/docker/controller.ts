@@ -7,6 +7,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { type Clock, sleep } from '../../../runtime/clock.ts'
+import { detach } from '../../../runtime/detach.ts'
 import { StatusError, hasCode, messageOf, toStatusError } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Log } from '../../../runtime/log.ts'
@@ -234,7 +235,7 @@ export class DockerController implements Controller {
     } catch (error) {
       throw runFailure(containerSpec(this.#task).image, toStatusError(error))
     }
-    void this.#setUp()
+    detach(log, 'post_start hooks', this.#setUp())
     if (this.#task.networks.length === 0) return
     // Do not wait for the flags of the bridge ports. If this fails, the network's next pass sets
     // them.

@@ -1,6 +1,7 @@
 import type { NetworkTable } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
+import { detach } from '../../../runtime/detach.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { Random } from '../../../runtime/random.ts'
@@ -110,7 +111,7 @@ export class DnsServer {
     const { sockets, log, port = 53 } = this.#deps
     const onDead = (): void => {
       log.warn('dns: socket failed, will bind again', { address })
-      void this.#close(address)
+      detach(log, 'closing a DNS socket', this.#close(address))
     }
     return sockets.listen(
       address,

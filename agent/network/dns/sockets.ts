@@ -82,10 +82,12 @@ function listenUdp(
     socket.on('message', (message, { address: source, port: sourcePort }) => {
       // Port 0 cannot receive an answer. Only forged packets come from it.
       if (sourcePort === 0) return
-      void handler(message, source, 'udp').then(reply => {
-        // Ignore errors: a lost datagram makes the client ask again.
-        if (reply !== undefined && bound) socket.send(reply, sourcePort, source, () => undefined)
-      })
+      // Ignore errors: a client that gets no response repeats its query.
+      handler(message, source, 'udp')
+        .then(reply => {
+          if (reply !== undefined && bound) socket.send(reply, sourcePort, source, () => undefined)
+        })
+        .catch(() => undefined)
     })
     socket.bind({ address, port, exclusive: true }, () => {
       bound = true
@@ -112,7 +114,7 @@ function listenTcp(
     const server = createServer(socket => {
       sockets.add(socket)
       socket.on('close', () => sockets.delete(socket))
-      void serveConnection(clock, socket, handler)
+      serveConnection(clock, socket, handler).catch(() => socket.destroy())
     })
     limitConnections(server, pool)
     let bound = false

@@ -122,7 +122,8 @@ export class PortHolder {
     const ipv4Side = [{ address: '127.0.0.1', target: port.published }]
     return {
       connected: client => {
-        if (isIpv6 && !isRelayed(port)) void this.#relay.pass(client, () => ipv4Side, 'plain')
+        if (isIpv6 && !isRelayed(port))
+          this.#relay.pass(client, () => ipv4Side, 'plain').catch(() => client.destroy())
         else this.#accept(port, client)
       },
       bound: socket => {
@@ -134,7 +135,8 @@ export class PortHolder {
   #accept(port: MeshPort, client: Socket): void {
     const find = (): RelayedPort | undefined =>
       this.#relayed.find(each => each.published === port.published && meet(each, port))
-    if (find() !== undefined) void this.#relay.pass(client, () => find()?.backends ?? [])
+    if (find() !== undefined)
+      this.#relay.pass(client, () => find()?.backends ?? []).catch(() => client.destroy())
     // The connection arrived while the packet filter was being repaired.
     else client.resetAndDestroy()
   }

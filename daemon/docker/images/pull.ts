@@ -68,7 +68,7 @@ async function* lines(
       await new Promise<void>(resolve => backend.clock.after(10, resolve))
   }
   for (const node of nodes)
-    void pullOn(backend, call, query, node, tell)
+    pullOn(backend, call, query, node, tell)
       .catch((error: unknown) => void failures.push(onNode(node, toStatusError(error))))
       .finally(() => {
         running -= 1

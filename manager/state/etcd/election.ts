@@ -1,6 +1,7 @@
 // Leader election through one key that holds the leader's name and is attached to its lease. The
 // revision of that write is the term. Every write of a leader is conditional on it, so a deposed
 // leader can write nothing.
+import { detach } from '../../../runtime/detach.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { type Leadership, LeadershipBoard } from '../leadership.ts'
@@ -73,12 +74,12 @@ export class Election {
     })
     // A key with this member's own name on a former lease is replaced without waiting for its
     // expiry.
-    if (!leads && (leader === undefined || leader.id === id)) void this.#campaign(leader)
+    if (!leads && (leader === undefined || leader.id === id)) this.#startCampaign(leader)
   }
 
   /** Takes over from a leader whose process has ended, without waiting for its lease. */
   replace(leader: Leader): void {
-    if (!this.#isOver) void this.#campaign(leader)
+    if (!this.#isOver) this.#startCampaign(leader)
   }
 
   /**
@@ -121,6 +122,10 @@ export class Election {
     this.#spentTerm = this.state.term
     this.#board.announce({ leader: false, term: this.#spentTerm })
     this.#options.lost()
+  }
+
+  #startCampaign(former: Leader | undefined): void {
+    detach(this.#options.log, 'etcd election', this.#campaign(former))
   }
 
   async #campaign(former: Leader | undefined): Promise<void> {

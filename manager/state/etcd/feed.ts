@@ -2,6 +2,7 @@
 // revision. After any end of the watch it starts over, so it never depends on etcd's history.
 import { Backoff } from '../../../runtime/backoff.ts'
 import { type Clock, sleep } from '../../../runtime/clock.ts'
+import { detach } from '../../../runtime/detach.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { Random } from '../../../runtime/random.ts'
@@ -76,7 +77,7 @@ export class Feed {
       if (!hasCode(error, 'Unavailable', 'OutOfRange')) throw error
       this.#failed(error)
     }
-    void this.#follow(next)
+    detach(this.#options.log, 'etcd watch', this.#follow(next))
   }
 
   /** Resolves once everything up to `revision` was read. @throws StatusError DeadlineExceeded */

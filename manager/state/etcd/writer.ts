@@ -88,7 +88,7 @@ export class EtcdWriter implements Proposer {
         },
       }
       this.#queue.push(proposal)
-      if (!this.#running) void this.#run()
+      if (!this.#running) this.#run().catch(reject)
     })
   }
 

@@ -1,5 +1,6 @@
 import type { RaftNode, RaftStatus } from 'raft-ts'
 import { type Clock, sleep } from '../../../runtime/clock.ts'
+import { detach } from '../../../runtime/detach.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { type Leadership, LeadershipBoard } from '../leadership.ts'
@@ -44,7 +45,7 @@ export class LeadershipWatch {
     this.#status = status
     this.#publish()
     if (status.role === 'leader' && this.#currentTerm !== status.term)
-      void this.#confirm(node, status.term)
+      detach(this.#log, 'leadership confirmation', this.#confirm(node, status.term))
   }
 
   /** Announces that this member no longer leads, and ignores later changes. */

@@ -38,7 +38,7 @@ export class SharedWrites {
   add<T>(author: string, write: (tx: Tx) => T): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       this.#waiting.push({ author, write, resolve: value => resolve(value as T), reject })
-      if (!this.#isWriting) void this.#writeAll()
+      if (!this.#isWriting) this.#writeAll().catch(reject)
     })
   }
 

@@ -36,7 +36,11 @@ t.test('every hour, again after a failure, and late after two', async t => {
   const pass = async (ms: number): Promise<void> => {
     for (let at = 0; at < ms; at += STEP_MS) {
       clock.advance(Math.min(STEP_MS, ms - at))
-      for (let turns = 0; turns < 5; turns++) await setImmediate()
+      // The pass that stores a result follows within 100 ms.
+      for (let turns = 0; turns < 5; turns++) {
+        await setImmediate()
+        clock.advance(30)
+      }
     }
   }
   loop.start()

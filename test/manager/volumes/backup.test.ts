@@ -59,6 +59,28 @@ t.test('with --stop, tasks end before the last changes are read, and start again
   t.match(volume?.backup, { runId: '', error: '', stoppedSinceMs: 0, snapshot: 'snapshot-1' })
 })
 
+t.test('a result that the store rejects is stored later, without a second backup', async t => {
+  const { w, disks } = await running(t)
+  const settings = { repository: '/b/db', runId: 'first', askedAtMs: w.clock.now() }
+  await w.store.update(tx => {
+    const [volume] = tx.list('volume')
+    if (volume) tx.update('volume', { ...volume, backup: make(v1.VolumeBackup, settings) })
+  })
+  const update = w.store.update.bind(w.store)
+  let steps = 0
+  disks.onStep = () => {
+    if (++steps === 2)
+      w.store.update = () => Promise.reject(new StatusError('Unavailable', 'no quorum'))
+  }
+  const backup = () => w.store.view(tx => tx.list('volume'))[0]?.backup
+  await w.run(2 * SECOND)
+  t.equal(backup()?.runId, 'first')
+  w.store.update = update
+  await w.run(10 * SECOND)
+  t.same([backup()?.runId, backup()?.snapshot], ['', 'snapshot-1'])
+  t.equal(steps, 2, 'the node began and finished one backup')
+})
+
 t.test('every minute, again after a failure, and late after two', async t => {
   const { w, disks } = await running(t)
   const backup = (): VolumeBackup => {
