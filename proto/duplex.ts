@@ -53,12 +53,18 @@ function grpcDuplex<In, Out>(
   const ending = new EndSignal()
   let backlog = 0
   let closing = false
+  let isPaused = false
 
   const settle = (error: StatusError | undefined): void => {
     closing = true
+    // A call does not finish while it has unread messages, and nobody resumes an ended stream: they
+    // are read and discarded.
+    if (isPaused) call.resume()
     ending.emit(error)
   }
-  call.on('data', (message: In) => inbox.push(message))
+  call.on('data', (message: In) => {
+    if (!(closing && isPaused)) inbox.push(message)
+  })
   call.on('end', () => settle(undefined))
   call.on('cancelled', () => settle(undefined))
   call.on('close', () => settle(undefined))
@@ -76,9 +82,13 @@ function grpcDuplex<In, Out>(
       })
     },
     pause() {
+      if (closing) return
+      isPaused = true
       call.pause()
     },
     resume() {
+      if (closing) return
+      isPaused = false
       call.resume()
     },
     end(error) {

@@ -21,6 +21,7 @@ import { serverMetrics, type MethodMetrics } from './metrics.ts'
 import type { AnyCall } from './peer.ts'
 import { writeInPieces } from './pieces.ts'
 import { requestRoom } from './request-room.ts'
+import { resetIfUnread } from './reset.ts'
 import { answerOf, grpcStatus, headerText } from './status.ts'
 import { widerWindows } from './windows.ts'
 
@@ -215,6 +216,8 @@ function open(
   transport.on('end', () => {
     if (!transport.writableEnded) transport.end()
   })
+  if (run.info.requestStream)
+    stream.onEnd(error => error && resetIfUnread(transport, run.options.clock))
   try {
     start(stream, run.admit(call))
   } catch (thrown) {
