@@ -4,6 +4,7 @@ import type { LogEntry, Task } from '../../proto/index.ts'
 import type { PlainOf } from '../../proto/codec.ts'
 import type { v1 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
+import { onAbort } from '../../runtime/abort.ts'
 import { hasCode, messageOf } from '../../runtime/errors.ts'
 import { taskName } from '../../services/model/task.ts'
 import { OutletQueue } from '../docker/swarm/outlet-queue.ts'
@@ -93,7 +94,7 @@ async function* read(
   caller: Caller,
 ): AsyncGenerator<LogsMessage, void, undefined> {
   const queue = new OutletQueue<LogsMessage>()
-  signal.addEventListener('abort', () => queue.end(), { once: true })
+  onAbort(signal, () => queue.end())
   const all = { ...query, taskIds: [], stdout: true, stderr: true }
   calls.stream('Logs', 'subscribe', { targets, query: all }, queue, caller)
   for await (const message of queue) {

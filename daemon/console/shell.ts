@@ -2,6 +2,7 @@
 // the terminal's bytes; texts of JSON carry its size and the end.
 import type { Writable } from 'node:stream'
 import type { Caller } from '../../proto/service.ts'
+import { onAbort } from '../../runtime/abort.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Answer } from '../docker/answer.ts'
 import { Call } from '../docker/call.ts'
@@ -67,7 +68,7 @@ function connect(
 ): void {
   input.on('error', () => connection.close())
   input.on('drain', () => connection.resume())
-  signal.addEventListener('abort', () => input.destroy(), { once: true })
+  onAbort(signal, () => input.destroy())
   connection.on('message', (data: Buffer, isBinary) => {
     if (isBinary) {
       if (!input.write(data)) connection.pause()

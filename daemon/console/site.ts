@@ -8,6 +8,7 @@ import { ResourcePool } from '../../runtime/resources.ts'
 import { BodyRoom } from '../body-room.ts'
 import { send } from '../docker/answer.ts'
 import { Call } from '../docker/call.ts'
+import { closeSocket } from '../docker/wire/socket-end.ts'
 import { splitVersion } from '../docker/wire/versions.ts'
 import type { PersonCalls, Site } from '../people/site.ts'
 import { bytesFromJson, bytesToJson, callMethod } from './bridge.ts'
@@ -70,7 +71,7 @@ export function consoleSite(deps: ConsoleDeps): Site & { close(): void } {
     upgrade(request, socket, head, caller) {
       const url = urlOf(request)
       if (!Object.hasOwn(SOCKETS, url.pathname))
-        return void socket.end('HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\n')
+        return closeSocket(socket, clock, 'HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\n')
       const serve = SOCKETS[url.pathname as keyof typeof SOCKETS]
       sockets.accept(request, socket, head, client => serve(deps.calls, client, url, caller))
     },

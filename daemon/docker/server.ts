@@ -14,12 +14,13 @@ import type { Clock } from '../../runtime/clock.ts'
 import { logBackgroundFailure } from '../../runtime/detach.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
-import { ResourcePool, limitConnections } from '../../runtime/resources.ts'
+import { type Release, ResourcePool, limitConnections } from '../../runtime/resources.ts'
 import { type Answer, refusal, send } from './answer.ts'
 import { BodyRoom } from '../body-room.ts'
 import { Call, MAX_BODY_BYTES } from './call.ts'
 import { type CountRequest, dockerMetrics } from './metrics.ts'
 import { RawInputs, hasRawInput } from './wire/raw-input.ts'
+import { probeClient } from './wire/socket-end.ts'
 import type { Routing } from './router.ts'
 import type { DockerTls } from './tls.ts'
 import { sendUpgraded, upgradeBody } from './wire/upgrade.ts'
@@ -58,8 +59,14 @@ export const HTTP_OPTIONS = {
 /**
  * Docker's client ends its side of a container's stream at once when it has no input, and still
  * reads the output. Node's HTTP server waits for that by itself, the one with TLS only when told.
+ * TCP keepalive closes the silent streams of a host that has disappeared.
  */
-export const HTTPS_OPTIONS = { ...HTTP_OPTIONS, allowHalfOpen: true } as const
+export const HTTPS_OPTIONS = {
+  ...HTTP_OPTIONS,
+  allowHalfOpen: true,
+  keepAlive: true,
+  keepAliveInitialDelay: 300_000,
+} as const
 
 /**
  * Creates the server without binding it. With `tls` it accepts only clients that show a
@@ -147,6 +154,7 @@ async function serveUpgrade(
   const gone = new AbortController()
   socket.on('close', () => gone.abort())
   socket.on('error', () => gone.abort())
+  probeClient(socket, serving.clock)
   const { signal } = gone
   const asked = { body: upgradeBody(request, socket), isUpgrade: true }
   const answer = await answered(serving, request, signal, asked)
@@ -221,9 +229,10 @@ async function answered(
   const at = url.indexOf('?')
   const path = at < 0 ? url : url.slice(0, at)
   let known = 'other'
-  let release = (): void => undefined
+  // Once per request: authorization may read the body before the route reads it again.
+  let reserved: Promise<Release> | undefined
   const reserve = async (bytes: number): Promise<void> => {
-    release = await bodies.enter(bytes, signal)
+    await (reserved ??= bodies.enter(bytes, signal))
   }
   const answer = async (): Promise<Answer> => {
     const { version, rest } = splitVersion(path)
@@ -241,7 +250,10 @@ async function answered(
     }
     return refusal(thrown)
   })
-  release()
+  reserved?.then(
+    release => release(),
+    () => undefined,
+  )
   count(method, known, given.status)
   return given
 }

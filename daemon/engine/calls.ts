@@ -3,6 +3,7 @@
 import { Readable } from 'node:stream'
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
+import { onAbort } from '../../runtime/abort.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { HostFiles } from '../../runtime/host-files.ts'
@@ -74,9 +75,7 @@ async function askThere(
   stream.on('error', () => undefined)
   const abort = (): void =>
     void stream.destroy(new StatusError('Cancelled', 'the request was cancelled'))
-  signal.addEventListener('abort', abort, { once: true })
-  stream.once('close', () => signal.removeEventListener('abort', abort))
-  if (signal.aborted) abort()
+  stream.once('close', onAbort(signal, abort))
   if (body) body.pipe(stream)
   else if (!upgrade) stream.end(request.body)
   body?.on('error', error => stream.destroy(error))

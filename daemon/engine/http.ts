@@ -1,6 +1,7 @@
 // Sends one request to the engine on this host, and passes its bytes on unread.
 import { Agent, request, type IncomingMessage } from 'node:http'
 import type { Duplex, Readable, Writable } from 'node:stream'
+import { onAbort } from '../../runtime/abort.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Head } from './frames.ts'
 
@@ -97,10 +98,10 @@ export function askEngine(
         ...(body && headers['content-length'] === undefined && { 'transfer-encoding': 'chunked' }),
       },
     })
-    const abort = (): void => void sent.destroy()
-    signal.addEventListener('abort', abort, { once: true })
-    sent.once('close', () => signal.removeEventListener('abort', abort))
-    if (signal.aborted) abort()
+    sent.once(
+      'close',
+      onAbort(signal, () => sent.destroy()),
+    )
     sent.on('error', cause => {
       // The body's stream is not destroyed, because the answer or the error may be sent through it.
       body?.unpipe(sent)
@@ -112,7 +113,10 @@ export function askEngine(
     sent.on('response', response => resolve({ ...headOf(response), output: response }))
     sent.on('upgrade', (response, socket: Duplex, head) => {
       if (head.length > 0) socket.unshift(head)
-      signal.addEventListener('abort', () => socket.destroy(), { once: true })
+      socket.once(
+        'close',
+        onAbort(signal, () => socket.destroy()),
+      )
       resolve({ ...headOf(response), output: socket, input: socket })
     })
     if (!body) {

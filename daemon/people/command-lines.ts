@@ -20,20 +20,26 @@ export interface CommandLineDeps {
   readonly audit: Audit
 }
 
+interface CommandLines {
+  /** Serves a connection whose TLS handshake is complete. */
+  readonly accept: (connection: Duplex) => void
+  /** grpc-js keeps every server in a global list until it is shut down. */
+  readonly close: () => void
+}
+
 /**
  * Serves the skein command line of people on other machines. The server exists from the first
  * connection on.
- * @returns takes a connection whose TLS is done
  */
-export function commandLines(deps: CommandLineDeps): (connection: Duplex) => void {
-  let take: ((connection: Duplex) => void) | undefined
-  return connection => {
-    take ??= started(deps)
-    take(connection)
+export function commandLines(deps: CommandLineDeps): CommandLines {
+  let server: CommandLines | undefined
+  return {
+    accept: connection => (server ??= started(deps)).accept(connection),
+    close: () => server?.close(),
   }
 }
 
-function started(deps: CommandLineDeps): (connection: Duplex) => void {
+function started(deps: CommandLineDeps): CommandLines {
   const server = createRpcServer(deps.clock, deps.registry)
   const add = <K extends Served>(name: K): void => {
     const handlers = delegate(name, () => deps.handlers(name) as HandlersOf<K>)
@@ -41,5 +47,8 @@ function started(deps: CommandLineDeps): (connection: Duplex) => void {
   }
   for (const name of SERVICES) add(name)
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure())
-  return connection => injector.injectConnection(connection)
+  return {
+    accept: connection => injector.injectConnection(connection),
+    close: () => server.forceShutdown(),
+  }
 }

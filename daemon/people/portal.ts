@@ -77,6 +77,7 @@ export function portal(deps: PortalDeps): {
   })
   const site = deps.site?.(calls)
   const people = new PeopleServer({
+    clock,
     identify: (request, via) => identify(request, via, identifying),
     docker,
     http,
@@ -84,7 +85,7 @@ export function portal(deps: PortalDeps): {
     oidc: new Oidc({ config: deps.config, sessions, nowMs: () => clock.now() }),
     site,
   })
-  const command = commandLines({
+  const commands = commandLines({
     identify: call => identifyCall(call, identifying),
     handlers: deps.handlers,
     clock,
@@ -92,7 +93,11 @@ export function portal(deps: PortalDeps): {
     registry,
     audit,
   })
-  return { people, http, command, close: () => site?.close?.() }
+  const close = (): void => {
+    site?.close?.()
+    commands.close()
+  }
+  return { people, http, command: commands.accept, close }
 }
 
 function untilKnown(store: Store, clock: Clock, id: string): Promise<void> {

@@ -1,7 +1,9 @@
 // Identifies the sender of each request, and passes it to the console, the login or the Docker API.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { closeSocket } from '../docker/wire/socket-end.ts'
 import type { Caller, PersonClaim } from '../../proto/service.ts'
+import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, hasCode, httpStatus, toStatusError } from '../../runtime/errors.ts'
 import type { DockerHttp } from '../docker/server.ts'
 import type { DockerForPeople } from './docker.ts'
@@ -12,6 +14,7 @@ import { sendJson } from './session.ts'
 import type { Site } from './site.ts'
 
 export interface PeopleServerDeps {
+  readonly clock: Clock
   readonly identify: (request: IncomingMessage, via: PersonClaim['via']) => Caller | undefined
   readonly docker: DockerForPeople
   readonly http: DockerHttp
@@ -49,7 +52,7 @@ export class PeopleServer {
       if (!site || place !== 'api') throw missing()
       site.upgrade(request, socket, head, caller)
     } catch (thrown) {
-      refuseUpgrade(socket, toStatusError(thrown))
+      closeSocket(socket, this.#deps.clock, rejection(toStatusError(thrown)))
     }
   }
 
@@ -107,7 +110,7 @@ function unknown(): StatusError {
 
 const missing = (): StatusError => new StatusError('NotFound', 'page not found')
 
-function refuseUpgrade(socket: Socket, { code, message }: StatusError): void {
+function rejection({ code, message }: StatusError): string {
   const body = `${JSON.stringify({ message })}\n`
   const head = [
     `HTTP/1.1 ${httpStatus(code)} `,
@@ -115,6 +118,5 @@ function refuseUpgrade(socket: Socket, { code, message }: StatusError): void {
     `Content-Length: ${Buffer.byteLength(body)}`,
     'Connection: close',
   ]
-  socket.on('error', () => undefined)
-  socket.end(`${head.join('\r\n')}\r\n\r\n${body}`)
+  return `${head.join('\r\n')}\r\n\r\n${body}`
 }

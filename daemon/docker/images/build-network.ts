@@ -2,6 +2,7 @@
 // get addresses there, so a container that only waits joins the network, and the build steps share
 // its network namespace.
 import type { Node } from '../../../proto/index.ts'
+import { onAbort } from '../../../runtime/abort.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { imageArchitecture } from '../../../services/model/platform.ts'
@@ -127,7 +128,7 @@ async function asked(
 export function releasing(answer: Answer, { release }: BuildNetwork, signal: AbortSignal): Answer {
   let released: Promise<void> | undefined
   const once = (): Promise<void> => (released ??= release())
-  signal.addEventListener('abort', () => void once().catch(() => undefined), { once: true })
+  onAbort(signal, () => void once().catch(() => undefined))
   if (!('stream' in answer)) return answer
   const { stream } = answer
   async function* until(): AsyncGenerator<Uint8Array, void, undefined> {

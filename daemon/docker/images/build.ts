@@ -1,6 +1,7 @@
 // Builds with BuildKit and with the classic builder run on one node's engine for the whole cluster.
 // Other nodes receive the image when they need it.
 import type { Node } from '../../../proto/index.ts'
+import { onAbort } from '../../../runtime/abort.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import { builderNode } from '../../../services/docker/images/builder.ts'
 import type { Answer } from '../answer.ts'
@@ -38,9 +39,7 @@ export class Builder {
   async forward(call: Call, path: string, query = call.query): Promise<Answer> {
     const node = await this.node()
     this.#count(node.id, 1)
-    const over = (): void => this.#count(node.id, -1)
-    if (call.signal.aborted) over()
-    else call.signal.addEventListener('abort', over, { once: true })
+    onAbort(call.signal, () => this.#count(node.id, -1))
     return forward(this.#backend, call, node, path, query)
   }
 

@@ -1,6 +1,7 @@
 // Logs of services and tasks in Docker's format: one line a frame, so that clients can put the
 // task's name before it.
 import type { LogEntry, Service, Task } from '../../../proto/index.ts'
+import { onAbort } from '../../../runtime/abort.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
 import { logDetails } from '../../../services/docker/log-details.ts'
 import type { Answer } from '../answer.ts'
@@ -41,7 +42,7 @@ function logs(
 ): Answer {
   const query = queryOf(call)
   const outlet = new OutletQueue<LogsMessage>()
-  call.signal.addEventListener('abort', () => outlet.end(), { once: true })
+  onAbort(call.signal, () => outlet.end())
   backend.logs({ ...request, query }, outlet)
   const spec = service?.spec?.task ?? task?.spec
   const isTty = spec?.container?.tty ?? false

@@ -2,14 +2,12 @@
 // with its declared length, then raw bytes.
 import { ServerResponse, type IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
+import { closeSocket } from './socket-end.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { type Answer, send } from '../answer.ts'
 import { MAX_BODY_BYTES } from '../call.ts'
 import { protocolOf } from '../engines/forward.ts'
-
-/** Time limit for the client to close its connection after the container's stream has ended. */
-const LINGER_MS = 5_000
 
 export interface Upgrade {
   readonly socket: Socket
@@ -72,7 +70,7 @@ export async function sendUpgraded(
     response.shouldKeepAlive = false
     response.assignSocket(socket)
     for (const [name, value] of Object.entries(common)) response.setHeader(name, value)
-    response.once('finish', () => socket.end())
+    response.once('finish', () => closeSocket(socket, clock))
     await send(response, answer, signal, clock)
     return
   }
@@ -94,10 +92,7 @@ export async function sendUpgraded(
   }
   socket.unpipe(input)
   input.destroy()
-  socket.end()
-  socket.resume()
-  const cancel = clock.after(LINGER_MS, () => socket.destroy())
-  socket.once('close', cancel)
+  closeSocket(socket, clock)
 }
 
 function untilDrained(socket: Socket): Promise<void> {
