@@ -6,7 +6,6 @@ import { differences } from './differences.ts'
 
 const say = (line: string): boolean => process.stdout.write(`${line}\n`)
 const client = await clientBuild(say)
-if (client === undefined) throw new Error('Docker Compose cannot be fetched')
 const program = join(client.plugins, 'docker-compose')
 
 const counts = { same: 0, different: 0, refused: 0, invalid: 0 }

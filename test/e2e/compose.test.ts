@@ -7,7 +7,7 @@ import { differences } from '../compose/differences.ts'
 import { clientBuild } from '../lab/engine-build.ts'
 
 const client = await clientBuild(line => t.comment(line))
-const program = client && join(client.plugins, 'docker-compose')
+const program = join(client.plugins, 'docker-compose')
 
 const FILES: Readonly<Record<string, string>> = {
   'variables.yml': `
@@ -64,12 +64,8 @@ services:
   'web.env': 'QUOTED=\'a $b\' # c\nSPACED = x\nMANY="a\\nb"\n',
 }
 
-t.test('both read the files alike', { skip: program ? false : 'no Compose' }, async t => {
+t.test('both read the files alike', async t => {
   const dir = t.testdir(FILES)
   for (const name of Object.keys(FILES).filter(each => each.endsWith('.yml')))
-    t.same(
-      await differences(program ?? '', [join(dir, name)]),
-      { verdict: 'same', lines: [] },
-      name,
-    )
+    t.same(await differences(program, [join(dir, name)]), { verdict: 'same', lines: [] }, name)
 })

@@ -37,40 +37,34 @@ t.test(
 )
 
 const root = await debianRoot([...DEPENDS, ...RECOMMENDS], line => t.comment(line))
-if (root === undefined)
-  t.test('on a fresh Debian', { skip: "Debian's archive cannot be reached" }, async () => {})
-else await onFreshDebian(root)
+const lab = await labFor(t, 'install', 1, { liveRestore: false })
+const [h1] = lab.hosts
+if (!h1) throw new Error('the lab has no hosts')
+const host = await DebianHost.on(h1, root, await builtPackages())
 
-async function onFreshDebian(root: string): Promise<void> {
-  const lab = await labFor(t, 'install', 1, { liveRestore: false })
-  const [h1] = lab.hosts
-  if (!h1) throw new Error('the lab has no hosts')
-  const host = await DebianHost.on(h1, root, await builtPackages())
+t.test('apt also installs an engine, rsync and restic', async t => {
+  await host.run('echo \'APT::Install-Recommends "true";\' > /etc/apt/apt.conf.d/zz-default')
+  await host.run(page.typed('apt install ./skein_*.deb'))
+  for (const program of ['dockerd', 'rsync', 'restic'])
+    t.match(await host.run(`command -v ${program}`), program)
+  await host.untilUp()
+})
 
-  t.test('apt also installs an engine, rsync and restic', async t => {
-    await host.run('echo \'APT::Install-Recommends "true";\' > /etc/apt/apt.conf.d/zz-default')
-    await host.run(page.typed('apt install ./skein_*.deb'))
-    for (const program of ['dockerd', 'rsync', 'restic'])
-      t.match(await host.run(`command -v ${program}`), program)
-    await host.untilUp()
-  })
-
-  t.test('with the setting of the page, containers survive their engine', async t => {
-    const setting = (): Promise<string> => h1.docker('info', '--format', '{{.LiveRestoreEnabled}}')
-    t.equal(await setting(), 'false')
-    await host.write('/etc/docker/daemon.json', page.block('json'))
-    await host.run(page.typed('systemctl reload docker'))
-    await until(
-      async () => (await setting()) === 'true',
-      10_000,
-      () => 'the engine ignores it',
-    )
-    const id = await h1.docker('run', '--detach', 'skein/tools:1', 'sleep', '1000')
-    const startedAt = (): Promise<string> =>
-      h1.docker('inspect', '--format', '{{.State.StartedAt}} {{.State.Running}}', id)
-    const before = await startedAt()
-    await h1.stopEngine()
-    await h1.startEngine()
-    t.equal(await startedAt(), before)
-  })
-}
+t.test('with the setting of the page, containers survive their engine', async t => {
+  const setting = (): Promise<string> => h1.docker('info', '--format', '{{.LiveRestoreEnabled}}')
+  t.equal(await setting(), 'false')
+  await host.write('/etc/docker/daemon.json', page.block('json'))
+  await host.run(page.typed('systemctl reload docker'))
+  await until(
+    async () => (await setting()) === 'true',
+    10_000,
+    () => 'the engine ignores it',
+  )
+  const id = await h1.docker('run', '--detach', 'skein/tools:1', 'sleep', '1000')
+  const startedAt = (): Promise<string> =>
+    h1.docker('inspect', '--format', '{{.State.StartedAt}} {{.State.Running}}', id)
+  const before = await startedAt()
+  await h1.stopEngine()
+  await h1.startEngine()
+  t.equal(await startedAt(), before)
+})

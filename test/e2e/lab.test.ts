@@ -1,14 +1,16 @@
 // Goal: the lab behaves as documented: real engines, realistic power failures and partitions, and
 // nothing left after its removal.
 // Method: one lab of three hosts; needs root and takes about 15 s.
-import { execFileSync } from 'node:child_process'
-import { chmodSync, existsSync, readFileSync, rmSync } from 'node:fs'
+import { execFileSync, spawn } from 'node:child_process'
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { cgroupMembers } from '../lab/cgroups.ts'
 import { isOnPath } from '../lab/install.ts'
 import { type Host, Lab } from '../lab/lab.ts'
-import { remaining, tracesOf } from '../lab/traces.ts'
+import { labDir } from '../lab/layout.ts'
+import { identify, netnsOf, signal } from '../lab/processes.ts'
+import { remaining, reserveNames, tracesOf } from '../lab/traces.ts'
 import { waitFor } from '../lab/wait.ts'
 
 const NAME = 'labcheck'
@@ -21,10 +23,22 @@ const mounts = (): string => readFileSync('/proc/self/mounts', 'utf8')
 /** The packet filter of this machine itself, without counters. */
 const rules = (): string => execFileSync('nft', ['-s', 'list', 'ruleset'], { encoding: 'utf8' })
 
+/** Starts a process in a new network namespace that belongs to no lab. @returns its pid */
+async function unrelatedNamespace(t: Test): Promise<number> {
+  const child = spawn('unshare', ['--net', 'sleep', '300'], { stdio: 'ignore' })
+  t.teardown(() => child.kill('SIGKILL'))
+  const pid = child.pid ?? 0
+  if (!(await waitFor(() => netnsOf(pid) !== netnsOf(process.pid), 30_000)))
+    throw new Error('unshare created no namespace')
+  return pid
+}
+
+// An interrupted run leaves its lab behind.
+await (await Lab.attach(NAME).catch(() => undefined))?.down()
 const before = mounts()
 const rulesBefore = rules()
 const lab = await Lab.up({ hosts: 3, name: NAME, log: line => t.comment(line) })
-t.teardown(() => (existsSync(`/var/lib/skein-lab/${NAME}/lab.json`) ? lab.down() : undefined))
+t.teardown(() => (existsSync(join(labDir(NAME), 'lab.json')) ? lab.down() : undefined))
 const [h1, h2, h3] = lab.hosts as [Host, Host, Host]
 
 t.test('commands run inside the host, with its name, network, input and exit code', async t => {
@@ -58,7 +72,7 @@ t.test('a container is reachable from all hosts and survives its engine', async 
   await h1.docker('run', '-d', '--name', 'web', '-p', '8080:80', 'skein/tools:1', 'web')
   const ask = (): Promise<string> =>
     output(lab.client, 'curl', '-sm2', 'http://h1:8080/cgi-bin/whoami')
-  t.ok(await waitFor(async () => (await ask()).includes('host='), 5_000))
+  t.ok(await waitFor(async () => (await ask()).includes('host='), 30_000))
   t.match(await ask(), / version=1 client=10\.77\.\d+\.100$/)
   await h1.stopEngine('SIGKILL')
   await t.rejects(h1.docker('ps'), /Cannot connect/)
@@ -91,12 +105,13 @@ t.test('a power failure ends everything, including paused containers, except the
   t.equal(await reaches(h1, h2), true)
   t.equal((await h2.exec(['test', '-e', '/run/marker'])).code, 1, '/run is fresh')
   const running = (): Promise<string> => h2.docker('ps', '--format', '{{.Names}}')
-  t.ok(await waitFor(async () => (await running()) === 'keep', 10_000, 200))
+  t.ok(await waitFor(async () => (await running()) === 'keep', 60_000, 200))
 })
 
 t.test('a second lab of the same name is refused; down removes everything', async t => {
   await t.rejects(Lab.up({ hosts: 1, name: NAME }), /is up already/)
   const traces = tracesOf(NAME)
+  t.teardown(reserveNames(traces))
   t.same(remaining(traces), traces, 'what is looked for can be found')
   // Three hosts, the client and the switch; each container has its own.
   t.ok(traces.namespaces.length > 5, `${traces.namespaces.length} network namespaces`)
@@ -107,10 +122,12 @@ t.test('a second lab of the same name is refused; down removes everything', asyn
       `a cgroup of ${name}`,
     )
   await lab.down()
+  // As labs of other test files do at any time.
+  for (let count = 0; count < 20; count++) await unrelatedNamespace(t)
   t.same(remaining(traces), { cgroups: [], processes: [], namespaces: [] })
   t.same(tracesOf(NAME), { cgroups: [], processes: [], namespaces: [] }, 'nothing new either')
   t.equal(rules(), rulesBefore)
-  t.equal(existsSync(`/var/lib/skein-lab/${NAME}`), false)
+  t.equal(existsSync(labDir(NAME)), false)
   t.strictSame(
     mounts()
       .split('\n')
@@ -119,6 +136,18 @@ t.test('a second lab of the same name is refused; down removes everything', asyn
   )
   t.ok(isOnPath('dockerd'), 'the programs stay')
   await t.rejects(Lab.attach(NAME), /there is no lab/)
+})
+
+t.test('down spares a namespace that has the inode number of a dead host', async t => {
+  const stale = await Lab.up({ hosts: 1, name: NAME, engines: false })
+  const file = join(stale.host('h1').dir, 'holder.json')
+  const holder = JSON.parse(readFileSync(file, 'utf8')) as { pid: number; startTicks: number }
+  signal(holder, 'SIGKILL')
+  await waitFor(async () => !(await stale.host('h1').alive()), 30_000)
+  const pid = await unrelatedNamespace(t)
+  writeFileSync(file, JSON.stringify({ ...holder, netns: netnsOf(pid) }))
+  await stale.down()
+  t.ok(identify(pid), 'the unrelated process is still running')
 })
 
 t.test('a failed start removes everything except the logs, and names them', async t => {

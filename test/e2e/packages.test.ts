@@ -25,103 +25,97 @@ const TOOLS = page.typed(
 )
 
 const root = await debianRoot([...DEPENDS, ...RECOMMENDS], line => t.comment(line))
-if (root === undefined)
-  t.test('on a fresh Debian', { skip: "Debian's archive cannot be reached" }, async () => {})
-else await onFreshDebian(root)
+const packages = await builtPackages()
+const lab = await labFor(t, 'packages', 3)
+const [h1, h2, h3] = lab.hosts as readonly [Host, Host, Host]
+await renamedPackage(packages, h1.dir, NEWER)
+const next = join(h1.dir, 'next.deb')
 
-async function onFreshDebian(root: string): Promise<void> {
-  const packages = await builtPackages()
-  const lab = await labFor(t, 'packages', 3)
-  const [h1, h2, h3] = lab.hosts as readonly [Host, Host, Host]
-  await renamedPackage(packages, h1.dir, NEWER)
-  const next = join(h1.dir, 'next.deb')
+t.test('the Debian package brings the tools and starts the daemon', async t => {
+  const host = await DebianHost.on(h1, root, packages)
+  t.equal(await host.run('command -v node ip nft conntrack || true'), '', 'the system is fresh')
+  await host.run(page.typed('apt install ./skein_*.deb'))
+  const container = await runsService(t, host)
+  const before = await host.run('skein version | head -4')
+  await host.run('echo "log-level: warn" >> /etc/skein/skein.yml')
+  await host.outside(`cp ${next} ${host.files}/root`)
 
-  t.test('the Debian package brings the tools and starts the daemon', async t => {
-    const host = await DebianHost.on(h1, root, packages)
-    t.equal(await host.run('command -v node ip nft conntrack || true'), '', 'the system is fresh')
-    await host.run(page.typed('apt install ./skein_*.deb'))
-    const container = await runsService(t, host)
-    const before = await host.run('skein version | head -4')
-    await host.run('echo "log-level: warn" >> /etc/skein/skein.yml')
-    await host.outside(`cp ${next} ${host.files}/root`)
+  await host.run('dpkg --unpack next.deb; rm /usr/lib/skein/dist/daemon/chunk-*')
+  await startsAgain(t, host, 'power lost while the files are replaced')
+  t.equal(await host.run('skein version | head -4'), before)
+  await host.run('dpkg -i next.deb')
+  await host.untilUp()
+  t.match(await host.run('skein version'), new RegExp(`Server:?\n Version: +${NEWER}`))
+  t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
+  t.equal(await containerOf(h1), container, 'the container ran on')
 
-    await host.run('dpkg --unpack next.deb; rm /usr/lib/skein/dist/daemon/chunk-*')
-    await startsAgain(t, host, 'power lost while the files are replaced')
-    t.equal(await host.run('skein version | head -4'), before)
-    await host.run('dpkg -i next.deb')
+  await host.run('skein service rm web; skein swarm leave --force')
+  await host.run(page.typed('apt remove skein'))
+  t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
+  await host.run(page.typed('apt purge skein'))
+  t.equal(await host.left(), '')
+})
+
+t.test('the tarball names what is missing, then runs on its own Node', async t => {
+  const host = await DebianHost.on(h2, root, packages)
+  const install = page.typed('tar -xf skein-*.tar.xz && cd skein-*/ && ./install.sh')
+  const refused = await host.run(`${install} || true`)
+  const [command = ''] = /apt install .*?(?=,|$)/m.exec(refused) ?? []
+  await host.run(command)
+  t.match(await host.run(`${install} || true`), /these programs are missing: ip bridge nft/)
+  await host.run(TOOLS)
+  t.match(await host.run('cd skein-*/; ./install.sh --dry-run'), /^\+ mv -T .*\/bin\/skein$/m)
+  t.equal(await host.left(), '', 'a dry run changes nothing')
+  await host.run(install)
+  // Its unit is enabled, so each restart below is one after a loss of power.
+  const container = await runsService(t, host)
+  await host.run('echo "log-level: warn" >> /etc/skein/skein.yml')
+
+  const script = readFileSync(resolve(import.meta.dirname, '../../deploy/package/install.sh'))
+  await host.write('/root/cut.sh', cutShort(script.toString()))
+  await host.run('mv cut.sh skein-*/')
+  for (const last of ['cp -a', 'sync', 'mv -T', 'systemctl daemon-reload']) {
+    await host.run(`LAST="${last}" skein-*/cut.sh || true`)
+    await startsAgain(t, host, `power lost after ${last}`)
+  }
+  await host.run(install)
+  await host.untilUp()
+  t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
+  t.equal(await containerOf(h2), container, 'the container ran on')
+  await host.run('skein service rm web; skein swarm leave --force')
+  await host.run(`cd skein-*/; ${page.typed('./install.sh --uninstall')}`)
+  t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
+  await host.run(`cd skein-*/; ${page.typed('./install.sh --uninstall --purge')}`)
+  t.equal(await host.left(), '')
+})
+
+t.test('the npm package runs on a Node that is there already', async t => {
+  const host = await DebianHost.on(h3, root, packages)
+  await host.addNode()
+  await host.run(TOOLS)
+  await host.run(page.typed('npm install -g ./skein-*.tgz'))
+  await host.run(
+    page.typed('cp "$(npm root -g)"/skein/deploy/systemd/skein.* /etc/systemd/system/'),
+  )
+  await host.run(page.typed('systemctl enable --now skein'))
+  const container = await runsService(t, host)
+  await host.run('npm install -g ./skein-*.tgz; apt install libatomic1')
+  for (const version of NODE_VERSIONS) {
+    const program = nodeProgram(version)
+    await host.outside(`cp --remove-destination ${program} ${host.files}/usr/bin/node`)
+    await host.run('systemctl restart skein')
     await host.untilUp()
-    t.match(await host.run('skein version'), new RegExp(`Server:?\n Version: +${NEWER}`))
-    t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
-    t.equal(await containerOf(h1), container, 'the container ran on')
+    t.match(await host.run('skein version'), `Node.js: ${version}`)
+  }
+  t.equal(await containerOf(h3), container, 'the container ran on')
+  await host.run('skein service rm web; skein swarm leave --force')
+  await host.run(page.typed('systemctl disable --now skein'))
+  await host.run(page.typed('npm uninstall -g skein'))
+  await host.run('rm -r /etc/systemd/system/skein.* /var/lib/skein /run/skein')
+  t.equal(await host.left(), '')
+})
 
-    await host.run('skein service rm web; skein swarm leave --force')
-    await host.run(page.typed('apt remove skein'))
-    t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
-    await host.run(page.typed('apt purge skein'))
-    t.equal(await host.left(), '')
-  })
-
-  t.test('the tarball names what is missing, then runs on its own Node', async t => {
-    const host = await DebianHost.on(h2, root, packages)
-    const install = page.typed('tar -xf skein-*.tar.xz && cd skein-*/ && ./install.sh')
-    const refused = await host.run(`${install} || true`)
-    const [command = ''] = /apt install .*?(?=,|$)/m.exec(refused) ?? []
-    await host.run(command)
-    t.match(await host.run(`${install} || true`), /these programs are missing: ip bridge nft/)
-    await host.run(TOOLS)
-    t.match(await host.run('cd skein-*/; ./install.sh --dry-run'), /^\+ mv -T .*\/bin\/skein$/m)
-    t.equal(await host.left(), '', 'a dry run changes nothing')
-    await host.run(install)
-    // Its unit is enabled, so each restart below is one after a loss of power.
-    const container = await runsService(t, host)
-    await host.run('echo "log-level: warn" >> /etc/skein/skein.yml')
-
-    const script = readFileSync(resolve(import.meta.dirname, '../../deploy/package/install.sh'))
-    await host.write('/root/cut.sh', cutShort(script.toString()))
-    await host.run('mv cut.sh skein-*/')
-    for (const last of ['cp -a', 'sync', 'mv -T', 'systemctl daemon-reload']) {
-      await host.run(`LAST="${last}" skein-*/cut.sh || true`)
-      await startsAgain(t, host, `power lost after ${last}`)
-    }
-    await host.run(install)
-    await host.untilUp()
-    t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
-    t.equal(await containerOf(h2), container, 'the container ran on')
-    await host.run('skein service rm web; skein swarm leave --force')
-    await host.run(`cd skein-*/; ${page.typed('./install.sh --uninstall')}`)
-    t.match(await host.run('cat /etc/skein/skein.yml'), /log-level: warn/)
-    await host.run(`cd skein-*/; ${page.typed('./install.sh --uninstall --purge')}`)
-    t.equal(await host.left(), '')
-  })
-
-  t.test('the npm package runs on a Node that is there already', async t => {
-    const host = await DebianHost.on(h3, root, packages)
-    await host.addNode()
-    await host.run(TOOLS)
-    await host.run(page.typed('npm install -g ./skein-*.tgz'))
-    await host.run(
-      page.typed('cp "$(npm root -g)"/skein/deploy/systemd/skein.* /etc/systemd/system/'),
-    )
-    await host.run(page.typed('systemctl enable --now skein'))
-    const container = await runsService(t, host)
-    await host.run('npm install -g ./skein-*.tgz; apt install libatomic1')
-    for (const version of NODE_VERSIONS) {
-      const program = nodeProgram(version)
-      await host.outside(`cp --remove-destination ${program} ${host.files}/usr/bin/node`)
-      await host.run('systemctl restart skein')
-      await host.untilUp()
-      t.match(await host.run('skein version'), `Node.js: ${version}`)
-    }
-    t.equal(await containerOf(h3), container, 'the container ran on')
-    await host.run('skein service rm web; skein swarm leave --force')
-    await host.run(page.typed('systemctl disable --now skein'))
-    await host.run(page.typed('npm uninstall -g skein'))
-    await host.run('rm -r /etc/systemd/system/skein.* /var/lib/skein /run/skein')
-    t.equal(await host.left(), '')
-  })
-
-  t.test('no command of the page was left out', async t => t.same(page.left(), []))
-}
+t.test('no command of the page was left out', async t => t.same(page.left(), []))
 
 /** Starts a cluster of one node, and a service that answers on a port. @returns its container */
 async function runsService(t: Test, host: DebianHost): Promise<string> {

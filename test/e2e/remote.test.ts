@@ -25,83 +25,74 @@ await ensurePackages(['openssh-server', 'openssh-client'])
 const installing = new ManualPage('docs/install.md')
 const page = new ManualPage('docs/upgrade.md')
 const root = await debianRoot([...DEPENDS, ...RECOMMENDS], line => t.comment(line))
-if (root === undefined)
-  t.test('on a fresh Debian', { skip: "Debian's archive cannot be reached" }, async () => {})
-else await onFreshDebian(root)
+const packages = await builtPackages()
+const lab = await labFor(t, 'remote', 3)
+const [h1, h2, h3] = lab.hosts as readonly [Host, Host, Host]
+const [first, second, third] = (await Promise.all(
+  lab.hosts.map(host => DebianHost.on(host, root, packages)),
+)) as [DebianHost, DebianHost, DebianHost]
+const key = join(h1.dir, 'key')
+await first.outside(`ssh-keygen -q -t ed25519 -N '' -f ${key}`)
+await first.outside(
+  `mkdir -p ${first.files}/root/.ssh; cp ${key} ${first.files}/root/.ssh/id_ed25519`,
+)
+await first.write('/root/.ssh/config', 'StrictHostKeyChecking no\nLogLevel ERROR\n')
+for (const host of [first, second, third]) await host.startSshd(key)
+const container = (): Promise<string> =>
+  h2.docker('ps', '-q', '--no-trunc', '--filter', 'label=io.skein.service.name=web')
 
-async function onFreshDebian(root: string): Promise<void> {
-  const packages = await builtPackages()
-  const lab = await labFor(t, 'remote', 3)
-  const [h1, h2, h3] = lab.hosts as readonly [Host, Host, Host]
-  const [first, second, third] = (await Promise.all(
-    lab.hosts.map(host => DebianHost.on(host, root, packages)),
-  )) as [DebianHost, DebianHost, DebianHost]
-  const key = join(h1.dir, 'key')
-  await first.outside(`ssh-keygen -q -t ed25519 -N '' -f ${key}`)
-  await first.outside(
-    `mkdir -p ${first.files}/root/.ssh; cp ${key} ${first.files}/root/.ssh/id_ed25519`,
-  )
-  await first.write('/root/.ssh/config', 'StrictHostKeyChecking no\nLogLevel ERROR\n')
-  for (const host of [first, second, third]) await host.startSshd(key)
-  const container = (): Promise<string> =>
-    h2.docker('ps', '-q', '--no-trunc', '--filter', 'label=io.skein.service.name=web')
-
-  t.test('the first release is upgraded to this version through the second', async t => {
-    for (const host of [first, second]) {
-      await host.addNode()
-      await host.run(`apt install ${DEPENDS.join(' ')}`)
-      await host.outside(`mkdir ${host.files}/usr/lib/node_modules/skein
+t.test('the first release is upgraded to this version through the second', async t => {
+  for (const host of [first, second]) {
+    await host.addNode()
+    await host.run(`apt install ${DEPENDS.join(' ')}`)
+    await host.outside(`mkdir ${host.files}/usr/lib/node_modules/skein
         tar -xf ${FIRST} -C ${host.files}/usr/lib/node_modules/skein`)
-      await host.run('ln -s ../lib/node_modules/skein/deploy/skein /usr/bin/skein')
-      await host.write('/etc/systemd/system/skein.service', UNIT)
-      await host.run('systemctl enable --now skein')
-      await host.untilUp()
-    }
-    await first.run(`skein swarm init --advertise-addr ${h1.address}`)
-    const token = await first.run('skein swarm join-token -q worker')
-    await second.run(`skein swarm join --token ${token} ${h1.address}:2377`)
-    const place = '--constraint node.hostname==h2 --publish 8080:80'
-    await first.run(`skein service create --name web ${place} skein/tools:1 web`)
-    const before = await container()
+    await host.run('ln -s ../lib/node_modules/skein/deploy/skein /usr/bin/skein')
+    await host.write('/etc/systemd/system/skein.service', UNIT)
+    await host.run('systemctl enable --now skein')
+    await host.untilUp()
+  }
+  await first.run(`skein swarm init --advertise-addr ${h1.address}`)
+  const token = await first.run('skein swarm join-token -q worker')
+  await second.run(`skein swarm join --token ${token} ${h1.address}:2377`)
+  const place = '--constraint node.hostname==h2 --publish 8080:80'
+  await first.run(`skein service create --name web ${place} skein/tools:1 web`)
+  const before = await container()
 
-    await first.run(page.typed('tar -xf skein-*.tar.xz'))
-    const check = page.typed('skein-*/lib/skein/deploy/skein upgrade --check')
-    await t.rejects(first.run(check), /h1 has 0\.1\.0/, 'a minor version cannot be skipped')
-    for (const host of [first, second]) {
-      await host.outside(`cd ${host.files}/usr/lib/node_modules/skein
+  await first.run(page.typed('tar -xf skein-*.tar.xz'))
+  const check = page.typed('skein-*/lib/skein/deploy/skein upgrade --check')
+  await t.rejects(first.run(check), /h1 has 0\.1\.0/, 'a minor version cannot be skipped')
+  for (const host of [first, second]) {
+    await host.outside(`cd ${host.files}/usr/lib/node_modules/skein
         rm -r dist && tar -xf ${SECOND}`)
-      await host.run('systemctl restart skein')
-      await host.untilUp()
-    }
-    await until(
-      async () => /h1 \(leader\): 0\.2\.0.*\n.*h2 \(worker\): 0\.2\.0/.test(await first.run(check)),
-      30_000,
-      () => 'the nodes do not report version 0.2.0',
-    )
-    const checked = await first.run(check)
-    t.match(checked, /opens the state of the cluster \(index \d+\): .*2 nodes, 1 service/)
-    t.match(checked, /1\. h1 \(leader\): 0\.2\.0 → .*\n2\. h2 \(worker\)/)
-    t.match(await first.run(page.typed('skein-*/lib/skein/deploy/skein upgrade')), /All nodes/)
-    t.match(await first.run(check), /All nodes have/)
-    t.equal(await container(), before, 'the container ran on')
-    t.match(
-      await second.run('tr "\\0" " " </proc/$(cat /run/daemon.pid)/cmdline'),
-      /log-level warn/,
-    )
-    t.match(await first.run(page.typed('skein upgrade --finish')), /all features are available/)
-  })
+    await host.run('systemctl restart skein')
+    await host.untilUp()
+  }
+  await until(
+    async () => /h1 \(leader\): 0\.2\.0.*\n.*h2 \(worker\): 0\.2\.0/.test(await first.run(check)),
+    30_000,
+    () => 'the nodes do not report version 0.2.0',
+  )
+  const checked = await first.run(check)
+  t.match(checked, /opens the state of the cluster \(index \d+\): .*2 nodes, 1 service/)
+  t.match(checked, /1\. h1 \(leader\): 0\.2\.0 → .*\n2\. h2 \(worker\)/)
+  t.match(await first.run(page.typed('skein-*/lib/skein/deploy/skein upgrade')), /All nodes/)
+  t.match(await first.run(check), /All nodes have/)
+  t.equal(await container(), before, 'the container ran on')
+  t.match(await second.run('tr "\\0" " " </proc/$(cat /run/daemon.pid)/cmdline'), /log-level warn/)
+  t.match(await first.run(page.typed('skein upgrade --finish')), /all features are available/)
+})
 
-  t.test('a host with the Debian package is added, and all go to the next version', async t => {
-    await third.run('apt install ./skein_*.deb')
-    const add = installing.typed('skein host add root@10.0.0.4').replace('10.0.0.4', h3.address)
-    t.match(await first.run(add), /Node h3 is ready\.$/)
-    await renamedPackage(packages, h1.dir, NEWER)
-    await first.outside(`cp -a ${h1.dir}/next ${h1.dir}/next.deb ${first.files}/root`)
-    const next = 'next/usr/lib/skein/deploy/skein upgrade --package next.deb'
-    t.match(await first.run(next), `All nodes that answer have ${NEWER}`)
-    t.match(await third.run('dpkg-query -W skein'), NEWER)
-    t.match(await third.outside('curl -sf -m 9 http://127.0.0.1:8080/cgi-bin/whoami'), /host=/)
-  })
+t.test('a host with the Debian package is added, and all go to the next version', async t => {
+  await third.run('apt install ./skein_*.deb')
+  const add = installing.typed('skein host add root@10.0.0.4').replace('10.0.0.4', h3.address)
+  t.match(await first.run(add), /Node h3 is ready\.$/)
+  await renamedPackage(packages, h1.dir, NEWER)
+  await first.outside(`cp -a ${h1.dir}/next ${h1.dir}/next.deb ${first.files}/root`)
+  const next = 'next/usr/lib/skein/deploy/skein upgrade --package next.deb'
+  t.match(await first.run(next), `All nodes that answer have ${NEWER}`)
+  t.match(await third.run('dpkg-query -W skein'), NEWER)
+  t.match(await third.outside('curl -sf -m 9 http://127.0.0.1:8080/cgi-bin/whoami'), /host=/)
+})
 
-  t.test('no command of the page was left out', async t => t.same(page.left(), []))
-}
+t.test('no command of the page was left out', async t => t.same(page.left(), []))

@@ -3,14 +3,15 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openSuite, releaseName } from './debian-suite.ts'
+import { messageOf, warn } from './errors.ts'
 import type { RunOptions } from './run.ts'
 
 /** Releases whose WireGuard in user space sends packets one by one. Newer ones send batches. */
 const OLD_RELEASES = ['bookworm']
 
 /**
- * Installs newer packages on an old release.
- * @returns false when backports has none; the release's own packages are then used
+ * Installs newer packages on an old release. The caller holds the install lock.
+ * @returns false when none were installed; the release's own packages are then used
  */
 export async function installBackports(
   names: readonly string[],
@@ -23,7 +24,8 @@ export async function installBackports(
     const aptGet = await openSuite(`${release}-backports`, dir)
     await aptGet(['install', '-y', '--no-install-recommends', ...names], options)
     return true
-  } catch {
+  } catch (error) {
+    warn(`cannot install ${names.join(' ')} from ${release}-backports: ${messageOf(error)}`)
     return false
   } finally {
     rmSync(dir, { recursive: true, force: true })

@@ -4,10 +4,9 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { debianArchive } from './debian-suite.ts'
-import { messageOf } from './errors.ts'
 import { ensurePackages } from './install.ts'
+import { withInstallLock } from './install-lock.ts'
 import { labRoot } from './layout.ts'
-import { withLock } from './lock.ts'
 import { runOk } from './run.ts'
 
 const SUITE = 'bookworm'
@@ -19,49 +18,50 @@ const SETTINGS = [
   '--dpkgopt=force-unsafe-io',
   '--include=openssh-client',
 ]
+/**
+ * Runs mmdebstrap ($@) on a tmpfs ($0), because dpkg syncs every file, and copies the result to the
+ * disk. In a mount namespace of its own, so that labs that start meanwhile inherit no mounts.
+ */
+const BUILD = 'mount -t tmpfs tmpfs "$0/tmpfs"; "$@"; cp -a "$0/tmpfs/root" "$0/root"'
 
 /**
  * @param packages dependencies such as `rsync` or `mawk | gawk` that can be installed there without
  * the network, with what they recommend; they are not installed yet
- * @returns the directory; undefined when Debian's archive cannot be reached, which is logged
+ * @returns the directory
+ * @throws {LabError} with the output of the command that failed
  */
 export async function debianRoot(
   packages: readonly string[],
   log: (line: string) => void,
-): Promise<string | undefined> {
+): Promise<string> {
   const settings = JSON.stringify([SUITE, SETTINGS, packages])
   const key = createHash('sha256').update(settings).digest('hex').slice(0, 12)
   const root = join(labRoot(), 'debian', `${SUITE}-${key}`)
-  mkdirSync(join(root, '..'), { recursive: true })
-  return withLock(
-    `${root}.lock`,
-    async () => {
-      if (existsSync(root)) return root
-      // On a tmpfs, because dpkg waits for the disk at each file.
-      const draft = `${root}.${process.pid}`
-      try {
-        await ensurePackages(['mmdebstrap'], log)
-        log(`installing Debian ${SUITE} to ${root}`)
-        mkdirSync(draft)
-        await runOk(['mount', '-t', 'tmpfs', 'tmpfs', draft])
-        const download = `chroot "$1" apt-get -o APT::Install-Recommends=true satisfy --download-only '${packages.join(', ')}'`
-        const hooks = [`--customize-hook=${download}`, '--skip=cleanup/apt']
-        const target = [SUITE, join(draft, 'root'), await debianArchive()]
-        await runOk(['mmdebstrap', '--variant=minbase', ...SETTINGS, ...hooks, ...target], {
-          timeoutMs: BUILD_TIMEOUT_MS,
-        })
-        await runOk(['cp', '-a', join(draft, 'root'), `${root}.draft`], { timeoutMs: 300_000 })
-        renameSync(`${root}.draft`, root)
-        return root
-      } catch (error) {
-        log(`no Debian ${SUITE} can be installed: ${messageOf(error)}`)
-        return undefined
-      } finally {
-        await runOk(['umount', draft]).catch(() => undefined)
-        rmSync(draft, { recursive: true, force: true })
-        if (existsSync(`${root}.draft`)) rmSync(`${root}.draft`, { recursive: true, force: true })
-      }
-    },
-    BUILD_TIMEOUT_MS,
-  )
+  if (existsSync(root)) return root
+  await ensurePackages(['mmdebstrap'], log)
+  await withInstallLock(async () => {
+    if (existsSync(root)) return
+    log(`installing Debian ${SUITE} to ${root}`)
+    await build(root, packages)
+  })
+  return root
+}
+
+async function build(root: string, packages: readonly string[]): Promise<void> {
+  const draft = `${root}.draft`
+  rmSync(draft, { recursive: true, force: true })
+  mkdirSync(join(draft, 'tmpfs'), { recursive: true })
+  try {
+    const download = `chroot "$1" apt-get -o APT::Install-Recommends=true satisfy --download-only '${packages.join(', ')}'`
+    const hooks = [`--customize-hook=${download}`, '--skip=cleanup/apt']
+    const target = [SUITE, join(draft, 'tmpfs/root'), await debianArchive()]
+    const command = ['mmdebstrap', '--variant=minbase', ...SETTINGS, ...hooks, ...target]
+    await runOk(['unshare', '--mount', 'sh', '-ec', BUILD, draft, ...command], {
+      timeoutMs: BUILD_TIMEOUT_MS,
+      title: `mmdebstrap ${SUITE}`,
+    })
+    renameSync(join(draft, 'root'), root)
+  } finally {
+    rmSync(draft, { recursive: true, force: true })
+  }
 }

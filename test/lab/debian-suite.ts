@@ -1,5 +1,5 @@
 // Installs packages of another Debian suite. Does not change the machine's list of sources.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LabError } from './errors.ts'
 import { type RunOptions, runOk } from './run.ts'
@@ -8,6 +8,8 @@ import { type RunOptions, runOk } from './run.ts'
 export type AptGet = (args: readonly string[], options?: RunOptions) => Promise<string>
 
 const UPDATE_TIMEOUT_MS = 120_000
+/** Waits for installations outside the lab, such as unattended upgrades, and retries downloads. */
+export const APT_OPTIONS = ['-o', 'DPkg::Lock::Timeout=300', '-o', 'Acquire::Retries=3']
 
 /**
  * Downloads the package lists of a suite such as `sid` into `dir`, from the archive that this
@@ -26,9 +28,12 @@ export async function openSuite(suite: string, dir: string): Promise<AptGet> {
     'Dir::Cache::pkgcache=',
     'Dir::Cache::srcpkgcache=',
     'APT::Sandbox::User=root',
+    // By default a failed download of the lists is only a warning.
+    'APT::Update::Error-Mode=any',
   ].flatMap(setting => ['-o', setting])
   const inDir = ['sh', '-c', 'cd "$0" && exec apt-get "$@"', dir]
-  const aptGet: AptGet = (args, options) => runOk([...inDir, ...settings, ...args], options)
+  const aptGet: AptGet = (args, options) =>
+    runOk([...inDir, ...APT_OPTIONS, ...settings, ...args], options)
   await aptGet(['update'], { timeoutMs: UPDATE_TIMEOUT_MS })
   return aptGet
 }
@@ -42,12 +47,21 @@ export function releaseName(): string {
   }
 }
 
+/** Downloads this machine's package lists if it has none, as in a fresh container image. */
+export async function ensurePackageLists(): Promise<void> {
+  const dir = '/var/lib/apt/lists'
+  if (existsSync(dir) && readdirSync(dir).some(file => file.includes('Packages'))) return
+  await runOk(['apt-get', ...APT_OPTIONS, 'update'], { timeoutMs: UPDATE_TIMEOUT_MS })
+}
+
 /** The archive from which this machine's release is installed. */
 export async function debianArchive(): Promise<string> {
+  await ensurePackageLists()
   const listed = await runOk(['apt-get', 'indextargets', '--format', '$(RELEASE) $(REPO_URI)'])
   const rows = listed.split('\n').map(line => line.split(' '))
   const [, address] =
     rows.find(([release, uri]) => release === releaseName() && /\/debian\/?$/.test(uri ?? '')) ?? []
-  if (address === undefined) throw new LabError('this machine has no Debian archive as a source')
+  if (address === undefined)
+    throw new LabError(`apt lists no Debian archive for "${releaseName()}", only:\n${listed}`)
   return address
 }

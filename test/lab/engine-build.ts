@@ -2,7 +2,7 @@
 // unpacked beside the labs and not installed.
 import { join } from 'node:path'
 import { LabError } from './errors.ts'
-import { run } from './run.ts'
+import { runOk } from './run.ts'
 import { unpacked } from './unpacked.ts'
 
 /** An engine of a lab. Stored in lab.json. */
@@ -63,8 +63,9 @@ export function testedEngines(): readonly EngineName[] {
 }
 
 /**
- * Engines for a lab's hosts, in the order of `names`. When a suite cannot be reached and was not
- * unpacked earlier, the machine's own engine is used, and the log says so.
+ * Engines for a lab's hosts, in the order of `names`.
+ *
+ * @throws {LabError} when an engine cannot be downloaded
  */
 export async function engineBuilds(
   names: readonly EngineName[],
@@ -78,10 +79,8 @@ export async function engineBuilds(
 async function engineBuild(name: EngineName, log: (line: string) => void): Promise<EngineBuild> {
   const source = name === 'own' ? undefined : SOURCES[name]
   const root = source && (await unpacked(source.suite, ENGINE_PACKAGES, log))
-  if (name !== 'own' && root === undefined)
-    log(`no engine ${name} is to be had: this machine's own runs`)
   const path = root === undefined ? [] : [join(root, 'usr/sbin'), join(root, 'usr/bin')]
-  const as29 = root !== undefined && source?.as29 === true
+  const as29 = source?.as29 === true
   return {
     version: await versionOf(path),
     path,
@@ -92,12 +91,12 @@ async function engineBuild(name: EngineName, log: (line: string) => void): Promi
 }
 
 /**
- * The newest docker command line; undefined when it cannot be downloaded: the machine's own is then
- * used.
+ * The newest docker command line.
+ *
+ * @throws {LabError} when it cannot be downloaded
  */
-export async function clientBuild(log: (line: string) => void): Promise<ClientBuild | undefined> {
+export async function clientBuild(log: (line: string) => void): Promise<ClientBuild> {
   const root = await unpacked(CLIENT_SUITE, CLIENT_PACKAGES, log)
-  if (root === undefined) return undefined
   return { path: [join(root, 'usr/bin')], plugins: join(root, 'usr/libexec/docker/cli-plugins') }
 }
 
@@ -108,11 +107,8 @@ export function engineTitle({ version, containerdImages }: EngineBuild): string 
 
 async function versionOf(path: readonly string[]): Promise<string> {
   const [dir] = path
-  const { stdout } = await run(
-    [dir === undefined ? 'dockerd' : join(dir, 'dockerd'), '--version'],
-    {
-      env: { PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin` },
-    },
-  )
+  const stdout = await runOk([dir === undefined ? 'dockerd' : join(dir, 'dockerd'), '--version'], {
+    env: { PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin` },
+  })
   return /version (\d+[\d.]*\d)/.exec(stdout)?.[1] ?? 'of unknown version'
 }

@@ -96,7 +96,7 @@ function detached(): { detached: true; stdio: ['ignore', 'pipe', 'pipe'] } {
 }
 
 /** The last recorded holder, running or not. */
-export function lastHolder(host: HostLayout): Holder | undefined {
+function lastHolder(host: HostLayout): Holder | undefined {
   try {
     return JSON.parse(readFileSync(holderFile(host), 'utf8')) as Holder
   } catch {

@@ -149,7 +149,7 @@ export class Host {
     const sw = switchLayout(this.#record)
     const isWired = sw.name !== this.name && holder.holderOf(sw) !== undefined
     if (isWired) await cutCable(sw, this.#layout)
-    await killHostProcesses(this.#layout.cgroup, holder.lastHolder(this.#layout)?.netns)
+    await killHostProcesses(this.#layout.cgroup, holder.holderOf(this.#layout))
     if (isWired) await unplug(sw, this.#layout)
     holder.forgetHolder(this.#layout)
     await removeCgroup(this.#layout.cgroup)

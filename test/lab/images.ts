@@ -16,6 +16,7 @@ import { buffer } from 'node:stream/consumers'
 import tar from 'tar-stream'
 import type { Host } from './host.ts'
 import { labRoot } from './layout.ts'
+import { withLock } from './lock.ts'
 import { type RootfsEntry, rootfs } from './rootfs.ts'
 import { runOk } from './run.ts'
 
@@ -54,12 +55,14 @@ export async function buildImages(log: (line: string) => void): Promise<string> 
   const cache = join(labRoot(), 'cache')
   const file = join(cache, `images-${key}.tar`)
   if (existsSync(file)) return file
-  mkdirSync(cache, { recursive: true })
-  dropOldArchives(cache)
-  const draft = `${file}.${process.pid}`
-  writeFileSync(draft, await packArchive(layer))
-  renameSync(draft, file)
-  log(`built ${IMAGES.map(image => image.tag).join(', ')}`)
+  await withLock(`${cache}.lock`, async () => {
+    if (existsSync(file)) return
+    mkdirSync(cache, { recursive: true })
+    dropOldArchives(cache)
+    writeFileSync(`${file}.draft`, await packArchive(layer))
+    renameSync(`${file}.draft`, file)
+    log(`built ${IMAGES.map(image => image.tag).join(', ')}`)
+  })
   return file
 }
 
@@ -67,7 +70,9 @@ export async function buildImages(log: (line: string) => void): Promise<string> 
 function dropOldArchives(cache: string): void {
   for (const name of readdirSync(cache)) {
     const file = join(cache, name)
-    if (Date.now() - statSync(file).mtimeMs > ARCHIVE_AGE_MS)
+    // Another lab may rename its draft at any time.
+    const stats = statSync(file, { throwIfNoEntry: false })
+    if (stats !== undefined && Date.now() - stats.mtimeMs > ARCHIVE_AGE_MS)
       rmSync(file, { recursive: true, force: true })
   }
 }
@@ -107,9 +112,10 @@ export async function keepImages(host: Host, archive: string): Promise<void> {
     await link(join(host.dir, 'data', part), join(draft, part))
   try {
     renameSync(draft, stored)
-  } catch {
-    // Another host stored its copy first.
+  } catch (error) {
     rmSync(draft, { recursive: true, force: true })
+    // Not an error if another host stored its copy first.
+    if (!existsSync(stored)) throw error
   }
 }
 

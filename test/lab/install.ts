@@ -1,10 +1,12 @@
 // Installs the programs that a lab needs, by Debian package. Does not change installed packages.
-import { accessSync, constants, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { accessSync, constants, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { installBackports } from './backports.ts'
-import { LabError } from './errors.ts'
+import { APT_OPTIONS, ensurePackageLists } from './debian-suite.ts'
+import { LabError, messageOf, warn } from './errors.ts'
 import { hostEnv } from './holder.ts'
-import { runOk } from './run.ts'
+import { withInstallLock } from './install-lock.ts'
+import { run, runOk } from './run.ts'
 
 /**
  * Packages that the lab and most tests use, each with a program that shows whether it is installed.
@@ -71,29 +73,42 @@ export const LAB_PACKAGES = (Object.keys(PROGRAMS) as Package[]).filter(
 
 const INSTALL_TIMEOUT_MS = 15 * 60_000
 const POLICY_FILE = '/usr/sbin/policy-rc.d'
+const POLICY = '#!/bin/sh\n# Written by the Skein lab while it installs packages.\nexit 101\n'
 
 /**
- * Installs missing packages without starting services.
+ * Installs missing packages without starting services. Safe to call from several processes.
  *
- * @throws {LabError} naming the packages when not root or without apt-get
+ * @throws {LabError} with apt's output; or listing the packages when not root or without apt-get
  */
 export async function ensurePackages(
   names: readonly Package[],
   log: (line: string) => void = () => undefined,
 ): Promise<void> {
-  const isRoot = process.getuid?.() === 0
-  const missing = names.filter(name => !isOnPath(PROGRAMS[name]))
-  if (missing.length > 0) {
-    const command = `apt-get install -y --no-install-recommends ${missing.join(' ')}`
-    if (!isRoot || !isOnPath('apt-get')) {
-      throw new LabError(`programs are missing; as root on Debian or Ubuntu, run: ${command}`)
-    }
+  const wanted = await missingPackages(names)
+  if (wanted.length === 0) return
+  const command = `apt-get install -y --no-install-recommends ${wanted.join(' ')}`
+  if (process.getuid?.() !== 0 || !isOnPath('apt-get')) {
+    throw new LabError(`programs are missing; as root on Debian or Ubuntu, run: ${command}`)
+  }
+  await withInstallLock(async () => {
+    // Another process may have installed them while this one was waiting.
+    const missing = await missingPackages(wanted)
+    if (missing.length === 0) return
     log(`installing ${missing.join(' ')}`)
     await install(missing)
-    const still = missing.filter(name => !isOnPath(PROGRAMS[name]))
-    if (still.length > 0) throw new LabError(`still missing after: ${command}`)
-  }
-  if (!isRoot) throw new LabError('the lab makes namespaces and engines; run it as root')
+    const still = await missingPackages(missing)
+    if (still.length > 0) throw new LabError(`${still.join(' ')} still missing after: ${command}`)
+  })
+}
+
+/** Includes packages that are being installed: their programs appear before they are usable. */
+async function missingPackages(names: readonly Package[]): Promise<readonly Package[]> {
+  const absent = names.filter(name => !isOnPath(PROGRAMS[name]))
+  if (names.length === 0 || !isOnPath('dpkg-query')) return absent
+  // Exits with 1 for packages that dpkg does not know, such as programs installed by other means.
+  const { stdout } = await run(['dpkg-query', '-Wf', '${Package} ${db:Status-Status}\n', ...names])
+  const unfinished = [...stdout.matchAll(/^(\S+) (?:unpacked|half-\w+)$/gm)].map(([, name]) => name)
+  return names.filter(name => absent.includes(name) || unfinished.includes(name))
 }
 
 /** Whether the program is on the PATH of commands in a host. */
@@ -115,14 +130,15 @@ async function install(names: readonly Package[]): Promise<void> {
     const hasNewer = newer.length > 0 && (await installBackports(newer, options))
     const rest = hasNewer ? names.filter(name => !newer.includes(name)) : names
     if (rest.length === 0) return
-    const command = ['apt-get', 'install', '-y', '--no-install-recommends', ...rest]
-    if (!hasPackageLists()) await runOk(['apt-get', 'update'], options)
+    const aptGet = ['apt-get', ...APT_OPTIONS]
+    const command = [...aptGet, 'install', '-y', '--no-install-recommends', ...rest]
+    await ensurePackageLists()
     try {
       await runOk(command, options)
-    } catch {
-      // The archive deletes old versions, so the package lists may be outdated. Update them and
-      // repeat.
-      await runOk(['apt-get', 'update'], options)
+    } catch (error) {
+      // The archive deletes old versions, so the package lists may be outdated.
+      warn(`updating the package lists and retrying after: ${messageOf(error)}`)
+      await runOk([...aptGet, 'update'], options)
       await runOk(command, options)
     }
   })
@@ -130,18 +146,14 @@ async function install(names: readonly Package[]): Promise<void> {
 
 /** Prevents packages from starting their daemons. Keeps an existing policy. */
 async function withoutServices(work: () => Promise<void>): Promise<void> {
-  const mine = !existsSync(POLICY_FILE)
-  if (mine) writeFileSync(POLICY_FILE, '#!/bin/sh\nexit 101\n', { mode: 0o755 })
+  // An interrupted installation may have left the lab's own policy behind.
+  const mine = !existsSync(POLICY_FILE) || readFileSync(POLICY_FILE, 'utf8') === POLICY
+  if (mine) writeFileSync(POLICY_FILE, POLICY, { mode: 0o755 })
   try {
     await work()
   } finally {
     if (mine) rmSync(POLICY_FILE, { force: true })
   }
-}
-
-function hasPackageLists(): boolean {
-  const dir = '/var/lib/apt/lists'
-  return existsSync(dir) && readdirSync(dir).some(file => file.includes('Packages'))
 }
 
 function isExecutable(file: string): boolean {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pickStorageDriver } from './engine.ts'
 import { type EngineName, clientBuild, engineBuilds } from './engine-build.ts'
-import { LabError, messageOf } from './errors.ts'
+import { LabError, messageOf, warn } from './errors.ts'
 import { Host, type HostStatus } from './host.ts'
 import { forgetHolder, powerOn } from './holder.ts'
 import { buildImages, keepImages, loadImages, plantImages } from './images.ts'
@@ -75,6 +75,8 @@ export class Lab {
     const log = options.log ?? (() => undefined)
     layout.checkRequest(name, options.hosts)
     await ensurePackages(LAB_PACKAGES, log)
+    if (process.getuid?.() !== 0)
+      throw new LabError('the lab makes namespaces and engines; run it as root')
     return withLock(lockFile(name), async () => {
       if (existsSync(layout.recordFile(name))) {
         throw new LabError(
@@ -87,7 +89,7 @@ export class Lab {
         return lab
       } catch (error) {
         const logs = lab.#keepLogs()
-        await lab.#erase().catch((after: unknown) => log(messageOf(after)))
+        await lab.#erase().catch((after: unknown) => warn(messageOf(after)))
         if (logs.length === 0) throw error
         throw new LabError(`${messageOf(error)}\nwhole logs: ${logs.join(' ')}`, { cause: error })
       }
@@ -101,6 +103,8 @@ export class Lab {
       return new Lab(record)
     } catch (error) {
       const cause = { cause: error }
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+        throw new LabError(`cannot read ${layout.recordFile(name)}: ${messageOf(error)}`, cause)
       throw new LabError(
         `there is no lab ${name}; make one: npm run lab -- up 3 --name ${name}`,
         cause,

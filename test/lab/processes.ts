@@ -1,6 +1,6 @@
 // Finds and ends the processes of a host. Pids are used together with the start time, because the
 // kernel reuses them.
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { cgroupMembers, thawCgroup } from './cgroups.ts'
 import { LabError } from './errors.ts'
 import { waitFor } from './wait.ts'
@@ -37,6 +37,32 @@ export function netnsOf(pid: number): string | undefined {
   }
 }
 
+/**
+ * An open network namespace. The kernel gives the inode number of a destroyed namespace to the next
+ * one that anybody creates, so `net:[inode]` identifies a namespace only while it is kept open.
+ */
+export interface OpenNamespace {
+  /** `net:[inode]` */
+  readonly name: string
+  close(): void
+}
+
+/** Opens the network namespace of a process; undefined when the process has exited. */
+export function openNetns(id: ProcessId): OpenNamespace | undefined {
+  let fd: number
+  try {
+    fd = openSync(`/proc/${id.pid}/ns/net`, 'r')
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ENOENT' || !isRunning(id)) return undefined
+    throw error
+  }
+  if (isRunning(id))
+    return { name: readlinkSync(`/proc/self/fd/${fd}`), close: () => closeSync(fd) }
+  closeSync(fd)
+  return undefined
+}
+
 /** Sends a signal unless the process has already ended. */
 export function signal(id: ProcessId, name: NodeJS.Signals): void {
   if (!isRunning(id)) return
@@ -68,9 +94,22 @@ export function hostProcesses(cgroup: string, netns: string | undefined): readon
 /**
  * Kills every process of a host and waits until all have ended.
  *
+ * @param holder the process that owns the host's namespaces; ignored when it has exited
  * @throws {LabError} naming the processes that still run 15 s after SIGKILL
  */
-export async function killHostProcesses(cgroup: string, netns: string | undefined): Promise<void> {
+export async function killHostProcesses(
+  cgroup: string,
+  holder: ProcessId | undefined,
+): Promise<void> {
+  const netns = holder && openNetns(holder)
+  try {
+    await killAll(cgroup, netns?.name)
+  } finally {
+    netns?.close()
+  }
+}
+
+async function killAll(cgroup: string, netns: string | undefined): Promise<void> {
   const gone = await waitFor(() => {
     const left = hostProcesses(cgroup, netns)
     for (const id of left) signal(id, 'SIGKILL')

@@ -42,9 +42,9 @@ export function run(argv: readonly string[], options: RunOptions = {}): Promise<
     const stdout: Buffer[] = []
     const stderr: Buffer[] = []
     let size = 0
-    let failure: LabError | undefined
+    let failure: string | undefined
     const giveUp = (reason: string): void => {
-      failure ??= new LabError(`${options.title ?? argv.join(' ')}: ${reason}`)
+      failure ??= `${options.title ?? argv.join(' ')}: ${reason}`
       endSession(child.pid)
     }
     const timer = setTimeout(() => giveUp(`not finished after ${timeoutMs} ms; stopped`), timeoutMs)
@@ -64,12 +64,13 @@ export function run(argv: readonly string[], options: RunOptions = {}): Promise<
     })
     child.on('close', (code, signal) => {
       clearTimeout(timer)
-      if (failure !== undefined) return reject(failure)
-      resolve({
+      const result = {
         code: code ?? 128 + (signal === null ? 0 : constants.signals[signal]),
         stdout: Buffer.concat(stdout).toString(),
         stderr: Buffer.concat(stderr).toString(),
-      })
+      }
+      if (failure === undefined) resolve(result)
+      else reject(new LabError(`${failure}\n${lastOutput(result)}`.trimEnd()))
     })
   })
 }
@@ -77,13 +78,18 @@ export function run(argv: readonly string[], options: RunOptions = {}): Promise<
 /**
  * Runs a command that is expected to succeed and returns its standard output.
  *
- * @throws {LabError} with the command's standard error when the exit code is not 0
+ * @throws {LabError} with the end of the command's output when the exit code is not 0
  */
 export async function runOk(argv: readonly string[], options: RunOptions = {}): Promise<string> {
   const result = await run(argv, options)
   if (result.code === 0) return result.stdout
-  const said = (result.stderr.trim() || result.stdout.trim()).slice(-4000)
-  throw new LabError(`${argv.join(' ')} ended with ${result.code}: ${said}`)
+  const title = options.title ?? argv.join(' ')
+  throw new LabError(`${title} ended with ${result.code}: ${lastOutput(result)}`)
+}
+
+/** The end of both streams: apt and dpkg print the cause on one and the summary on the other. */
+function lastOutput({ stdout, stderr }: Pick<RunResult, 'stdout' | 'stderr'>): string {
+  return [stderr.trim().slice(-4000), stdout.trim().slice(-2000)].filter(Boolean).join('\n')
 }
 
 function endSession(pid: number | undefined): void {

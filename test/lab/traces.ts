@@ -2,7 +2,7 @@
 // removal.
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { type ProcessId, identify, isRunning, netnsOf } from './processes.ts'
+import { type ProcessId, identify, isRunning, netnsOf, openNetns } from './processes.ts'
 
 const CGROUPS = '/sys/fs/cgroup'
 /** Maximum depth at which a lab creates cgroups. */
@@ -29,6 +29,19 @@ export function tracesOf(lab: string): Traces {
   }
 }
 
+/**
+ * Keeps the namespaces of the traces open, so that no namespace of another lab gets one of their
+ * names. Call it before the lab is removed; `remaining` ignores these references.
+ *
+ * @returns a function that closes them
+ */
+export function reserveNames({ processes }: Traces): () => void {
+  const open = processes.flatMap(id => openNetns(id) ?? [])
+  return () => {
+    for (const namespace of open) namespace.close()
+  }
+}
+
 /** The traces that still exist. */
 export function remaining({ cgroups, processes, namespaces }: Traces): Traces {
   const held = heldNamespaces()
@@ -39,10 +52,11 @@ export function remaining({ cgroups, processes, namespaces }: Traces): Traces {
   }
 }
 
-/** Network namespaces that exist: a process is in them, has them open, or sees them mounted. */
+/** Network namespaces that another process is in, has open, or sees mounted. */
 function heldNamespaces(): ReadonlySet<string> {
   const held = new Set<string>()
   for (const pid of readdirSync('/proc').filter(name => /^\d+$/.test(name))) {
+    if (Number(pid) === process.pid) continue
     held.add(netnsOf(Number(pid)) ?? '')
     for (const fd of quietly(() => readdirSync(`/proc/${pid}/fd`)))
       for (const target of quietly(() => [readlinkSync(`/proc/${pid}/fd/${fd}`)])) held.add(target)

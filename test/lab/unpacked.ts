@@ -1,42 +1,42 @@
 // Packages of other Debian suites, unpacked beside the labs and not installed.
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  utimesSync,
-} from 'node:fs'
+import { existsSync, readdirSync, renameSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { openSuite } from './debian-suite.ts'
-import { messageOf } from './errors.ts'
+import { LabError, messageOf, warn } from './errors.ts'
+import { withInstallLock } from './install-lock.ts'
 import { labRoot } from './layout.ts'
-import { withLock } from './lock.ts'
 import { runOk } from './run.ts'
 
 /** Age after which unpacked packages are replaced by newer ones of the suite. */
 const FRESH_MS = 24 * 3_600_000
 const DOWNLOAD_TIMEOUT_MS = 10 * 60_000
 
-/** Directory with a suite's newest packages, unpacked; undefined when there are none. */
+/**
+ * Directory with a suite's newest packages, unpacked. When an update fails, the older ones are used.
+ *
+ * @throws {LabError} with apt's output when the first download fails
+ */
 export async function unpacked(
   suite: string,
   packages: readonly string[],
   log: (line: string) => void,
-): Promise<string | undefined> {
+): Promise<string> {
   const dir = join(labRoot(), 'engines', `${suite}-${packages[0]}`)
-  mkdirSync(dir, { recursive: true })
-  return withLock(`${dir}.lock`, async () => {
-    const root = join(dir, 'root')
-    if (existsSync(root) && Date.now() - statSync(root).mtimeMs < FRESH_MS) return root
+  const root = join(dir, 'root')
+  const isFresh = (): boolean =>
+    Date.now() - (statSync(root, { throwIfNoEntry: false })?.mtimeMs ?? 0) < FRESH_MS
+  if (isFresh()) return root
+  await withInstallLock(async () => {
+    if (isFresh()) return
     try {
       await unpack(suite, packages, dir, log)
     } catch (error) {
-      log(`${packages.join(', ')} of Debian ${suite} cannot be fetched: ${messageOf(error)}`)
+      const message = `cannot download ${packages.join(', ')} of Debian ${suite}: ${messageOf(error)}`
+      if (!existsSync(root)) throw new LabError(message, { cause: error })
+      warn(`${message}\nusing the earlier download`)
     }
-    return existsSync(root) ? root : undefined
   })
+  return root
 }
 
 /**

@@ -1,7 +1,8 @@
 // Packages of this build, made once for all test files.
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { withLock } from '../lab/lock.ts'
+import { ensurePackageLists } from '../lab/debian-suite.ts'
+import { withInstallLock } from '../lab/install-lock.ts'
 import { runOk } from '../lab/run.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
@@ -14,20 +15,19 @@ export async function builtPackages(): Promise<string> {
     'find dist deploy package.json -type f | sort | xargs sha1sum | sha1sum | cut -c 1-12'
   const key = (await runOk(['sh', '-ec', `cd ${ROOT}; ${sums}`])).trim()
   const dir = join(above, key)
-  mkdirSync(above, { recursive: true })
-  return withLock(
-    `${above}.lock`,
-    async () => {
-      if (existsSync(dir)) return dir
-      for (const old of readdirSync(above)) rmSync(join(above, old), { recursive: true })
-      const draft = `${dir}.draft`
-      const npm = ['npm', '--prefix', ROOT, 'run', '--silent', 'package', '--']
-      await runOk([...npm, '--built', '--fast', '--out', draft], { timeoutMs: LIMIT_MS })
-      renameSync(draft, dir)
-      return dir
-    },
-    LIMIT_MS,
-  )
+  if (existsSync(dir)) return dir
+  // The image is made of Debian packages, which apt downloads.
+  await withInstallLock(async () => {
+    if (existsSync(dir)) return
+    await ensurePackageLists()
+    rmSync(above, { recursive: true, force: true })
+    mkdirSync(above, { recursive: true })
+    const draft = `${dir}.draft`
+    const npm = ['npm', '--prefix', ROOT, 'run', '--silent', 'package', '--']
+    await runOk([...npm, '--built', '--fast', '--out', draft], { timeoutMs: LIMIT_MS })
+    renameSync(draft, dir)
+  })
+  return dir
 }
 
 /**

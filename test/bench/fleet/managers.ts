@@ -130,7 +130,6 @@ export class FleetManagers {
 /** Starts an etcd member on each host. @returns the environment of the managers */
 async function startEtcd(lab: Lab, log: (line: string) => void): Promise<Record<string, string>> {
   const root = await unpacked(ETCD_SUITE, ['etcd-server'], log)
-  if (root === undefined) throw new Error(`etcd of Debian ${ETCD_SUITE} cannot be fetched`)
   const etcd = join(root, 'usr/bin/etcd')
   log((await runOk([etcd, '--version'])).split('\n')[0] ?? '')
   const url = (host: Host, port: number): string => `http://${host.address}:${port}`
