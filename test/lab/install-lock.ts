@@ -1,5 +1,5 @@
 // Serializes everything that runs apt, dpkg or mmdebstrap across processes. apt exits with an error
-// when another apt holds its lock, and `apt-get update` replaces the lists that other commands read.
+// when another apt holds its lock, and `apt-get update` replaces the lists that others read.
 import { join } from 'node:path'
 import { labRoot } from './layout.ts'
 import { withLock } from './lock.ts'

@@ -12,7 +12,7 @@ const FRESH_MS = 24 * 3_600_000
 const DOWNLOAD_TIMEOUT_MS = 10 * 60_000
 
 /**
- * Directory with a suite's newest packages, unpacked. When an update fails, the older ones are used.
+ * Directory with a suite's newest packages, unpacked. If an update fails, the older ones are used.
  *
  * @throws {LabError} with apt's output when the first download fails
  */

@@ -1,0 +1,105 @@
+// Bundles each job into one program, which starts in a third of the time that loading hundreds of
+// TypeScript modules takes. Packages are not bundled; import.meta keeps the path of the source.
+import { readFile } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { build, type Plugin } from 'esbuild'
+import type { Job } from './plan.ts'
+import { ROOT } from './tiers.ts'
+
+const PRELOAD = 'test/support/preload.ts'
+
+/**
+ * Writes the programs to `dir`, which must be below the repository's root to find the packages.
+ *
+ * @returns Node's arguments for each job
+ */
+export async function bundleJobs(
+  jobs: readonly Job[],
+  dir: string,
+): Promise<ReadonlyMap<Job, readonly string[]>> {
+  await build({
+    absWorkingDir: ROOT,
+    entryPoints: [
+      { in: PRELOAD, out: 'preload' },
+      ...jobs.map(({ files }, at) => ({
+        in: files.length > 1 ? `job:${at}` : resolve(ROOT, files[0] ?? ''),
+        out: String(at),
+      })),
+    ],
+    outdir: dir,
+    outExtension: { '.js': '.mjs' },
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    sourcemap: true,
+    conditions: ['development'],
+    plugins: [filesAsSubtests(jobs), sourceLocations, externalPackages],
+    logLevel: 'warning',
+  })
+  const flags = ['--enable-source-maps', `--import=${join(dir, 'preload.mjs')}`]
+  return new Map(jobs.map((job, at) => [job, [...flags, join(dir, `${at}.mjs`)]]))
+}
+
+/**
+ * Creates the entry point of a job with several files. Each file is loaded inside a subtest, which
+ * replaces the `t` that the file imports from tap.
+ */
+function filesAsSubtests(jobs: readonly Job[]): Plugin {
+  const grouped = jobs.flatMap(({ files }) => (files.length > 1 ? files : []))
+  const importers = new Set(grouped.map(file => resolve(ROOT, file)))
+  return {
+    name: 'files as subtests',
+    setup(plugin) {
+      plugin.onResolve({ filter: /^job:/ }, ({ path }) => ({
+        path: path.slice('job:'.length),
+        namespace: 'job',
+      }))
+      plugin.onLoad({ filter: /./, namespace: 'job' }, ({ path }) => {
+        const { files, timeoutMs } = jobs[Number(path)] as Job
+        const subtests = files.map(
+          file => `root.test(${JSON.stringify(file)}, { timeout: ${timeoutMs} }, async t => {
+            globalThis.testOfFile = t
+            await import(${JSON.stringify(resolve(ROOT, file))})
+          })`,
+        )
+        const contents = ["import root from 'tap'", 'root.setTimeout(0)', ...subtests].join('\n')
+        return { contents, loader: 'js', resolveDir: ROOT }
+      })
+      plugin.onResolve({ filter: /^tap$/ }, ({ importer }) =>
+        importers.has(importer) ? { path: importer, namespace: 'subtest' } : undefined,
+      )
+      plugin.onLoad({ filter: /./, namespace: 'subtest' }, () => ({
+        contents: 'export default globalThis.testOfFile',
+      }))
+    },
+  }
+}
+
+/** Replaces `import.meta` with the location of the source. */
+const sourceLocations: Plugin = {
+  name: 'source locations',
+  setup(plugin) {
+    plugin.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+      const source = await readFile(path, 'utf8')
+      const contents = source
+        .replaceAll('import.meta.dirname', JSON.stringify(dirname(path)))
+        .replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path).href))
+      return { contents, loader: 'ts' }
+    })
+  },
+}
+
+/** Node loads the packages. The workspace's own package is bundled like any other source. */
+const externalPackages: Plugin = {
+  name: 'external packages',
+  setup(plugin) {
+    plugin.onResolve({ filter: /^[^./]/ }, ({ path, kind }) =>
+      kind === 'entry-point' || path === 'raft-ts' || path.startsWith('raft-ts/')
+        ? undefined
+        : { path, external: true },
+    )
+  },
+}

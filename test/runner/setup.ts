@@ -1,0 +1,82 @@
+// Builds and installs what the selected files need before the first of them starts, so that no
+// installation counts against a test's time limit or changes the machine under a running test.
+import { execFileSync } from 'node:child_process'
+import { readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
+import { debianRoot } from '../lab/debian-root.ts'
+import { clientBuild, engineBuilds, testedEngines } from '../lab/engine-build.ts'
+import { buildImages } from '../lab/images.ts'
+import { ensurePackages, LAB_PACKAGES, type Package } from '../lab/install.ts'
+import { builtPackages } from '../support/packages.ts'
+import { isE2e, ROOT, tierOf } from './tiers.ts'
+
+const BUILD_TIMEOUT_MS = 600_000
+/** Inputs of `npm run build`. */
+const SOURCES = 'agent cli daemon deploy manager packages proto runtime services web'.split(' ')
+
+/** Packages by the start of a test file's path. */
+const PACKAGES: Readonly<Record<string, readonly Package[]>> = {
+  'test/agent/network/': ['nftables'],
+  'test/agent/volumes/': ['rsync'],
+  'test/deploy/monitoring.': ['prometheus'],
+  'test/manager/state/etcd/': ['etcd-server'],
+  'test/web/screens.': ['chromium'],
+  'test/e2e/': [...LAB_PACKAGES, 'restic', 'rsync'],
+}
+/** Further packages of the end-to-end tests in the slow tier. */
+const SLOW_PACKAGES: readonly Package[] = [
+  'chromium',
+  'docker-registry',
+  'etcd-server',
+  'faketime',
+  'openssh-client',
+  'openssh-server',
+  'prometheus-alertmanager',
+]
+const USES_DEBIAN_ROOT = /^test\/e2e\/(install|packages|remote)\./
+const USES_BUILT_PACKAGES = /^test\/e2e\/(image|install|packages|remote)\./
+
+/** Runs a script of package.json on this terminal. @throws when it fails */
+export function runScript(name: string): void {
+  execFileSync('npm', ['run', '--silent', name], {
+    cwd: ROOT,
+    stdio: 'inherit',
+    timeout: BUILD_TIMEOUT_MS,
+  })
+}
+
+/** Whether dist/ is newer than its sources. Rebuilding it would disturb labs that are running. */
+export function isBuildCurrent(): boolean {
+  const changedMs = (path: string): number =>
+    statSync(join(ROOT, path), { throwIfNoEntry: false })?.mtimeMs ?? 0
+  // The build writes this file last.
+  const builtMs = changedMs('dist/package.json')
+  const sources = SOURCES.flatMap(dir =>
+    readdirSync(join(ROOT, dir), { recursive: true, encoding: 'utf8' })
+      .filter(file => !/(^|\/)(gen|dist|test|node_modules|\.tap)(\/|$)/.test(file))
+      .map(file => join(dir, file)),
+  )
+  return [...sources, 'package.json'].every(file => changedMs(file) <= builtMs)
+}
+
+/** @throws {LabError} with the output of the installation that failed */
+export async function installFor(
+  files: readonly string[],
+  log: (line: string) => void,
+): Promise<void> {
+  const e2e = files.filter(isE2e)
+  const packages = Object.entries(PACKAGES).flatMap(([start, names]) =>
+    files.some(file => file.startsWith(start)) ? names : [],
+  )
+  if (e2e.some(file => tierOf(file) === 'slow')) packages.push(...SLOW_PACKAGES)
+  await ensurePackages([...new Set(packages)], log)
+  if (e2e.length === 0) return
+  // Some files run a mix of engines, whichever is tested.
+  await engineBuilds([...testedEngines(), '20', '28'], log)
+  await clientBuild(log)
+  if (e2e.some(file => USES_DEBIAN_ROOT.test(file)))
+    await debianRoot([...DEPENDS, ...RECOMMENDS], log)
+  if (e2e.some(file => USES_BUILT_PACKAGES.test(file))) await builtPackages()
+  await buildImages(log)
+}

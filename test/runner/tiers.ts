@@ -1,0 +1,70 @@
+// Assigns every test file to exactly one tier. @see docs/guides/testing.md
+import { readdirSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+
+export const ROOT = resolve(import.meta.dirname, '../..')
+
+export type Tier = 'unit' | 'main' | 'slow'
+
+/** The end-to-end scenarios of `npm test`. All other files below test/e2e are in the slow tier. */
+export const MAIN_SCENARIOS: readonly string[] = [
+  'test/e2e/backup.test.ts',
+  'test/e2e/docker/cli.test.ts',
+  'test/e2e/failure.test.ts',
+  'test/e2e/lab.test.ts',
+  'test/e2e/membership.test.ts',
+  'test/e2e/network.test.ts',
+  'test/e2e/service.test.ts',
+  'test/e2e/trust.test.ts',
+]
+
+export function isE2e(file: string): boolean {
+  return file.startsWith('test/e2e/')
+}
+
+/** Whether the file runs seeds under virtual time. */
+export function isSimulation(file: string): boolean {
+  return /(^|\/)test\/(sim|planted)\//.test(file)
+}
+
+/** @param file path relative to the repository's root */
+export function tierOf(file: string): Tier {
+  if (/(\.slow|\/planted)\.test\.ts$/.test(file)) return 'slow'
+  if (isE2e(file)) return MAIN_SCENARIOS.includes(file) ? 'main' : 'slow'
+  return isSimulation(file) ? 'main' : 'unit'
+}
+
+/** All test files of the repository and its packages, sorted. */
+export function findTestFiles(): readonly string[] {
+  const packages = readdirSync(join(ROOT, 'packages')).map(name => `packages/${name}/test`)
+  return ['test', ...packages]
+    .flatMap(dir =>
+      readdirSync(join(ROOT, dir), { recursive: true, encoding: 'utf8' })
+        .filter(file => file.endsWith('.test.ts'))
+        .map(file => `${dir}/${file}`),
+    )
+    .toSorted()
+}
+
+/**
+ * Selects the files of a run. A directory selects its files in `tiers`; a file is selected
+ * regardless of its tier.
+ *
+ * @param filters paths relative to the repository's root; none selects all files in `tiers`
+ * @throws {Error} when a filter selects nothing
+ */
+export function selectFiles(
+  files: readonly string[],
+  tiers: readonly Tier[],
+  filters: readonly string[],
+): readonly string[] {
+  const inTiers = files.filter(file => tiers.includes(tierOf(file)))
+  if (filters.length === 0) return inTiers
+  const selected = filters.flatMap(filter => {
+    if (files.includes(filter)) return [filter]
+    const below = inTiers.filter(file => filter === '' || file.startsWith(`${filter}/`))
+    if (below.length > 0) return below
+    throw new Error(`${filter} is not a test file or a directory with ${tiers.join(' or ')} tests`)
+  })
+  return files.filter(file => selected.includes(file))
+}
