@@ -17,7 +17,7 @@ import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import type { ServiceName } from '../../../proto/handlers.ts'
 import { parsePersonToken } from '../../../proto/person-token.ts'
-import type { Caller, HandlersOf } from '../../../proto/service.ts'
+import type { Caller, HandlersOf, Outlet } from '../../../proto/service.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
@@ -163,12 +163,32 @@ export async function peopleAt(
     const spec = make(v1.RoleSpec, { annotations: { name }, rights, stacks })
     await access.createRole({ spec }, ROOT)
   }
-  /** A call of the console by the owner of a token. */
-  const call = (token: string, service: ServiceName, method: string, request: unknown) => {
+  const callerOf = (token: string): Caller => {
     const { id: credentialId = '' } = parsePersonToken(token) ?? {}
     const person = { credentialId, name: 'x', via: 'console' } as const
-    const caller: Caller = { nodeId: 'm1', role: 'person', address: '127.0.0.1:1', person }
-    return calls!.unary(service, method, request, caller)
+    return { nodeId: 'm1', role: 'person', address: '127.0.0.1:1', person }
   }
-  return { store, control, access, ask, asked, noted, call, tokenOf, roleOf, port }
+  /** A call of the console by the owner of a token. */
+  const call = (token: string, service: ServiceName, method: string, request: unknown) =>
+    calls!.unary(service, method, request, callerOf(token))
+  /** Opens a stream and closes it again. Rejects when the stream is denied. */
+  const openStream = async (
+    token: string,
+    service: ServiceName,
+    method: string,
+    request: unknown,
+  ) => {
+    const listeners: (() => void)[] = []
+    let failure: unknown
+    const outlet: Outlet<unknown> = {
+      backlog: 0,
+      send: () => undefined,
+      end: error => void (failure ??= error),
+      onEnd: listener => void listeners.push(() => listener(undefined)),
+    }
+    calls!.stream(service, method, request, outlet, callerOf(token))
+    for (const listener of listeners) listener()
+    if (failure !== undefined) throw failure
+  }
+  return { store, control, access, ask, asked, noted, call, openStream, tokenOf, roleOf, port }
 }

@@ -1,0 +1,137 @@
+// The permission that each method and route requires, written out from docs/access.md. This file
+// must not import the tables that it checks.
+
+export const PERMISSIONS = [
+  'view',
+  'logs',
+  'deploy',
+  'exec',
+  'secrets',
+  'host',
+  'images',
+  'nodes',
+  'join',
+  'cluster',
+  'people',
+] as const
+export type Permission = (typeof PERMISSIONS)[number]
+
+/** `anyone`: every user who has logged in. `nobody`: no user, regardless of role. */
+export type Requirement = Permission | 'anyone' | 'nobody'
+
+export const ROLES: Readonly<Record<string, readonly Permission[]>> = {
+  viewer: ['view', 'logs'],
+  deployer: ['view', 'logs', 'deploy'],
+  operator: ['view', 'logs', 'deploy', 'exec', 'secrets', 'images', 'nodes'],
+  admin: PERMISSIONS,
+}
+
+/** Inverts lists whose entries are separated by commas or lines. */
+function byEntry(lists: Partial<Record<Requirement, string>>): ReadonlyMap<string, Requirement> {
+  const requirements = new Map<string, Requirement>()
+  for (const [requirement, list] of Object.entries(lists))
+    for (const entry of list.trim().split(/\s*[,\n]\s*/)) {
+      if (requirements.has(entry)) throw new Error(`${entry} is listed twice`)
+      requirements.set(entry, requirement as Requirement)
+    }
+  return requirements
+}
+
+export const METHOD_ACCESS = byEntry({
+  anyone: 'Access.whoAmI, CA.getRootCertificate, Health.check',
+  view: `
+    Local.info, Control.getCluster, Control.getManagerStatus, Control.getNode, Control.listNodes
+    Control.getService, Control.listServices, Control.listRevisions
+    Control.getTask, Control.listTasks, Control.explainTask, Control.getUsage
+    Control.getNetwork, Control.listNetworks, Control.explainName, Control.explainPath
+    Control.getSecret, Control.listSecrets, Control.getConfig, Control.listConfigs
+    Control.listStacks, Control.listStackRevisions, Control.listVolumes
+    Control.getContainer, Control.listContainers, Control.listEvents, Control.watch`,
+  logs: 'Logs.subscribe',
+  deploy: `
+    Control.createService, Control.updateService, Control.removeService, Control.runJob
+    Control.decideRollout, Control.pauseUpdate, Control.pinRevision
+    Control.deployStack, Control.rollBackStack, Control.pinStackRevision, Control.removeStack
+    Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
+    Control.connectContainer, Control.disconnectContainer
+    Control.createNetwork, Control.addSubnets, Control.removeNetwork
+    Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
+    Control.cancelVolumeMove, Control.backupVolume, Control.listVolumeBackups
+    Control.createSecret, Control.updateSecret, Control.removeSecret
+    Control.createConfig, Control.updateConfig, Control.removeConfig`,
+  host: 'Control.restoreVolume',
+  nodes: 'Control.updateNode, Control.rebalance, Control.checkNetworks',
+  join: 'Control.getJoinTokens, Control.getUnlockKey',
+  cluster:
+    'Control.updateCluster, Control.backupCluster, Control.finishUpgrade, Control.removeNode',
+  people: `
+    Access.listUsers, Access.createUser, Access.updateUser, Access.removeUser
+    Access.listRoles, Access.createRole, Access.removeRole
+    Access.listCredentials, Access.createCredential, Access.removeCredential, Access.listAudit`,
+  nobody: `
+    Access.openSession, Access.noteUse, CA.issueCertificate, Control.leaveCluster
+    Dispatcher.session, Dispatcher.image, Dispatcher.stream, Engines.call
+    Local.init, Local.join, Local.leave, Local.unlock, Local.backup, Local.restore, Local.recover
+    Raft.join, Raft.leave, Raft.messages`,
+})
+
+/** The Docker API. `*` stands for the methods that have no route of their own. */
+export const ROUTE_ACCESS = byEntry({
+  anyone: 'GET /_ping, HEAD /_ping, GET /version',
+  view: `
+    GET /info, GET /events, GET /system/df, GET /nodes, GET /nodes/{id}
+    GET /services, GET /services/{id}, GET /tasks, GET /tasks/{id}
+    GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}
+    GET /networks, GET /networks/{id}, GET /volumes, GET /volumes/{id+}
+    GET /containers/json, GET /containers/{id+}/json, GET /containers/{id+}/changes
+    GET /containers/{id+}/stats, POST /containers/{id+}/wait
+    GET /images/json, GET /images/{id+}/json, GET /images/{id+}/history
+    GET /plugins, GET /plugins/{id+}/json`,
+  logs: 'GET /services/{id}/logs, GET /tasks/{id}/logs, GET /containers/{id+}/logs',
+  deploy: `
+    POST /services/create, POST /services/{id}/update, DELETE /services/{id}
+    POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id}
+    POST /configs/create, POST /configs/{id}/update, DELETE /configs/{id}
+    POST /networks/create, POST /networks/prune, DELETE /networks/{id}
+    POST /networks/{id}/connect, POST /networks/{id}/disconnect
+    POST /networks/bridge/connect, POST /networks/bridge/disconnect
+    POST /networks/none/connect, POST /networks/none/disconnect, POST /networks/host/disconnect
+    POST /volumes/create, POST /volumes/prune, DELETE /volumes/{id+}
+    POST /containers/create, POST /containers/prune, DELETE /containers/{id+}
+    POST /containers/{id+}/start, POST /containers/{id+}/stop, POST /containers/{id+}/restart
+    POST /containers/{id+}/kill, POST /containers/{id+}/pause, POST /containers/{id+}/unpause
+    POST /containers/{id+}/rename, POST /containers/{id+}/update
+    POST /auth, POST /images/create, GET /images/search, GET /distribution/{id+}/json`,
+  exec: `
+    POST /containers/{id+}/exec, POST /exec/{id}/start, POST /exec/{id}/resize, GET /exec/{id}/json
+    POST /containers/{id+}/attach, POST /containers/{id+}/resize, GET /containers/{id+}/top
+    GET /containers/{id+}/archive, HEAD /containers/{id+}/archive, PUT /containers/{id+}/archive
+    GET /containers/{id+}/export`,
+  host: 'POST /networks/host/connect',
+  images: `
+    POST /build, POST /build/cancel, POST /build/prune, POST /session, POST /grpc, POST /commit
+    POST /images/load, GET /images/get, GET /images/{id+}/get
+    POST /images/{id+}/push, POST /_skein/images/{id+}/push, POST /images/{id+}/tag
+    DELETE /images/{id+}, POST /images/prune`,
+  nodes: 'POST /nodes/{id}/update',
+  join: 'GET /swarm, GET /swarm/unlockkey',
+  cluster: 'POST /swarm/update, DELETE /nodes/{id}',
+  nobody: `
+    POST /swarm/init, POST /swarm/join, POST /swarm/leave, POST /swarm/unlock
+    * /containers/{rest+}, * /exec/{rest+}, * /images/{rest+}, * /volumes/{rest+}
+    * /plugins/{rest+}, * /checkpoints/{rest+}`,
+})
+
+/** The console. The routes that forward calls are listed with the call that the test sends. */
+export const CONSOLE_ACCESS = byEntry({
+  anyone: 'GET /, GET /assets/…',
+  view: `
+    GET /api/stream, GET /api/day, GET /api/drain/…, GET /api/history/…, GET /api/stack/…
+    GET /api/docker/…`,
+  logs: 'GET /api/logs, WS /api/logs',
+  deploy: 'POST /api/stack',
+  exec: 'WS /api/shell',
+  images: 'POST /api/docker/…, DELETE /api/docker/…',
+  nodes: 'GET /api/networks/check',
+  join: 'POST /api/call/…',
+})
