@@ -94,7 +94,7 @@ t.test('--mount', async t => {
 })
 
 t.test('--network, --address, --secret', async t => {
-  t.match(parseNetwork('front'), { target: 'front', aliases: [] })
+  t.match(parseNetwork('front'), { target: 'front', aliases: { length: 0 } })
   t.match(parseNetwork('name=front,alias=a,alias=b,ip=10.0.1.5,driver-opt=k=v'), {
     target: 'front',
     aliases: ['a', 'b'],
@@ -221,19 +221,13 @@ t.test('arguments of commands', async t => {
   t.equal(parseTime('--since', '1.5', 0), 1_500)
   t.equal(parseTime('--since', '2026-01-02T00:00:00Z', 0), Date.UTC(2026, 0, 2))
   refused(t, () => parseTime('--since', 'noon', 0), /invalid duration/)
-  t.match(
-    networkSpec('n', {
-      driver: 'overlay',
-      subnet: ['10.1.0.0/16'],
-      opt: ['encrypted', 'mtu=1400'],
-    }),
-    {
-      encrypted: true,
-      mtu: 1400,
-      driverOptions: {},
-      ipam: [{ subnet: '10.1.0.0/16', gateway: '' }],
-    },
-  )
+  const overlay = networkSpec('n', {
+    driver: 'overlay',
+    subnet: ['10.1.0.0/16'],
+    opt: ['encrypted', 'mtu=1400'],
+  })
+  t.match(overlay, { encrypted: true, mtu: 1400, ipam: [{ subnet: '10.1.0.0/16', gateway: '' }] })
+  t.same(overlay.driverOptions, {})
   t.match(networkSpec('n', { driver: 'overlay', opt: ['encrypted=false'] }), {
     encrypted: false,
     driverOptions: { encrypted: 'false' },

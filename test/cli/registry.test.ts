@@ -106,7 +106,7 @@ t.test('authentication: anonymous tokens, passwords, refresh tokens, and basic',
   const basic = `Basic ${Buffer.from('me:pw').toString('base64')}`
   for (const credentials of [{}, { username: 'me', password: 'pw' }, { identitytoken: 'R' }])
     t.match((await resolve(`${host}/a:1`, credentials)).image, /@sha256:/)
-  t.match((await resolve(`${host}/basic:1`, { username: 'me', password: 'pw' })).platforms, [])
+  t.strictSame((await resolve(`${host}/basic:1`, { username: 'me', password: 'pw' })).platforms, [])
   t.match(seen, [
     'GET ?service=reg&scope=repository%3Aa%3Apull - ',
     `GET ?service=reg&scope=repository%3Aa%3Apull ${basic} `,

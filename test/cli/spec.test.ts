@@ -336,8 +336,8 @@ t.test('update changes only the named fields', async t => {
         image: 'img:2',
         args: ['serve', '--fast'],
         env: ['B=3'],
-        secrets: [],
-        mounts: [],
+        secrets: { length: 0 },
+        mounts: { length: 0 },
       },
       placement: { constraints: ['node.role==manager'] },
       networks: [{ target: 'netback' }],
@@ -371,7 +371,7 @@ t.test('capabilities, health checks and switches can be undone', async t => {
     ),
   )
   t.match(update(service, '--cap-drop', 'NET_ADMIN').task?.container, {
-    capAdd: [],
+    capAdd: { length: 0 },
     capDrop: ['CAP_CHOWN', 'CAP_NET_ADMIN'],
   })
   t.same(update(service, '--cap-add', 'RESET').task?.container?.capAdd, [])

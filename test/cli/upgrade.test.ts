@@ -64,7 +64,7 @@ t.test('what is in the way is named', async t => {
   t.same(cluster([node('w1', '1.2.9'), node('w2', '1.4.0')]), { faults: [], notes: [] })
   t.match(cluster([node('w1', '1.1.0')]).faults, [/^w1 has 1\.1\.0: .*install those between/])
   t.match(cluster([node('w1', '0.3.0')]).faults, [/^w1 has 0\.3\.0/])
-  t.match(cluster([node('w1', '1.1.0', DOWN)]), { faults: [], notes: [/^w1 is down/] })
+  t.match(cluster([node('w1', '1.1.0', DOWN)]), { faults: { length: 0 }, notes: [/^w1 is down/] })
   t.match(cluster([], groupOf(500, 20, undefined)), {
     faults: [/^manager m2 is 480 log entries behind/, /^manager m3 does not answer: timeout/],
     notes: [/^nothing can be changed while/],

@@ -112,8 +112,8 @@ t.test('revisions tell what changed, and what going back would change', async t 
   })
   const answer = await fetch(`${base}/api/history/service/web`)
   t.match(await answer.json(), [
-    { number: 2, author: 'm1', changes: ['image: web:1 → web:2'], back: [] },
-    { number: 1, author: 'ann', changes: [], back: ['image: web:2 → web:1'] },
+    { number: 2, author: 'm1', changes: ['image: web:1 → web:2'], back: { length: 0 } },
+    { number: 1, author: 'ann', changes: { length: 0 }, back: ['image: web:2 → web:1'] },
   ])
   t.equal((await fetch(`${base}/api/history/nothing/web`)).status, 404)
   t.equal((await fetch(`${base}/api/history/service/none`)).status, 404)

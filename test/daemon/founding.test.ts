@@ -30,7 +30,7 @@ t.test('defaults: 90 days, five old tasks, the allocator’s own pools', async t
       annotations: { name: 'default' },
       taskHistoryLimit: 5,
       certificateValidityMs: 90 * DAY_MS,
-      defaultAddressPools: [],
+      defaultAddressPools: { length: 0 },
       defaultSubnetSize: 0,
       autolock: false,
     },

@@ -17,7 +17,7 @@ t.test(
     for (let i = 0; i < 50; i++) await c.during(leader.propose(bytes(`entry ${i}`)), 10)
     t.ok(leader.status().snapshotIndex >= 40 && leader.status().firstIndex > 30)
     const joiner = await c.open(9)
-    t.match(joiner.status(), { role: 'learner', members: [] })
+    t.match(joiner.status(), { role: 'learner', members: { length: 0 } })
     await c.during(leader.addMember({ id: 9, address: 'host-9', learner: true }), 100)
     await c.during(leader.promoteMember(9), 1500)
     await c.pass(200)
@@ -68,7 +68,10 @@ t.test('several changes at once', async t => {
     t.strictSame(leader.status().members, [host(1), host(2), host(4)])
     t.equal(leader.status().joint, undefined)
     await c.pass(200)
-    t.match(c.nodes.get(4)?.status(), { role: 'follower', members: [{}, {}, { id: 4 }] })
+    t.match(c.nodes.get(4)?.status(), {
+      role: 'follower',
+      members: [{ id: 1 }, { id: 2 }, { id: 4 }],
+    })
     await c.during(leader.propose(bytes('on')), 100)
     t.strictSame(c.machines.get(4)?.texts, ['on'])
   })

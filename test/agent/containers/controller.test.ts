@@ -305,12 +305,13 @@ t.test('engines that accept several networks in create receive all of them there
       },
     },
   }
+  const created = endpointsOf(asked, true) as unknown as typeof asked
+  t.strictSame(created.NetworkingConfig.EndpointsConfig.bridge, {})
   t.match(
-    endpointsOf(asked, true),
+    created,
     {
       NetworkingConfig: {
         EndpointsConfig: {
-          bridge: {},
           '0.ingress': { MacAddress: 'i', GwPriority: 6 },
           redis: {
             MacAddress: '02:00:00:00:00:07',

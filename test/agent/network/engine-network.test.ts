@@ -81,7 +81,8 @@ t.test('an outdated network is replaced when unused, and reported when in use', 
     message: /^network n5: .* its network n5 has MTU 1450 instead of 1400 and is in use/,
   })
   engine.inUse.clear()
-  t.match(await ensure(engine, wider), { made: 1, failures: new Map() })
+  const retried = await ensure(engine, wider)
+  t.strictSame([retried.made, retried.failures], [1, new Map()])
   t.notOk(engine.networks.has(id))
 })
 

@@ -17,7 +17,7 @@ t.test('the table is loaded once, and again after a change of it or the plan', a
   const firewall = new Firewall(kernel)
   t.match(await firewall.apply(tableOf(1)), {
     changed: ['table', 'docker-user', 'docker-user'],
-    problems: [],
+    problems: { length: 0 },
   })
   t.match(kernel.table, '10.1.0.0/24')
   t.strictSame((await firewall.apply(tableOf(1))).changed, [])

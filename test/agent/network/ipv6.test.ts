@@ -36,7 +36,10 @@ t.test('a container gets both addresses', async t => {
   t.match(second, { EnableIPv6: false, IPAM: { Config: [{ Subnet: '10.6.0.0/24' }] } })
   t.equal(second?.IPAM?.Config?.length, 1)
   t.equal(w.kernel.neighbours.get('ovb1005 fd00:77::3'), '02:42:0a:05:00:03')
-  t.match(w.kernel.addresses.get('ovb1005'), [{}, { local: 'fd00:77::1', prefixlen: 64 }])
+  t.match(w.kernel.addresses.get('ovb1005'), [
+    { local: /^10\.5\.0\./ },
+    { local: 'fd00:77::1', prefixlen: 64 },
+  ])
   t.equal(w.kernel.sysctls.get('net.ipv6.conf.ovb1005.disable_ipv6'), '0')
   t.equal(w.kernel.sysctls.get('net.ipv6.conf.ovb1006.disable_ipv6'), '1', 'left alone')
   t.strictSame(w.networks.applied().problems, [])

@@ -276,7 +276,7 @@ t.test(
     const onIngress = task('a', ['network-7', '10.7.0.2'])
     t.match(await w.during(100, w.networks.prepare(onIngress, 5_000)), {
       attachments: [{ engineNetwork: '0.n7', address: '10.7.0.2' }],
-      dns: [],
+      dns: { length: 0 },
       resolvConf: undefined,
     })
     w.networks.update(aState([], 3))

@@ -185,7 +185,8 @@ t.test('the engines’ own networks have the containers of all nodes', async t =
     IPAM: { Config: [{ Gateway: '172.17.0.1' }] },
     Containers: { a: { Name: 'a' }, b: { Name: 'b' } },
   })
-  t.match((await api.ask('GET', '/networks/host')).json, { Id: 'host', Containers: {} })
+  const host = (await api.ask('GET', '/networks/host')).json as { Id: string; Containers: object }
+  t.strictSame([host.Id, host.Containers], ['host', {}])
 })
 
 t.test('an engine that refuses a list does not hide the others', async t => {

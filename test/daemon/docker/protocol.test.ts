@@ -107,7 +107,9 @@ t.test(
       Spec: { Mode: { Replicated: { Replicas: 2 } } },
     })
     const whole = (await ask('GET', '/services/py?insertDefaults=True')).json
-    t.match(whole, { Spec: { TaskTemplate: { Resources: {}, ContainerSpec: { DNSConfig: {} } } } })
+    t.match(whole, {
+      Spec: { TaskTemplate: { Resources: Object, ContainerSpec: { DNSConfig: Object } } },
+    })
     const { Version, Spec } = whole as { Version: { Index: number }; Spec: object }
     t.equal((await ask('POST', `/services/py/update?version=${Version.Index}`, Spec)).status, 200)
     t.match((await ask('GET', '/services/py')).json, { Version }, 'which changes nothing')

@@ -57,7 +57,9 @@ t.test('an old client can read the answers of an engine that refuses its version
   t.match((await api.ask('GET', '/v1.41/images/json')).json, [
     { RepoTags: ['<none>:<none>'], VirtualSize: 5 },
   ])
-  t.match((await api.ask('GET', '/v1.41/images/app/json')).json, { ContainerConfig: { Env: [] } })
+  t.match((await api.ask('GET', '/v1.41/images/app/json')).json, {
+    ContainerConfig: { Env: { length: 0 } },
+  })
   t.ok(
     paths.every(path => path.startsWith('/v1.44/')),
     paths.join(),

@@ -209,7 +209,7 @@ t.test('a call to a replaced leader that does not answer is given up', async t =
     one.leadership.move(false, undefined)
     one.leadership.move(false, three.address)
     if (method === 'issue') await t.rejects(answer, { code: 'Aborted', message: /not known/ })
-    else t.match(await answer, {}, 'a read is asked of the new one')
+    else await t.resolves(answer, 'a read is asked of the new one')
   }
   t.equal(three.calls.length, 1)
 })

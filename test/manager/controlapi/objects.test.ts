@@ -316,7 +316,7 @@ t.test('managers report their Raft state', async t => {
   t.match(await control.getManagerStatus({ all: false }, caller), {
     ...status,
     facts: own,
-    managers: [],
+    managers: { length: 0 },
   })
   t.same(asked, [], 'a manager that is asked by another asks nobody itself')
   const { managers } = await control.getManagerStatus({ all: true }, caller)

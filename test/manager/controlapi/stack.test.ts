@@ -365,7 +365,7 @@ t.test('a stack that is deployed again during its removal stays', async t => {
   t.same(names(b, 'config'), ['shop_conf'])
   t.match(
     b.store.view(tx => tx.list('stack')),
-    [{ removing: false, leaving: [] }],
+    [{ removing: false, leaving: { length: 0 } }],
   )
 })
 

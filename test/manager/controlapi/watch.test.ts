@@ -30,7 +30,7 @@ t.test('changes arrive a transaction at a time, after a first empty message', as
   const { control, store } = await bench()
   const out = outlet()
   control.watch(request, out, caller)
-  t.match(out.messages, [{ version: store.version, events: [] }])
+  t.match(out.messages, [{ version: store.version, events: { length: 0 } }])
   await store.update(tx => {
     tx.create('task', aTask('t1'))
     tx.create('task', aTask('t2'))
@@ -84,7 +84,7 @@ t.test('a watch continues from a version, or reports that it cannot', async t =>
   const out = outlet()
   control.watch({ ...request, fromVersion: from }, out, caller)
   t.match(out.messages, [
-    { version: from, events: [] },
+    { version: from, events: { length: 0 } },
     { events: [{ task: { id: 't1' } }] },
     { version: store.version, events: [{ task: { id: 't2' } }] },
   ])

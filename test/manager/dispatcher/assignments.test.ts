@@ -157,8 +157,8 @@ t.test('agents with the same table share one encoding of its change', async t =>
   )
   t.equal(one?.tables[0], other?.tables[0])
   t.match(one && assignmentsOf(one), {
-    networks: [],
-    frames: [],
+    networks: { length: 0 },
+    frames: { length: 0 },
     patches: [{ networkId: 'net1', added: [{ taskId: 't2' }] }],
   })
 })

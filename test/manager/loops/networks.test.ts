@@ -75,7 +75,7 @@ t.test('tasks get addresses, nodes gateways, agents tables with names', async t 
   t.match(network, {
     vni: 4097,
     subnet: '10.0.0.0/24',
-    gateways: [{ address: /10\.0\.0\.25[34]/ }, {}],
+    gateways: [{ address: '10.0.0.253' }, { address: '10.0.0.252' }],
   })
   const table = tablesAt(w.agent('n1')).networks.get('network-back')
   t.same(

@@ -19,7 +19,7 @@ t.test('a drained node: the new task runs and is known before the old one stops'
     const service = aService('web', { update: { order } })
     const old = aTask(service, { nodeId: 'n4' })
     const plan = decide(service, [old], NODES)
-    t.match(plan, { created: [{ desiredState: TaskState.RUNNING }], updated: [] })
+    t.match(plan, { created: [{ desiredState: TaskState.RUNNING }], updated: { length: 0 } })
     const up = plan.created.map(task => ({
       ...task,
       nodeId: 'n1',
@@ -98,7 +98,10 @@ t.test('a drained node: what only one task may have is let go first', async t =>
     const back = aTask(service, { nodeId: 'n4' })
     const waits = aTask(service, { nodeId: '', status: { state: TaskState.PENDING } })
     const plan = decide(service, [back, waits], NODES)
-    t.match(plan, { created: [], updated: [{ id: back.id, desiredState: TaskState.SHUTDOWN }] })
+    t.match(plan, {
+      created: { length: 0 },
+      updated: [{ id: back.id, desiredState: TaskState.SHUTDOWN }],
+    })
   }
   const shared = aTaskSpec({
     container: {

@@ -140,7 +140,7 @@ t.test('tasks of a removed service leave in the same order', async t => {
     { desiredState: TaskState.REMOVE, leaving: { waitMs: 700, withdrawnAtMs: 0 } },
     { desiredState: TaskState.REMOVE, leaving: null },
   ])
-  t.match(reap(input).remove, [{ leaving: { waitMs: DRAIN_WAIT_MS } }, {}])
+  t.match(reap(input).remove, [{ leaving: { waitMs: DRAIN_WAIT_MS } }, { leaving: null }])
 })
 
 t.test('its status names what it waits for, and afterwards anything unusual', async t => {

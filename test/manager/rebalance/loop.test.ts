@@ -55,8 +55,16 @@ t.test('asked once, as many move as may; asked again, the rest', async t => {
   const planned = w.store.view(tx => planMoves(tx, { services: [service], maxMoves: 0, nowMs: 0 }))
   t.equal(planned.moves.length, 2)
   t.same(moving(w), [], 'a plan begins nothing')
-  t.match(await begin(w, service, 1), { begun: 1, moves: [{ toNodeId: 'n3' }], underWay: [] })
-  t.match(await begin(w, service, 1), { begun: 0, moves: [], underWay: [{ toNodeId: 'n3' }] })
+  t.match(await begin(w, service, 1), {
+    begun: 1,
+    moves: [{ toNodeId: 'n3' }],
+    underWay: { length: 0 },
+  })
+  t.match(await begin(w, service, 1), {
+    begun: 0,
+    moves: { length: 0 },
+    underWay: [{ toNodeId: 'n3' }],
+  })
   await watched(t, w, service, 1, () => moving(w).length === 0)
   t.same(
     [...counts(w, service)].toSorted((a, b) => a - b),
@@ -65,7 +73,7 @@ t.test('asked once, as many move as may; asked again, the rest', async t => {
   await begin(w, service, 5)
   await watched(t, w, service, 1, () => moving(w).length === 0)
   t.same(counts(w, service), [2, 2, 2])
-  t.match(await begin(w, service, 5), { begun: 0, moves: [], underWay: [] })
+  t.match(await begin(w, service, 5), { begun: 0, moves: { length: 0 }, underWay: { length: 0 } })
   const told = w.store.events.filter(event => ['move', 'stop'].includes(event.action))
   t.match(told.slice(0, 2), [
     { action: 'move', message: 'to n3', cause: /^n[12] has 3 tasks of web, n3 has 0$/ },

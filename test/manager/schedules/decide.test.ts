@@ -55,7 +55,10 @@ t.test('a time that comes during a run is skipped, queued or replaces it', async
     const job = decideTicks(aJob({ cron: '* * * * *', overlap }), START + MINUTE)
     return decideTicks(decideTicks(job, START + 2 * MINUTE), START + 3 * MINUTE)
   }
-  t.match(drive(Overlap.OVERLAP_SKIP).runs, { current: { iteration: 1, skipped: 2 }, queued: [] })
+  t.match(drive(Overlap.OVERLAP_SKIP).runs, {
+    current: { iteration: 1, skipped: 2 },
+    queued: { length: 0 },
+  })
   const replaced = drive(Overlap.OVERLAP_REPLACE)
   t.match(replaced.runs, {
     current: { iteration: 3 },

@@ -167,7 +167,9 @@ t.test('a stack of an earlier release gets a revision when the upgrade is finish
   t.same(await s.history(), [])
   await s.withFormat(LOG_FORMAT)
   await s.settle()
-  t.match(await s.history(), [{ number: 1, stack: { services: [{}], payloads: [{}, {}] } }])
+  t.match(await s.history(), [
+    { number: 1, stack: { services: { length: 1 }, payloads: { length: 2 } } },
+  ])
   await s.deploy(2)
   await s.back(1)
   t.match(s.mounted(), [['shop:1', 'conf of version 1', 'pw of version 1']])

@@ -88,7 +88,7 @@ t.test('container names stand for their services', async t => {
   w: { image: x, network_mode: "container:data", volumes_from: ["container:data:ro"] }
   db: { image: y, container_name: data, volumes: ["/d:/d"] }`)
   t.match(taskOf(stack), {
-    networks: [],
+    networks: { length: 0 },
     container: {
       networkMode: 'service:app_db',
       mounts: [{ type: MountType.BIND, source: '/d', readOnly: true }],
@@ -104,11 +104,11 @@ t.test('a service joins the network, processes and IPC of another one', async t 
   late: { image: x, network_mode: "service:vpn", hostname: h, ports: ["81:81"], deploy: { update_config: { order: start-first } } }`)
   const joined = 'service:app_vpn'
   t.match(taskOf(stack), {
-    networks: [],
+    networks: { length: 0 },
     container: { networkMode: joined, pidMode: joined, ipcMode: joined },
   })
   t.match(taskOf(stack, 'vpn')?.networks, [{ aliases: ['vpn', 'w', 'late'] }])
-  t.match(stack.services.get('late'), { update: { order: 0 }, endpoint: { ports: [] } })
+  t.match(stack.services.get('late'), { update: { order: 0 }, endpoint: { ports: { length: 0 } } })
   t.match(stack.warnings, [
     /hostname: is left out: it is that of the service whose network this one joins/,
     /ports: is left out: publish ports at the service whose network this one joins/,
@@ -297,7 +297,7 @@ networks:
   a: { ipam: { config: [{ subnet: 10.1.2.3/24 }] } }
   b: { ipam: { config: [{ subnet: 10.1.3.0/30 }] } }`)
   t.match(networks.get('a'), { spec: { ipam: [{ subnet: '10.1.2.0/24' }] } })
-  t.match(networks.get('b'), { spec: { ipam: [] } })
+  t.match(networks.get('b'), { spec: { ipam: { length: 0 } } })
   t.match(warnings, [/a.*subnet: is 10.1.2.0\/24/, /b.*the cluster chooses a subnet/])
 })
 

@@ -75,7 +75,7 @@ t.test('networks', async t => {
   const outside = (name: string): string => `networks: { o: { external: true, name: ${name} } }`
   t.match(service('networks: [o]', outside('host')), {
     container: { networkMode: 'host' },
-    task: { networks: [] },
+    task: { networks: { length: 0 } },
   })
   for (const [lines, rest] of [
     ['network_mode: bridge', ''],
@@ -221,7 +221,7 @@ secrets: { s: { file: ./s.txt } }`,
     filesOf({ '/srv/s.txt': 's' }),
   )
   t.match(builds, [
-    { image: 'app-w', isNamed: false, context: '/srv', flags: [] },
+    { image: 'app-w', isNamed: false, context: '/srv', flags: { length: 0 } },
     {
       image: 'r.example/x',
       isNamed: true,
@@ -271,7 +271,7 @@ t.test('settings that are off, or say the same twice, are no mistakes', async t 
   const { spec, warnings } = service(
     'use_api_socket: false, oom_kill_disable: false, scale: 2, deploy: { replicas: 2 }',
   )
-  t.match([spec.replicated?.replicas, warnings], [2, []])
+  t.strictSame([spec.replicated?.replicas, warnings], [2, []])
   t.throws(() => service('scale: 2, deploy: { replicas: 3 }'), /scale: deploy.replicas is 3/)
   t.ok(service('deploy: { mode: global, replicas: 1 }').spec.global)
   const { endpoint } = service('ports: [{ target: 53, protocol: UDP }]').spec

@@ -21,7 +21,7 @@ t.test('old command lines also list an image without a name', async t => {
   t.same(read(51, path, old), [{ Id: 'a', RepoTags: [], RepoDigests: [], Size: 7 }])
   t.match(read(41, '/system/df', { Images: today, Volumes: [] }), {
     Images: [{ VirtualSize: 7 }],
-    Volumes: [],
+    Volumes: { length: 0 },
   })
 })
 

@@ -214,7 +214,7 @@ t.test('a row of ps names the same networks with the same ids', async t => {
   const cluster = { tasks: new Map([[task.id, task]]), networks }
   const h1 = make(v1.Node, { description: { hostname: 'h1' } })
   const shown = namedRow(row, h1, cluster)
-  t.match(shown, { HostConfig: { NetworkMode: 'blue' }, Mounts: [] })
+  t.match(shown, { HostConfig: { NetworkMode: 'blue' }, Mounts: { length: 0 } })
   const { Networks: named } = shown['NetworkSettings'] as { Networks: Record<string, Json> }
   t.same(Object.keys(named), ['blue'])
   t.match(named, { blue: { NetworkID: 'blue-id', IPAMConfig: null, IPAddress: '10.1.0.5' } })

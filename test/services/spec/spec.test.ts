@@ -39,7 +39,7 @@ t.test('defaults (SV-24)', async t => {
       order: 0,
     },
     rollback: { parallelism: 1, monitorMs: 5000 },
-    endpoint: { mode: 0, ports: [] },
+    endpoint: { mode: 0, ports: { length: 0 } },
   })
   t.same(withDefaults(spec), spec, 'idempotent')
   t.match(withDefaults({ replicated: { replicas: 0 } }), { replicated: { replicas: 0 } })

@@ -151,10 +151,10 @@ t.test('names of the cluster are answered directly', async t => {
     flag_tc: false,
   })
   t.match(found.answers, [{ type: 'A', name: 'Web', ttl: 5, data: '127.0.0.1' }])
-  t.match(await overUdp(port, query('nosuch')), { rcode: 'NXDOMAIN', answers: [] })
+  t.match(await overUdp(port, query('nosuch')), { rcode: 'NXDOMAIN', answers: { length: 0 } })
   t.match(await overUdp(port, query('web', { questions: [{ name: 'web', type: 'AAAA' }] })), {
     rcode: 'NOERROR',
-    answers: [],
+    answers: { length: 0 },
   })
   t.strictSame(counts, { internal: 2, nxdomain: 1 })
 })
@@ -280,7 +280,7 @@ t.test('a name without a dot is forwarded, and does not exist if no resolver has
   await server.listenOn(['127.0.0.1'])
   t.teardown(() => server.stop())
   t.match(await overUdp(port, query('printer')), { answers: [{ data: '192.0.2.9' }] })
-  t.match(await overUdp(port, query('nosuch')), { rcode: 'NXDOMAIN', authorities: [] })
+  t.match(await overUdp(port, query('nosuch')), { rcode: 'NXDOMAIN', authorities: { length: 0 } })
   t.equal(asked[0]?.server, 'fe80::53%eth0', 'a host may have IPv6 servers alone')
 })
 
@@ -311,7 +311,11 @@ t.test('a missing resolver or a wrong answer results in SERVFAIL', async t => {
   const { server, port, counts } = harness(lies)
   await server.listenOn(['127.0.0.1'])
   t.teardown(() => server.stop())
-  t.match(await overUdp(port, query('good.example')), { id: 7, rcode: 'SERVFAIL', answers: [] })
+  t.match(await overUdp(port, query('good.example')), {
+    id: 7,
+    rcode: 'SERVFAIL',
+    answers: { length: 0 },
+  })
   t.strictSame(counts, { servfail: 1 })
   const forwarder = new Forwarder({
     registry: new Registry(),

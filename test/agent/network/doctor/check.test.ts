@@ -80,7 +80,7 @@ t.test('link and overlay pass packets of the full size', async t => {
       name: 'n5',
       refused: '',
       mtu: 1_450,
-      differences: [],
+      differences: { length: 0 },
       repairs: 0,
       repairedAgoMs: -1,
       names: '',
@@ -139,7 +139,7 @@ t.test(
     ])
     await w.pass(5_000)
     const after = (await check(w)).networks[0]
-    t.match(after, { differences: [], repairs: 3 })
+    t.match(after, { differences: { length: 0 }, repairs: 3 })
     t.ok((after?.repairedAgoMs ?? -1) >= 0)
   },
 )

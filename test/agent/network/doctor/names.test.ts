@@ -65,9 +65,17 @@ t.test('the name of a task and SRV records are explained', async t => {
 })
 
 t.test('unknown and forwarded names are explained', async t => {
-  t.match(await ask(t, 'nobody'), { status: 'NXDOMAIN', records: [], sources: [] })
+  t.match(await ask(t, 'nobody'), {
+    status: 'NXDOMAIN',
+    records: { length: 0 },
+    sources: { length: 0 },
+  })
   t.match(await ask(t, 'example.com'), { status: 'FORWARDED', note: /resolvers of the node/ })
-  t.match(await ask(t, 'web', 'AAAA'), { status: 'NOERROR', records: [], note: /no such record/ })
+  t.match(await ask(t, 'web', 'AAAA'), {
+    status: 'NOERROR',
+    records: { length: 0 },
+    note: /no such record/,
+  })
 })
 
 t.test('a task that is on no network here is an error', async t => {

@@ -58,7 +58,7 @@ t.test('a snapshot restores the same state, order and bookkeeping included', asy
   const batches: ChangeBatch[] = []
   other.watch(batch => batches.push(batch))
   other.restore(decodeSnapshot(bytes), captured.version)
-  t.match(batches, [{ version: captured.version, reset: true, changes: [] }])
+  t.match(batches, [{ version: captured.version, reset: true, changes: { length: 0 } }])
   t.equal(
     other.view(tx => tx.list('task').length),
     1200,
@@ -279,7 +279,7 @@ t.test('an update of a task has only what changes, and the rest stays the same o
   t.match(after, {
     meta: { version: 2, updatedAtMs: 5 },
     nodeId: 'n1',
-    networks: [],
+    networks: { length: 0 },
     status: { state: TaskState.ASSIGNED, error: '', message: 'created' },
   })
   t.equal(after?.spec, before?.spec)

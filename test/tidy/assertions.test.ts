@@ -1,0 +1,58 @@
+// Goal: no assertion has a pattern that accepts any array or object.
+// Method: parse every test source; samples show that the rule finds such patterns, and only those.
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { emptyPatternLines } from './empty-patterns.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+
+t.test('the rule finds empty patterns', async t => {
+  for (const sample of [
+    't.match(x, [])',
+    't.match(x, {})',
+    "t.match(f(a, b), { field: [] }, 'message')",
+    't.has(x, { a: [{ b: {} }] })',
+    't.hasStrict(x, [[]])',
+    't.matchStrict(x, [] as string[])',
+    't.notMatch(x, { a: [] })',
+    't.notHas(x, { a: [] })',
+    'subtest.match(x, isFull ? [1] : [])',
+    't.match(x, { a: new Map() })',
+    't.throws(f, { details: [] })',
+    'await t.rejects(promise, {})',
+  ])
+    t.strictSame(emptyPatternLines(sample), [1], sample)
+  t.strictSame(emptyPatternLines('// é\nt.match(\n  x,\n  {\n    a: [\n    ],\n  },\n)'), [5])
+})
+
+t.test('the rule accepts exact comparisons and patterns with content', async t => {
+  for (const sample of [
+    't.same(x, [])',
+    't.strictSame(x, { a: [] })',
+    't.matchOnly(x, { a: [] })',
+    't.match(f([], {}), { a: [1], b: { length: 0 } })',
+    't.match(x, /\\[]/)',
+    "t.match(x, 't.match(x, [])')",
+    't.match(x, { a: f([]) })',
+    't.match(x, { ...(isFull ? { a: 1 } : {}), b: 1 })',
+  ])
+    t.strictSame(emptyPatternLines(sample), [], sample)
+})
+
+t.test('no test has an empty pattern', async t => {
+  const files = execFileSync('git', ['ls-files', 'test/*.ts', 'packages/*/test/*.ts'], {
+    cwd: ROOT,
+  })
+    .toString()
+    .trim()
+    .split('\n')
+  t.ok(files.length > 500, `${files.length} files`)
+  const found = files.flatMap(file => {
+    const source = readFileSync(join(ROOT, file), 'utf8')
+    if (!/\.(match|has|notMatch|notHas|throws|rejects)/.test(source)) return []
+    return emptyPatternLines(source).map(line => `${file}:${line}`)
+  })
+  t.strictSame(found, [], 'use t.strictSame, or { length: 0 } for an array within a pattern')
+})
