@@ -128,7 +128,9 @@ t.test('Docker API, by HTTP and by upgrade', async t => {
         // Without the volume, a denied request could not be told from one that finds nothing.
         if (line.includes(`/volumes/${ID}`)) await ensureVolume()
         const { status, text } = await ask(line, { token, headers, body })
-        if (isAllowed ? status === 401 || status === 403 : status !== 403)
+        // Objects are hidden from users who may not view them.
+        const isDenied = status === 403 || (status === 404 && role === 'no-view')
+        if (status === 401 || isDenied === isAllowed)
           wrong.push(`${role} ${JSON.stringify(headers)}: ${status} ${text}`)
       }
     t.strictSame(wrong, [], line)
