@@ -2,6 +2,7 @@
 // wait/run.ts.
 import { type Service, type Task, UpdateState } from '../../proto/index.ts'
 import { isJob } from '../../services/model/service.ts'
+import { isVacating } from '../../services/model/task.ts'
 import { Exit } from '../failure.ts'
 import { NodeNames, serviceName } from '../model/lookup.ts'
 import { type Line, lineOf, noteOf } from './lines.ts'
@@ -47,7 +48,9 @@ export function look(
   // A job starts its slots in turn. Those without a task do not count.
   const begun = runsToItsEnd(service) ? missing.filter(slot => slot.newest !== undefined) : missing
   const isStuck =
-    begun.length > 0 && begun.every(slot => !slot.isSurplus && isUnplaceable(service, slot))
+    begun.length > 0 &&
+    begun.every(slot => !slot.isSurplus && isUnplaceable(service, slot)) &&
+    !isMakingRoom(snapshot)
   const next = remember(memory, service, slots, { isSteady, isStuck }, nowMs)
   const stuckMs = next.stuckSinceMs === undefined ? 0 : nowMs - next.stuckSinceMs
   const { tasks, nodes } = snapshot
@@ -65,6 +68,12 @@ export function look(
       outcome: outcomeOf(goal, seen, nowMs),
     },
   }
+}
+
+/** Whether a stopping task may hold the port or reservation that its successor is waiting for. */
+function isMakingRoom({ tasks, nodes }: Snapshot): boolean {
+  const byId = new Map(nodes.map(node => [node.id, node]))
+  return tasks.some(task => isVacating(task, byId.get(task.nodeId)))
 }
 
 function gone(goal: Goal): Progress {

@@ -126,14 +126,7 @@ export class ServiceFeed {
 
   async #load(): Promise<void> {
     const { control } = this.#api
-    const [service, tasks, nodes] = await Promise.all([
-      control.getService({ id: this.#serviceId }).then(
-        answer => answer.service ?? undefined,
-        (error: unknown) => {
-          if (hasCode(error, 'NotFound')) return undefined
-          throw error
-        },
-      ),
+    const [tasks, nodes] = await Promise.all([
       control.listTasks({ serviceId: this.#serviceId }).then(
         answer => answer.tasks,
         (error: unknown) => {
@@ -143,7 +136,14 @@ export class ServiceFeed {
       ),
       control.listNodes({}).then(answer => answer.nodes),
     ])
-    this.#service = service
+    // Read last: a failed task must not be seen without the rollback that it has caused.
+    this.#service = await control.getService({ id: this.#serviceId }).then(
+      answer => answer.service ?? undefined,
+      (error: unknown) => {
+        if (hasCode(error, 'NotFound')) return undefined
+        throw error
+      },
+    )
     this.#tasks = new Map(
       tasks.filter(task => task.serviceId === this.#serviceId).map(task => [task.id, task]),
     )

@@ -26,8 +26,6 @@ import { type SlotView, failureReason, hasFailed } from './view.ts'
  * Without a terminal no user can repair the cluster meanwhile, so the wait ends after this time.
  */
 const UNPLACEABLE_END_MS = 15_000
-/** Time with only stopped tasks after which a slot is not expected to restart. */
-const GIVEN_UP_MS = 3_000
 
 export interface Goal {
   readonly serviceId: string
@@ -82,7 +80,7 @@ export function outcomeOf(goal: Goal, seen: Seen, nowMs: number): Outcome {
   const outcome =
     ofRollout(goal, service, isSteady) ??
     ofUpdate(goal, service, tasks, isSteady) ??
-    ofFailures(memory, slots, service, nowMs) ??
+    ofFailures(memory, slots, service) ??
     ofPlacement(goal, service, missing, stuckMs) ??
     ofSettling(memory, slots, service, nowMs)
   const isOpen = service.rollout !== null && isUnderWay(service.rollout)
@@ -157,20 +155,18 @@ function ofFailures(
   memory: Memory,
   slots: readonly SlotView[],
   service: Service,
-  nowMs: number,
 ): Outcome | undefined {
   if (service.updateStatus?.state === UpdateState.ROLLBACK_STARTED) return undefined
   for (const slot of slots) {
     if (slot.isDone || slot.isSurplus) continue
     const failures = memory.failures.get(slot.key) ?? []
     const last = failures.at(-1)
-    const since = memory.emptySinceMs.get(slot.key)
-    if (since !== undefined && nowMs - since >= GIVEN_UP_MS) {
+    if (slot.abandoned !== undefined) {
       return {
         kind: 'failed',
         exit: Exit.REFUSED,
         reason: `${slot.name} stopped and will not be restarted`,
-        task: last ?? slot.current[0],
+        task: last ?? slot.abandoned,
       }
     }
     const reasons = new Set(failures.map(failureReason))

@@ -20,7 +20,7 @@ import { failureReason } from './view.ts'
 const DEFAULT_TIMEOUT_MS = 600_000
 /**
  * Longest delay between two evaluations, because some results depend on time alone (settling,
- * giving up).
+ * time limits).
  */
 const EVALUATE_MS = 200
 

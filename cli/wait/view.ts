@@ -1,13 +1,6 @@
-import {
-  type Node,
-  NodeAvailability,
-  NodeState,
-  type Service,
-  type Task,
-  TaskState,
-} from '../../proto/index.ts'
-import { matchesAll } from '../../services/constraint/match.ts'
-import { parseConstraint } from '../../services/constraint/parse.ts'
+import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
+import { eligibleNodes } from '../../services/model/global.ts'
+import { abandonedTask } from '../../services/model/restart.ts'
 import { isCanarySlot } from '../../services/model/rollout.ts'
 import { isBetweenRuns, isGlobal, isJob } from '../../services/model/service.ts'
 import { isRunnable, isTerminal, isWanted, observedState } from '../../services/model/task.ts'
@@ -30,12 +23,14 @@ export interface SlotView {
   readonly key: string
   /** `web.2`; `web.w1` for a global service. */
   readonly name: string
-  /** The tasks of the current spec, newest first. */
+  /** The tasks of the current spec, newest first, without those of an earlier use of that spec. */
   readonly current: readonly Task[]
   /** The newest task of any spec. */
   readonly newest: Task | undefined
   /** Whether the slot has a task of the current spec that runs or, for a job, has completed. */
   readonly isDone: boolean
+  /** Its last task, if the managers will start no other. */
+  readonly abandoned: Task | undefined
   /** The slot exceeds the requested number, and will be removed. */
   readonly isSurplus: boolean
 }
@@ -110,18 +105,6 @@ function wantedKeys(
   return [...used].sort((a, b) => a - b).map(String)
 }
 
-/** Nodes a global service must run on (swarm rows SV-05, CL-35). */
-function eligibleNodes(service: Service, nodes: readonly Node[]): readonly Node[] {
-  const texts = service.spec?.task?.placement?.constraints ?? []
-  const constraints = texts.map(parseConstraint)
-  return nodes.filter(
-    node =>
-      node.status?.state === NodeState.NODE_READY &&
-      (node.spec?.availability ?? NodeAvailability.ACTIVE) === NodeAvailability.ACTIVE &&
-      matchesAll(constraints, node),
-  )
-}
-
 function slotView(
   service: Service,
   key: string,
@@ -130,7 +113,12 @@ function slotView(
   nodes: ReadonlyMap<string, Node>,
 ): SlotView {
   const tasks = found.toSorted(newestFirst)
-  const current = tasks.filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
+  const outdated = tasks.filter(task => isDirty(task, service, nodes.get(task.nodeId)))
+  // After an update from A to B and back, the slot's history has stopped tasks of A.
+  const replacedAt = outdated[0] === undefined ? tasks.length : tasks.indexOf(outdated[0])
+  const current = tasks.filter(
+    (task, at) => at < replacedAt || (isWanted(task) && !outdated.includes(task)),
+  )
   const spec = service.spec
   const isFinite = spec !== null && isJob(spec)
   const isDone = current.some(task => {
@@ -145,6 +133,7 @@ function slotView(
     name: `${name}.${spec !== null && isGlobal(spec) ? names.of(key) : key}`,
     current,
     newest: tasks[0],
+    abandoned: abandonedTask(service, tasks, nodes),
     isSurplus: false,
     isDone: isDone || (!isFinite && (ranToItsEnd(service, current) || keepsEnding(current))),
   }

@@ -5,7 +5,7 @@ import { monitorMs } from '../../services/model/monitor.ts'
 import { drainWaitMs } from '../../services/model/motion.ts'
 import { isHeld, serviceAsRun } from '../../services/model/rollout.ts'
 import { isJob } from '../../services/model/service.ts'
-import { observedState } from '../../services/model/task.ts'
+import { appliedAtMs, createdAtMs, observedState } from '../../services/model/task.ts'
 import { CLOCK_TOLERANCE_MS } from '../past-times.ts'
 import type { Room } from '../scheduler/room.ts'
 import { isDirty } from './dirty.ts'
@@ -343,20 +343,10 @@ export function onDrainedNode(draft: Draft, task: Task): boolean {
   return draft.node(task.nodeId)?.spec?.availability === NodeAvailability.DRAIN
 }
 
-/** When the task was created, Unix ms. */
-export function createdAtMs(task: Task): number {
-  return task.meta?.createdAtMs ?? task.status?.observedAtMs ?? 0
-}
-
 /**
  * Whether the task's times are from a clock that was set back later. Its waits then count as over,
  * because by the present clock they could last for years.
  */
 export function isFromFuture(draft: Draft, task: Task): boolean {
   return createdAtMs(task) > draft.nowMs + CLOCK_TOLERANCE_MS
-}
-
-/** When a manager stored the task's present state, Unix ms. */
-export function appliedAtMs(task: Task): number {
-  return task.status?.appliedAtMs || task.status?.observedAtMs || 0
 }

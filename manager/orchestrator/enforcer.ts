@@ -11,7 +11,7 @@ import {
 import { hasExclusiveVolume } from '../../services/model/fencing.ts'
 import { drainWaitMs, exclusiveReason } from '../../services/model/motion.ts'
 import { serviceAsRun } from '../../services/model/rollout.ts'
-import { isWanted, observedState } from '../../services/model/task.ts'
+import { byAge, isWanted, observedState } from '../../services/model/task.ts'
 import { heldBy } from '../../services/resource/demand.ts'
 import { fits, NO_RESOURCES, subtractResources } from '../../services/resource/resource.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -22,7 +22,6 @@ import type { Load } from '../state/store/batch.ts'
 import type { Change, Tx } from '../state/store/types.ts'
 import { nodeMatches } from './constraints.ts'
 import { farewell } from './leaving.ts'
-import { byAge } from './slots.ts'
 
 const UNFIT = 'assigned node no longer meets constraints'
 

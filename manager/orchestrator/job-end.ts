@@ -1,8 +1,8 @@
 import { JobResult, type JobRun, type Task, TaskState } from '../../proto/index.ts'
-import { observedState } from '../../services/model/task.ts'
+import { mayRestart } from '../../services/model/restart.ts'
+import { appliedAtMs, observedState } from '../../services/model/task.ts'
 import { end } from '../schedules/runs.ts'
-import { appliedAtMs, type Draft } from './draft.ts'
-import { mayRestart } from './restart.ts'
+import { type Draft } from './draft.ts'
 import { isStopped, newest, type Slot, wanted } from './slots.ts'
 
 /** The history keeps so many last lines of a run's output, and so much of each. */

@@ -1,8 +1,8 @@
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isWanted, observedState } from '../../services/model/task.ts'
-import { createdAtMs, type Draft, isFromFuture, onLostNode } from './draft.ts'
+import { byAge, createdAtMs, isWanted, observedState } from '../../services/model/task.ts'
+import { type Draft, isFromFuture, onLostNode } from './draft.ts'
 import { stopsByMs } from './leaving.ts'
-import { byAge, isStopped, type Slot } from './slots.ts'
+import { isStopped, type Slot } from './slots.ts'
 
 /** How long a prepared task waits for its predecessor to stop (row RS-05). */
 export const PREDECESSOR_LIMIT_MS = 60_000

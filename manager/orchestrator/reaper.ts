@@ -8,7 +8,7 @@ import {
 } from '../../proto/index.ts'
 import { drainWaitMs } from '../../services/model/motion.ts'
 import { isJob } from '../../services/model/service.ts'
-import { isWanted, observedState } from '../../services/model/task.ts'
+import { byAge, isWanted, observedState } from '../../services/model/task.ts'
 import { isPausedByHand, isUpdating } from '../../services/model/update.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import { outcome } from '../metrics.ts'
@@ -18,7 +18,7 @@ import { Reconciler } from '../reconciler.ts'
 import type { Load } from '../state/store/batch.ts'
 import type { Change, Tx } from '../state/store/types.ts'
 import { farewell } from './leaving.ts'
-import { byAge, isStopped } from './slots.ts'
+import { isStopped } from './slots.ts'
 
 /**
  * One service's tasks to clean up. `remove`: the tasks with desired state REMOVE; `delete`: to be

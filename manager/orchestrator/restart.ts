@@ -1,11 +1,10 @@
-import { RestartCondition, type Task, TaskState } from '../../proto/index.ts'
+import { type Task, TaskState } from '../../proto/index.ts'
 import { crashesAfter, restartDelayMs } from '../../services/model/crash.ts'
 import { exclusiveReason } from '../../services/model/motion.ts'
-import { isWanted, observedState } from '../../services/model/task.ts'
+import { isRevived, mayRestart } from '../../services/model/restart.ts'
+import { appliedAtMs, isWanted, observedState } from '../../services/model/task.ts'
 import { isPaused } from '../../services/model/update.ts'
 import {
-  appliedAtMs,
-  createdAtMs,
   type Draft,
   isFromFuture,
   onDrainedNode,
@@ -13,32 +12,7 @@ import {
   onUnableNode,
   type RestartCause,
 } from './draft.ts'
-import { byAge, isRunning, isStopped, newest, type Slot, wanted } from './slots.ts'
-
-/**
- * Whether the restart policy replaces an ended `task` (rows RS-02, RS-07, RS-08). Attempts are
- * counted from the slot's stored tasks, so that a new leader counts the same; the reaper keeps
- * max_attempts + 1 for that.
- *
- * @param siblings all tasks of the slot, `task` included
- */
-export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
-  const policy = task.spec?.restart
-  const condition = policy?.condition ?? RestartCondition.ANY
-  if (condition === RestartCondition.NONE) return false
-  const completed = observedState(task) === TaskState.COMPLETE
-  if (condition === RestartCondition.ON_FAILURE && completed) return false
-  const limit = policy?.maxAttempts ?? 0
-  if (limit === 0) return true
-  const failedAtMs = appliedAtMs(task)
-  const windowMs = policy?.windowMs ?? 0
-  const restarts = siblings
-    .filter(other => other.specVersion === task.specVersion)
-    .toSorted(byAge)
-    .slice(1)
-    .filter(other => windowMs === 0 || createdAtMs(other) > failedAtMs - windowMs)
-  return restarts.length < limit
-}
+import { isRunning, isStopped, newest, type Slot, wanted } from './slots.ts'
 
 /**
  * Ends stopped and unreachable tasks of a slot and creates replacements (rows RS-01 … RS-06, RS-11,
@@ -78,9 +52,7 @@ function isStuck(draft: Draft, slot: Slot, task: Task): boolean {
 /** Restarts a slot without a wanted task when its policy allows it, e.g. after a drain ended. */
 function revive(draft: Draft, slot: Slot): void {
   const last = newest(slot)
-  // A task that stopped first, e.g. for its volume's move, always gets its successor.
-  const isOwed = (last?.leaving?.stopFirst ?? '') !== ''
-  if (!last || !(isOwed || mayRestart(last, slot.tasks))) return
+  if (!last || !isRevived(last, slot.tasks)) return
   replace(draft, slot, last, { desired: TaskState.READY, startAfterMs: 0, cause: 'exit' })
 }
 

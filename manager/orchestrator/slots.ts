@@ -1,5 +1,5 @@
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isWanted, observedState } from '../../services/model/task.ts'
+import { byAge, isWanted, observedState } from '../../services/model/task.ts'
 import type { Draft } from './draft.ts'
 
 /** The tasks of one slot number, or for global services of one node. Oldest first (row TS-13). */
@@ -38,11 +38,6 @@ export function slotsOf(draft: Draft, global: boolean): readonly Slot[] {
       }
     })
     .sort((a, b) => a.slot - b.slot || (a.nodeId < b.nodeId ? -1 : 1))
-}
-
-/** Oldest first. */
-export function byAge(a: Task, b: Task): number {
-  return a.createdOrder - b.createdOrder || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
 }
 
 /** Tasks of the slot that should run, whatever their observed state. */

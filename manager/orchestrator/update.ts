@@ -10,18 +10,11 @@ import {
 } from '../../proto/index.ts'
 import { CONFIRM_LIMIT_MS, isMonitored } from '../../services/model/monitor.ts'
 import { exclusiveReason, isMoving } from '../../services/model/motion.ts'
-import { observedState, taskName } from '../../services/model/task.ts'
+import { mayRestart } from '../../services/model/restart.ts'
+import { appliedAtMs, createdAtMs, observedState, taskName } from '../../services/model/task.ts'
 import { isPaused } from '../../services/model/update.ts'
 import { hasOldFiles } from './dirty.ts'
-import {
-  appliedAtMs,
-  createdAtMs,
-  type Draft,
-  isFromFuture,
-  onDrainedNode,
-  onLostNode,
-} from './draft.ts'
-import { mayRestart } from './restart.ts'
+import { type Draft, isFromFuture, onDrainedNode, onLostNode } from './draft.ts'
 import { isRunning, isStopped, newest, type Slot, wanted } from './slots.ts'
 
 // A rolling update as a step over stored state (rows UP-01 … UP-22), so that a new leader continues

@@ -1,4 +1,4 @@
-import { type Task, TaskState } from '../../proto/index.ts'
+import { type Node, NodeState, type Task, TaskState } from '../../proto/index.ts'
 
 // The meaning of a task's two states. Reservations depend on the observed state, counts for
 // spreading on the desired one (Swarm rows TS-01, TS-02, PL-07, PL-21).
@@ -134,4 +134,28 @@ export function taskName(task: Task): string {
  */
 export function containerName(task: Task): string {
   return `${taskName(task)}.${task.id}`
+}
+
+/** When the task was created, Unix ms. */
+export function createdAtMs(task: Task): number {
+  return task.meta?.createdAtMs ?? task.status?.observedAtMs ?? 0
+}
+
+/** Oldest first. */
+export function byAge(a: Task, b: Task): number {
+  return a.createdOrder - b.createdOrder || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
+}
+
+/** When a manager stored the task's present state, Unix ms. */
+export function appliedAtMs(task: Task): number {
+  return task.status?.appliedAtMs || task.status?.observedAtMs || 0
+}
+
+/**
+ * Whether the task was asked to stop and still occupies a node that can report its end. Its ports
+ * and reservations will then be free.
+ */
+export function isVacating(task: Task, node: Node | undefined): boolean {
+  const isReachable = node !== undefined && node.status?.state !== NodeState.DOWN
+  return !isWanted(task) && holdsResources(task) && isReachable
 }

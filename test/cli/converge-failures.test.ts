@@ -2,8 +2,17 @@
 // Method: as converge.test.ts.
 import t from 'tap'
 import { Exit } from '../../cli/failure.ts'
+import type { Goal, Outcome } from '../../cli/wait/outcome.ts'
 import type { Snapshot } from '../../cli/wait/view.ts'
-import { RestartCondition, type Task, TaskState } from '../../proto/index.ts'
+import { make } from '../../proto/codec.ts'
+import {
+  RestartCondition,
+  type Service,
+  type Task,
+  TaskState,
+  UpdateState,
+  v1,
+} from '../../proto/index.ts'
 import { aService, aTask } from './builders.ts'
 import { GOAL, running, snapshot, watch, web } from './waits.ts'
 
@@ -34,27 +43,72 @@ t.test('exit 1 after the same failure three times in a row', async t => {
   t.equal(cut.outcome.kind, 'failed', 'history that was cut off is remembered')
 })
 
-t.test('exit 1 when no task will be restarted', async t => {
-  const dead = [1, 2].map(slot =>
-    aTask(web, { slot, state: TaskState.FAILED, desired: TaskState.SHUTDOWN, error: `e${slot}` }),
-  )
-  t.equal(
-    watch(GOAL, [
-      [0, snapshot(web, dead)],
-      [2_000, snapshot(web, dead)],
-    ]).outcome.kind,
-    'waiting',
-  )
-  t.match(
-    watch(GOAL, [
-      [0, snapshot(web, dead)],
-      [3_000, snapshot(web, dead)],
-    ]).outcome,
-    {
-      exit: Exit.REFUSED,
-      reason: 'web.1 stopped and will not be restarted',
-    },
-  )
+const STOPPED = { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN }
+const FAILED = { state: TaskState.FAILED, desired: TaskState.SHUTDOWN }
+const UPDATE: Goal = { ...GOAL, action: 'update' }
+
+function revision(specVersion: number, image: string, condition: RestartCondition): Service {
+  const task = { container: { image }, restart: { condition } }
+  return aService({ replicas: 1, specVersion, spec: { task } })
+}
+
+/** The outcome after the state has stayed the same for a minute. */
+function outcomeAfterAMinute(service: Service, tasks: readonly Task[]): Outcome {
+  const seen = snapshot(service, tasks)
+  return watch(UPDATE, [
+    [0, seen],
+    [60_000, seen],
+  ]).outcome
+}
+
+t.test('the restart policy decides whether a stopped task ends the wait', async t => {
+  const once = revision(5, 'web:1', RestartCondition.NONE)
+  t.match(watch(GOAL, [[0, snapshot(once, [aTask(once, FAILED)])]]).outcome, {
+    exit: Exit.REFUSED,
+    reason: 'web.1 stopped and will not be restarted',
+  })
+  const always = revision(5, 'web:1', RestartCondition.ANY)
+  t.equal(outcomeAfterAMinute(always, [aTask(always, FAILED)]).kind, 'waiting')
+})
+
+t.test('an update back to an earlier image ignores the old tasks of that image', async t => {
+  for (const condition of [RestartCondition.ANY, RestartCondition.NONE]) {
+    const back = revision(5, 'web:1', condition)
+    const second = aTask(revision(2, 'web:2', condition), { order: 2 })
+    for (const state of [TaskState.SHUTDOWN, TaskState.COMPLETE, TaskState.FAILED]) {
+      const first = aTask(revision(1, 'web:1', condition), { ...STOPPED, state })
+      t.equal(outcomeAfterAMinute(back, [first, second]).kind, 'waiting')
+    }
+  }
+})
+
+t.test('an update restarts a slot that has stopped for good, a rollback does not', async t => {
+  const tasks = [aTask(revision(2, 'web:2', RestartCondition.NONE), FAILED)]
+  const next = revision(5, 'web:1', RestartCondition.NONE)
+  t.equal(outcomeAfterAMinute(next, tasks).kind, 'waiting')
+  const updateStatus = make(v1.UpdateStatus, { state: UpdateState.ROLLBACK_COMPLETED })
+  t.match(outcomeAfterAMinute({ ...next, updateStatus }, tasks), { reason: /not be restarted/ })
+})
+
+t.test('a start-first update that has failed beside the old task ends the wait', async t => {
+  const next = revision(5, 'web:2', RestartCondition.NONE)
+  const old = aTask(revision(1, 'web:1', RestartCondition.NONE))
+  t.match(outcomeAfterAMinute(next, [old, aTask(next, { ...FAILED, order: 2 })]), {
+    reason: /not be restarted/,
+    task: { id: 'task1x2' },
+  })
+})
+
+t.test('a task is not unplaceable while its predecessor is stopping', async t => {
+  const next = revision(5, 'web:2', RestartCondition.ANY)
+  const pending = { order: 2, nodeId: '', state: TaskState.PENDING, error: 'port 80 is in use' }
+  const outcome = (state: TaskState): Outcome =>
+    outcomeAfterAMinute(next, [
+      aTask(revision(1, 'web:1', RestartCondition.ANY), { ...STOPPED, state }),
+      aTask(next, pending),
+    ])
+  t.equal(outcome(TaskState.RUNNING).kind, 'waiting')
+  t.match(outcome(TaskState.SHUTDOWN), { exit: Exit.UNPLACEABLE })
 })
 
 t.test('a task that succeeded and is not restarted ends the wait', async t => {

@@ -6,7 +6,15 @@ import { countReplicas, replicasText } from '../../cli/model/replicas.ts'
 import { taskRows } from '../../cli/model/task-rows.ts'
 import { look } from '../../cli/wait/converge.ts'
 import { BLANK, type Memory } from '../../cli/wait/memory.ts'
-import { type Service, type ServiceSpecInit, type Task, TaskState } from '../../proto/index.ts'
+import { make } from '../../proto/codec.ts'
+import {
+  RestartCondition,
+  type Service,
+  type ServiceSpecInit,
+  type Task,
+  TaskState,
+  v1,
+} from '../../proto/index.ts'
 import { aNode, aService, aTask } from './builders.ts'
 
 const NODES = [aNode('n1'), aNode('n2')]
@@ -89,7 +97,12 @@ t.test('an unplaceable task is reported before later slots have started', async 
 })
 
 t.test('a slot that is not restarted ends the wait with its task', async t => {
-  const failed = { ...part(replicated, 1, TaskState.FAILED), desiredState: TaskState.SHUTDOWN }
+  const spec = make(v1.TaskSpec, { restart: { condition: RestartCondition.NONE } })
+  const failed = {
+    ...part(replicated, 1, TaskState.FAILED),
+    desiredState: TaskState.SHUTDOWN,
+    spec,
+  }
   let memory: Memory = BLANK
   let outcome = {}
   for (const nowMs of [0, 4_000]) {

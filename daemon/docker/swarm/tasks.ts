@@ -48,7 +48,7 @@ export function taskRoutes(backend: Backend, leaving: LeavingTasks): readonly Ro
         .filter(task => upToDate === undefined || isUpToDate(task, references) === upToDate)
       if (upToDate === true)
         for (const id of filters.of('service'))
-          refuseHopeless(references.services.get(id), wanted, backend.clock.now())
+          refuseHopeless(references.services.get(id), tasks, references, backend.clock.now())
       if (filters.has('label')) await leaving.hold(wanted, call.signal)
       return okList(wanted, await converter(backend, wanted, references))
     }),
@@ -118,10 +118,15 @@ function isWanted(task: Task, filters: Filters): boolean {
  * up-to-date tasks.
  * @throws StatusError FailedPrecondition with the reason
  */
-function refuseHopeless(service: Service | undefined, tasks: readonly Task[], nowMs: number): void {
+function refuseHopeless(
+  service: Service | undefined,
+  tasks: readonly Task[],
+  { nodes }: References,
+  nowMs: number,
+): void {
   if (service === undefined) return
   const own = tasks.filter(({ serviceId }) => serviceId === service.id)
-  const reason = hopelessReason(service, own, nowMs)
+  const reason = hopelessReason(service, own, nodes, nowMs)
   if (reason === undefined) return
   const name = service.spec?.annotations?.name ?? service.id
   throw new StatusError(

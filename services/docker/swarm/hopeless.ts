@@ -1,4 +1,5 @@
 import {
+  type Node,
   type Service,
   type Task,
   TaskState,
@@ -6,8 +7,12 @@ import {
   UpdateState,
 } from '../../../proto/index.ts'
 import { crashText, hasCrashed } from '../../model/crash.ts'
+import { eligibleNodes } from '../../model/global.ts'
+import { abandonedTask } from '../../model/restart.ts'
+import { isCanarySlot } from '../../model/rollout.ts'
 import { isGlobal, isJob } from '../../model/service.ts'
-import { isTerminal, isWanted, observedState, taskName } from '../../model/task.ts'
+import { isVacating, observedState, taskName } from '../../model/task.ts'
+import { isDirty } from '../../spec/diff.ts'
 
 // Docker's clients wait for a service by asking for its up-to-date tasks until enough of them run.
 // Under Swarm they wait for ever when that cannot happen. Here the request is refused once the
@@ -15,31 +20,45 @@ import { isTerminal, isWanted, observedState, taskName } from '../../model/task.
 
 /** Number of equal failures in a row after which a task is not expected to succeed. */
 const SAME_FAILURES = 3
-/** Time with only stopped tasks after which a slot is not expected to restart. */
-const GIVEN_UP_MS = 3_000
 /** Time that a task may wait for a node before its client stops waiting. */
 const UNPLACED_MS = 60_000
 
 /**
  * Why the service cannot converge as it is, in words for users; undefined while it still may.
- * @param tasks the service's tasks that match its current spec
+ * @param tasks all tasks of the service, of any spec
  * @param nowMs wall time, Unix ms
  */
 export function hopelessReason(
   service: Service,
   tasks: readonly Task[],
+  nodes: ReadonlyMap<string, Node>,
   nowMs: number,
 ): string | undefined {
   if (endsByItself(service) || service.spec === null) return undefined
-  if (tasks.length === 0) {
+  const eligible = isGlobal(service.spec)
+    ? new Set(eligibleNodes(service, [...nodes.values()]).map(node => node.id))
+    : undefined
+  if (eligible?.size === 0) {
     const ageMs = nowMs - (service.meta?.updatedAtMs ?? nowMs)
-    return isGlobal(service.spec) && ageMs >= UNPLACED_MS
-      ? 'no node fits its constraints'
-      : undefined
+    return ageMs >= UNPLACED_MS ? 'no node fits its constraints' : undefined
   }
-  for (const slot of slotsOf(tasks)) {
-    const reason = reasonOf(service, slot, nowMs)
-    if (reason !== undefined) return `${taskName(slot[0] as Task)} ${reason}`
+  // A stopping task may hold the port or reservation that its successor is waiting for.
+  const isMakingRoom = tasks.some(task => isVacating(task, nodes.get(task.nodeId)))
+  const counted = tasks.filter(
+    task =>
+      task.desiredState < TaskState.REMOVE &&
+      !isCanarySlot(service.rollout, task.slot) &&
+      (eligible?.has(task.nodeId) ?? true),
+  )
+  for (const slot of slotsOf(counted)) {
+    const newest = slot.at(-1) as Task
+    const abandoned = abandonedTask(service, slot, nodes)
+    if (abandoned !== undefined)
+      return `${taskName(abandoned)} stopped and will not be restarted: ${crashText(abandoned)}`
+    if (isDirty(newest, service, nodes.get(newest.nodeId))) continue
+    const reason =
+      crashReason(service, slot) ?? (isMakingRoom ? undefined : unplaced(newest, nowMs))
+    if (reason !== undefined) return `${taskName(newest)} ${reason}`
   }
   return undefined
 }
@@ -64,11 +83,10 @@ function slotsOf(tasks: readonly Task[]): readonly (readonly Task[])[] {
   return [...slots.values()]
 }
 
-function reasonOf(service: Service, slot: readonly Task[], nowMs: number): string | undefined {
+function crashReason(service: Service, slot: readonly Task[]): string | undefined {
   const newest = slot.at(-1)
   if (newest === undefined) return undefined
-  const state = observedState(newest)
-  if (state === TaskState.RUNNING) return undefined
+  if (observedState(newest) === TaskState.RUNNING) return undefined
   const job = service.spec !== null && isJob(service.spec)
   if (job && slot.some(task => observedState(task) === TaskState.COMPLETE)) return undefined
 
@@ -76,17 +94,13 @@ function reasonOf(service: Service, slot: readonly Task[], nowMs: number): strin
   const last = failed.at(-1)
   if (last && failed.length >= SAME_FAILURES && newest.crashCount >= SAME_FAILURES)
     return `failed ${newest.crashCount} times in a row: ${crashText(last)}`
+  return undefined
+}
 
-  const sinceMs = newest.status?.appliedAtMs || (newest.status?.observedAtMs ?? nowMs)
-  if (isTerminal(state)) {
-    // A task that is to be removed makes room for others, or its successor does not exist yet.
-    const isOver = nowMs - sinceMs >= GIVEN_UP_MS && newest.desiredState < TaskState.REMOVE
-    return isOver && !slot.some(task => isWanted(task) && !isTerminal(observedState(task)))
-      ? `stopped and will not be restarted: ${crashText(newest)}`
-      : undefined
-  }
-  const waitedMs = nowMs - (newest.meta?.createdAtMs ?? nowMs)
-  return state === TaskState.PENDING && newest.explanation !== null && waitedMs >= UNPLACED_MS
-    ? `cannot be placed: ${newest.explanation.summary}`
+function unplaced(task: Task, nowMs: number): string | undefined {
+  const waitedMs = nowMs - (task.meta?.createdAtMs ?? nowMs)
+  const isPending = observedState(task) === TaskState.PENDING
+  return isPending && task.explanation !== null && waitedMs >= UNPLACED_MS
+    ? `cannot be placed: ${task.explanation.summary}`
     : undefined
 }

@@ -4,18 +4,23 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import {
+  type Node,
+  NodeAvailability,
+  NodeState,
+  RestartCondition,
+  type Service,
   type ServiceSpecInit,
   type Task,
   TaskState,
   UpdateState,
   v1,
 } from '../../../proto/index.ts'
-import { hopelessReason } from '../../../services/docker/swarm/hopeless.ts'
+import { hopelessReason as reasonOn } from '../../../services/docker/swarm/hopeless.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import type { InitOf } from '../../../proto/codec.ts'
 
 const service = (spec: ServiceSpecInit = {}, rest: InitOf<(typeof v1)['Service']> = {}) => ({
-  ...make(v1.Service, { id: 's', meta: { updatedAtMs: 1_000 }, ...rest }),
+  ...make(v1.Service, { id: 's', meta: { updatedAtMs: 1_000, specVersion: 7 }, ...rest }),
   spec: withDefaults({ annotations: { name: 'web' }, ...spec }),
 })
 let order = 0
@@ -25,6 +30,7 @@ const task = (state: TaskState, init: InitOf<(typeof v1)['Task']> = {}): Task =>
     serviceId: 's',
     serviceName: 'web',
     slot: 1,
+    specVersion: 7,
     createdOrder: order,
     desiredState: state > TaskState.RUNNING ? TaskState.SHUTDOWN : TaskState.RUNNING,
     meta: { createdAtMs: 1_000 },
@@ -36,6 +42,12 @@ const task = (state: TaskState, init: InitOf<(typeof v1)['Task']> = {}): Task =>
     ...init,
   })
 const failed = () => task(TaskState.FAILED)
+const NO_RESTART = { restart: { condition: RestartCondition.NONE } }
+const failedForGood = () => task(TaskState.FAILED, { spec: NO_RESTART })
+const node = (id: string, availability: NodeAvailability = NodeAvailability.ACTIVE): Node =>
+  make(v1.Node, { id, spec: { availability }, status: { state: NodeState.NODE_READY } })
+const hopelessReason = (of: Service, tasks: Task[], nowMs: number, nodes: Node[] = []) =>
+  reasonOn(of, tasks, new Map(nodes.map(each => [each.id, each])), nowMs)
 
 t.test('three failures in a row end the wait, but not when the task runs again', async t => {
   const crashes = (count: number) => Array.from({ length: count }, failed)
@@ -54,10 +66,10 @@ t.test('three failures in a row end the wait, but not when the task runs again',
   )
 })
 
-t.test('a task that is not restarted ends the wait after three seconds', async t => {
-  t.equal(hopelessReason(service(), [failed()], 3_999), undefined)
+t.test('the restart policy decides whether a stopped task ends the wait', async t => {
+  t.equal(hopelessReason(service(), [failed()], 600_000), undefined, 'a slow manager restarts it')
   t.equal(
-    hopelessReason(service(), [failed()], 4_000),
+    hopelessReason(service(), [failedForGood()], 1_000),
     'web.1 stopped and will not be restarted: exit 3',
   )
   t.equal(hopelessReason(service(), [failed(), task(TaskState.READY)], 9_000), undefined)
@@ -68,7 +80,7 @@ t.test('a task that is not restarted ends the wait after three seconds', async t
 t.test('a job’s slot is done when it has completed', async t => {
   const job = service({ replicatedJob: { maxConcurrent: 1, totalCompletions: 1 } })
   t.equal(hopelessReason(job, [failed(), task(TaskState.COMPLETE)], 9_000), undefined)
-  t.match(hopelessReason(job, [failed()], 9_000), /will not be restarted/)
+  t.match(hopelessReason(job, [failedForGood()], 9_000), /will not be restarted/)
 })
 
 t.test('a task may wait a minute for a node', async t => {
@@ -83,7 +95,30 @@ t.test('a task may wait a minute for a node', async t => {
 
 t.test('an update ends by itself, unless failures are ignored', async t => {
   const updateStatus = { state: UpdateState.UPDATING }
-  t.equal(hopelessReason(service({}, { updateStatus }), [failed()], 9_000), undefined)
+  t.equal(hopelessReason(service({}, { updateStatus }), [failedForGood()], 9_000), undefined)
   const goesOn = service({ update: { failureAction: 1 } }, { updateStatus })
-  t.match(hopelessReason(goesOn, [failed()], 9_000), /will not be restarted/)
+  t.match(hopelessReason(goesOn, [failedForGood()], 9_000), /will not be restarted/)
+})
+
+t.test('stopped tasks of an earlier use of the spec do not end the wait', async t => {
+  const back = service({ task: { ...NO_RESTART, container: { image: 'web:1' } } })
+  const spec = back.spec.task
+  const first = task(TaskState.SHUTDOWN, { spec, specVersion: 1 })
+  const other = { ...NO_RESTART, container: { image: 'web:2' } }
+  const second = task(TaskState.RUNNING, { spec: other, specVersion: 2 })
+  t.equal(hopelessReason(back, [first, second], 600_000), undefined)
+})
+
+t.test('a drained node does not end the wait for a global service', async t => {
+  const tasks = [task(TaskState.SHUTDOWN, { slot: 0, nodeId: 'n2', spec: NO_RESTART })]
+  const reason = (availability: NodeAvailability) =>
+    hopelessReason(service({ global: {} }), tasks, 9_000, [node('n1'), node('n2', availability)])
+  t.equal(reason(NodeAvailability.DRAIN), undefined)
+  t.match(reason(NodeAvailability.ACTIVE), /web\.n2 stopped and will not be restarted/)
+})
+
+t.test('a task may wait for as long as its predecessor takes to stop', async t => {
+  const stopping = task(TaskState.RUNNING, { desiredState: TaskState.SHUTDOWN, nodeId: 'n1' })
+  const waiting = task(TaskState.PENDING, { explanation: { summary: 'port 80 is in use' } })
+  t.equal(hopelessReason(service(), [stopping, waiting], 600_000, [node('n1')]), undefined)
 })

@@ -1,0 +1,15 @@
+import { type Node, NodeAvailability, NodeState, type Service } from '../../proto/index.ts'
+import { matchesAll } from '../constraint/match.ts'
+import { parseConstraint } from '../constraint/parse.ts'
+
+/** Nodes a global service must run on (swarm rows SV-05, CL-35). */
+export function eligibleNodes(service: Service, nodes: readonly Node[]): readonly Node[] {
+  const texts = service.spec?.task?.placement?.constraints ?? []
+  const constraints = texts.map(parseConstraint)
+  return nodes.filter(
+    node =>
+      node.status?.state === NodeState.NODE_READY &&
+      (node.spec?.availability ?? NodeAvailability.ACTIVE) === NodeAvailability.ACTIVE &&
+      matchesAll(constraints, node),
+  )
+}
