@@ -1,6 +1,14 @@
-import { JobResult, type JobRun, type Node, type Service } from '../../proto/index.ts'
+import {
+  JobResult,
+  type JobRun,
+  type Node,
+  type Service,
+  type Task,
+  TaskState,
+} from '../../proto/index.ts'
 import { timestamp } from '../../services/docker/json.ts'
 import { isJob } from '../../services/model/service.ts'
+import { isRunnable, isTerminal, observedState } from '../../services/model/task.ts'
 import { Failure } from '../failure.ts'
 import { ago, tookText } from '../output/ago.ts'
 import type { Field } from '../output/list.ts'
@@ -10,6 +18,7 @@ export interface RunRow {
   readonly run: JobRun
   readonly started: string
   readonly took: string
+  readonly result: string
   readonly node: string
 }
 
@@ -20,6 +29,7 @@ export interface RunRow {
  */
 export function runRows(
   service: Service,
+  tasks: readonly Task[],
   nodes: readonly Node[],
   nowMs: number,
 ): readonly RunRow[] {
@@ -31,12 +41,39 @@ export function runRows(
     ...(runs?.current ? [runs.current] : []),
     ...(runs?.queued ?? []),
   ]
-  return all.toReversed().map(run => ({
-    run,
-    started: ago(run.startedAtMs, nowMs),
-    took: run.startedAtMs === 0 ? '' : tookText((run.endedAtMs || nowMs) - run.startedAtMs),
-    node: names.of(run.nodeId),
-  }))
+  const going = tasks.filter(
+    task => task.jobIteration === runs?.current?.iteration && !isTerminal(observedState(task)),
+  )
+  return all.toReversed().map(run => {
+    const isCurrent = run === runs?.current
+    const nodeIds = isCurrent ? going.filter(isPlaced).map(task => task.nodeId) : [run.nodeId]
+    return {
+      run,
+      started: ago(run.startedAtMs, nowMs),
+      took: run.startedAtMs === 0 ? '' : tookText((run.endedAtMs || nowMs) - run.startedAtMs),
+      result: isCurrent ? `${progressText(service, going)}${skippedText(run)}` : resultText(run),
+      node: [...new Set(nodeIds.map(id => names.of(id)))].toSorted().join(', '),
+    }
+  })
+}
+
+const isPlaced = (task: Task): boolean => observedState(task) >= TaskState.ASSIGNED
+
+/** What the run in progress is doing. @param going its tasks that have not ended */
+function progressText(service: Service, going: readonly Task[]): string {
+  const active = going.filter(isRunnable)
+  if (active.some(task => observedState(task) === TaskState.RUNNING)) return 'runs'
+  if (active.length === 0 && going.length > 0) return 'stopping'
+  if (active.some(isPlaced)) return 'starting'
+  const [task] = active
+  const reason = task?.explanation?.summary || task?.status?.error || service.blockedBy
+  const waiting = task === undefined ? 'waiting' : 'waiting for a node'
+  return reason === '' ? waiting : `${waiting}: ${reason}`
+}
+
+/** The stored code is also 0 when no container has exited, so 0 counts only after success. */
+function hasExitCode(run: JobRun): boolean {
+  return run.exitCode !== 0 || run.result === JobResult.RUN_COMPLETE
 }
 
 export function runFields(noTrunc: boolean): readonly Field<RunRow>[] {
@@ -53,11 +90,11 @@ export function runFields(noTrunc: boolean): readonly Field<RunRow>[] {
     },
     { name: 'Started', header: 'STARTED', value: row => row.started },
     { name: 'Took', header: 'TOOK', value: row => row.took },
-    { name: 'Result', header: 'RESULT', value: ({ run }) => resultText(run) },
+    { name: 'Result', header: 'RESULT', value: row => row.result },
     {
       name: 'ExitCode',
       header: 'EXIT CODE',
-      value: ({ run }) => (run.endedAtMs === 0 ? '' : String(run.exitCode)),
+      value: ({ run }) => (hasExitCode(run) ? String(run.exitCode) : ''),
     },
     { name: 'Node', header: 'NODE', value: row => row.node },
     {
@@ -69,14 +106,16 @@ export function runFields(noTrunc: boolean): readonly Field<RunRow>[] {
   ]
 }
 
-/** `complete`, `failed: 2 of 3 tasks complete; exited with code 1`. */
+/** Of a queued or ended run: `complete`, `failed: 2 of 3 tasks complete; exited with code 1`. */
 export function resultText(run: JobRun): string {
-  const skipped = run.skipped === 0 ? '' : `; ${run.skipped} skipped meanwhile`
   if (run.startedAtMs === 0) return 'waits for the run in progress'
-  if (run.endedAtMs === 0) return `runs${skipped}`
   const counted = run.tasks > 1 ? `: ${run.completed} of ${run.tasks} tasks complete` : ''
   const why = run.error === '' ? '' : `${counted === '' ? ':' : ';'} ${run.error}`
-  return `${RESULTS[run.result]}${counted}${why}${skipped}`
+  return `${RESULTS[run.result]}${counted}${why}${skippedText(run)}`
+}
+
+function skippedText(run: JobRun): string {
+  return run.skipped === 0 ? '' : `; ${run.skipped} skipped meanwhile`
 }
 
 const RESULTS: Readonly<Record<JobResult, string>> = {

@@ -3,7 +3,7 @@ import { isBetweenRuns } from '../../services/model/service.ts'
 import { isRunnable, observedState } from '../../services/model/task.ts'
 import { type Draft, onLostNode } from './draft.ts'
 import { cover, isServiceable } from './global.ts'
-import { endRun, isComplete } from './job-end.ts'
+import { endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
 import { promoteSlot } from './promote.ts'
 import { restartSlot } from './restart.ts'
 import { isStopped, type Slot, slotsOf } from './slots.ts'
@@ -25,6 +25,7 @@ export function runJob(draft: Draft, global: boolean): void {
     for (const task of draft.tasks) if (!isStopped(task)) draft.end(task, TaskState.SHUTDOWN)
     return
   }
+  if (isOverdue(draft)) return expireRun(draft, slotsOf(draft, global))
   for (const slot of slotsOf(draft, global)) {
     if (isComplete(slot)) endDuplicates(draft, slot)
     else if (!global || isServiceable(draft, slot)) restartSlot(draft, slot, global)

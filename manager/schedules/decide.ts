@@ -1,5 +1,6 @@
 import { make } from '../../proto/codec.ts'
 import { CatchUp, Overlap, type Schedule, type Service, v1 } from '../../proto/index.ts'
+import { runDeadlineMs } from '../../services/model/service.ts'
 import { latestTick, nextTick } from '../../services/schedule/ticks.ts'
 import { begin, QUEUE_MAX } from './runs.ts'
 
@@ -56,8 +57,11 @@ function onTick(service: Service, dueAtMs: number, nowMs: number): Service {
   const { runs } = service
   if (!runs?.current) return begin(service, { dueAtMs, nowMs })
   const overlap = service.spec?.schedule?.overlap
-  if (overlap === Overlap.OVERLAP_REPLACE) return begin(service, { dueAtMs, nowMs })
-  if (overlap === Overlap.OVERLAP_QUEUE && runs.queued.length < QUEUE_MAX)
+  // A run past its deadline is only waiting for its tasks to stop, so the next one follows it.
+  const isStopping = nowMs >= runDeadlineMs(service)
+  if (overlap === Overlap.OVERLAP_REPLACE && !isStopping) return begin(service, { dueAtMs, nowMs })
+  const queueMax = overlap === Overlap.OVERLAP_QUEUE ? QUEUE_MAX : isStopping ? 1 : 0
+  if (runs.queued.length < queueMax)
     return { ...service, runs: { ...runs, queued: [...runs.queued, make(v1.JobRun, { dueAtMs })] } }
   const current = { ...runs.current, skipped: runs.current.skipped + 1 }
   return { ...service, runs: { ...runs, current } }

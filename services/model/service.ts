@@ -35,3 +35,9 @@ export function wantedReplicas(spec: ServiceSpec): number | undefined {
 export function isBetweenRuns({ spec, runs }: Service): boolean {
   return spec?.schedule != null && !runs?.current
 }
+
+/** When the job's run in progress is stopped, Unix ms; Infinity without a run or a deadline. */
+export function runDeadlineMs({ spec, runs }: Service): number {
+  const deadlineMs = spec?.schedule?.deadlineMs ?? 0
+  return runs?.current && deadlineMs > 0 ? runs.current.startedAtMs + deadlineMs : Infinity
+}

@@ -3,11 +3,13 @@
 import t from 'tap'
 import { Exit } from '../../cli/failure.ts'
 import { countReplicas, replicasText } from '../../cli/model/replicas.ts'
+import { runFields, runRows } from '../../cli/model/run-rows.ts'
 import { taskRows } from '../../cli/model/task-rows.ts'
 import { look } from '../../cli/wait/converge.ts'
 import { BLANK, type Memory } from '../../cli/wait/memory.ts'
-import { make } from '../../proto/codec.ts'
+import { type InitOf, make } from '../../proto/codec.ts'
 import {
+  JobResult,
   RestartCondition,
   type Service,
   type ServiceSpecInit,
@@ -15,7 +17,7 @@ import {
   TaskState,
   v1,
 } from '../../proto/index.ts'
-import { aNode, aService, aTask } from './builders.ts'
+import { aNode, aService, aTask, type TaskOptions } from './builders.ts'
 
 const NODES = [aNode('n1'), aNode('n2')]
 const GOAL = { serviceId: 'svc1', version: 5, action: 'create', isAttended: false } as const
@@ -136,4 +138,33 @@ t.test('a service whose tasks end with success again and again ends the wait', a
     outcome: { kind: 'done' },
     lines: [{ text: /^complete on .* with restart on-failure it stays ended$/ }],
   })
+})
+
+function history(runs: InitOf<typeof v1.JobRuns>, tasks: readonly Task[] = []) {
+  const job = { ...replicated, runs: make(v1.JobRuns, runs) }
+  return runRows(job, tasks, NODES, 9_000).map(row =>
+    Object.fromEntries(runFields(false).map(field => [field.name, field.value(row)])),
+  )
+}
+
+t.test('the history shows what the tasks of the current run are doing', async t => {
+  const shown = (options: TaskOptions) => {
+    const [row] = history({ current: { startedAtMs: 1 } }, [aTask(replicated, options)])
+    return [row?.['Result'], row?.['Node']]
+  }
+  const unplaced = { state: TaskState.PENDING, nodeId: '', error: 'no suitable node' }
+  t.same(shown(unplaced), ['waiting for a node: no suitable node', ''])
+  t.same(shown({ state: TaskState.PREPARING }), ['starting', 'host-n1'])
+  t.same(shown({}), ['runs', 'host-n1'])
+  t.same(shown({ desired: TaskState.SHUTDOWN }), ['stopping', 'host-n1'])
+  t.same(shown({ jobIteration: 7 }), ['waiting', ''], 'tasks of other runs do not count')
+})
+
+t.test('the history shows exit code 0 only for a run that completed', async t => {
+  const code = (result: JobResult, exitCode = 0) =>
+    history({ ended: [{ startedAtMs: 1, endedAtMs: 2, result, exitCode }] })[0]?.['ExitCode']
+  t.equal(code(JobResult.RUN_COMPLETE), '0')
+  t.equal(code(JobResult.RUN_EXPIRED, 137), '137')
+  for (const result of [JobResult.RUN_EXPIRED, JobResult.RUN_REPLACED, JobResult.RUN_FAILED])
+    t.equal(code(result), '')
 })

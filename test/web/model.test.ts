@@ -254,12 +254,21 @@ t.test('a job shows its runs, the latest first, each with its result', async t =
     current: run(3, { endedAtMs: 0 }),
     queued: [make(v1.JobRun, { dueAtMs: 5 })],
   })
-  t.same(runsOf({ runs }).map(resultOf), [
-    { look: 'waiting', text: 'Waits for the run in progress' },
-    { look: 'running', text: 'Running' },
-    { look: 'done', text: 'Complete' },
-    { look: 'failed', text: 'Failed: exited with code 3' },
-  ])
+  const task = { iteration: 3, state: TaskState.RUNNING, desired: TaskState.COMPLETE, note: '' }
+  const unplaced = { ...task, state: TaskState.PENDING, note: 'no suitable node' }
+  t.same(resultOf(run(3, { endedAtMs: 0 }), [unplaced, { ...task, iteration: 2 }]), {
+    look: 'waiting',
+    text: 'Waiting for a node: no suitable node',
+  })
+  t.same(
+    runsOf({ runs }).map(each => resultOf(each, [task])),
+    [
+      { look: 'waiting', text: 'Waits for the run in progress' },
+      { look: 'running', text: 'Running' },
+      { look: 'done', text: 'Complete' },
+      { look: 'failed', text: 'Failed: exited with code 3' },
+    ],
+  )
   const spec = make(v1.ServiceSpec, { schedule: { cron: '0 3 * * *' } })
   t.equal(scheduleText({ spec }), 'at 0 3 * * * (UTC)')
   t.same([runsOf({ runs: null }), scheduleText({ spec: null })], [[], ''])

@@ -1,5 +1,14 @@
+import type { TaskRow } from '../../proto/console.ts'
 import type { JobRun, Service } from '../../proto/index.ts'
-import { RUN_COMPLETE, RUN_EXPIRED, RUN_FAILED, RUN_REPLACED } from './states.ts'
+import {
+  ASSIGNED,
+  COMPLETE,
+  RUN_COMPLETE,
+  RUN_EXPIRED,
+  RUN_FAILED,
+  RUN_REPLACED,
+  RUNNING,
+} from './states.ts'
 import type { Look } from './looks.ts'
 
 /** The runs of a job: waiting ones, the one in progress, then ended ones, the latest first. */
@@ -15,12 +24,30 @@ const RESULTS: Readonly<Record<number, readonly [Look, string]>> = {
   [RUN_REPLACED]: ['off', 'Replaced by the next run'],
 }
 
-/** How a run stands, with the reason of a failure. */
-export function resultOf(run: JobRun): { readonly look: Look; readonly text: string } {
+type RunTask = Pick<TaskRow, 'iteration' | 'state' | 'desired' | 'note'>
+
+interface RunStatus {
+  readonly look: Look
+  readonly text: string
+}
+
+/** The status of a run, with the reason for a failure or a wait. @param tasks those of its job */
+export function resultOf(run: JobRun, tasks: readonly RunTask[]): RunStatus {
   if (run.startedAtMs === 0) return { look: 'waiting', text: 'Waits for the run in progress' }
-  if (run.endedAtMs === 0) return { look: 'running', text: 'Running' }
+  if (run.endedAtMs === 0) return progressOf(tasks.filter(task => task.iteration === run.iteration))
   const [look, text] = RESULTS[run.result] ?? ['off', 'Ended']
   return { look, text: run.error === '' ? text : `${text}: ${run.error}` }
+}
+
+function progressOf(tasks: readonly RunTask[]): RunStatus {
+  const going = tasks.filter(task => task.state <= RUNNING)
+  const active = going.filter(task => task.desired <= COMPLETE)
+  if (active.some(task => task.state === RUNNING)) return { look: 'running', text: 'Running' }
+  const [task] = active
+  if (task === undefined)
+    return { look: 'waiting', text: going.length > 0 ? 'Stopping' : 'Waiting' }
+  if (active.some(each => each.state >= ASSIGNED)) return { look: 'waiting', text: 'Starting' }
+  return { look: 'waiting', text: `Waiting for a node${task.note === '' ? '' : `: ${task.note}`}` }
 }
 
 /** `at 0 3 * * * (Europe/Berlin)`; empty for a job without a schedule. */

@@ -1,8 +1,8 @@
 // The runs of a job, and a button for one more.
-import type { ServiceRow } from '../../proto/console.ts'
+import type { ServiceRow, TaskRow } from '../../proto/console.ts'
 import type { JobRun } from '../../proto/index.ts'
 import { control } from '../live/call.ts'
-import { tables } from '../live/store.ts'
+import { tables, tasksByService } from '../live/store.ts'
 import { nodeName } from '../model/looks.ts'
 import { stackOf } from '../model/rights.ts'
 import { resultOf, runsOf, scheduleText } from '../model/runs.ts'
@@ -29,7 +29,7 @@ export function Runs({ service, name }: { readonly service: ServiceRow; readonly
       )}
       <Table
         label="Runs"
-        columns={COLUMNS}
+        columns={columnsOf(tasksByService.value.get(id) ?? [])}
         rows={runsOf(service)}
         keyOf={run => `${run.iteration} ${run.dueAtMs}`}
         empty="It has not run yet."
@@ -53,7 +53,7 @@ export function Runs({ service, name }: { readonly service: ServiceRow; readonly
   )
 }
 
-const COLUMNS: readonly Column<JobRun>[] = [
+const columnsOf = (tasks: readonly TaskRow[]): readonly Column<JobRun>[] => [
   {
     head: 'Due',
     cell: ({ dueAtMs }) => (dueAtMs === 0 ? 'by hand' : <Ago atMs={dueAtMs} />),
@@ -66,7 +66,7 @@ const COLUMNS: readonly Column<JobRun>[] = [
   {
     head: 'Result',
     cell: run => {
-      const { look, text } = resultOf(run)
+      const { look, text } = resultOf(run, tasks)
       return <Status look={look} text={text} />
     },
     className: 'words',

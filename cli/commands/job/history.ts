@@ -13,8 +13,11 @@ export function command(context: Context): Command {
     .action(async (id: string, flags: ListFlags) => {
       const api = await context.connect()
       const service = await getService(api, id)
-      const { nodes } = await api.control.listNodes({})
-      const rows = runRows(service, nodes, context.clock.now())
+      const [{ tasks }, { nodes }] = await Promise.all([
+        api.control.listTasks({ serviceId: service.id }),
+        api.control.listNodes({}),
+      ])
+      const rows = runRows(service, tasks, nodes, context.clock.now())
       context.stdout.write(renderList(rows, runFields(!flags.trunc), flags))
     })
 }

@@ -1,10 +1,11 @@
 // Goal: a job with a schedule runs at its times, ends, and shows how.
 // Method: the leader's loops with agents in memory, and the control API beside them.
+import assert from 'node:assert'
 import t, { type Test } from 'tap'
 import { Registry } from 'prom-client'
 import { controlHandlers } from '../../../manager/controlapi/control.ts'
 import { make } from '../../../proto/codec.ts'
-import { JobResult, type Schedule, TaskState, v1 } from '../../../proto/index.ts'
+import { JobResult, RestartCondition, type Schedule, TaskState, v1 } from '../../../proto/index.ts'
 import { aSpec, caller } from '../controlapi/fixture.ts'
 import { aWorld, SECOND } from '../world.ts'
 
@@ -68,6 +69,64 @@ t.test('a run is stopped at its deadline, and no task starts between two runs', 
   await w.run(5 * SECOND)
   t.match(now()?.runs, { current: null, ended: [{ result: JobResult.RUN_EXPIRED }] })
   t.ok(w.tasks(id).every(({ status }) => (status?.state ?? 0) > TaskState.RUNNING))
+})
+
+/** A job whose task runs past its deadline of 3 s, on an agent that no longer reports. */
+async function overdue(t: Test, cron: string) {
+  const restart = { condition: RestartCondition.NONE }
+  const task = { container: { image: 'x' }, restart }
+  const job = await withJob(t, { cron, deadlineMs: 3 * SECOND }, { task })
+  const { w, id } = job
+  const agent = w.agents.get('n1')
+  assert(agent)
+  agent.outcome = () => TaskState.RUNNING
+  await w.until(() => w.tasks(id)[0]?.status?.state === TaskState.RUNNING, 60 * SECOND)
+  agent.hangs = true
+  await w.run(4 * SECOND)
+  const kill = async (): Promise<void> => {
+    const container = { exitCode: 137, lastLogLines: ['working'] }
+    const status = make(v1.TaskStatus, { state: TaskState.SHUTDOWN, runningAtMs: 1, container })
+    await w.store.update(tx => {
+      for (const each of tx.tasksOfService(id)) tx.update('task', { ...each, status })
+    })
+    await w.run(SECOND / 2)
+  }
+  return { ...job, kill }
+}
+
+t.test(
+  'a run that is stopped at its deadline has the exit code and output of its task',
+  async t => {
+    const { now, kill } = await overdue(t, '0 * * * * *')
+    t.same(now()?.runs?.ended, [], 'the task is still stopping')
+    await kill()
+    const [run] = now()?.runs?.ended ?? []
+    t.match(run, { result: JobResult.RUN_EXPIRED, exitCode: 137, nodeId: 'n1' })
+    t.same(run?.lastLines, ['working'])
+  },
+)
+
+t.test('a run ends even when its node never reports the stop', async t => {
+  const { w, now } = await overdue(t, '0 * * * * *')
+  await w.run(45 * SECOND)
+  t.match(now()?.runs, { current: null, ended: [{ result: JobResult.RUN_EXPIRED, nodeId: 'n1' }] })
+})
+
+t.test('a run that is due while an expired one is stopping is not skipped', async t => {
+  const { w, now, kill } = await overdue(t, '*/5 * * * * *')
+  await w.run(2 * SECOND)
+  await kill()
+  t.match(now()?.runs, { current: { iteration: 2 }, ended: [{ iteration: 1, skipped: 0 }] })
+})
+
+t.test('a run that never got a node ends at its deadline with the reason', async t => {
+  const task = { container: { image: 'x' }, placement: { constraints: ['node.labels.gpu==yes'] } }
+  const { w, now } = await withJob(t, { deadlineMs: 3 * SECOND }, { task })
+  await w.run(9 * SECOND)
+  t.match(now()?.runs?.ended[0], {
+    result: JobResult.RUN_EXPIRED,
+    error: /^job\.1 never started: no suitable node/,
+  })
 })
 
 t.test('a job runs when a user asks, with or without a schedule', async t => {
