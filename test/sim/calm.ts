@@ -82,7 +82,7 @@ export async function calm(world: World, nemesis: Nemesis, workload: Workload): 
 }
 
 /** What has not come right yet. */
-function unsettled(world: World): string | undefined {
+export function unsettled(world: World): string | undefined {
   const { invariants } = world
   const down = world.hosts.find(host => !host.daemon)
   if (down) return `${down.id} does not run`

@@ -11,7 +11,7 @@ import { foundingObjects } from '../../daemon/node/founding.ts'
 import { endEarly, falselyCompleted } from './early-ends.ts'
 import { History, mix } from './history.ts'
 import { Hooks } from './hooks.ts'
-import { CLUSTER_ID, type Daemon, Host } from './host.ts'
+import { CLUSTER_ID, type Daemon, Host, type HostDeps } from './host.ts'
 import { Invariants } from './invariants.ts'
 import { workAt } from './jobs.ts'
 import { Network } from './network.ts'
@@ -37,6 +37,8 @@ export interface WorldOptions {
   readonly seed: number
   /** Told every event, for people. */
   readonly trace?: (line: string) => void
+  /** Log entries between two snapshots. Default: drawn from the seed. */
+  readonly snapshotEntries?: number
 }
 
 export class World {
@@ -46,7 +48,7 @@ export class World {
   readonly random: Random
   readonly timeline = new Timeline(1_000_000)
   readonly network: Network
-  readonly hosts: readonly Host[]
+  readonly hosts: Host[] = []
   readonly invariants: Invariants
   readonly history: History
   readonly told = new Told()
@@ -57,6 +59,9 @@ export class World {
   calm = false
   failure: Error | undefined
   readonly #trace: ((line: string) => void) | undefined
+  readonly #hostDeps: HostDeps
+  /** Containers whose end is already decided. */
+  readonly #begun = new Set<string>()
 
   constructor(options: WorldOptions) {
     this.seed = options.seed
@@ -96,46 +101,56 @@ export class World {
       committed: () => this.invariants.committed(),
     })
     const raft = {
-      snapshotEntries: snapshotEntries(options.seed, this.pick([30, 150, 10_000])),
+      snapshotEntries:
+        options.snapshotEntries ?? snapshotEntries(options.seed, this.pick([30, 150, 10_000])),
       maxDiskMs: this.pick([0.5, 4, 15]),
     }
     const managerAddresses = Array.from({ length: MANAGERS }, (_, i) => `10.0.0.${i + 1}:2377`)
     const log = new SimLog((level, message, fields) => this.#logged(level, message, fields))
-    this.hosts = Array.from(
-      { length: HOSTS },
-      (_, i) =>
-        new Host(i + 1, i < MANAGERS, {
-          timeline,
-          clocksTick: this.clocksTick,
-          random,
-          network: this.network,
-          log,
-          managerAddresses,
-          raft,
-          opened: (host, manager) => this.history.follow(host.id, manager.store),
-          led: (term, id) => this.invariants.led(term, id),
-          sends: (host, places) => this.traffic.sends(host, places),
-          stops: (host, taskId) => {
-            this.traffic.stops(taskId, host.id)
-            this.secondRuns.stops(taskId, timeline.monotonic())
-          },
-          fail,
-        }),
-    )
-    const begun = new Set<string>()
-    for (const host of this.hosts)
-      host.engine.watch(taskId => {
-        if (taskId === undefined) return
-        this.invariants.engine(host, this.hosts, taskId)
-        this.traffic.runs(host)
-        this.hooks.watch(host, taskId)
-        this.secondRuns.runs(host, taskId)
-        workAt(this, host, taskId, begun)
-        endEarly(this, host, taskId, begun)
-      })
+    this.#hostDeps = {
+      timeline,
+      clocksTick: this.clocksTick,
+      random,
+      network: this.network,
+      log,
+      managerAddresses,
+      raft,
+      opened: (host, manager) => this.history.follow(host.id, manager.store),
+      led: (term, id) => this.invariants.led(term, id),
+      sends: (host, places) => this.traffic.sends(host, places),
+      stops: (host, taskId) => {
+        this.traffic.stops(taskId, host.id)
+        this.secondRuns.stops(taskId, timeline.monotonic())
+      },
+      fail,
+    }
+    for (let number = 1; number <= HOSTS; number++) this.addHost(number)
     this.trace(
       `seed ${this.seed}: snapshots every ${raft.snapshotEntries}, disks ${raft.maxDiskMs} ms, wire ${this.network.weather.maxDelayMs} ms`,
     )
+  }
+
+  /** Adds a host on which no daemon runs yet. */
+  addHost(number: number): Host {
+    const host = new Host(number, number <= MANAGERS, this.#hostDeps)
+    this.hosts.push(host)
+    host.engine.watch(taskId => {
+      if (taskId === undefined) return
+      this.invariants.engine(host, this.hosts, taskId)
+      this.traffic.runs(host)
+      this.hooks.watch(host, taskId)
+      this.secondRuns.runs(host, taskId)
+      workAt(this, host, taskId, this.#begun)
+      endEarly(this, host, taskId, this.#begun)
+    })
+    return host
+  }
+
+  /** Switches a host off for good. */
+  removeHost(host: Host): void {
+    host.kill()
+    this.network.hostDown(host.id)
+    this.hosts.splice(this.hosts.indexOf(host), 1)
   }
 
   get tracing(): boolean {
@@ -202,14 +217,14 @@ export class World {
   /** Founds the cluster and waits until all three managers are voters. */
   async boot(): Promise<void> {
     const [first, ...others] = this.hosts
-    const founder = await this.#finished(this.#start(first as Host, true))
-    await this.#finished(this.#found(founder))
+    const founder = await this.finished(this.#start(first as Host, true))
+    await this.finished(this.#found(founder))
     const made = burdens(this.seed).map(service =>
       store(founder).update(tx => tx.create('service', service)),
     )
-    await this.#finished(Promise.all(made))
-    await this.#finished(Promise.all(others.map(host => this.#start(host))))
-    for (const host of others) if (host.raftId !== 0) await this.#finished(this.#join(host))
+    await this.finished(Promise.all(made))
+    await this.finished(Promise.all(others.map(host => this.#start(host))))
+    for (const host of others) if (host.raftId !== 0) await this.finished(this.#join(host))
   }
 
   /**
@@ -237,14 +252,15 @@ export class World {
     return host.start(bootstrap)
   }
 
-  async #finished<T>(work: Promise<T>): Promise<T> {
+  /** Runs the world until `work` has settled. */
+  async finished<T>(work: Promise<T>): Promise<T> {
     let done = false
     const watched = work.finally(() => {
       done = true
     })
     watched.catch(() => undefined)
     await this.run(BOOT_MS, () => done)
-    if (!done) throw new Error('the cluster did not come up')
+    if (!done) throw new Error(`an operation did not finish within ${BOOT_MS / 1000} s`)
     return watched
   }
 
@@ -296,7 +312,7 @@ function store(daemon: Daemon): Manager['store'] {
   return (daemon.manager as Manager).store
 }
 
-function joined(host: Host): Node {
+export function joined(host: Host): Node {
   return make(v1.Node, {
     id: host.id,
     description: {},

@@ -60,6 +60,7 @@ export interface HostDeps {
 /** What runs while the daemon runs. */
 export interface Daemon extends Party {
   readonly agent: Agent
+  readonly registry: Registry
   readonly networks: SimNetworks
   readonly manager: Manager | undefined
   readonly handlers: ManagerHandlers | undefined
@@ -208,7 +209,7 @@ export class Host {
       }),
     })
     await life.guard(agent.start())
-    this.daemon = { ...party, agent, networks, manager, handlers }
+    this.daemon = { ...party, agent, registry, networks, manager, handlers }
     return this.daemon
   }
 

@@ -1,11 +1,12 @@
 // npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS] [--room cluster|raft
 // [--without FAULT,...]]
+// npm run sim -- --year [--seed S]
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { main as raft } from '../../packages/raft-ts/test/sim/main.ts'
 import { withBundle } from './bundle.ts'
-import { runSeeds, seedRange } from './pool.ts'
+import { runSeeds, runYearIn, seedRange } from './pool.ts'
 import { type Report, STORM_MS, runSeed } from './run.ts'
 
 /** Random starts lie above the seeds that tests and people choose, and within 32 bits. */
@@ -20,6 +21,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     storm: { type: 'string', default: String(STORM_MS) },
     room: { type: 'string', default: 'cluster' },
+    year: { type: 'boolean', default: false },
     without: { type: 'string' },
   },
 })
@@ -34,6 +36,7 @@ async function main(): Promise<number> {
     return 2
   }
   if (values.room === 'raft') return raft(values)
+  if (values.year) return year(Number(values.seed ?? values.from))
   const stormMs = Number(values.storm)
   if (values.seed !== undefined) return replay(Number(values.seed), stormMs)
   return search(Number(values.from), Number(values.seeds), stormMs)
@@ -41,6 +44,7 @@ async function main(): Promise<number> {
 
 function usageError(): string | undefined {
   if (values.room !== 'cluster' && values.room !== 'raft') return '--room must be cluster or raft'
+  if (values.year && values.room === 'raft') return '--year is not available with --room raft'
   for (const name of ['seeds', 'from', 'jobs', 'seed', 'storm'] as const) {
     const least = name === 'seeds' || name === 'jobs' ? 1 : 0
     const value = values[name]
@@ -75,6 +79,14 @@ async function search(from: number, count: number, stormMs: number): Promise<num
   say(`failed seeds: ${failures.map(({ seed }) => seed).join(' ')}`)
   say(`replay one with a trace: npm run sim -- --seed ${failures[0]?.seed}${storm}`)
   return 1
+}
+
+async function year(seed: number): Promise<number> {
+  say(`a year with seed ${seed}; repeat with: npm run sim -- --year --seed ${seed}`)
+  const { counts, failure, table = [] } = await withBundle(program => runYearIn(program, seed))
+  for (const line of table) say(line)
+  say(failure === undefined ? `passed: ${JSON.stringify(counts)}` : `FAILED:\n${failure}`)
+  return failure === undefined ? 0 : 1
 }
 
 /** Twice: with a trace, and once more to see that nothing but the seed decides. */

@@ -43,6 +43,11 @@ export class Network {
     this.weather = weather
   }
 
+  /** Number of streams that a process has open. */
+  openStreams(life: Life): number {
+    return [...this.#pipes].reduce((sum, pipe) => sum + pipe.openEnds(life), 0)
+  }
+
   listen(address: string, party: Party, accept: Accept): void {
     this.#servers.set(address, { ...party, accept })
   }

@@ -42,6 +42,10 @@ export class Pipe {
     )
   }
 
+  openEnds(life: Life): number {
+    return [this.near, this.#far].filter(end => end.life === life && !end.ended).length
+  }
+
   touches(host: string): boolean {
     return this.near.host === host || this.#far.host === host
   }

@@ -39,6 +39,7 @@ const MALLOC = {
 const SEEDS_PER_WORKER = 100
 /** A seed takes seconds; the limit allows for a crowded machine. */
 const SEED_TIMEOUT_MS = 600_000
+const YEAR_TIMEOUT_MS = 1_800_000
 
 export function* seedRange(first: number, count: number, stormMs: number): Generator<SeedRun> {
   for (let seed = first; seed < first + count; seed++) yield { seed, stormMs }
@@ -73,6 +74,16 @@ export async function runSeeds(
   }
   await Promise.all(Array.from({ length: jobs }, work))
   return { totals, failures: failures.toSorted((a, b) => a.seed - b.seed) }
+}
+
+/** Runs the scenario of a year in a worker process. */
+export async function runYearIn(program: string, seed: number): Promise<SeedResult> {
+  const worker = new SeedWorker(program, FLAGS)
+  try {
+    return await worker.run({ seed, stormMs: 0, year: true }, YEAR_TIMEOUT_MS)
+  } finally {
+    worker.stop()
+  }
 }
 
 /** Starts its process on demand. */

@@ -22,10 +22,7 @@ export async function runSeed(
   options: { readonly trace?: (line: string) => void; readonly stormMs?: number } = {},
 ): Promise<Report> {
   const world = new World({ seed, ...(options.trace && { trace: options.trace }) })
-  const stray = (error: unknown): void =>
-    world.fail(error instanceof Error ? error : new Error(String(error)))
-  process.on('unhandledRejection', stray)
-  try {
+  return supervised(world, async () => {
     const startMs = world.timeline.monotonic()
     await world.boot()
     const workload = new Workload(world)
@@ -53,6 +50,16 @@ export async function runSeed(
         events: world.timeline.fired,
       },
     }
+  })
+}
+
+/** Fails the world on an unhandled rejection during `work`, and stops its hosts afterwards. */
+export async function supervised<T>(world: World, work: () => Promise<T>): Promise<T> {
+  const stray = (error: unknown): void =>
+    world.fail(error instanceof Error ? error : new Error(String(error)))
+  process.on('unhandledRejection', stray)
+  try {
+    return await work()
   } finally {
     process.removeListener('unhandledRejection', stray)
     for (const host of world.hosts) host.kill()

@@ -37,7 +37,7 @@ export function wrongTimes(
   after: Service | undefined,
 ): string | undefined {
   if (!before?.runs || !after?.runs || before.runs === after.runs) return undefined
-  if (!after.spec?.schedule) return undefined
+  if (after.spec?.schedule?.cron !== CRON) return undefined
   const [was, is] = [timesOf(before), timesOf(after)]
   const twice = is.find((atMs, i) => is.indexOf(atMs) !== i)
   if (twice !== undefined) return `the time ${twice} has two runs`

@@ -18,7 +18,7 @@ export class SecondRuns {
   readonly #fail: (what: string) => void
   /** Containers that have started, by run and slot. */
   readonly #begun = new Map<string, Begun[]>()
-  /** Wall time of the latest moment at which the node was DOWN. */
+  /** The latest moment at which the node was DOWN, monotonic ms. */
   readonly #downMs = new Map<string, number>()
   /** When containers were told to stop, monotonic ms. */
   readonly #stoppedMs = new Map<string, number>()
@@ -34,10 +34,10 @@ export class SecondRuns {
 
   /** @param nowMs monotonic, as the times of containers */
   node(before: Node | undefined, after: Node | undefined, nowMs: number): void {
-    if (
-      before &&
-      (!after || before.status?.state === NodeState.DOWN || after.status?.state === NodeState.DOWN)
-    )
+    if (!before) return
+    // A removed node never reports again, even about a container that its engine starts later.
+    if (!after) this.#downMs.set(before.id, Infinity)
+    else if (before.status?.state === NodeState.DOWN || after.status?.state === NodeState.DOWN)
       this.#downMs.set(before.id, nowMs)
   }
 

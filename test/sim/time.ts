@@ -5,6 +5,7 @@ import type { Clock } from '../../runtime/clock.ts'
 interface Timer {
   readonly dueMs: number
   readonly sequence: number
+  readonly owner: Life | undefined
   fn: (() => void) | undefined
 }
 
@@ -38,16 +39,30 @@ export class Timeline implements Clock {
     return this.#nowMs
   }
 
-  after(delayMs: number, fn: () => void): () => void {
+  after(delayMs: number, fn: () => void, owner?: Life): () => void {
     const timer: Timer = {
       dueMs: this.#nowMs + Math.max(0, delayMs),
       sequence: this.#sequence++,
+      owner,
       fn,
     }
     this.#push(timer)
     return () => {
       timer.fn = undefined
     }
+  }
+
+  /** Number of a process's timers that have neither fired nor been cancelled. */
+  pending(owner: Life): number {
+    return this.#heap.filter(timer => timer.owner === owner && timer.fn !== undefined).length
+  }
+
+  /**
+   * Advances time without firing timers, as if all hosts were suspended together. The timers that
+   * became due meanwhile fire afterwards, in order.
+   */
+  skip(ms: number): void {
+    this.#nowMs += ms
   }
 
   /**
@@ -159,7 +174,7 @@ export class Life {
     return {
       now: () => timeline.now() + skewMs(),
       monotonic: () => timeline.monotonic(),
-      after: (delayMs, fn) => timeline.after(delayMs, () => this.run(fn)),
+      after: (delayMs, fn) => timeline.after(delayMs, () => this.run(fn), this),
       // All that comes in together comes with one timer: what is left of it are reactions of
       // promises.
       soon: fn => void RESOLVED.then(() => this.run(fn)),

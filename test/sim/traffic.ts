@@ -3,7 +3,13 @@
 // as promised are excused.
 import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../manager/orchestrator/leaving.ts'
 import { type Network, type Task, TaskState } from '../../proto/index.ts'
-import { isRunnable, isWanted, observedState, taskName } from '../../services/model/task.ts'
+import {
+  isRunnable,
+  isStandalone,
+  isWanted,
+  observedState,
+  taskName,
+} from '../../services/model/task.ts'
 import { placeOf } from './balancer.ts'
 import { isMigration } from './hooks.ts'
 import type { Host } from './host.ts'
@@ -51,8 +57,9 @@ export class Traffic {
       for (const place of placesOf(after)) this.#left.delete(place)
     const { leaving } = after
     const isStopped = isRunning(before) && isWanted(before) && !isWanted(after)
-    // A migration receives no connections, so it is stopped at once.
-    if (isStopped && !isMigration(after) && this.#deps.works(after.nodeId))
+    // No balancer sends to a migration or a standalone container, so they are stopped immediately.
+    const isBalanced = !isMigration(after) && !isStandalone(after)
+    if (isStopped && isBalanced && this.#deps.works(after.nodeId))
       if (leaving?.withdrawnAtMs !== 0)
         this.#deps.fail(`task ${nameOf(after)} is to stop and nobody waits for its withdrawal`)
     if (before.leaving === null && leaving?.withdrawnAtMs === 0)

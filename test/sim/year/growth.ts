@@ -1,0 +1,54 @@
+// Decides from inventories whether something accumulates.
+import type { Inventory } from './inventory.ts'
+
+/** Versions, counters and ids are stored as varints, which get longer. */
+const BYTES_TOLERANCE = 1.02
+/** Log, snapshots and events rise and fall, so weekly samples hit different points of the cycle. */
+const PEAK_TOLERANCE = 1.5
+const PEAK_SLACK = 3
+
+/**
+ * Histories with a limit, which an empty cluster keeps. Metric series appear when their event first
+ * occurs. They only have to stop growing.
+ */
+const HISTORIES = /^(events?|raft|revoked|cluster bytes|metric series)\b/
+
+const tolerated = (name: string, amount: number): number =>
+  name.endsWith('bytes') ? Math.ceil(amount * BYTES_TOLERANCE) : amount
+
+/**
+ * Lists the amounts that are higher in every late sample than in any early one, or that have a much
+ * higher peak.
+ */
+export function growth(early: readonly Inventory[], late: readonly Inventory[]): string[] {
+  return namesOf(late).flatMap(name => {
+    const [before, after] = [amountsOf(early, name), amountsOf(late, name)]
+    const peak = Math.max(...before)
+    const grows =
+      Math.min(...after) > tolerated(name, peak) ||
+      Math.max(...after) > peak * PEAK_TOLERANCE + PEAK_SLACK
+    return grows ? [`${name}: grew from ${range(before)} to ${range(after)}`] : []
+  })
+}
+
+/** Lists the amounts that an emptied cluster has more of than it had at the start. */
+export function leftovers(before: Inventory, after: Inventory): string[] {
+  return namesOf([after]).flatMap(name => {
+    const [was, is] = [before[name] ?? 0, after[name] ?? 0]
+    const isLeft = !HISTORIES.test(name) && is > tolerated(name, was)
+    return isLeft ? [`${name}: ${is} left in the emptied cluster, baseline ${was}`] : []
+  })
+}
+
+export function namesOf(inventories: readonly Inventory[]): string[] {
+  return [...new Set(inventories.flatMap(inventory => Object.keys(inventory)))]
+}
+
+export function amountsOf(inventories: readonly Inventory[], name: string): number[] {
+  return inventories.map(inventory => inventory[name] ?? 0)
+}
+
+export function range(amounts: readonly number[]): string {
+  const [least, most] = [Math.min(...amounts), Math.max(...amounts)]
+  return least === most ? String(least) : `${least}-${most}`
+}

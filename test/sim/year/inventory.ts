@@ -1,0 +1,113 @@
+// Measures everything that a cluster stores or holds.
+import { KINDS } from '../../../manager/state/store/kinds.ts'
+import type { Kind, ReadTx, StoreObject } from '../../../manager/state/store/types.ts'
+import { type Codec, codec } from '../../../proto/codec.ts'
+import { v1 } from '../../../proto/index.ts'
+import { holdsAddresses } from '../../../manager/allocator/addresses.ts'
+import type { Daemon, Host } from '../host.ts'
+import type { Operator } from './operator.ts'
+
+/** Amounts by name. Names of sizes end in "bytes". */
+export type Inventory = Readonly<Record<string, number>>
+
+const CODECS: Readonly<Record<Kind, unknown>> = {
+  cluster: codec(v1.Cluster),
+  node: codec(v1.Node),
+  service: codec(v1.Service),
+  task: codec(v1.Task),
+  network: codec(v1.Network),
+  secret: codec(v1.Secret),
+  config: codec(v1.Config),
+  volume: codec(v1.Volume),
+  container: codec(v1.StandaloneContainer),
+  stack: codec(v1.Stack),
+  user: codec(v1.User),
+  role: codec(v1.Role),
+  credential: codec(v1.Credential),
+  revision: codec(v1.Revision),
+}
+const EVENTS = codec(v1.Event)
+
+const sum = <T>(items: Iterable<T>, amount: (item: T) => number): number =>
+  [...items].reduce((total, item) => total + amount(item), 0)
+
+/** Amounts of hosts are summed, because tasks and the leadership move between them. */
+export async function takeInventory(user: Operator): Promise<Inventory> {
+  const { world } = user
+  const { events } = user.leader.store
+  const inventory: Record<string, number> = {
+    ...user.view(stored),
+    events: events.length,
+    'event bytes': sum(events, event => EVENTS.encode(event).length),
+  }
+  const parts = world.hosts.map(onHost)
+  for (const daemon of world.running())
+    parts.push(
+      {
+        timers: world.timeline.pending(daemon.life),
+        'open streams': world.network.openStreams(daemon.life),
+      },
+      await metricsOf(daemon),
+    )
+  for (const [name, amount] of parts.flatMap(part => Object.entries(part)))
+    inventory[name] = (inventory[name] ?? 0) + amount
+  return inventory
+}
+
+function stored(tx: ReadTx): Inventory {
+  const inventory: Record<string, number> = {}
+  for (const kind of KINDS) {
+    const objects: readonly StoreObject[] = tx.list(kind)
+    const wire = CODECS[kind] as Codec<StoreObject>
+    inventory[`${kind} objects`] = objects.length
+    inventory[`${kind} bytes`] = sum(objects, object => wire.encode(object).length)
+  }
+  const [services, networks] = [tx.list('service'), tx.list('network')]
+  const endpoints = services.flatMap(({ endpoint }) => endpoint ?? [])
+  return {
+    ...inventory,
+    'job runs': sum(services, ({ runs }) => (runs?.ended.length ?? 0) + (runs?.queued.length ?? 0)),
+    'task addresses': sum(tx.list('task').filter(holdsAddresses), task => task.networks.length),
+    'virtual addresses': sum(endpoints, ({ virtualIps }) => virtualIps.length),
+    'gateway addresses': sum(networks, ({ gateways }) => gateways.length),
+    'published ports': sum(
+      endpoints,
+      ({ ports, formerPorts }) => ports.length + formerPorts.length,
+    ),
+    'VXLAN ids': networks.filter(({ vni }) => vni !== 0).length,
+    'revoked certificates': tx.cluster().revoked.length,
+  }
+}
+
+function onHost({ agentDisk, raftDisk, engine, daemon, balancer }: Host): Inventory {
+  const raftBytes = (dir: string): number =>
+    sum(raftDisk.paths(), path => (path.includes(dir) ? (raftDisk.peek(path)?.length ?? 0) : 0))
+  const agentFiles = [...agentDisk.files.keys()]
+  return {
+    'raft files': raftDisk.paths().length,
+    'raft log bytes': raftBytes('/wal/'),
+    'raft snapshot bytes': raftBytes('/snap/'),
+    'agent files': agentFiles.length,
+    'agent file bytes': sum(agentDisk.files.values(), data => data.length),
+    'agent stored tasks': agentFiles.filter(path => path.includes('/tasks/')).length,
+    'agent managed tasks': daemon?.agent.status().tasks.length ?? 0,
+    'agent unreported statuses': daemon?.agent.status().unreported ?? 0,
+    'agent endpoint tables': daemon?.networks.state?.networks.size ?? 0,
+    'agent peers': daemon?.networks.state?.peers.size ?? 0,
+    'balancer entries': balancer.read().size,
+    'engine containers': engine.containers.size,
+  }
+}
+
+async function metricsOf({ registry }: Daemon): Promise<Inventory> {
+  const metrics = await registry.getMetricsAsJSON()
+  const inventory: Record<string, number> = {
+    'metric series': sum(metrics, ({ values }) => values.length),
+  }
+  for (const { name, values } of metrics) {
+    if (name === 'skein_dispatcher_sessions') inventory[name] = sum(values, ({ value }) => value)
+    if (name !== 'skein_resource_in_use') continue
+    for (const { labels, value } of values) inventory[`resource ${labels['resource']}`] = value
+  }
+  return inventory
+}
