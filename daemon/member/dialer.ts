@@ -4,6 +4,7 @@ import { clientDuplex } from '../../proto/duplex.ts'
 import { clientFor, type Client } from '../../proto/grpc.ts'
 import { v1, type AgentMessage, type ManagerMessage, type StreamFrame } from '../../proto/index.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
+import { ClientCache } from '../rpc/client-cache.ts'
 
 type V1 = typeof v1
 export type RaftClient = Client<InstanceType<V1['Raft']>, V1>
@@ -56,7 +57,7 @@ const IMAGE_OPTIONS: grpc.ClientOptions = {
 /** Connections from this node to managers: one per service and address, kept until close(). */
 export class Dialer {
   readonly #credentials: grpc.ChannelCredentials
-  readonly #clients = new Map<string, grpc.Client>()
+  readonly #clients = new ClientCache()
 
   constructor(credentials: grpc.ChannelCredentials) {
     this.#credentials = credentials
@@ -69,7 +70,7 @@ export class Dialer {
   session(address: string): Duplex<ManagerMessage, AgentMessage> {
     const client = this.#dispatcher(address)
     return clientDuplex(client.session() as never, ({ code }) => {
-      if (code === 'DeadlineExceeded') this.#drop(client)
+      if (code === 'DeadlineExceeded') this.#clients.evict((_key, kept) => kept === client)
     })
   }
 
@@ -79,11 +80,11 @@ export class Dialer {
    */
   keepConnected(addresses: readonly string[]): void {
     const wanted = new Set<grpc.Client>(addresses.map(address => this.#dispatcher(address)))
-    for (const [key, client] of this.#clients) {
-      if (!key.startsWith('dispatcher ')) continue
+    this.#clients.evict((key, client) => {
+      if (!key.startsWith('dispatcher ')) return false
       const state = client.getChannel().getConnectivityState(wanted.has(client))
-      if (!wanted.has(client) && state !== connectivityState.READY) this.#drop(client)
-    }
+      return !wanted.has(client) && state !== connectivityState.READY
+    })
   }
 
   /** Opens the stream that answers one request of the manager. */
@@ -114,26 +115,17 @@ export class Dialer {
     return this.#client('control', address, () => v1.Control)
   }
 
-  /**
-   * Closes the connections; open streams end by themselves. The next call opens a new connection,
-   * with the certificate that is valid then.
-   */
+  /** New calls get new connections, with the current certificate. Open streams continue. */
+  certificateChanged(): void {
+    this.#clients.retire()
+  }
+
   close(): void {
-    for (const client of this.#clients.values()) client.close()
-    this.#clients.clear()
+    this.#clients.close()
   }
 
   #dispatcher(address: string): Client<InstanceType<V1['Dispatcher']>, V1> {
     return this.#client('dispatcher', address, () => v1.Dispatcher, SESSION_OPTIONS)
-  }
-
-  /** Closes a connection that is still in use. Its open streams end by themselves. */
-  #drop(client: grpc.Client): void {
-    for (const [key, kept] of this.#clients) {
-      if (kept !== client) continue
-      this.#clients.delete(key)
-      client.close()
-    }
   }
 
   #client<S extends object>(
@@ -142,10 +134,8 @@ export class Dialer {
     type: () => { prototype: S },
     options = OPTIONS,
   ): Client<S, V1> {
-    const key = `${service} ${address}`
-    const kept = this.#clients.get(key) as Client<S, V1> | undefined
-    const client = kept ?? clientFor(type(), v1, address, this.#credentials, options)
-    this.#clients.set(key, client)
-    return client
+    return this.#clients.get(`${service} ${address}`, counting =>
+      clientFor(type(), v1, address, this.#credentials, { ...options, ...counting }),
+    )
   }
 }

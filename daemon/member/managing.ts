@@ -159,8 +159,8 @@ export class Managing {
   /** Uses the node's current certificate for all new connections. */
   certificateChanged(): void {
     this.#credentials.replace(this.#options.identity())
-    this.#proxy.close()
-    this.#dialer.close()
+    this.#proxy.certificateChanged()
+    this.#dialer.certificateChanged()
   }
 
   /**

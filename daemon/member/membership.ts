@@ -337,7 +337,7 @@ export class Membership {
     this.#identity = identity
     await this.#saveIdentity()
     this.#managing?.certificateChanged()
-    this.#dialer.close()
+    this.#dialer.certificateChanged()
     this.#working?.agent.describe()
     if (identity.role === before) return
     log.info('the role of this node changed', { from: before, to: identity.role })

@@ -12,6 +12,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, hasCode, toStatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { ResourcePool } from '../../runtime/resources.ts'
+import { ClientCache } from './client-cache.ts'
 import { Encoded, decodeLongList } from './long-list.ts'
 import { metadataFor, relay, send } from './pass-on.ts'
 import { ANSWERED } from './status.ts'
@@ -58,7 +59,7 @@ interface Answer<T> {
 export class LeaderProxy {
   readonly #options: LeaderProxyOptions
   readonly #forwarded: ResourcePool
-  #kept: { address: string; client: grpc.Client } | undefined
+  readonly #clients = new ClientCache()
 
   constructor(options: LeaderProxyOptions) {
     this.#options = options
@@ -92,9 +93,13 @@ export class LeaderProxy {
     })
   }
 
+  /** New calls get a new connection, with the current certificate. Open streams continue. */
+  certificateChanged(): void {
+    this.#clients.retire()
+  }
+
   close(): void {
-    this.#kept?.client.close()
-    this.#kept = undefined
+    this.#clients.close()
   }
 
   #routeStream(
@@ -246,18 +251,20 @@ export class LeaderProxy {
   }
 
   #clientTo(address: string): grpc.Client {
-    if (this.#kept?.address === address) return this.#kept.client
-    this.close()
-    const client = new grpc.Client(address, this.#options.credentials, {
-      'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,
-      'grpc.use_local_subchannel_pool': 1,
-      'grpc.keepalive_time_ms': 5_000,
-      'grpc.keepalive_timeout_ms': 3_000,
-      'grpc.initial_reconnect_backoff_ms': 100,
-      'grpc.max_reconnect_backoff_ms': 1_000,
-    })
-    this.#kept = { address, client }
-    return client
+    this.#clients.evict(key => key !== address)
+    return this.#clients.get(
+      address,
+      counting =>
+        new grpc.Client(address, this.#options.credentials, {
+          'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,
+          'grpc.use_local_subchannel_pool': 1,
+          'grpc.keepalive_time_ms': 5_000,
+          'grpc.keepalive_timeout_ms': 3_000,
+          'grpc.initial_reconnect_backoff_ms': 100,
+          'grpc.max_reconnect_backoff_ms': 1_000,
+          ...counting,
+        }),
+    )
   }
 }
 

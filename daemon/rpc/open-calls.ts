@@ -1,0 +1,35 @@
+// Closing a grpc-js client does not let its open calls finish. It closes the HTTP/2 session
+// gracefully but keeps the keepalive timer. Node cancels pings on a closed session, so the next
+// ping fails, and grpc-js then drops every call with "Connection dropped".
+import { InterceptingCall, type Interceptor } from '@grpc/grpc-js'
+
+/** Counts the calls of one client, so that it can be closed after the last one. */
+export class OpenCalls {
+  #count = 0
+  readonly #waiting: (() => void)[] = []
+
+  /** For the client's option `interceptors`. */
+  readonly interceptor: Interceptor = (options, nextCall) =>
+    new InterceptingCall(nextCall(options), {
+      start: (metadata, _listener, next) => {
+        this.#count += 1
+        next(metadata, {
+          onReceiveStatus: (status, pass) => {
+            this.#finished()
+            pass(status)
+          },
+        })
+      },
+    })
+
+  /** Calls `listener` once, as soon as no call is open. */
+  whenIdle(listener: () => void): void {
+    if (this.#count === 0) listener()
+    else this.#waiting.push(listener)
+  }
+
+  #finished(): void {
+    this.#count -= 1
+    if (this.#count === 0) for (const listener of this.#waiting.splice(0)) listener()
+  }
+}
