@@ -2,6 +2,8 @@
 // a service use them to report its outcome.
 import {
   type Node,
+  NodeAvailability,
+  NodeState,
   RestartCondition,
   type Service,
   type Task,
@@ -75,11 +77,21 @@ export function abandonedTask(
   if (wanted.length > 0) {
     // A start-first update tries once in each slot, and leaves the old task running.
     const wasTried = last.specVersion === service.meta?.specVersion
-    return wasTried && wanted.every(isOutdated) ? last : undefined
+    return wasTried && wanted.every(task => isOutdated(task) && keepsRunning(task, nodes))
+      ? last
+      : undefined
   }
   // Row UP-04: an update restarts slots that ended for good, a rollback does not.
   const state = service.updateStatus?.state
   const isRollback =
     state === UpdateState.ROLLBACK_STARTED || state === UpdateState.ROLLBACK_COMPLETED
   return isOutdated(last) && !isRollback ? undefined : last
+}
+
+/** False for a task that the orchestrator may replace because it has stopped or lost its node. */
+function keepsRunning(task: Task, nodes: ReadonlyMap<string, Node>): boolean {
+  const node = nodes.get(task.nodeId)
+  if (node === undefined || node.status?.state === NodeState.DOWN) return false
+  const isDrained = node.spec?.availability === NodeAvailability.DRAIN
+  return observedState(task) === TaskState.RUNNING && !isDrained
 }

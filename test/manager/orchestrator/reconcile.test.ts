@@ -13,6 +13,7 @@ import {
   UpdateOrder,
 } from '../../../proto/index.ts'
 import { reconcile } from '../../../manager/orchestrator/reconcile.ts'
+import { abandonedTask } from '../../../services/model/restart.ts'
 import { aNode, aService, aTask, aTaskSpec, type SpecInit } from '../world.ts'
 import { apply, decide, NODES, NOW, situationOf } from './deciding.ts'
 
@@ -82,6 +83,29 @@ const anyService = fc
       { meta: { version: 2, specVersion: 2 } },
     )
   })
+
+t.test('a slot that clients report as abandoned gets no further task', async t => {
+  const nodes = new Map(NODES.map(node => [node.id, node]))
+  let abandoned = 0
+  const situations = anyService
+    .filter(service => service.spec?.mode === 'replicated')
+    .chain(service =>
+      fc.tuple(fc.constant(service), fc.array(anyTask(service, false), { maxLength: 14 })),
+    )
+  fc.assert(
+    fc.property(situations, ([service, tasks]) => {
+      const { created } = decide(service, tasks, NODES)
+      return [1, 2, 3, 4, 5, 6].every(slot => {
+        const own = tasks.filter(task => task.slot === slot)
+        if (abandonedTask(service, own, nodes) === undefined) return true
+        abandoned++
+        return !created.some(task => task.slot === slot)
+      })
+    }),
+    { numRuns: 1_000 },
+  )
+  t.ok(abandoned > 50, `${abandoned} slots were abandoned`)
+})
 
 t.test(
   'once applied, asking again gives nothing; nothing falls; no slot has two new tasks',
