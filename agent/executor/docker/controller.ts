@@ -12,7 +12,7 @@ import { StatusError, hasCode, messageOf, toStatusError } from '../../../runtime
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
-import { containerName, observedState } from '../../../services/model/task.ts'
+import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
 import { registryHost } from '../../../services/spec/image.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import type { Networks, TaskNetworking } from '../../network/types.ts'
@@ -311,8 +311,7 @@ export class DockerController implements Controller {
     if (phase !== 'exited') return ''
     const error = this.#hooks.error || exitFailure(inspect)
     // The history of a job's runs shows the output of successful ones too.
-    const isOfJob = this.#task.desiredState === TaskState.COMPLETE
-    if (error !== '' || isOfJob)
+    if (error !== '' || isJobTask(this.#task))
       this.#lastLines ??= await this.#deps.adapter.lastLines(inspect, LAST_LINES)
     return error
   }
