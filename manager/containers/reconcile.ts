@@ -53,12 +53,14 @@ export type Verdict =
 export function judge(situation: Situation): Verdict {
   const { container, task, successor, nodes, hasData = false, nowMs } = situation
   if (!task) return { do: 'forget' }
+  const isRemoved = task.nodeId !== '' && !nodes.has(task.nodeId)
   // Its volume stays on the old node, where the former task has ended already.
-  if (task.awaitsMove !== '' && !isWanted(task)) return { do: 'move' }
+  if (task.awaitsMove !== '' && (!isWanted(task) || isRemoved)) return { do: 'move' }
   const state = observedState(task)
   if (state !== TaskState.ORPHANED && isTerminal(state)) return ended(container, task, nowMs)
   const node = nodes.get(task.nodeId)
-  const isLost = task.nodeId !== '' && (!node || node.status?.state === NodeState.DOWN)
+  if (isRemoved && !outlivesNode(container, task, hasData)) return { do: 'forget' }
+  const isLost = isRemoved || node?.status?.state === NodeState.DOWN
   if (!isLost && isMoving(task)) return follow(task, successor, nowMs)
   // A task bound to its data waits for its node, whose engine starts the container again.
   if (!isLost || hasData || !comesBack(container, task)) return { do: 'keep' }
@@ -69,6 +71,15 @@ export function judge(situation: Situation): Verdict {
       satisfies(task.spec?.placement?.constraints ?? [], other),
   )
   return elsewhere ? { do: 'move' } : { do: 'keep' }
+}
+
+/**
+ * Whether a container can still run after its node was removed. One whose data was on that node
+ * cannot: it must not start on an empty volume or directory.
+ */
+function outlivesNode(container: StandaloneContainer, task: Task, hasData: boolean): boolean {
+  const isPinned = task.spec?.placement?.constraints.includes(`node.id==${task.nodeId}`) ?? false
+  return comesBack(container, task) && !hasData && !isPinned
 }
 
 /** Prepares the successor of a container whose volume moves, like those of services' tasks. */
@@ -94,7 +105,8 @@ function ended(container: StandaloneContainer, task: Task, nowMs: number): Verdi
 /** Whether the container ran when its node was lost and its restart policy restarts it. */
 function comesBack(container: StandaloneContainer, task: Task): boolean {
   if (!hasRestartPolicy(container)) return false
-  if (observedState(task) < TaskState.RUNNING) return container.formerIds.length > 0
+  const isCreated = (task.status?.container?.containerId ?? '') !== ''
+  if (observedState(task) < TaskState.RUNNING || !isCreated) return container.formerIds.length > 0
   return hasProcess(task)
 }
 

@@ -10,6 +10,7 @@ import {
   isListed,
   namedRow,
 } from '../../../services/docker/containers/row.ts'
+import { removedNode } from '../../../services/docker/containers/lost.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { type Filters, portsOf } from '../../../services/docker/filters.ts'
 import { isStandalone, isWanted } from '../../../services/model/task.ts'
@@ -56,7 +57,7 @@ export async function listContainers(backend: Backend, call: Call): Promise<Answ
     ...(call.flag('size') && { size: '1' }),
     filters: JSON.stringify(enginesFilters(filters)),
   })
-  const [asked, { tasks }, { networks }, span] = await Promise.all([
+  const [all, { tasks }, { networks }, span] = await Promise.all([
     askAll(backend, {
       path: `/containers/json?${query.toString()}`,
       version: call.version,
@@ -66,7 +67,7 @@ export async function listContainers(backend: Backend, call: Call): Promise<Answ
     control.listNetworks({}),
     spanOf(backend, call, filters),
   ])
-  const { answers, silent } = withoutRefusals(asked)
+  const { answers, silent } = withoutRefusals(all)
   const listed = answers.filter(({ node }) => isOf(node, filters))
   const shown = await withShownIds(backend, call, listed, ['ImageID', 'Image'])
   const present = await namedRows(clock, shown, span, {
@@ -74,8 +75,11 @@ export async function listContainers(backend: Backend, call: Call): Promise<Answ
     networks: new Map(networks.map(network => [network.id, network])),
   })
   const lost = new Map(silent.map(({ node }) => [node.id, node]))
+  const asked = new Set(answers.map(({ node }) => node.id))
   const lastKnown = await mapInSlices(clock, tasks, task => {
-    const node = lost.get(task.nodeId)
+    // A container of a removed node may be waiting for another node that meets its constraints.
+    const isLeft = isStandalone(task) && isWanted(task) && !asked.has(task.nodeId)
+    const node = lost.get(task.nodeId) ?? (isLeft ? removedNode(task.nodeId) : undefined)
     if (!node || !isOf(node, filters) || !isListed(task, filters, isAll)) return []
     if (!span(task.meta?.createdAtMs ?? 0)) return []
     return [containerRow(task, { nodeName: hostnameOf(node), nowMs: clock.now() }) as Row]

@@ -2,7 +2,7 @@
 // that they store as well.
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { inspectedContainer } from '../../../services/docker/containers/inspect.ts'
-import { lostContainer } from '../../../services/docker/containers/lost.ts'
+import { isRemovedNode, lostContainer } from '../../../services/docker/containers/lost.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { readRun } from '../../../services/docker/containers/read-run.ts'
 import { readRestartPolicy } from '../../../services/docker/containers/restart-policy.ts'
@@ -93,7 +93,7 @@ async function remove(backend: Backend, call: Call): Promise<Answer> {
   const known = await knownOwner(backend, call.id)
   const force = call.flag('force')
   if (known?.container && !isUp(known.node)) {
-    if (!force)
+    if (!force && !isRemovedNode(known.node))
       throw new StatusError(
         'AlreadyExists',
         `cannot remove container "/${call.id}": its node is down; use force to remove it from the cluster now, and from the node when it is back`,
@@ -101,7 +101,7 @@ async function remove(backend: Backend, call: Call): Promise<Answer> {
     await control.removeContainer({ id: known.container.id, force })
     return done(204)
   }
-  const { node, id } = known ?? (await ownerOf(backend, call, call.id))
+  const { node, id } = known && isUp(known.node) ? known : await ownerOf(backend, call, call.id)
   const { version, signal } = call
   const query = call.query.toString()
   const path = `/containers/${id}${query === '' ? '' : `?${query}`}`

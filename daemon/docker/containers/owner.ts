@@ -1,5 +1,6 @@
 import type { Node, StandaloneContainer, Task } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { absenceOf, removedNode } from '../../../services/docker/containers/lost.ts'
 import { askAll, hostnameOf, isUp } from '../engines/ask.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
@@ -27,7 +28,7 @@ export async function ownerOf(backend: Backend, call: Call, reference: string): 
   if (isUp(node)) return known
   throw new StatusError(
     'Unavailable',
-    `container ${reference.slice(0, 200)} is on node ${hostnameOf(node)}, which is down`,
+    `container ${reference.slice(0, 200)} is on node ${hostnameOf(node)}, which ${absenceOf(node)}`,
   )
 }
 
@@ -46,8 +47,17 @@ export async function knownOwner(
   const { container, task } = found ?? {}
   const id = task?.status?.container?.containerId ?? ''
   if (!task || task.nodeId === '' || id === '') return undefined
-  const { node } = await control.getNode({ id: task.nodeId })
-  return node ? { node, id, container: container ?? undefined, task } : undefined
+  const node = await nodeOf(control, task)
+  return { node, id, container: container ?? undefined, task }
+}
+
+/** The task's node. A node that was removed from the cluster is represented by removedNode(). */
+export async function nodeOf(control: Backend['control'], { nodeId }: Task): Promise<Node> {
+  const found = await control.getNode({ id: nodeId }).catch((error: unknown) => {
+    if (hasCode(error, 'NotFound')) return undefined
+    throw error
+  })
+  return found?.node ?? removedNode(nodeId)
 }
 
 async function foreignOwner(backend: Backend, call: Call, reference: string): Promise<Owner> {

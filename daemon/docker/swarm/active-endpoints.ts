@@ -4,6 +4,7 @@ import { hasProcess, isStandalone, isWanted } from '../../../services/model/task
 import { askNode, isUp } from '../engines/ask.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
+import { nodeOf } from '../containers/owner.ts'
 
 /**
  * Refuses to remove a network while standalone containers run on it. They stay until users stop
@@ -40,8 +41,8 @@ export async function refuseWhileActive(
 
 /** A container counts as running when its node does not answer. */
 async function runs(backend: Backend, call: Call, task: Task): Promise<boolean> {
-  const { node } = await backend.control.getNode({ id: task.nodeId })
-  if (!node || !isUp(node)) return true
+  const node = await nodeOf(backend.control, task)
+  if (!isUp(node)) return true
   const path = `/containers/${task.status?.container?.containerId ?? ''}/json`
   const { version, signal } = call
   const { status, json } = await askNode(backend, node, { path, version, signal })

@@ -1,10 +1,31 @@
-// `docker inspect` of a container whose node is down.
-import type { NetworkAttachment, Node, Task } from '../../../proto/index.ts'
+// `docker inspect` of a container whose node is down or was removed.
+import { make } from '../../../proto/codec.ts'
+import {
+  type NetworkAttachment,
+  type Node,
+  NodeState,
+  type Task,
+  v1,
+} from '../../../proto/index.ts'
 import { type Json, timestamp } from '../json.ts'
 import { inspectedContainer, type Known } from './inspect.ts'
 import { constraintsOf } from './read-run.ts'
 import { textsOf } from './run-body.ts'
 import { objectOf, usersBody } from './users-body.ts'
+
+const REMOVED = 'was removed from the cluster'
+
+/** Stands in for a node that was removed while tasks still refer to it. */
+export function removedNode(id: string): Node {
+  return make(v1.Node, { id, status: { state: NodeState.DOWN, message: REMOVED } })
+}
+
+export const isRemovedNode = ({ status }: Node): boolean => status?.message === REMOVED
+
+/** Completes "node h2 …" for a node that cannot be reached. */
+export function absenceOf(node: Node): string {
+  return isRemovedNode(node) ? REMOVED : 'is down'
+}
 
 /**
  * Describes the container from the managers' last known state. A standalone container keeps the
@@ -31,7 +52,7 @@ export function lostContainer(task: Task, node: Node, known: Omit<Known, 'task'>
       Dead: true,
       Pid: 0,
       ExitCode: status?.container?.exitCode ?? 0,
-      Error: `lost: its node ${node.description?.hostname ?? node.id} is down`,
+      Error: `lost: its node ${node.description?.hostname ?? node.id} ${absenceOf(node)}`,
       StartedAt: timestamp(0),
       FinishedAt: timestamp(node.status?.sinceMs ?? 0),
     },

@@ -2,7 +2,13 @@
 // its policy restarts it.
 // Method: one situation a line, judged.
 import t from 'tap'
-import { judge, REFUSED_KEPT_MS, RETRY_MS, taskOf } from '../../../manager/containers/reconcile.ts'
+import {
+  judge,
+  REFUSED_KEPT_MS,
+  RETRY_MS,
+  type Situation,
+  taskOf,
+} from '../../../manager/containers/reconcile.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { aNode } from '../controlapi/fixture.ts'
@@ -115,4 +121,29 @@ t.test('its next task has its name, its addresses, and is started', async t => {
   t.equal(taskOf(workload('always'), 't1', 1).engine?.start, false, 'the first is the user’s')
   const stopped = task(TaskState.RUNNING, 'exited')
   t.equal(taskOf(workload('always'), 't2', 5, stopped).engine?.start, false, 'it did not run')
+})
+
+t.test('a container of a removed node moves if it can, and is deleted if it never can', async t => {
+  const others = (state: NodeState) => new Map([['n2', aNode('n2', { state })]])
+  const placed = (constraint: string) => ({
+    spec: make(v1.TaskSpec, { placement: { constraints: [constraint] } }),
+  })
+  // `node rm` orphans the tasks a moment after it deletes the node.
+  for (const state of [TaskState.RUNNING, TaskState.ORPHANED]) {
+    const at = {
+      container: workload('always'),
+      task: task(state, 'running'),
+      nodes: others(NodeState.NODE_READY),
+      nowMs: NOW,
+    }
+    const verdict = (change: Partial<Situation>) => judge({ ...at, ...change }).do
+    t.equal(verdict({}), 'move')
+    t.equal(verdict({ container: workload('no') }), 'forget', 'no restart policy')
+    t.equal(verdict({ task: task(state, 'exited') }), 'forget', 'stopped')
+    t.equal(verdict({ hasData: true }), 'forget', 'its volume was on the node')
+    t.equal(verdict({ task: task(state, 'running', placed('node.id==n1')) }), 'forget', 'pinned')
+    t.equal(verdict({ nodes: others(NodeState.UNKNOWN) }), 'keep', 'after an election')
+    const labelled = task(state, 'running', placed('node.labels.disk==ssd'))
+    t.equal(verdict({ task: labelled }), 'keep', 'a matching node may join')
+  }
 })

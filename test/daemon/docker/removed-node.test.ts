@@ -1,0 +1,34 @@
+// Goal: a stored container whose node was removed can be listed, inspected and removed.
+// Method: the API on a store in memory without control loops, so the container stays stored.
+import t from 'tap'
+import { BODY, image, rig } from './engines.ts'
+
+t.test('a container of a removed node is shown as lost, and rm frees its name', async t => {
+  const api = await rig(t, { m1: image, w1: image })
+  const create = () => api.ask('POST', '/containers/create?name=box', BODY)
+  t.equal((await create()).status, 201)
+  await api.store.update(tx => tx.delete('node', 'w1'))
+  t.match(await create(), { status: 409, text: /already in use/ })
+  t.match((await api.ask('GET', '/containers/box/json')).json, {
+    State: { Dead: true, Error: 'lost: its node w1 was removed from the cluster' },
+  })
+  t.match(await api.ask('POST', '/containers/box/start'), {
+    status: 503,
+    text: /on node w1, which was removed from the cluster/,
+  })
+  t.equal((await api.ask('DELETE', '/containers/box')).status, 204)
+  t.equal(api.store.view(tx => tx.list('container')).length, 0)
+})
+
+t.test('docker ps lists it until it is removed', async t => {
+  const engine = (line: string) =>
+    line.startsWith('GET /containers/json') ? { json: [] } : image(line)
+  const api = await rig(t, { m1: engine, w1: engine })
+  const states = async () =>
+    ((await api.ask('GET', '/containers/json')).json as { State: string }[]).map(row => row.State)
+  await api.ask('POST', '/containers/create?name=box', BODY)
+  await api.store.update(tx => tx.delete('node', 'w1'))
+  t.same(await states(), ['dead'])
+  t.equal((await api.ask('DELETE', '/containers/box?force=1')).status, 204)
+  t.same(await states(), [])
+})
