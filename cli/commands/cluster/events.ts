@@ -10,6 +10,8 @@ import { durationMs } from '../../flags/values.ts'
 import { type Field, renderList } from '../../output/list.ts'
 
 const POLL_MS = 300
+/** How long after --until the command waits for a leader. */
+const LAST_PAGE_MS = 30_000
 const FILTERS = ['type', 'event', 'name', 'service', 'node', 'id'] as const
 
 interface EventFlags {
@@ -84,9 +86,12 @@ async function* eventsFrom(
   let place = { afterVersion: 0, afterPosition: 0 }
   let isFirst = true
   for (;;) {
+    // Read before the request, so that the last page has all events up to `untilMs`.
+    const isLast = !follows || clock.now() > untilMs
     const page = await api.control.listEvents({ ...place, sinceMs }).catch((error: unknown) => {
       // An election may take longer than a request is repeated. Waiting loses no events.
-      if (follows && hasCode(error, 'Unavailable', 'DeadlineExceeded')) return undefined
+      const isPatient = follows && clock.now() < untilMs + LAST_PAGE_MS
+      if (isPatient && hasCode(error, 'Unavailable', 'DeadlineExceeded')) return undefined
       throw error
     })
     if (page?.cut === true && isFirst)
@@ -98,7 +103,7 @@ async function* eventsFrom(
       yield event
     }
     if (page?.more === true) continue
-    if (!follows || clock.now() > untilMs) return
+    if (isLast && page !== undefined) return
     await sleep(clock, POLL_MS, interrupt).catch(() => undefined)
     if (interrupt.aborted) return
   }

@@ -1,87 +1,109 @@
 // Events of containers, images and volumes, and of containers that join or leave networks, which
 // the engines report. Each carries the name of its node.
-import type { Node } from '../../../proto/index.ts'
+import { type Node, NodeState } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import type { Filters } from '../../../services/docker/filters.ts'
-import { networkEvent } from '../../../services/docker/network-event.ts'
-import { hostnameOf, pathAt } from '../engines/ask.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
-import { textLines } from '../wire/text-lines.ts'
+import { type Silent, hostnameOf } from '../engines/ask.ts'
+import { mergeStreams } from './merge-streams.ts'
+import { type EventsQuery, NodeEvents } from './node-events.ts'
 
 /** Types that engines report. The cluster reports all others, and changes of networks, itself. */
 const TYPES: readonly string[] = ['container', 'image', 'network', 'volume']
 const PASSED = ['container', 'event', 'image', 'label', 'volume'] as const
 /** Filters on objects that engines do not know. */
 const OF_CLUSTER = ['config', 'daemon', 'node', 'plugin', 'secret', 'service'] as const
-/** Delay before a broken stream is opened again. */
-const RETRY_MS = 2_000
+/** Interval at which the list of nodes is read again. A new node's events are replayed. */
+const NODES_MS = 2_000
+
+type Lines = AsyncGenerator<Uint8Array, void, undefined>
 
 /**
- * Opens a stream of events for each node that the cluster has now, or none when the filters exclude
- * all engine events. A broken stream is opened again.
+ * Follows the engines of all nodes, including nodes that join later.
+ * @returns undefined when the filters exclude all engine events
  */
 export async function engineEvents(
   backend: Backend,
   call: Call,
-  filters: Filters,
-): Promise<readonly AsyncGenerator<Uint8Array, void, undefined>[]> {
+  asked: Pick<EventsQuery, 'filters' | 'sinceMs' | 'untilMs'>,
+): Promise<{ readonly lines: Lines; readonly down: readonly Silent[] } | undefined> {
+  const engineFilters = filtersOfEngines(asked.filters)
+  if (engineFilters === undefined) return undefined
+  const { version, signal } = call
+  const query = { ...asked, version, engineFilters, until: call.text('until') }
+  const { nodes } = await backend.control.listNodes({})
+  return {
+    lines: mergeStreams(sources(backend, query, nodes, signal), signal),
+    down: nodes
+      .filter(({ status }) => status?.state === NodeState.DOWN)
+      .map(node => ({ node, reason: `node ${hostnameOf(node)} is down` })),
+  }
+}
+
+function filtersOfEngines(filters: Filters): string | undefined {
   const types = TYPES.filter(type => filters.exact('type', type)).filter(
     type => type === 'network' || !filters.has('network'),
   )
   const isOfCluster = OF_CLUSTER.some(key => filters.has(key)) || !filters.exact('scope', 'local')
-  if (types.length === 0 || isOfCluster) return []
-  const asked = {
-    type: types,
-    ...Object.fromEntries(
-      PASSED.filter(key => filters.has(key)).map(key => [key, filters.of(key)]),
-    ),
-  }
-  const { nodes } = await backend.control.listNodes({})
-  return nodes.map(node => follow(backend, call, node, filters, JSON.stringify(asked)))
+  if (types.length === 0 || isOfCluster) return undefined
+  const passed = PASSED.filter(key => filters.has(key)).map(key => [key, filters.of(key)] as const)
+  return JSON.stringify({ type: types, ...Object.fromEntries(passed) })
 }
 
-async function* follow(
+/** Yields a stream for each node as it appears, and stops the streams of removed nodes. */
+async function* sources(
   backend: Backend,
-  call: Call,
-  node: Node,
-  filters: Filters,
-  passed: string,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const { control, engines, clock } = backend
-  const { signal } = call
-  const until = call.text('until')
-  let sinceMs = call.time('since') ?? clock.now()
-  while (!signal.aborted) {
-    const since = (sinceMs / 1_000).toFixed(3)
-    const query = new URLSearchParams({ filters: passed, since, ...(until !== '' && { until }) })
-    const path = `${pathAt(node, call.version, '/events')}?${query.toString()}`
-    try {
-      const request = { method: 'GET', path, headers: {} }
-      const { output, status } = await engines.call(node.id, request, signal)
-      for await (const line of textLines(output)) {
-        if (status !== 200) continue
-        const told = line.includes('"Type":"network"')
-          ? networkEvent(line, (await control.listNetworks({})).networks, filters)
-          : line
-        if (told !== undefined) yield Buffer.from(`${withNode(told, hostnameOf(node))}\n`)
-      }
-    } catch {
-      // The node is unreachable. Its events follow when it is back, as far as its engine keeps
-      // them.
-    }
-    if (until !== '') return
-    await sleep(clock, RETRY_MS, signal).catch(() => undefined)
-    // The time of the break is not known to the millisecond: an event may be sent twice, but none
-    // is lost.
-    sinceMs = Math.max(sinceMs, clock.now() - 2 * RETRY_MS)
+  query: EventsQuery,
+  first: readonly Node[],
+  signal: AbortSignal,
+): AsyncGenerator<Lines, void, undefined> {
+  const { control, clock } = backend
+  const followed = new Map<string, NodeEvents>()
+  const areDone = (): boolean => [...followed.values()].every(({ isDone }) => isDone)
+  let pause = new AbortController()
+  const wake = (): void => pause.abort()
+  async function* linesOf(events: NodeEvents): Lines {
+    yield* events.lines()
+    if (areDone()) wake()
   }
-}
-
-/** Inserts the name as text, because JSON.parse would round nanoseconds since 1970. */
-function withNode(line: string, host: string): string {
-  return line.replace(/"Attributes":\{(\})?/, (_match, empty: string | undefined) => {
-    const name = `"Attributes":{"node.name":${JSON.stringify(host)}`
-    return empty === undefined ? `${name},` : `${name}}`
-  })
+  const firstIds = new Set(first.map(({ id }) => id))
+  let nodes = first
+  let listedAtMs = clock.now()
+  signal.addEventListener('abort', wake, { once: true })
+  try {
+    while (!signal.aborted) {
+      const leaderId = nodes.find(({ manager }) => manager?.leader)?.id ?? ''
+      const removed = new Map(followed)
+      for (const node of nodes) {
+        removed.delete(node.id)
+        const route = `${leaderId} ${node.status?.address ?? ''} ${node.status?.sinceMs ?? 0}`
+        const known = followed.get(node.id)
+        known?.update(node, route)
+        known?.stopIfOverdue()
+        // Earlier events of a new node's engine did not happen in this cluster.
+        const joinedAtMs = firstIds.has(node.id) ? 0 : node.meta?.createdAtMs
+        const sinceMs = Math.max(query.sinceMs, joinedAtMs ?? 0)
+        // A node has no name before its first session.
+        if (known || !node.description || sinceMs > query.untilMs) continue
+        const events = new NodeEvents(backend, { ...query, sinceMs }, node, route)
+        followed.set(node.id, events)
+        yield linesOf(events)
+      }
+      for (const [id, events] of removed) {
+        events.stop()
+        followed.delete(id)
+      }
+      pause = new AbortController()
+      const isOver = (): boolean => signal.aborted || (listedAtMs >= query.untilMs && areDone())
+      if (!isOver()) await sleep(clock, NODES_MS, pause.signal).catch(() => undefined)
+      if (isOver()) return
+      listedAtMs = clock.now()
+      // Without a leader the last list stays in use.
+      nodes = (await control.listNodes({}).catch(() => ({ nodes }))).nodes
+    }
+  } finally {
+    signal.removeEventListener('abort', wake)
+    for (const events of followed.values()) events.stop()
+  }
 }

@@ -3,6 +3,7 @@ import { hasCode } from '../../../runtime/errors.ts'
 import { EVENT_FILTERS, eventObject, isTold } from '../../../services/docker/event.ts'
 import type { Filters } from '../../../services/docker/filters.ts'
 import type { Backend } from '../backend.ts'
+import { silentHeader } from '../engines/ask.ts'
 import { engineEvents } from './engine-events.ts'
 import { mergeStreams } from './merge-streams.ts'
 import { type Route, route } from '../router.ts'
@@ -20,11 +21,12 @@ export function eventRoutes(backend: Backend): readonly Route[] {
       const untilMs = call.time('until') ?? Number.POSITIVE_INFINITY
       const { signal } = call
       const ofCluster = lines(backend, { filters, sinceMs, untilMs, signal })
-      const ofEngines = await engineEvents(backend, call, filters)
+      const ofEngines = await engineEvents(backend, call, { filters, sinceMs, untilMs })
       return {
         status: 200,
         type: 'application/json',
-        stream: mergeStreams([ofCluster, ...ofEngines], signal),
+        headers: silentHeader(ofEngines?.down ?? []),
+        stream: ofEngines ? mergeStreams([ofCluster, ofEngines.lines], signal) : ofCluster,
       }
     }),
   ]

@@ -4,18 +4,20 @@ const HELD_MAX = 256
 /**
  * Merges sources in the order of arrival until all have ended. A source that fails ends the merged
  * stream. A reader that leaves, or `signal`, ends the sources.
+ *
+ * @param sources may yield further sources while the earlier ones run
  */
 export async function* mergeStreams<T>(
-  sources: readonly AsyncGenerator<T, void, undefined>[],
+  sources: Iterable<AsyncIterable<T>> | AsyncIterable<AsyncIterable<T>>,
   signal: AbortSignal,
 ): AsyncGenerator<T, void, undefined> {
   const held: T[] = []
-  let running = sources.length
+  let running = 0
   let failure: { readonly error: unknown } | undefined
   let wakeReader: (() => void) | undefined
   let wakeSources: (() => void)[] = []
   let isOver = false
-  const drain = async (source: AsyncGenerator<T, void, undefined>): Promise<void> => {
+  const drain = async (source: AsyncIterable<T>): Promise<void> => {
     for await (const value of source) {
       if (isOver) return
       held.push(value)
@@ -27,11 +29,20 @@ export async function* mergeStreams<T>(
     running -= 1
     wakeReader?.()
   }
-  for (const source of sources)
-    drain(source).then(end, (error: unknown) => {
+  const run = (work: Promise<void>): void => {
+    running += 1
+    work.then(end, (error: unknown) => {
       failure ??= { error }
       end()
     })
+  }
+  const accept = async (): Promise<void> => {
+    for await (const source of sources) {
+      if (isOver) return
+      run(drain(source))
+    }
+  }
+  run(accept())
   const abort = (): void => wakeReader?.()
   signal.addEventListener('abort', abort, { once: true })
   try {

@@ -336,6 +336,7 @@ t.test(
     ]
     const api = await rig(t, {
       m1: line => (line.startsWith('GET /events') ? { text: lines.join('\n') } : undefined),
+      w1: () => ({ text: '' }),
     })
     await api.store.update(tx => {
       for (const [id, name, ingress] of [
