@@ -4,19 +4,24 @@ import {
   type StreamFrame,
   type StreamRequest,
   type Task,
+  TaskState,
   v1,
 } from '../proto/index.ts'
 import { type Clock, sleep } from '../runtime/clock.ts'
 import type { Duplex } from '../runtime/duplex.ts'
 import { type StatusError, grpcCode, hasCode, messageOf, toStatusError } from '../runtime/errors.ts'
 import type { Log } from '../runtime/log.ts'
+import { LogPositions } from '../services/logs/positions.ts'
+import { hasProcess, isStandalone, observedState } from '../services/model/task.ts'
 import type { Executor } from './executor/types.ts'
 
 /** Number of unsent frames above which reading from the engine pauses. */
 const MAX_BACKLOG = 256
 const PAUSE_MS = 5
-/** Interval at which a followed task without a container is checked. */
+/** Interval at which a followed task without a running container is checked. */
 const WAIT_FOR_CONTAINER_MS = 500
+/** A request for a new task's logs can overtake the task's assignment by up to this time. */
+const WAIT_FOR_TASK_MS = 30_000
 
 export interface LogServerDeps {
   readonly clock: Clock
@@ -64,28 +69,50 @@ interface Pump {
   readonly send: (frame: Partial<StreamFrame>) => void
 }
 
+/**
+ * Sends one task's lines. An engine ends a followed stream whenever the container is not running,
+ * and when the engine restarts, so the log is read again for as long as the task can write more.
+ */
 async function pump(
   taskId: string,
   query: LogsQuery,
   { duplex, deps, signal, send }: Pump,
 ): Promise<void> {
   const { clock, executor } = deps
+  const positions = new LogPositions()
+  const startedAtMs = clock.now()
+  let giveUpMs = clock.monotonic() + WAIT_FOR_TASK_MS
+  let next = { ...query, sinceMs: query.taskSinceMs[taskId] ?? query.sinceMs }
   while (!signal.aborted) {
     const task = deps.task(taskId)
-    if (!task) return
-    try {
-      for await (const log of executor.logs(task, query, signal)) {
-        while (duplex.backlog > MAX_BACKLOG && !signal.aborted) await sleep(clock, PAUSE_MS, signal)
+    if (!task && (!query.follow || clock.monotonic() >= giveUpMs)) return
+    if (task) {
+      giveUpMs = 0
+      const isPast = query.untilMs > 0 && clock.now() >= query.untilMs
+      const isNew = positions.filter()
+      try {
+        for await (const log of executor.logs(task, next, signal)) {
+          while (duplex.backlog > MAX_BACKLOG && !signal.aborted)
+            await sleep(clock, PAUSE_MS, signal)
+          if (signal.aborted) return
+          if (!query.follow || isNew(log)) send({ log })
+        }
+      } catch (error) {
         if (signal.aborted) return
-        send({ log })
+        // A task without a container has no output.
+        if (!hasCode(error, 'NotFound')) throw error
       }
-      return
-    } catch (error) {
-      if (signal.aborted) return
-      // A task without a container has no output. A follower waits for its first line.
-      if (!hasCode(error, 'NotFound')) throw error
-      if (!query.follow) return
-      await sleep(clock, WAIT_FOR_CONTAINER_MS, signal).catch(() => undefined)
+      if (!query.follow || isPast || !mayWriteMore(task)) return
     }
+    const sinceMs = next.tail < 0 ? next.sinceMs : Math.max(next.sinceMs, startedAtMs)
+    next = { ...next, tail: -1, sinceMs: positions.sinceMs(taskId) ?? sinceMs }
+    await sleep(clock, WAIT_FOR_CONTAINER_MS, signal).catch(() => undefined)
   }
+}
+
+function mayWriteMore(task: Task): boolean {
+  const state = observedState(task)
+  if (state !== TaskState.RUNNING) return state < TaskState.RUNNING
+  // The task of a standalone container is RUNNING for as long as the container exists.
+  return !isStandalone(task) || hasProcess(task)
 }

@@ -8,6 +8,7 @@ import type { Api } from '../connection.ts'
 import type { Context } from '../context.ts'
 import { Exit, Failure, refusePartial, usage } from '../failure.ts'
 import { read, wholeNumber } from '../flags/values.ts'
+import { logMessages } from '../model/log-messages.ts'
 import { NodeNames, shortId } from '../model/lookup.ts'
 
 export interface LogFlags {
@@ -73,7 +74,7 @@ export async function showLogs(
     stderr: true,
   }
   let warnings = 0
-  for await (const message of api.logs({ targets, query }, context.interrupt)) {
+  for await (const message of logMessages(context, api, { targets, query })) {
     if (message.warning !== '') {
       warnings++
       context.stderr.write(`Warning: ${message.warning}\n`)
@@ -143,7 +144,10 @@ class Writers {
   async #name({ taskId, nodeId }: LogEntry, task: Task | null): Promise<string> {
     const isNamed = this.#flags.resolve !== false
     const id = shortId(taskId, this.#flags.trunc === false)
-    if (isNamed) this.#nodes ??= (await this.#api.control.listNodes({})).nodes
+    // The node may have joined since the last list. During an election its id is shown.
+    if (isNamed && !this.#nodes?.some(node => node.id === nodeId))
+      this.#nodes =
+        (await this.#api.control.listNodes({}).catch(() => undefined))?.nodes ?? this.#nodes
     const node = isNamed ? new NodeNames(this.#nodes ?? []).of(nodeId) : nodeId
     if (task === null) return `${id}@${node}`
     const serviceName = isNamed ? task.serviceName : task.serviceId || task.containerWorkloadId

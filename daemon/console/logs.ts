@@ -1,8 +1,8 @@
 // Logs of several services and tasks, merged and filtered, for pages and as a file.
 import type { LogBatch, LogLine } from '../../proto/console.ts'
 import type { LogEntry, Task } from '../../proto/index.ts'
-import type { PlainOf } from '../../proto/codec.ts'
-import type { v1 } from '../../proto/index.ts'
+import { type PlainOf, make } from '../../proto/codec.ts'
+import { v1 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
 import { onAbort } from '../../runtime/abort.ts'
 import { hasCode, messageOf } from '../../runtime/errors.ts'
@@ -53,6 +53,8 @@ export async function showLogs(
     }
   } catch (error) {
     if (client.signal.aborted) return
+    // Without `end` the page reconnects.
+    if (question.follow && hasCode(error, 'Unavailable')) return
     end = messageOf(error)
   }
   await client.send({ end } satisfies LogBatch)
@@ -95,8 +97,8 @@ async function* read(
 ): AsyncGenerator<LogsMessage, void, undefined> {
   const queue = new OutletQueue<LogsMessage>()
   onAbort(signal, () => queue.end())
-  const all = { ...query, taskIds: [], stdout: true, stderr: true }
-  calls.stream('Logs', 'subscribe', { targets, query: all }, queue, caller)
+  const all = make(v1.LogsQuery, { ...query, stdout: true, stderr: true })
+  calls.stream('Logs', 'subscribe', { targets, query: all, resumed: false }, queue, caller)
   for await (const message of queue) {
     const entries = find === '' ? message.entries : message.entries.filter(containing(find))
     if (entries.length > 0 || message.warning !== '') yield { ...message, entries }

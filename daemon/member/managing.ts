@@ -25,6 +25,7 @@ import { knock } from '../../runtime/knock.ts'
 import type { Log } from '../../runtime/log.ts'
 import type { Random } from '../../runtime/random.ts'
 import type { DaemonConfig } from '../options.ts'
+import { ResumedLogs } from '../rpc/resumed-logs.ts'
 import { Dialer } from './dialer.ts'
 import type { Frames } from '../engine/frames.ts'
 import { framesToLeader } from '../engine/leader.ts'
@@ -82,6 +83,7 @@ export class Managing {
   readonly #credentials: ReplaceableCredentials
   readonly #proxy: LeaderProxy
   readonly #dialer: Dialer
+  readonly #logs: ResumedLogs
   readonly #engines: HandlersOf<'Engines'>
 
   private constructor(options: ManagingOptions, manager: Manager) {
@@ -108,10 +110,11 @@ export class Managing {
       ...plain.Access,
       listAudit: request => listAudit(dataDir, request, others),
     }
+    this.#logs = new ResumedLogs(this.#proxy.wrap('Logs', guarded('Logs', plain.Logs, gate)), clock)
     this.handlers = {
       Access: this.#proxy.wrap('Access', guarded('Access', access, gate), ACCESS_ANSWERED_HERE),
       Control: this.#proxy.wrap('Control', guarded('Control', plain.Control, gate), ANSWERED_HERE),
-      Logs: this.#proxy.wrap('Logs', guarded('Logs', plain.Logs, gate)),
+      Logs: this.#logs.handlers,
     }
     this.#server = this.#serve(plain)
   }
@@ -184,6 +187,7 @@ export class Managing {
   }
 
   async stop(): Promise<void> {
+    this.#logs.close()
     // This ends the streams of agents and of other managers, so that they look for another manager
     // at once.
     await this.manager

@@ -63,8 +63,11 @@ export const TARGETS = {
   },
   stack: (asked, { name }) => asked.require(asked.right, name, `stack ${name}`),
   logs: (asked, request) => {
-    const { targets } = request as unknown as { readonly targets: readonly string[] }
-    const { serviceIds, taskIds } = resolveTargets(asked.tx, targets)
+    const { targets, resumed } = request as unknown as {
+      readonly targets: readonly string[]
+      readonly resumed?: boolean
+    }
+    const { serviceIds, taskIds } = resolveTargets(asked.tx, targets, resumed)
     for (const id of serviceIds) asked.existing('service', id)
     for (const id of taskIds) taskAsked(asked, { ...request, id })
     return { ...request, targets: [...serviceIds, ...taskIds] }

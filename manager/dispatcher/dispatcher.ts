@@ -21,6 +21,7 @@ import { isServed, senders } from './acknowledged.ts'
 import { Assigner } from './assigner.ts'
 import { HealthLoop } from './health-loop.ts'
 import { type HealthConfig, NODES_AT_ONCE, RETURNS, healthConfig } from './node-health.ts'
+import { OpenStreams } from './open-streams.ts'
 import { Reception, type Term } from './reception.ts'
 import { rootsFor } from './registration.ts'
 import { type AppliedState, Roster } from './roster.ts'
@@ -39,6 +40,7 @@ export class Dispatcher implements LeaderLoop {
   readonly #deps: LoopDeps
   readonly #roster: Roster
   readonly #rendezvous: Rendezvous
+  readonly #streams = new OpenStreams()
   readonly #reception: Reception
   #term: Term | undefined
 
@@ -100,6 +102,7 @@ export class Dispatcher implements LeaderLoop {
     stream: Duplex<AgentMessage, ManagerMessage>,
   ): void {
     this.#reception.serve(peer, stream)
+    stream.onEnd(() => this.#streams.sessionEnded(peer.nodeId))
   }
 
   /**
@@ -164,7 +167,10 @@ export class Dispatcher implements LeaderLoop {
     const id = request.id || newId(this.#deps.random)
     const opened = this.#rendezvous.expect(nodeId, id)
     session.send({ stream: { ...request, id } })
-    return opened
+    return opened.then(stream => {
+      this.#streams.add(nodeId, request, stream)
+      return stream
+    })
   }
 
   /** Accepts a stream that an agent opened in answer to `openStream`. */
@@ -206,6 +212,7 @@ export class Dispatcher implements LeaderLoop {
       const session = this.#roster.get(id)
       if (session?.open) session.send({ node: after })
     }
+    if (before) this.#streams.nodeChanged(before, after)
     if (!before && after) term.health.joined(id)
     if (equal(before?.manager, after?.manager)) return
     const managers = this.#deps.store.view(managerAddresses)

@@ -17,7 +17,7 @@ export function logsHandlers(deps: LogsDeps): HandlersOf<'Logs'> {
   const metrics = logMetrics(deps.registry)
   return {
     subscribe(request, outlet) {
-      const targets = deps.store.view(tx => resolveTargets(tx, request.targets))
+      const targets = deps.store.view(tx => resolveTargets(tx, request.targets, request.resumed))
       outlet.onEnd(subscriptions.acquire())
       const subscription = new LogSubscription(deps, targets, request.query, outlet, bytes =>
         metrics.bytes.inc(bytes),

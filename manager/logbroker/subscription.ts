@@ -6,9 +6,11 @@ import type { PlainOf } from '../../proto/codec.ts'
 import { v1, type LogEntry, type LogsQuery } from '../../proto/index.ts'
 import type { Outlet } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { LogPositions } from '../../services/logs/positions.ts'
+import { isInterruption } from '../../services/logs/resume.ts'
 import type { Store } from '../state/store/types.ts'
 import { NodeStream, type NodeStreamDeps } from './node-stream.ts'
-import { planLogs, type LogTargets } from './targets.ts'
+import { planLogs, tasksOf, type LogTargets } from './targets.ts'
 
 /** Limits of one message. Fewer entries are sent after FLUSH_MS. */
 const BATCH_ENTRIES = 256
@@ -22,7 +24,6 @@ const MAX_HELD_BYTES = 16 * 1024 * 1024
 const RETRY_MS = 1_000
 
 type LogsMessage = PlainOf<(typeof v1)['LogsMessage']>
-type Stamp = Pick<LogEntry, 'timeMs' | 'timeSubNs'>
 
 export interface SubscriptionDeps extends NodeStreamDeps {
   readonly store: Store
@@ -39,8 +40,9 @@ export class LogSubscription {
   readonly #covered = new Set<string>()
   /** Tasks whose stream broke and will be requested again. */
   readonly #broken = new Set<string>()
-  /** Time of each task's last line, so that a repeated stream sends no line twice. */
-  readonly #last = new Map<string, Stamp>()
+  readonly #positions = new LogPositions()
+  /** With a tail: the tasks that existed at the start, and its time. */
+  #tailed: { readonly taskIds: ReadonlySet<string>; readonly atMs: number } | undefined
   readonly #warned = new Set<string>()
   #held: LogEntry[] = []
   #heldBytes = 0
@@ -69,6 +71,7 @@ export class LogSubscription {
 
   start(): void {
     if (this.#query.follow) {
+      this.#announce()
       this.#cancelWatch = this.#deps.store.watch(batch => {
         const concerns = batch.changes.some(({ kind }) => kind === 'task' || kind === 'node')
         if (batch.reset || concerns) this.#plan()
@@ -86,6 +89,21 @@ export class LogSubscription {
     this.#streams.clear()
   }
 
+  #announce(): void {
+    const { store, clock } = this.#deps
+    const { serviceIds, taskIds } = this.#targets
+    const atMs = clock.now()
+    if (this.#query.tail >= 0) {
+      const tasks = store.view(tx => tasksOf(tx, this.#targets))
+      this.#tailed = { taskIds: new Set(tasks.map(({ id }) => id)), atMs }
+    }
+    this.#outlet.send({
+      entries: [],
+      warning: '',
+      start: { targets: [...serviceIds, ...taskIds], atMs },
+    })
+  }
+
   /** Requests streams for tasks without one. */
   #plan(): void {
     if (this.#stopped) return
@@ -94,27 +112,32 @@ export class LogSubscription {
     for (const warning of warnings) this.#warn(warning)
     for (const { nodeId, taskIds } of nodes) {
       const missing = taskIds.filter(id => !this.#covered.has(id))
-      const fresh = missing.filter(id => !this.#last.has(id))
-      // The requested tail applies to lines that exist at the start; all lines of later tasks are
-      // new.
-      const tail = this.#planned ? -1 : this.#query.tail
-      if (fresh.length > 0) this.#ask(nodeId, { ...this.#query, tail, taskIds: fresh })
-      for (const id of missing) {
-        const last = this.#last.get(id)
-        const since = { taskIds: [id], tail: -1, sinceMs: last?.timeMs ?? 0 }
-        if (last) this.#ask(nodeId, { ...this.#query, ...since }, last)
-      }
+      if (missing.length > 0) this.#ask(nodeId, missing)
     }
     this.#planned = true
     this.#endIfDone()
   }
 
-  /** @param after skip lines up to this time, which were already sent */
-  #ask(nodeId: string, query: LogsQuery, after?: Stamp): void {
-    for (const id of query.taskIds) this.#covered.add(id)
+  /** The time from which the reader lacks the task's lines. */
+  #sinceMs(taskId: string): number {
+    const { sinceMs, taskSinceMs } = this.#query
+    // The tail is requested once. Later requests get all lines that were written since then.
+    const tailedAtMs = this.#planned && this.#tailed?.taskIds.has(taskId) ? this.#tailed.atMs : 0
+    return this.#positions.sinceMs(taskId) ?? taskSinceMs[taskId] ?? Math.max(sinceMs, tailedAtMs)
+  }
+
+  #ask(nodeId: string, taskIds: readonly string[]): void {
+    for (const id of taskIds) this.#covered.add(id)
+    const taskSinceMs = Object.fromEntries(taskIds.map(id => [id, this.#sinceMs(id)]))
+    // Agents of the previous release know only one time for all tasks.
+    const sinceMs = Math.min(...Object.values(taskSinceMs))
+    const tail = this.#planned ? -1 : this.#query.tail
+    const query = { ...this.#query, taskIds, tail, sinceMs, taskSinceMs }
+    const isNew = this.#positions.filter()
     const stream = new NodeStream(this.#deps, nodeId, query, {
       entry: entry => {
-        if (!after || isLater(entry, after)) this.#entry(entry)
+        const isWanted = entry.timeMs >= (taskSinceMs[entry.taskId] ?? 0)
+        if (!query.follow || (isWanted && isNew(entry))) this.#entry(entry)
       },
       end: error => this.#ended(stream, error),
       lostLead: error => this.#end(error),
@@ -124,9 +147,6 @@ export class LogSubscription {
   }
 
   #entry(entry: LogEntry): void {
-    if (this.#query.follow) {
-      this.#last.set(entry.taskId, { timeMs: entry.timeMs, timeSubNs: entry.timeSubNs })
-    }
     this.#held.push(entry)
     this.#heldBytes += entry.data.length
     if (this.#heldBytes > MAX_HELD_BYTES) {
@@ -161,7 +181,7 @@ export class LogSubscription {
     if (behind) return this.#flushSoon()
     if (this.#held.length > 0) {
       this.#relayed(this.#heldBytes)
-      this.#outlet.send({ entries: this.#held, warning: '' })
+      this.#outlet.send({ entries: this.#held, warning: '', start: null })
       this.#held = []
       this.#heldBytes = 0
     }
@@ -172,7 +192,9 @@ export class LogSubscription {
     this.#streams.delete(stream)
     if (this.#stopped) return
     if (error) {
-      this.#warn(`${this.#naming(stream)}: ${error.message}; lines may be missing`)
+      const isResumed = this.#query.follow && isInterruption(error)
+      const outcome = isResumed ? 'reconnecting' : 'lines may be missing'
+      this.#warn(`${this.#naming(stream)}: ${error.message}; ${outcome}`)
       if (this.#query.follow) this.#askAgain(stream.taskIds)
     }
     this.#endIfDone()
@@ -196,7 +218,7 @@ export class LogSubscription {
   #warn(warning: string): void {
     if (this.#warned.has(warning)) return
     this.#warned.add(warning)
-    this.#outlet.send({ entries: [], warning })
+    this.#outlet.send({ entries: [], warning, start: null })
   }
 
   /**
@@ -224,9 +246,4 @@ export class LogSubscription {
     this.stop()
     this.#outlet.end(error)
   }
-}
-
-function isLater(entry: Stamp, last: Stamp): boolean {
-  if (entry.timeMs !== last.timeMs) return entry.timeMs > last.timeMs
-  return entry.timeSubNs > last.timeSubNs
 }

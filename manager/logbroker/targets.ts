@@ -1,6 +1,6 @@
 // Selects the tasks whose logs are requested, and their nodes. Pure.
 import { NodeState, TaskState, type Node, type Task } from '../../proto/index.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { StatusError, hasCode } from '../../runtime/errors.ts'
 import { isWanted, observedState, taskName } from '../../services/model/task.ts'
 import { resolveTask } from '../state/resolve-task.ts'
 import type { ReadTx } from '../state/store/types.ts'
@@ -27,10 +27,15 @@ const MAX_TARGETS = 100
 
 /**
  * Resolves services and tasks by id, name, prefix or "service.slot".
+ * @param isResumed skips targets that were removed since the earlier subscription
  * @throws StatusError NotFound or InvalidArgument naming the target
  */
-export function resolveTargets(tx: ReadTx, references: readonly string[]): LogTargets {
-  if (references.length === 0 || references.length > MAX_TARGETS) {
+export function resolveTargets(
+  tx: ReadTx,
+  references: readonly string[],
+  isResumed = false,
+): LogTargets {
+  if ((references.length === 0 && !isResumed) || references.length > MAX_TARGETS) {
     throw new StatusError(
       'InvalidArgument',
       `logs: name between 1 and ${MAX_TARGETS} services or tasks, not ${references.length}`,
@@ -42,7 +47,13 @@ export function resolveTargets(tx: ReadTx, references: readonly string[]): LogTa
     const [service] = tx.byName('service', reference)
     if (service) serviceIds.add(service.id)
     else if (tx.get('service', reference)) serviceIds.add(reference)
-    else resolveLess(tx, reference, serviceIds, taskIds)
+    else {
+      try {
+        resolveLess(tx, reference, serviceIds, taskIds)
+      } catch (error) {
+        if (!isResumed || !hasCode(error, 'NotFound')) throw error
+      }
+    }
   }
   return { serviceIds, taskIds }
 }
@@ -98,7 +109,7 @@ export function planLogs(tx: ReadTx, targets: LogTargets, follow: boolean): LogP
   }
 }
 
-function tasksOf(tx: ReadTx, { serviceIds, taskIds }: LogTargets): readonly Task[] {
+export function tasksOf(tx: ReadTx, { serviceIds, taskIds }: LogTargets): readonly Task[] {
   const ofServices = [...serviceIds].flatMap(id => tx.tasksOfService(id))
   const single = [...taskIds]
     .map(id => tx.get('task', id))

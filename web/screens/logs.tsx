@@ -1,6 +1,6 @@
 // Lines of several services and tasks, merged by time, filtered by the manager, followed.
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { LogBatch } from '../../proto/console.ts'
+import type { LogBatch, LogLine } from '../../proto/console.ts'
 import { services, tables } from '../live/store.ts'
 import { openSocket } from '../live/socket.ts'
 import { nodeName } from '../model/looks.ts'
@@ -168,6 +168,14 @@ function nameOf(target: string): string {
   return task.name.replace(task.nodeId || '\0', nodeName(tables.node.value.get(task.nodeId)))
 }
 
+/** Nodes send their lines independently, so a new connection starts this long before the last line. */
+const OVERLAP_MS = 60_000
+
+const outputOf = ([, , taskId, isStderr]: LogLine): string => `${taskId} ${String(isStderr)}`
+
+const isAfter = ([ms, ns]: LogLine, other: LogLine | undefined): boolean =>
+  !other || (ms - other[0] || ns - other[1]) > 0
+
 /**
  * Shows lines until the returned function is called, and goes on after a broken connection.
  * @param isLive also later ones
@@ -182,13 +190,19 @@ function follow(
   let timer: ReturnType<typeof setTimeout> | undefined
   let socket: WebSocket
   let lastMs = 0
+  /** The last line of each task's stdout and stderr. */
+  const last = new Map<string, LogLine>()
   const open = (): void => {
-    const since = lastMs === 0 ? '' : `&since=${lastMs + 1}`
+    const before = new Map(last)
+    const firstMs = Number(/since=(\d+)/.exec(query)?.[1] ?? 0)
+    const since = lastMs === 0 ? '' : `&since=${Math.max(firstMs, lastMs - OVERLAP_MS)}`
     const asked = lastMs === 0 ? query : query.replace(/&?(?:tail|since)=\d+/, '')
     socket = openSocket(`/api/logs?${asked}${since}${isLive ? '&follow' : ''}`)
     socket.onmessage = ({ data }: MessageEvent<string>) => {
       const { lines = [], warning, end } = JSON.parse(data) as LogBatch
-      view.add(lines)
+      view.add(lines.filter(line => isAfter(line, before.get(outputOf(line)))))
+      for (const line of lines)
+        if (isAfter(line, last.get(outputOf(line)))) last.set(outputOf(line), line)
       lastMs = Math.max(lastMs, ...lines.map(([timeMs]) => timeMs))
       if (warning !== undefined) view.remark(warning)
       if (end === undefined) return

@@ -4,6 +4,7 @@
 // writes into.
 import t from 'tap'
 import { Registry } from 'prom-client'
+import { ResumedLogs } from '../../../daemon/rpc/resumed-logs.ts'
 import { logsHandlers } from '../../../manager/logbroker/logs.ts'
 import { make } from '../../../proto/codec.ts'
 import {
@@ -33,10 +34,12 @@ async function setup() {
   const base = await bench()
   const asked: Asked[] = []
   const registry = new Registry()
+  const role = { isLeader: true }
   const openStream = async (
     nodeId: string,
     request: StreamRequest,
   ): Promise<Duplex<StreamFrame, StreamFrame>> => {
+    if (!role.isLeader) throw new StatusError('FailedPrecondition', 'this manager does not lead')
     if (nodeId === 'broken') throw new StatusError('Unavailable', 'node broken has no session')
     const [near, far] = duplexPair<StreamFrame, StreamFrame>()
     const query = request.logs ?? make(v1.LogsQuery, {})
@@ -75,7 +78,7 @@ async function setup() {
         status: make(v1.TaskStatus, { state }),
       }),
     )
-  return { ...base, handlers: logsHandlers(deps), asked, registry, addTask, serviceId }
+  return { ...base, handlers: logsHandlers(deps), asked, registry, addTask, serviceId, role }
 }
 
 function reader() {
@@ -111,6 +114,7 @@ const end = (error?: { error: string; errorCode: number }): StreamFrame =>
   make(v1.StreamFrame, { end: true, ...error })
 const subscribe = (targets: string[], query: object = {}) => ({
   targets,
+  resumed: false,
   query: make(v1.LogsQuery, { tail: -1, stdout: true, stderr: true, ...query }),
 })
 
@@ -199,10 +203,11 @@ t.test('a follower gets tasks that appear later, whole; and goes on after a brea
   await settle()
   asked[0]?.stream.end(new StatusError('Unavailable', 'connection lost'))
   await settle()
-  t.match(out.warnings, [/node host-w1: connection lost; lines may be missing/])
+  t.match(out.warnings, [/node host-w1: connection lost; reconnecting/])
   clock.advance(1_000)
   await settle()
-  t.match(asked[2], { nodeId: 'w1', query: { taskIds: ['t1'], tail: -1, sinceMs: 200 } })
+  t.match(asked[2], { nodeId: 'w1', query: { taskIds: ['t1'], tail: -1, sinceMs: 100 } })
+  asked[2]?.stream.send(line('t1', 'one', 100))
   asked[2]?.stream.send(line('t1', 'two', 200))
   asked[2]?.stream.send(line('t1', 'three', 300))
   await settle()
@@ -278,4 +283,74 @@ t.test('a service without tasks ends at once, a follower waits for them', async 
   handlers.subscribe(subscribe(['web'], { follow: true }), later, caller)
   t.match(now.end_, { error: undefined })
   t.equal(later.end_, undefined)
+})
+
+t.test('after a break a task without lines resumes at the start of --tail 0', async t => {
+  const { handlers, asked, addTask, clock } = await setup()
+  await addTask('t1', 1, 'w1')
+  await addTask('t2', 2, 'w1')
+  clock.advance(10_000)
+  const startMs = clock.now()
+  const out = reader()
+  handlers.subscribe(subscribe(['web'], { follow: true, tail: 0 }), out, caller)
+  await settle()
+  asked[0]?.stream.send(line('t1', 'one', startMs + 50))
+  await settle()
+  asked[0]?.stream.end(new StatusError('Unavailable', 'connection lost'))
+  await settle()
+  clock.advance(1_000)
+  await settle()
+  t.equal(asked.length, 2, 'one stream for all tasks of the node')
+  t.same(asked[1]?.query.taskSinceMs, { t1: startMs + 50, t2: startMs })
+  asked[1]?.stream.send(line('t2', 'history', startMs - 1))
+  asked[1]?.stream.send(line('t1', 'one', startMs + 50))
+  asked[1]?.stream.send(line('t1', 'same time', startMs + 50))
+  asked[1]?.stream.send(line('t2', 'during the break', startMs + 10))
+  await settle()
+  clock.advance(20)
+  t.same(out.lines, ['w1/t1: one', 'w1/t1: same time', 'w1/t2: during the break'])
+})
+
+t.test('a follower continues with the next leader, without a lost or repeated line', async t => {
+  const { handlers, asked, addTask, clock, role, control, store } = await setup()
+  await addTask('t1', 1, 'w1')
+  await control.createService({ spec: aSpec('short-lived') }, caller)
+  const logs = new ResumedLogs(handlers, clock)
+  const run = async (ms: number): Promise<void> => {
+    for (let at = 0; at < ms; at += 100) {
+      await settle()
+      clock.advance(100)
+    }
+    await settle()
+  }
+  const out = reader()
+  logs.handlers.subscribe(subscribe(['web', 'short-lived'], { follow: true }), out, caller)
+  await run(100)
+  asked[0]?.stream.send(line('t1', 'one', 5_000))
+  asked[0]?.stream.send(line('t1', 'two', 9_000))
+  await run(100)
+  role.isLeader = false
+  asked[0]?.stream.end(new StatusError('Unavailable', 'its session ended'))
+  await store.update(tx => tx.delete('service', tx.resolve('service', 'short-lived').id))
+  await run(5_000)
+  t.equal(out.end_, undefined)
+  role.isLeader = true
+  await run(1_000)
+  t.equal(asked.length, 2)
+  t.equal(asked[1]?.query.sinceMs, 8_000)
+  asked[1]?.stream.send(line('t1', 'two', 9_000))
+  asked[1]?.stream.send(line('t1', 'three', 9_500))
+  await run(100)
+  t.same(out.lines, ['w1/t1: one', 'w1/t1: two', 'w1/t1: three'])
+
+  const unknown = reader()
+  logs.handlers.subscribe(subscribe(['nope'], { follow: true }), unknown, caller)
+  t.equal(unknown.end_?.error?.code, 'NotFound')
+  logs.close()
+  await run(1_000)
+  t.equal(out.end_?.error?.code, 'Unavailable')
+  t.same(
+    asked.map(({ ended }) => ended),
+    [true, true],
+  )
 })
