@@ -17,11 +17,21 @@ export interface Clock {
   apart?(fn: () => void): void
 }
 
+/** About 24.8 days. Node fires a timer with a longer delay after 1 ms. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   after(delayMs, fn) {
-    const timer = setTimeout(fn, delayMs)
+    let timer: NodeJS.Timeout
+    const wait = (leftMs: number): void => {
+      timer =
+        leftMs > MAX_TIMER_MS
+          ? setTimeout(wait, MAX_TIMER_MS, leftMs - MAX_TIMER_MS)
+          : setTimeout(fn, leftMs)
+    }
+    wait(delayMs)
     return () => clearTimeout(timer)
   },
   soon(fn) {
