@@ -8,9 +8,10 @@ import {
 } from '../proto/index.ts'
 import { make } from '../proto/codec.ts'
 import type { Clock } from '../runtime/clock.ts'
-import { withTimeout } from '../runtime/deadline.ts'
+import type { Duplex } from '../runtime/duplex.ts'
 import { StatusError, codeFromGrpc } from '../runtime/errors.ts'
 import { type Random, newId } from '../runtime/random.ts'
+import { queryStream } from './dispatcher/query.ts'
 import type { OpenStream } from './dispatcher/streams.ts'
 
 /** Shorter than the limit of the client's call, so that the client learns which node was silent. */
@@ -55,18 +56,22 @@ function answerOf<T>(
   question: Question,
   read: (frame: StreamFrame) => T | null,
 ): Promise<T> {
-  return withTimeout(deps.clock, ANSWER_MS, 'the node’s answer', ask(deps, nodeId, question, read))
+  return queryStream(deps.clock, {
+    what: 'the node’s answer',
+    limitMs: ANSWER_MS,
+    async open() {
+      if (deps.openStream === undefined)
+        throw new StatusError('Unimplemented', 'this manager has no sessions with nodes')
+      return deps.openStream(nodeId, { id: newId(deps.random), ...question })
+    },
+    read: stream => readAnswer(stream, read),
+  })
 }
 
-async function ask<T>(
-  deps: AskDeps,
-  nodeId: string,
-  question: Question,
+function readAnswer<T>(
+  stream: Duplex<StreamFrame, StreamFrame>,
   read: (frame: StreamFrame) => T | null,
 ): Promise<T> {
-  if (deps.openStream === undefined)
-    throw new StatusError('Unimplemented', 'this manager has no sessions with nodes')
-  const stream = await deps.openStream(nodeId, { id: newId(deps.random), ...question })
   return new Promise((resolve, reject) => {
     stream.onMessage(frame => {
       const answer = read(frame)

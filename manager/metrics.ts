@@ -204,26 +204,48 @@ export function outcome(
   counter.inc(labels, by)
 }
 
-/** Sets a gauge of the table above. */
-export function level(
-  registry: Registry,
-  name: NameOf<'gauge'>,
-  value: number,
-  labels: Labels = {},
-): void {
-  const { help, labelNames } = declared(name)
-  gauge(registry, name, help, labelNames).set(labels, value)
+/** The value of a gauge without labels, or the values of its series. */
+export type GaugeReading = number | Iterable<readonly [Labels, number]>
+
+/** Functions that read gauges of the table above. */
+export type GaugeReaders = { readonly [N in NameOf<'gauge'>]?: () => GaugeReading }
+
+/** A gauge that is read at each scrape. Without a reader it is 0, or has no labelled series. */
+class ReadGauge extends Gauge {
+  readonly readers: Set<() => GaugeReading>
+
+  constructor(registry: Registry, name: MetricName) {
+    const readers = new Set<() => GaugeReading>()
+    super({
+      ...declared(name),
+      registers: [registry],
+      collect() {
+        this.reset()
+        for (const read of readers) {
+          const reading = read()
+          if (typeof reading === 'number') this.set(reading)
+          else for (const [labels, value] of reading) this.set(labels, value)
+        }
+      },
+    })
+    this.readers = readers
+  }
 }
 
-/** Finds a gauge by name or creates it. */
-export function gauge(
-  registry: Registry,
-  name: string,
-  help: string,
-  labelNames: readonly string[],
-): Gauge {
-  const found = registry.getSingleMetric(name) as Gauge | undefined
-  return found ?? new Gauge({ name, help, labelNames: [...labelNames], registers: [registry] })
+/**
+ * Reads gauges at each scrape, so that they cannot become stale. Returns a function that stops it,
+ * for the end of the term.
+ */
+export function readGauges(registry: Registry, readers: GaugeReaders): () => void {
+  const cancels = Object.entries(readers).map(([name, read]) => {
+    const found = registry.getSingleMetric(name) as ReadGauge | undefined
+    const gauge = found ?? new ReadGauge(registry, name as MetricName)
+    gauge.readers.add(read)
+    return () => gauge.readers.delete(read)
+  })
+  return () => {
+    for (const cancel of cancels) cancel()
+  }
 }
 
 /** A histogram of the table above, bound to its labels. */

@@ -1,6 +1,6 @@
 import { Loop } from '../runtime/loop.ts'
 import type { LoopDeps, LeaderLoop } from './loop.ts'
-import { duration, FAST, outcome } from './metrics.ts'
+import { duration, FAST, type GaugeReaders, outcome, readGauges } from './metrics.ts'
 import type { LoopWriter } from './loop-writer.ts'
 import type { Change } from './state/store/types.ts'
 
@@ -34,6 +34,8 @@ export interface ReconcilerOptions {
    * minute, and as much longer as the cluster has more than 10,000 tasks.
    */
   readonly resyncMs?: number
+  /** Read at each scrape while the loop runs. */
+  readonly gauges?: GaugeReaders
 }
 
 /**
@@ -50,6 +52,7 @@ export class Reconciler implements LeaderLoop {
   #unlisten: (() => void) | undefined
   #cancelResync: (() => void) | undefined
   /** Number of tasks that the time since the last pass with reset() allows to examine. */
+  #cancelGauges: (() => void) | undefined
   #examinable = 0
 
   constructor(deps: LoopDeps, options: ReconcilerOptions) {
@@ -72,6 +75,7 @@ export class Reconciler implements LeaderLoop {
       pass: () => this.#pass(),
     })
     this.#loop = loop
+    this.#cancelGauges = readGauges(this.#deps.registry, this.#options.gauges ?? {})
     this.#options.reset()
     this.#unwatch = store.watch(batch => {
       if (batch.reset) this.#options.reset()
@@ -91,6 +95,7 @@ export class Reconciler implements LeaderLoop {
     this.#unwatch?.()
     this.#unlisten?.()
     this.#cancelResync?.()
+    this.#cancelGauges?.()
     await this.#loop?.stop()
     this.#loop = undefined
   }

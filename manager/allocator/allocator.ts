@@ -4,7 +4,7 @@ import { isWanted, observedState } from '../../services/model/task.ts'
 import { newId } from '../../runtime/random.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
-import { level, outcome } from '../metrics.ts'
+import { outcome } from '../metrics.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Subject } from '../refusal.ts'
 import type { Change, Tx } from '../state/store/types.ts'
@@ -71,7 +71,6 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
     await allocateNetworks(writer)
     await allocateEndpoints(writer)
     await allocateTasks(writer)
-    level(registry, 'skein_allocator_pending', waiting.size, { kind: 'task' })
     return takeBackGateways(writer)
   }
 
@@ -82,14 +81,11 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
         ensureIngressNetwork(tx, () => newId(random)),
       )
     const ids = store.view(unallocated)
-    let blocked = ids.length
     const work: Work<string, boolean> = {
       subject: id => ({ kind: 'network', id }),
       change: allocateNetwork,
     }
-    for await (const done of writer.write(ids, work))
-      for (const { value: isAllocated } of done) if (isAllocated) blocked -= 1
-    level(registry, 'skein_allocator_pending', blocked, { kind: 'network' })
+    for await (const _ of writer.write(ids, work)) continue
   }
 
   /** Wraps work in the lock for taking addresses. */
@@ -188,6 +184,12 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
 
   return new Reconciler(deps, {
     name: 'allocator',
+    gauges: {
+      skein_allocator_pending: () => [
+        [{ kind: 'task' }, waiting.size],
+        [{ kind: 'network' }, store.view(unallocated).length],
+      ],
+    },
     notice,
     reset: () => {
       everything = true

@@ -15,6 +15,7 @@ import {
   type Task,
 } from '../../proto/index.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
+import { readGauges } from '../metrics.ts'
 import type { Sender } from '../orchestrator/leaving.ts'
 import type { Change, ReadTx, Store } from '../state/store/types.ts'
 import { isServed, senders } from './acknowledged.ts'
@@ -43,6 +44,7 @@ export class Dispatcher implements LeaderLoop {
   readonly #streams = new OpenStreams()
   readonly #reception: Reception
   #term: Term | undefined
+  #cancelGauges: (() => void) | undefined
 
   /**
    * @param registry stores the agents' node descriptions; a refused description ends the agent's
@@ -62,7 +64,10 @@ export class Dispatcher implements LeaderLoop {
   }
 
   start(): void {
-    const { store } = this.#deps
+    const { store, registry } = this.#deps
+    this.#cancelGauges = readGauges(registry, {
+      skein_dispatcher_sessions: () => this.connected().length,
+    })
     const config = (): HealthConfig => store.view(healthConfig)
     const health = new HealthLoop(this.#deps, {
       config,
@@ -90,6 +95,7 @@ export class Dispatcher implements LeaderLoop {
     if (!term) return
     this.#term = undefined
     term.unwatch()
+    this.#cancelGauges?.()
     const error = new StatusError('Unavailable', 'this manager does not lead any more')
     this.#roster.clear(error)
     this.#rendezvous.fail(error)
@@ -208,6 +214,8 @@ export class Dispatcher implements LeaderLoop {
     const id = (after ?? before)?.id ?? ''
     if (!after) {
       this.#roster.remove(id)
+      this.#rendezvous.fail(new StatusError('Unavailable', `node ${id} was removed`), id)
+      term.health.removed(id)
     } else if (before && concernsNode(before, after)) {
       const session = this.#roster.get(id)
       if (session?.open) session.send({ node: after })

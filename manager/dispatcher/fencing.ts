@@ -38,4 +38,8 @@ export class Fences {
     this.#lostSinceMs.set(id, sinceMs)
     return sinceMs + FENCED_AFTER_MS
   }
+
+  forget(nodeId: string): void {
+    this.#lostSinceMs.delete(nodeId)
+  }
 }

@@ -97,6 +97,14 @@ export class HealthLoop {
     this.expect()
   }
 
+  /** Discards what is known about a node that was removed from the cluster. */
+  removed(nodeId: string): void {
+    this.#joinedMs.delete(nodeId)
+    this.#answers.delete(nodeId)
+    this.#fences.forget(nodeId)
+    this.trigger()
+  }
+
   async stop(): Promise<void> {
     await this.#loop.stop()
   }

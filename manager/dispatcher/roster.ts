@@ -1,6 +1,6 @@
 import { StatusError } from '../../runtime/errors.ts'
 import type { LoopDeps } from '../loop.ts'
-import { duration, IO, level, outcome } from '../metrics.ts'
+import { duration, IO, outcome } from '../metrics.ts'
 import { Arrivals } from './arrivals.ts'
 import type { Contact } from './node-health.ts'
 import type { Session } from './session.ts'
@@ -61,7 +61,7 @@ export class Roster {
 
   /** Makes the session its node's current one and ends an older one. */
   enter(session: Session): void {
-    const { clock, registry } = this.#deps
+    const { clock } = this.#deps
     const before = this.#sessions.get(session.nodeId)
     this.#sessions.set(session.nodeId, session)
     if (before)
@@ -73,7 +73,6 @@ export class Roster {
       lostMs: undefined,
       goodBye: false,
     })
-    level(registry, 'skein_dispatcher_sessions', this.#sessions.size)
   }
 
   /** Records the heartbeat period that the node is asked for. */
@@ -129,7 +128,6 @@ export class Roster {
       lostMs: clock.monotonic(),
       goodBye: contact?.goodBye ?? false,
     })
-    level(registry, 'skein_dispatcher_sessions', this.#sessions.size)
     outcome(registry, 'skein_dispatcher_session_ends_total', { reason: error ? 'error' : 'client' })
     return true
   }
@@ -150,6 +148,8 @@ export class Roster {
     this.#applied.delete(nodeId)
     const session = this.#sessions.get(nodeId)
     if (!session) return
+    // Unlisted first: the end of a listed session would record the node again.
+    this.#sessions.delete(nodeId)
     const error = new StatusError('NotFound', 'this node was removed from the cluster')
     this.#end(session, error, 'removed')
   }

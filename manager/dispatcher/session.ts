@@ -31,6 +31,8 @@ export const PROTOCOL = 1
 const BUSY_BACKLOG = 4
 /** Unread messages after which an agent's session ends. */
 export const BACKLOG_MAX = 2_000
+/** Limit of the versions of one table that are kept until the agent has applied them. */
+const VERSIONS_MAX = 256
 
 /** A network's table as sent with a revision. */
 interface Version {
@@ -115,9 +117,7 @@ export class Session {
     for (const { networkId } of changes.tables) {
       const table = set.networks.get(networkId)
       if (!table) continue
-      const versions = this.#versions.get(networkId) ?? []
-      this.#versions.set(networkId, [...versions, { revision: next, table }])
-      this.#arrivals.sent(table)
+      this.#remember(networkId, { revision: next, table })
     }
     const own = { ...changes.own, ...facts }
     const parts = changes.tables.map(({ message }) => message)
@@ -137,6 +137,18 @@ export class Session {
       for (const version of versions.slice(0, reached + 1))
         if (version.revision > before) this.#arrivals.settled(version.table)
     }
+  }
+
+  /**
+   * A kernel that applies nothing for long falls out of the kept versions. Its table then counts as
+   * unknown, like one that it has not applied yet.
+   */
+  #remember(networkId: string, version: Version): void {
+    const versions = [...(this.#versions.get(networkId) ?? []), version]
+    const oldest = versions.length > VERSIONS_MAX ? versions.shift() : undefined
+    this.#versions.set(networkId, versions)
+    this.#arrivals.sent(version.table)
+    if (oldest && oldest.revision > this.#applied) this.#arrivals.settled(oldest.table)
   }
 
   #forget(networkId: string): void {

@@ -1,6 +1,7 @@
+import { queryStream } from '../dispatcher/query.ts'
 import { make } from '../../proto/codec.ts'
-import { NodeState, v1 } from '../../proto/index.ts'
-import { withTimeout } from '../../runtime/deadline.ts'
+import { NodeState, type StreamFrame, v1 } from '../../proto/index.ts'
+import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, codeFromGrpc } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
 import type { Store } from '../state/store/types.ts'
@@ -22,7 +23,13 @@ export function askEngineOf(
   path: string,
   limitMs = ANSWER_MS,
 ): Promise<unknown> {
-  return withTimeout(deps.clock, limitMs, 'the engine’s answer', ask(deps, nodeId, path))
+  const engine = make(v1.EngineCall, { method: 'GET', path })
+  return queryStream(deps.clock, {
+    what: 'the engine’s answer',
+    limitMs,
+    open: async () => deps.openStream(nodeId, { id: newId(deps.random), kind: 'engine', engine }),
+    read: readJson,
+  })
 }
 
 /**
@@ -56,9 +63,7 @@ export function askAllFor(
   )
 }
 
-async function ask(deps: RelayDeps, nodeId: string, path: string): Promise<unknown> {
-  const engine = make(v1.EngineCall, { method: 'GET', path })
-  const stream = await deps.openStream(nodeId, { id: newId(deps.random), kind: 'engine', engine })
+function readJson(stream: Duplex<StreamFrame, StreamFrame>): Promise<unknown> {
   const chunks: Uint8Array[] = []
   let size = 0
   let status = 0

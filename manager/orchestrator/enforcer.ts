@@ -81,6 +81,7 @@ export function nodeEnforcer(deps: LoopDeps): LeaderLoop {
   const notice = (change: Change): boolean => {
     if (change.kind !== 'node') return false
     const { before, after } = change
+    if (before && !after) silence.forget(before.id)
     const same =
       before !== undefined &&
       after !== undefined &&
@@ -160,6 +161,10 @@ class Silence {
     const seen = known?.sinceMs === sinceMs ? known : { sinceMs, seenMs: this.clock.monotonic() }
     this.#seen.set(node.id, seen)
     return Math.min(nowMs, sinceMs + this.clock.monotonic() - seen.seenMs)
+  }
+
+  forget(nodeId: string): void {
+    this.#seen.delete(nodeId)
   }
 }
 

@@ -10,7 +10,11 @@ export class JoiningServices {
     const before = this.#names.get(id)
     const name = joinedService(service?.spec?.task?.container)
     if (name === before) return
-    if (before !== undefined) this.#byName.get(before)?.delete(id)
+    if (before !== undefined) {
+      const others = this.#byName.get(before)
+      others?.delete(id)
+      if (others?.size === 0) this.#byName.delete(before)
+    }
     this.#names.delete(id)
     if (name === undefined) return
     this.#names.set(id, name)

@@ -5,7 +5,7 @@ import { findPortConflict } from '../allocator/ports.ts'
 import { allocatedAtOnce } from '../allocator/tasks.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
-import { duration, level, LONG, outcome } from '../metrics.ts'
+import { duration, LONG, outcome } from '../metrics.ts'
 import { nodesById } from '../nodes-by-id.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Placer } from '../scheduler/at-once.ts'
@@ -224,8 +224,6 @@ export function orchestrator(
     const service = before.spec?.annotations?.name ?? before.id
     log.info('update status changed', { service, message: is.message })
     const result = UPDATE_RESULTS[is.state]
-    const inProgress = store.view(tx => tx.list('service').filter(isUpdating).length)
-    level(registry, 'skein_updates_in_progress', inProgress)
     if (result === undefined) return
     const kind = result.startsWith('rollback') ? 'rollback' : 'update'
     outcome(registry, 'skein_updates_total', { kind, result: result.replace('rollback_', '') })
@@ -236,6 +234,10 @@ export function orchestrator(
 
   const loop = new Reconciler(deps, {
     name: 'orchestrator',
+    gauges: {
+      skein_updates_in_progress: () =>
+        store.view(tx => tx.list('service').filter(isUpdating).length),
+    },
     notice,
     reset: () => {
       everything = true

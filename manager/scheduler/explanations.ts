@@ -2,7 +2,7 @@ import type { Explanation, Task } from '../../proto/index.ts'
 import type { Addresses } from '../allocator/addresses.ts'
 import type { LoopDeps } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
-import { level } from '../metrics.ts'
+import type { GaugeReaders, GaugeReading } from '../metrics.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { Tx } from '../state/store/types.ts'
 import type { ClusterView } from './cluster-view.ts'
@@ -31,8 +31,6 @@ export class Explanations {
   readonly #reasons = new Set<string>()
   /** Time of the last update of all explanations, by the monotonic clock. */
   #renewedMs = -Infinity
-  /** Number of parked tasks at the last count. */
-  #counted = -1
 
   constructor(deps: LoopDeps, view: ClusterView, waiting: Waiting, addresses: Addresses) {
     this.#deps = deps
@@ -60,8 +58,6 @@ export class Explanations {
       isRenewal ? waiting.lots() : grouped(parked, shapeKey, this.#view.networks),
     )
     for await (const _ of writer.write(changed, EXPLAINING)) continue
-    // Count only when needed: thousands of tasks may wait while others start and stop all the time.
-    if (isRenewal || parked.length > 0 || waiting.parked !== this.#counted) this.#count()
     if (!waiting.isOutdated || waiting.parked === 0) return undefined
     return clock.now() + Math.ceil(Math.max(0, dueMs - clock.monotonic()))
   }
@@ -90,23 +86,29 @@ export class Explanations {
     return news
   }
 
-  #count(): void {
-    const { registry, clock } = this.#deps
-    this.#counted = this.#waiting.parked
-    const causes = new Map<string, number>([...this.#reasons].map(reason => [reason, 0]))
-    let oldestMs = clock.now()
+  readonly gauges: GaugeReaders = {
+    skein_scheduler_pending_tasks: () => this.#countByReason(),
+    skein_scheduler_oldest_pending_seconds: () => this.#oldestSeconds(),
+  }
+
+  /** A reason that no task has any more is reported as 0. */
+  #countByReason(): GaugeReading {
+    const counts = new Map<string, number>([...this.#reasons].map(reason => [reason, 0]))
     for (const lot of this.#waiting.lots())
       for (const task of lot) {
         const reason = task.explanation?.rootCause || 'no-nodes'
-        causes.set(reason, (causes.get(reason) ?? 0) + 1)
-        oldestMs = Math.min(oldestMs, task.meta?.createdAtMs ?? oldestMs)
+        this.#reasons.add(reason)
+        counts.set(reason, (counts.get(reason) ?? 0) + 1)
       }
-    for (const [reason, count] of causes) {
-      this.#reasons.add(reason)
-      level(registry, 'skein_scheduler_pending_tasks', count, { reason })
-    }
-    const ageS = (clock.now() - oldestMs) / 1_000
-    level(registry, 'skein_scheduler_oldest_pending_seconds', ageS)
+    return [...counts].map(([reason, count]) => [{ reason }, count])
+  }
+
+  #oldestSeconds(): number {
+    const nowMs = this.#deps.clock.now()
+    let oldestMs = nowMs
+    for (const lot of this.#waiting.lots())
+      for (const task of lot) oldestMs = Math.min(oldestMs, task.meta?.createdAtMs ?? oldestMs)
+    return (nowMs - oldestMs) / 1_000
   }
 }
 

@@ -193,6 +193,7 @@ export function scheduler(
 
   const loop = new Reconciler(deps, {
     name: 'scheduler',
+    gauges: explanations.gauges,
     notice,
     reset: () => {
       stale = true

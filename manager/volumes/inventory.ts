@@ -1,5 +1,6 @@
 import { type Node, NodeState } from '../../proto/index.ts'
-import { messageOf } from '../../runtime/errors.ts'
+import { abortable } from '../../runtime/abort.ts'
+import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { OpenStream } from '../dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
@@ -25,8 +26,7 @@ export function volumeInventory(deps: LoopDeps, openStream: OpenStream): LeaderL
   /** Time of each node's next listing, Unix ms. */
   const due = new Map<string, number>()
   /** Abandons pending listings when this manager stops leading. */
-  let end: () => void = () => undefined
-  let ended = Promise.resolve<'ended'>('ended')
+  let stopping = new AbortController()
 
   const notice = ({ kind, before, after }: Change): boolean => {
     if (kind !== 'node') return false
@@ -43,11 +43,11 @@ export function volumeInventory(deps: LoopDeps, openStream: OpenStream): LeaderL
     due.set(nodeId, clock.now() + PERIOD_MS)
     try {
       const asked = listEngineVolumes({ clock, random, openStream }, nodeId)
-      const found = await Promise.race([asked, ended])
-      if (found === 'ended') return
+      const found = await abortable(asked, stopping.signal, stopped)
       const news = store.view(tx => found.filter(each => isNews(tx, each)))
       for await (const _ of writer.write(news, work)) continue
     } catch (error) {
+      if (stopping.signal.aborted) return
       due.set(nodeId, clock.now() + RETRY_MS)
       log.debug('a node does not say which volumes it has', { nodeId, error: messageOf(error) })
     }
@@ -72,17 +72,17 @@ export function volumeInventory(deps: LoopDeps, openStream: OpenStream): LeaderL
   return {
     name: loop.name,
     start() {
-      ended = new Promise(resolve => {
-        end = () => resolve('ended')
-      })
+      stopping = new AbortController()
       loop.start()
     },
     stop() {
-      end()
+      stopping.abort()
       return loop.stop()
     },
   }
 }
+
+const stopped = (): StatusError => new StatusError('Cancelled', 'this manager no longer leads')
 
 function isReady(node: Node | undefined): boolean {
   return node?.status?.state === NodeState.NODE_READY

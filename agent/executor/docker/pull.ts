@@ -1,4 +1,5 @@
 import type { ContainerSpec, ImageOrder } from '../../../proto/index.ts'
+import { abortable } from '../../../runtime/abort.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
@@ -76,7 +77,7 @@ export class Puller {
       )
     }
     try {
-      await abortable(this.#shared(spec, present), signal)
+      await abortable(this.#shared(spec, present), signal, unwanted)
     } catch (error) {
       if (signal.aborted || !present) throw error
       this.#log.warn('pull failed, the local image is used', {
@@ -103,6 +104,7 @@ export class Puller {
     await abortable(
       this.#once(`${image}\n${imageId}`, async () => void (await this.#notBrought(order))),
       signal,
+      unwanted,
     )
     const brought = await here()
     if (brought === undefined)
@@ -247,11 +249,4 @@ function resultOf(error: StatusError, thrown: unknown): PullResult {
   return toStatusError(thrown).code === 'DeadlineExceeded' ? 'timeout' : 'error'
 }
 
-function abortable<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(new StatusError('Cancelled', 'the task is no longer wanted'))
-    if (signal.aborted) onAbort()
-    signal.addEventListener('abort', onAbort, { once: true })
-    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort))
-  })
-}
+const unwanted = (): StatusError => new StatusError('Cancelled', 'the task is no longer wanted')

@@ -42,3 +42,29 @@ t.test('a version between the applied and the newest one may still send to a tas
   session.setApplied(3)
   t.ok(session.hasWithdrawn(task))
 })
+
+t.test('a node that applies no tables for days does not make the leader keep them all', async t => {
+  const [stream] = duplexPair<AgentMessage, ManagerMessage>()
+  const arrivals = new Arrivals()
+  let settled = 0
+  arrivals.listen(() => (settled += 1))
+  const session = new Session('s', { nodeId: 'n1', address: '10.0.0.1:1' }, stream, arrivals)
+  const networks = [{ networkId: 'back', address: '10.0.0.2' }]
+  const task = aTask(aService('web'), { networks, status: { state: TaskState.RUNNING } })
+  const send = (taskId: string): void => {
+    const endpoints = [{ taskId, address: '10.0.0.2', state: EndpointState.ENDPOINT_READY }]
+    const table = make(v1.NetworkTable, { networkId: 'back', endpoints })
+    session.assign(
+      { ...EMPTY_SET, networks: new Map([['back', table]]) },
+      { shared: new TableChanges(true), kept: undefined, reportWithinMs: 0, tablesVersion: 1 },
+    )
+  }
+  send(task.id)
+  session.setApplied(1)
+  for (let change = 0; change < 1_000; change++) send(`other${change}`)
+  t.ok(settled > 700, `${settled} versions were discarded`)
+  t.notOk(session.hasWithdrawn(task), 'the kernel still has the first version')
+  session.setApplied(1_001)
+  t.ok(session.hasWithdrawn(task))
+  t.equal(settled, 1_001)
+})
