@@ -137,6 +137,7 @@ export class ContainerController implements Controller {
   async remove(): Promise<void> {
     const inspect = await this.#find()
     if (inspect) await this.#deps.adapter.remove(inspect.Id)
+    this.#deps.outOfMemory.delete(this.#task.id)
     await this.release()
   }
 

@@ -134,6 +134,7 @@ export class NetworkPass {
     const present = listed.networks
     if (listed.problem !== undefined) problems.push(listed.problem)
     const onNode = new Set(state.networks.keys())
+    this.#deps.repairs.keepOnly(onNode)
     const gone = await removeGoneEngineNetworks(engine, present, onNode, networks)
     const held = heldDevices(
       state,

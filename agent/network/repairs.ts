@@ -8,8 +8,8 @@ export interface Repair {
 }
 
 /**
- * Repairs by network since the agent started. A repair of the packet filter counts for every
- * network.
+ * Repairs by network, since the agent started or the network came to this node. A repair of the
+ * packet filter counts for every network.
  */
 export class Repairs {
   readonly #clock: Clock
@@ -26,6 +26,11 @@ export class Repairs {
       const count = (this.#byNetwork.get(id)?.count ?? 0) + 1
       this.#byNetwork.set(id, { count, lastMs })
     }
+  }
+
+  /** Discards the repairs of all other networks. */
+  keepOnly(networkIds: ReadonlySet<string>): void {
+    for (const id of this.#byNetwork.keys()) if (!networkIds.has(id)) this.#byNetwork.delete(id)
   }
 
   of(networkId: string): Repair | undefined {

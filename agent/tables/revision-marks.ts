@@ -1,3 +1,6 @@
+/** Limit for a kernel that applies no tables for a long time. */
+const MARKS_MAX = 1_000
+
 /**
  * Translates between revisions of the assignments, which start over with each session, and numbers
  * of the states given to the kernel, which count for the life of the process. So what an earlier
@@ -21,6 +24,8 @@ export class RevisionMarks {
     const last = this.#marks.at(-1)
     if (last?.local === this.#local) this.#marks.pop()
     this.#marks.push({ local: this.#local, revision })
+    // The first mark is the one reached. Without the next, its state reports an earlier revision.
+    if (this.#marks.length > MARKS_MAX) this.#marks.splice(1, 1)
   }
 
   /** Forgets the records of the last session. */

@@ -4,6 +4,8 @@ import {
   type RestoreOrder,
   type VolumeReport,
 } from '../../proto/index.ts'
+import { abortable } from '../../runtime/abort.ts'
+import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { type BackupSummary, Restic } from './restic.ts'
 import { whilePaused, whileStopped } from './standstill.ts'
@@ -12,6 +14,8 @@ import { runTool, Workspace } from './workspace.ts'
 
 const QUICK_MS = 30_000
 const LONG_MS = 3_600_000
+/** As long as the backup itself may take. */
+const BEFORE_MS = 24 * 3_600_000
 /** Tag with owner and mode of the volume's root directory, which restic does not store. */
 const ROOT_TAG = 'root='
 
@@ -36,7 +40,7 @@ export async function backupVolume(
   const { path } = await ownDirectory(deps.volumes, name)
   const restic = new Restic(deps.commands, backup.repository, environment)
   await restic.prepare()
-  if (backup.before !== '') await deps.volumes.runInUser(name, backup.before)
+  if (backup.before !== '') await runBefore(deps, name, backup.before, signal)
   const root = await runTool(deps.commands, QUICK_MS, ['stat', '-c', '%u:%g:%a', path])
   const tags = [`volume=${name}`, `${ROOT_TAG}${root.trim()}`]
   let summary = await restic.backup(path, tags)
@@ -95,4 +99,21 @@ export async function restoreVolume(
   }
   await runTool(deps.commands, LONG_MS, ['sync', '-f', path])
   await workspace.putInPlace({ labels: {}, options: {} })
+}
+
+/** The engine cannot kill a command in a container, so one that hangs is only abandoned. */
+async function runBefore(
+  { clock, volumes }: BackupDeps,
+  name: string,
+  command: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const abandoned = new AbortController()
+  const cancelled = (): StatusError => new StatusError('Cancelled', 'the backup was cancelled')
+  try {
+    const running = abortable(volumes.runInUser(name, command, abandoned.signal), signal, cancelled)
+    await withTimeout(clock, BEFORE_MS, `"${command}"`, running)
+  } finally {
+    abandoned.abort()
+  }
 }

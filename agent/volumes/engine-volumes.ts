@@ -32,8 +32,9 @@ export interface EngineVolumes {
    * Runs a shell command in a running container that mounts the volume.
    * @throws StatusError FailedPrecondition when none runs, or with the command's last output when
    *   it fails
+   * @param signal closes the connection to the command
    */
-  runInUser(name: string, command: string): Promise<void>
+  runInUser(name: string, command: string, signal: AbortSignal): Promise<void>
   /** Pauses a container. */
   pause(containerId: string): Promise<void>
   /** Resumes a container. Running or removed ones are ignored. */
@@ -94,7 +95,7 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
         isOfService: (Labels[SERVICE_ID] ?? '') !== '',
       })),
 
-    async runInUser(name, command) {
+    async runInUser(name, command, signal) {
       const [container] = await running(name)
       if (!container) {
         const message = `no container runs with volume ${name}, in which "${command}" could be run`
@@ -106,7 +107,7 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
         AttachStderr: true,
         Tty: true,
       })
-      const said = await textOf(await exec.start({ Tty: true }))
+      const said = await textOf(await exec.start({ Tty: true, abortSignal: signal }))
       const { ExitCode } = await exec.inspect()
       if (ExitCode === 0) return
       const last = said.trim().split('\n').at(-1)?.trim() ?? ''

@@ -80,7 +80,7 @@ export class DockerExecutor implements Executor {
   readonly #facts: EngineFacts
   readonly #localNetworks: LocalNetworks
   readonly #processes: Processes
-  #onChange: ChangeListener = () => undefined
+  readonly #listeners = new Set<ChangeListener>()
 
   constructor(deps: DockerExecutorDeps) {
     this.#deps = deps
@@ -108,7 +108,9 @@ export class DockerExecutor implements Executor {
       clusterId,
       log: log.child({ task_id: task.id }),
       apiVersion: async () => (await this.#facts.version()).ApiVersion,
-      changed: () => this.#onChange(task.id),
+      changed: () => {
+        for (const listener of this.#listeners) listener(task.id)
+      },
     }
     if (task.engine) return new ContainerController(task, { ...deps, hostFiles })
     return new DockerController(task, objects, deps)
@@ -128,7 +130,7 @@ export class DockerExecutor implements Executor {
 
   watch(listener: ChangeListener, onNode?: () => void): () => void {
     const abort = new AbortController()
-    this.#onChange = listener
+    this.#listeners.add(listener)
     const open = (signal: AbortSignal) => this.#adapter.events(signal)
     const listeners: EventListeners = {
       onChange: (taskId, atMs) => {
@@ -146,7 +148,10 @@ export class DockerExecutor implements Executor {
     followEvents({ ...this.#deps, open }, listeners, abort.signal).catch((error: unknown) =>
       this.#deps.log.error('engine events are no longer followed', { error: messageOf(error) }),
     )
-    return () => abort.abort()
+    return () => {
+      this.#listeners.delete(listener)
+      abort.abort()
+    }
   }
 
   tidy(taskIds: ReadonlySet<string>): Promise<void> {

@@ -87,6 +87,8 @@ export class Tunnel {
     }
     this.#stations.clear()
     for (const { publicKey, stations } of peers) this.#stations.set(publicKey, stations)
+    // Peers replace their keys regularly.
+    for (const key of this.#calls.keys()) if (!this.#stations.has(key)) this.#calls.delete(key)
     const silent = this.#silent(peers, state)
     if (changed.length === 0) for (const peer of silent) await this.#call(peer)
     return { changed, isCalling: silent.length > 0 }

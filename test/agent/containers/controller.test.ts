@@ -82,6 +82,7 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
   } as unknown as Engine
   const log = new MemoryLog()
   const files: string[] = []
+  const outOfMemory = new Set<string>()
   const controller = new ContainerController(task, {
     adapter: new Adapter(engine, systemClock),
     puller: { ensure: async () => undefined },
@@ -106,10 +107,10 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
     clusterId: 'c1',
     clock: systemClock,
     log,
-    outOfMemory: new Set(),
+    outOfMemory,
     apiVersion: async () => '1.41',
   } as unknown as ConstructorParameters<typeof ContainerController>[1])
-  return { controller, held, calls, written, files, log }
+  return { controller, held, calls, written, files, log, outOfMemory }
 }
 
 function aTask(config: object, init: { readonly start?: boolean; readonly net?: boolean } = {}) {
@@ -379,4 +380,11 @@ t.test('the cluster’s restart policy takes the place of the one at the creatio
     Init: true,
   })
   t.match(runBody(task, around)['HostConfig'], { RestartPolicy: { Name: 'always' } })
+})
+
+t.test('removing a container discards the record that it ran out of memory', async t => {
+  const { controller, outOfMemory } = rig(aTask(CONFIG))
+  outOfMemory.add('t1')
+  await controller.remove()
+  t.equal(outOfMemory.size, 0)
 })

@@ -1,0 +1,13 @@
+// Goal: repairs are counted only for networks that the node still has.
+// Method: note some, then keep one network.
+import t from 'tap'
+import { Repairs } from '../../../agent/network/repairs.ts'
+import { SimClock } from '../../../runtime/clock.ts'
+
+t.test('the repairs of a network that has left the node are discarded', async t => {
+  const repairs = new Repairs(new SimClock(5))
+  repairs.note(['kept', 'gone', 'kept'])
+  repairs.keepOnly(new Set(['kept']))
+  t.same(repairs.of('kept'), { count: 2, lastMs: 5 })
+  t.equal(repairs.of('gone'), undefined)
+})

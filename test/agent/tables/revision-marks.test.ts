@@ -1,0 +1,16 @@
+// Goal: a kernel that lags far behind is never reported ahead of its state.
+// Method: many more revisions than the agent keeps.
+import t from 'tap'
+import { RevisionMarks } from '../../../agent/tables/revision-marks.ts'
+
+t.test('only the oldest and the newest revisions are kept for a stuck kernel', async t => {
+  const marks = new RevisionMarks()
+  for (let revision = 1; revision <= 5_000; revision++) {
+    marks.advance()
+    marks.mark(revision)
+  }
+  t.same(
+    [1, 2_000, 4_500, 5_000].map(state => marks.reached(state)),
+    [1, 1, 4_500, 5_000],
+  )
+})
