@@ -8,9 +8,11 @@ import type { MemberObserver } from './raft/member.ts'
 import {
   type Shown,
   peerGauges,
+  peerPruner,
   proposalObserver,
   raftGauges,
   raftObserver,
+  resetDiskGauges,
   roundTrips,
   transportObserver,
 } from './raft/metrics.ts'
@@ -45,11 +47,17 @@ export function stateMetrics(registry: Registry): StateMetrics {
     'skein_store_watch_overflows_total',
     'Watches dropped for falling behind',
   )
+  const raft = raftObserver(registry)
+  const prunePeers = peerPruner(registry)
   return {
     answered: roundTrips(registry, shown),
     observer: {
       watchDropped: () => overflows.inc(),
-      ...raftObserver(registry),
+      ...raft,
+      changed(status) {
+        raft.changed?.(status)
+        prunePeers(status.members)
+      },
       ...proposalObserver(registry),
       ...storeObserver(registry),
       ...transportObserver(registry),
@@ -58,6 +66,7 @@ export function stateMetrics(registry: Registry): StateMetrics {
       cancelWatch?.()
       cancelCount?.()
       shown.member = member
+      if (!member) resetDiskGauges(registry)
       cancelCount =
         member && observeResource(registry, 'credentials', () => member.store.counts().credential)
       cancelWatch = member?.store.watch(({ changes }) => {

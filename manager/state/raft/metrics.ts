@@ -298,3 +298,26 @@ export function transportObserver(
     sendFailed: peer => failures.inc({ peer: String(peer) }),
   }
 }
+
+const DISK_GAUGES = [
+  'skein_raft_disk_free_bytes',
+  'skein_raft_disk_low',
+  'skein_raft_snapshot_size_bytes',
+]
+const PEER_METRICS = ['skein_raft_peer_rtt_seconds', 'skein_raft_send_failures_total']
+
+/** Resets the gauges that a member sets, when this node is no longer a manager. */
+export function resetDiskGauges(registry: Registry): void {
+  for (const name of DISK_GAUGES) registry.getSingleMetric(name)?.reset()
+}
+
+/** Returns a function that takes the current members and removes the series of former ones. */
+export function peerPruner(registry: Registry): (members: MemberStatus['members']) => void {
+  let known: readonly number[] = []
+  return members => {
+    const current = members.map(({ id }) => id)
+    for (const id of known.filter(id => !current.includes(id)))
+      for (const name of PEER_METRICS) registry.getSingleMetric(name)?.remove(String(id))
+    known = current
+  }
+}

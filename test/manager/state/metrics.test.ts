@@ -97,6 +97,28 @@ t.test(
   },
 )
 
+t.test('a demoted manager reports no disk, and a removed peer has no series', async t => {
+  const registry = new Registry()
+  const metrics = stateMetrics(registry)
+  const cluster = new Cluster()
+  const leader = await cluster.start(1, { bootstrap: true, observer: metrics.observer })
+  metrics.show(leader)
+  await cluster.until(() => leader.leadership.leader)
+  await cluster.start(2)
+  await cluster.settle(leader.join({ raftId: 2, address: 'm2' }))
+  metrics.answered('m2', 0.003)
+  metrics.observer.sendFailed?.(2)
+  const ofPeer = async (): Promise<string[]> =>
+    Object.keys(await read(registry)).filter(series => series.includes('peer="2"'))
+  t.ok((await ofPeer()).includes('skein_raft_peer_rtt_seconds_count{peer="2"}'))
+  await cluster.settle(leader.leave(2))
+  cluster.clock.advance(5_000)
+  t.same(await ofPeer(), [])
+  metrics.observer.raft?.disk?.(1_000, true)
+  metrics.show(undefined)
+  t.equal((await read(registry))['skein_raft_disk_low'], 0)
+})
+
 async function read(registry: Registry): Promise<Record<string, number>> {
   const lines = (await registry.metrics())
     .split('\n')
