@@ -171,8 +171,8 @@ export class Dispatcher implements LeaderLoop {
       return Promise.reject(new StatusError('Unavailable', `node ${name} is not connected`))
     }
     const id = request.id || newId(this.#deps.random)
-    const opened = this.#rendezvous.expect(nodeId, id)
-    session.send({ stream: { ...request, id } })
+    const ask = (): void => session.send({ stream: { ...request, id } })
+    const opened = this.#rendezvous.expect(nodeId, id, ask)
     return opened.then(stream => {
       this.#streams.add(nodeId, request, stream)
       return stream

@@ -38,10 +38,15 @@ export class Rendezvous {
 
   /**
    * Resolves with stream `id` of the node once it is open.
+   * @param request asks the node for the stream; not called when the request is rejected here
    * @throws StatusError DeadlineExceeded, ResourceExhausted (too many wait), AlreadyExists,
    *   Unavailable (node lost)
    */
-  expect(nodeId: string, id: string): Promise<Duplex<StreamFrame, StreamFrame>> {
+  expect(
+    nodeId: string,
+    id: string,
+    request: () => void,
+  ): Promise<Duplex<StreamFrame, StreamFrame>> {
     if (this.#waiting.has(id))
       return Promise.reject(new StatusError('AlreadyExists', `stream ${id} is waited for already`))
     return new Promise((resolve, reject) => {
@@ -67,6 +72,7 @@ export class Rendezvous {
         resolve: stream => settle(() => resolve(stream)),
         fail: error => settle(() => reject(error)),
       })
+      request()
     })
   }
 

@@ -13,6 +13,7 @@ import { SimClock } from '../../runtime/clock.ts'
 import { duplexPair } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { seededRandom } from '../../runtime/random.ts'
+import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { resourcesInUse } from '../support/resources.ts'
 import { SECOND, type World, aService, aTaskSpec, aWorld } from './world.ts'
 
@@ -70,6 +71,22 @@ t.test('a removed node has its session closed once, and its requests fail', asyn
   t.same(await resourcesInUse(w.registry), {})
   await failed
   t.equal(await gauge(w, 'skein_dispatcher_session_ends_total'), 1)
+})
+
+t.test('a request that finds no room is not sent to its node', async t => {
+  const w = await aWorld(t, ['n1'])
+  await w.run(15 * SECOND)
+  let received = 0
+  w.agent('n1').onStream = () => (received += 1)
+  const { limit } = RESOURCE_LIMITS.pending_streams
+  const open = (n: number): Promise<unknown> =>
+    w.dispatcher.openStream('n1', { ...USAGE, id: `q${n}` })
+  for (let n = 0; n < limit; n++) open(n).catch(() => undefined)
+  await t.rejects(open(limit), { code: 'ResourceExhausted' })
+  await w.run(100)
+  t.equal(received, limit)
+  await w.run(11 * SECOND)
+  t.same(await resourcesInUse(w.registry), {})
 })
 
 t.test('status reports that wait when the term ends are released', async t => {
