@@ -33,7 +33,7 @@ t.test('no metric of the sources is missing from it', async t => {
 t.test('every metric of the leader’s table is counted somewhere', async t => {
   const texts = [...sources()].filter(([file]) => file !== join('manager', 'metrics.ts'))
   const unused = Object.keys(LEADER_METRICS).filter(
-    name => !texts.some(([, text]) => text.includes(`'${name}'`)),
+    name => !texts.some(([, text]) => new RegExp(`'${name}'|\\b${name}: `).test(text)),
   )
   t.same(unused, [])
 })

@@ -1,5 +1,5 @@
-// After an upgrade request, the HTTP server no longer manages the connection: nothing closes it, and
-// nothing notices that its client is gone.
+// After an upgrade request, the HTTP server no longer manages the connection: nothing closes it,
+// and nothing notices that its client is gone.
 import type { Duplex } from 'node:stream'
 import type { Clock } from '../../../runtime/clock.ts'
 
