@@ -70,9 +70,13 @@ export class LogSubscription {
   }
 
   start(): void {
+    // The reader may have left while its request waited for a leader.
+    if (this.#stopped) return
     if (this.#query.follow) {
       this.#announce()
       this.#cancelWatch = this.#deps.store.watch(batch => {
+        for (const { kind, before, after } of batch.changes)
+          if (kind === 'task' && before && !after) this.#covered.delete(before.id)
         const concerns = batch.changes.some(({ kind }) => kind === 'task' || kind === 'node')
         if (batch.reset || concerns) this.#plan()
       })

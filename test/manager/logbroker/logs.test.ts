@@ -4,6 +4,8 @@
 // writes into.
 import t from 'tap'
 import { Registry } from 'prom-client'
+import { resourcesInUse } from '../../support/resources.ts'
+import { OutletQueue } from '../../../daemon/docker/swarm/outlet-queue.ts'
 import { ResumedLogs } from '../../../daemon/rpc/resumed-logs.ts'
 import { logsHandlers } from '../../../manager/logbroker/logs.ts'
 import { make } from '../../../proto/codec.ts'
@@ -353,4 +355,35 @@ t.test('a follower continues with the next leader, without a lost or repeated li
     asked.map(({ ended }) => ended),
     [true, true],
   )
+})
+
+t.test('a reader that has left before its subscription starts leaves nothing open', async t => {
+  const { handlers, addTask, asked, store, registry } = await setup()
+  await addTask('t1', 1, 'w1')
+  const { watchers } = store
+  const out = new OutletQueue<object>()
+  out.end()
+  handlers.subscribe(subscribe(['web'], { follow: true }), out, caller)
+  await settle()
+  t.equal(store.watchers, watchers)
+  t.equal(asked.length, 0)
+  t.same(await resourcesInUse(registry), {})
+})
+
+t.test('a subscription is counted while it follows, and forgets deleted tasks', async t => {
+  const { handlers, addTask, asked, store, registry } = await setup()
+  await addTask('t1', 1, 'w1')
+  const out = new OutletQueue<object>()
+  handlers.subscribe(subscribe(['web'], { follow: true }), out, caller)
+  await settle()
+  t.same(await resourcesInUse(registry), { log_subscriptions: 1 })
+  asked[0]?.stream.send(end())
+  await settle()
+  await store.update(tx => tx.delete('task', 't1'))
+  // Ids are never reused. Here the id shows whether the subscription still knows it.
+  await addTask('t1', 1, 'w1')
+  await settle()
+  t.equal(asked.length, 2)
+  out.end()
+  t.same(await resourcesInUse(registry), {})
 })
