@@ -43,8 +43,9 @@ export class VolumeOrders {
   }
 
   /**
-   * Resumes containers that an earlier run of the agent paused or stopped for a backup. Does nothing
-   * once it has succeeded. @throws when the engine does not respond; call it again then
+   * Resumes containers that an earlier run of the agent paused or stopped for a backup. Does
+   * nothing once it has succeeded.
+   * @throws when the engine does not respond; call it again then
    */
   resume(): Promise<void> {
     return (this.#resumed ??= resumeAll(this.#deps).catch((error: unknown) => {

@@ -1,5 +1,5 @@
-// Log streams resume by time, which repeats some lines. This file tracks what a reader has received,
-// so that every hop (agent, leader, daemon, CLI) drops the repeated lines in the same way.
+// Log streams resume by time, which repeats some lines. Every hop (agent, leader, daemon, CLI)
+// tracks what it has received and drops the repeated lines in the same way.
 import type { LogEntry } from '../../proto/index.ts'
 
 /** Engines stamp stdout and stderr separately, so a task's lines can be slightly out of order. */
