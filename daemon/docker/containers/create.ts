@@ -60,6 +60,8 @@ export async function createContainer(backend: Backend, call: Call): Promise<Ans
   const id = container?.id ?? ''
   try {
     const task = await untilCreated(backend, call, id)
+    // Its new directories exist only on this node. On another one it would start without its data.
+    if (place.newPaths.length > 0) await control.updateContainer({ id, pinToNode: true })
     const { containerId = '', warnings = [] } = task.status?.container ?? {}
     const ofBinds = await bindWarnings(backend, run.binds, place, task)
     return created({ Id: containerId, Warnings: [...warnings, ...ofBinds] })

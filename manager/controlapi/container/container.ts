@@ -111,10 +111,18 @@ export async function listContainers(
   return { containers: deps.store.view(tx => tx.list('container')).map(redactContainer) }
 }
 
-/** Changes a container's name or restart policy. The caller changes the engine's container. */
+/**
+ * Changes a container's name or restart policy, or pins it to its node. The caller changes the
+ * engine's container.
+ */
 export async function updateContainer(
   deps: ControlDeps,
-  request: { readonly id: string; readonly name: string; readonly restartPolicy: string },
+  request: {
+    readonly id: string
+    readonly name: string
+    readonly restartPolicy: string
+    readonly pinToNode?: boolean
+  },
   author: string,
 ): Promise<{ container: StandaloneContainer }> {
   const id = await deps.store.update(
@@ -125,20 +133,34 @@ export async function updateContainer(
       if (!spec) return container.id
       const name = request.name || (spec.annotations?.name ?? '')
       if (name !== spec.annotations?.name) checkName(tx, name, container.id)
+      const pinTo = request.pinToNode ? (task?.nodeId ?? '') : ''
       const changed = {
         ...spec,
+        task: pinned(spec.task, pinTo),
         annotations: { labels: {}, ...spec.annotations, name },
         restartPolicy: request.restartPolicy || spec.restartPolicy,
       }
       validateStandaloneContainer(changed)
       tx.update('container', { ...container, spec: changed }, { spec: true })
-      if (task && task.serviceName !== name) tx.update('task', { ...task, serviceName: name })
+      if (task && (task.serviceName !== name || pinTo !== ''))
+        tx.update('task', { ...task, serviceName: name, spec: pinned(task.spec, pinTo) })
       return container.id
     },
     { author },
   )
   const after = deps.store.view(tx => tx.get('container', id))
   return { container: redactContainer(committed(after, `container ${request.id}`)) }
+}
+
+/** Adds a constraint to the node. @param nodeId '' leaves the spec unchanged */
+function pinned(spec: Task['spec'], nodeId: string): Task['spec'] {
+  const placement = spec?.placement ?? make(v1.Placement, {})
+  const constraint = `node.id==${nodeId}`
+  if (!spec || nodeId === '' || placement.constraints.includes(constraint)) return spec
+  return {
+    ...spec,
+    placement: { ...placement, constraints: [...placement.constraints, constraint] },
+  }
 }
 
 /** Deletes a container's object; its node then removes the rest. */

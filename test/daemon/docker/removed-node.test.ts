@@ -32,3 +32,20 @@ t.test('docker ps lists it until it is removed', async t => {
   t.equal((await api.ask('DELETE', '/containers/box?force=1')).status, 204)
   t.same(await states(), [])
 })
+
+t.test('a container whose bound directory was created on its node is pinned there', async t => {
+  const engine = (line: string) =>
+    line.startsWith('GET /_skein/paths') ? { json: { '/everywhere': 'directory' } } : image(line)
+  const api = await rig(t, { m1: engine, w1: engine })
+  await api.store.update(tx => tx.delete('node', 'w2'))
+  const constraintsWith = async (name: string) => {
+    const body = { ...BODY, HostConfig: { Binds: [`/${name}:/data`] } }
+    await api.ask('POST', `/containers/create?name=${name}`, body)
+    return api.store.view(tx => {
+      const { spec, taskId } = tx.resolve('container', name)
+      return [spec?.task, tx.get('task', taskId)?.spec].map(each => each?.placement?.constraints)
+    })
+  }
+  t.same(await constraintsWith('new'), [['node.id==w1'], ['node.id==w1']])
+  t.same(await constraintsWith('everywhere'), [[], []])
+})

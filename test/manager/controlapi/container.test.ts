@@ -74,12 +74,18 @@ t.test('a name is unique, and is freed by removal and by renaming', async t => {
     code: 'AlreadyExists',
     message: `Conflict. The container name "/box" is already in use by container "${ID}". You have to remove (or rename) that container to be able to reuse that name.`,
   })
-  await b.control.updateContainer({ id: 'box', name: 'crate', restartPolicy: '' }, caller)
+  await b.control.updateContainer(
+    { id: 'box', name: 'crate', restartPolicy: '', pinToNode: false },
+    caller,
+  )
   const crate = await b.control.getContainer({ id: 'crate' }, caller)
   t.equal(crate.task?.serviceName, 'crate', 'names on networks follow')
   await made(b, 'box', `cd${ID.slice(2)}`)
   await t.rejects(
-    b.control.updateContainer({ id: 'box', name: 'crate', restartPolicy: '' }, caller),
+    b.control.updateContainer(
+      { id: 'box', name: 'crate', restartPolicy: '', pinToNode: false },
+      caller,
+    ),
     { code: 'AlreadyExists' },
   )
   await b.control.removeContainer({ id: 'box', force: true }, caller)
@@ -91,12 +97,18 @@ t.test('a name is unique, and is freed by removal and by renaming', async t => {
 t.test('a new restart policy is also stored for another engine', async t => {
   const b = await bench()
   await made(b, 'box', ID)
-  await b.control.updateContainer({ id: 'box', name: '', restartPolicy: 'on-failure:2' }, caller)
+  await b.control.updateContainer(
+    { id: 'box', name: '', restartPolicy: 'on-failure:2', pinToNode: false },
+    caller,
+  )
   const kept = b.store.view(tx => tx.resolve('container', 'box'))
   t.equal(kept.spec?.restartPolicy, 'on-failure:2')
   t.equal(taskOf(kept, 'next', 1).engine?.restartPolicy, 'on-failure:2')
   await t.rejects(
-    b.control.updateContainer({ id: 'box', name: '', restartPolicy: 'often' }, caller),
+    b.control.updateContainer(
+      { id: 'box', name: '', restartPolicy: 'often', pinToNode: false },
+      caller,
+    ),
     { code: 'InvalidArgument' },
   )
 })
