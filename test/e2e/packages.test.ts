@@ -123,7 +123,9 @@ async function runsService(t: Test, host: DebianHost): Promise<string> {
   t.notMatch(await host.run('skein doctor || true'), /^fault +(programs|kernel|engine)/m)
   await host.run(`skein swarm init --advertise-addr ${host.host.address}`)
   await host.run('skein service create --name web --publish 8080:80 skein/tools:1 web')
-  t.match(await host.outside('curl -sf -m 9 http://127.0.0.1:8080/cgi-bin/whoami'), /host=/)
+  // A task is running slightly before its server listens.
+  const curl = 'curl -sf -m 9 --retry 9 --retry-all-errors --retry-delay 1'
+  t.match(await host.outside(`${curl} http://127.0.0.1:8080/cgi-bin/whoami`), /host=/)
   return containerOf(host.host)
 }
 

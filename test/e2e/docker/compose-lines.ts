@@ -137,14 +137,16 @@ kill %1; ${EXEC} cut -d ' ' -f 1 /www/page; echo a page > web/page`,
   ['docker compose kill -s KILL web'],
   ["docker compose ps -a --format '{{.Name}} {{.State}} {{.ExitCode}}' web"],
   ['docker compose start web'],
-  ['(sleep 1; docker compose kill web 2> /dev/null) & docker compose wait web'],
+  ['(sleep 3; docker compose kill web 2> /dev/null) & docker compose wait web'],
   ['docker compose rm -f web'],
   ['docker compose rm -f'],
   ['docker compose scale store=2'],
   ["docker compose ps --format '{{.Name}} {{.State}}'"],
   ['docker compose up -d --scale store=1 --no-deps store'],
   [
-    `(sleep 1; docker compose exec -T store sh -c 'echo told > /proc/1/fd/1'; docker compose kill store 2> /dev/null) & docker compose attach --no-stdin store | grep told`,
+    `seen=$(mktemp); docker compose attach --no-stdin store > $seen &
+for i in $(seq 50); do docker compose exec -T store sh -c 'echo told > /proc/1/fd/1'; grep -q told $seen && break; sleep 0.2; done
+docker compose kill store 2> /dev/null; wait; grep -m 1 told $seen; rm $seen`,
   ],
   ['docker compose up -d --wait'],
   // An engine stores 256 events, which health checks soon replace. `--until 0s` means the beginning

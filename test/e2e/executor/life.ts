@@ -45,17 +45,19 @@ t.test('a task is RUNNING once it is healthy, and ends when it becomes unhealthy
     test: ['CMD-SHELL', 'test -e /tmp/ok || { echo not yet; false; }'],
     intervalMs: 300,
     retries: 3,
-    startPeriodMs: 5_000,
+    startPeriodMs: 30_000,
     // By default newer engines check every 5 s until the first success.
     startIntervalMs: 300,
   }
-  const one = task({
-    args: ['sh', '-c', 'mkdir -p /tmp; sleep 1; touch /tmp/ok; sleep 2; rm /tmp/ok; sleep 100'],
-    healthcheck,
-  })
+  const script = `trap 'rm /tmp/ok' USR1
+    mkdir -p /tmp; sleep 1; touch /tmp/ok; while :; do sleep 0.1; done`
+  const one = task({ args: ['sh', '-c', script], healthcheck })
   agent.assign(one)
   await agent.until(one.id, TaskState.STARTING)
-  t.equal((await agent.until(one.id, TaskState.RUNNING)).container?.health, 'healthy')
+  const { container } = await agent.until(one.id, TaskState.RUNNING)
+  t.equal(container?.health, 'healthy')
+  if (!container?.pid) throw new Error('the task has no process')
+  process.kill(container.pid, 'SIGUSR1')
   const { error } = await agent.until(one.id, TaskState.FAILED)
   t.match(error, /^unhealthy container: health check failed 3 times: not yet/)
 })

@@ -14,8 +14,8 @@ const reference = (configId: string) => [
 t.test('a config is replaced whole in the running container, which gets a signal', async t => {
   // The reader reports every content that is neither all of the old one nor all of the new one.
   const reader = `
-    echo "mode $(stat -L -c '%u:%a' /etc/app/conf), others $(ls /etc/hostname)"
     trap 'echo "HUP $(head -c 1 /etc/app/conf)"' HUP
+    echo "mode $(stat -L -c '%u:%a' /etc/app/conf), others $(ls /etc/hostname)"
     while :; do
       case "$(tr -s ab < /etc/app/conf) $(wc -c < /etc/app/conf)" in
         "a ${BYTES}"|"b ${BYTES}") ;;
@@ -26,7 +26,8 @@ t.test('a config is replaced whole in the running container, which gets a signal
   agent.apply({ configs: [config('a', 'a')] })
   agent.assign(one)
   await agent.until(one.id, TaskState.RUNNING)
-  const lines = agent.readLog(one, { tail: -1, follow: true }, 4)
+  const lines = (count: number) => agent.readLog(one, { tail: -1, follow: true }, count)
+  let printed = (await lines(1)).length
   const pid = agent.worker.task(one.id)?.status?.container?.pid
   let now = one
   for (const [version, letter] of ['b', 'a', 'b'].entries()) {
@@ -43,9 +44,10 @@ t.test('a config is replaced whole in the running container, which gets a signal
     }
     agent.assign(now)
     await eventually(async () => agent.worker.task(one.id)?.status?.filesVersion === version + 100)
-    await new Promise(resolve => setTimeout(resolve, 300))
+    // The reader has handled this signal before the next version arrives.
+    await lines(++printed)
   }
-  t.same(await lines, ['mode 0:444, others /etc/hostname', 'HUP b', 'HUP a', 'HUP b'])
+  t.same(await lines(4), ['mode 0:444, others /etc/hostname', 'HUP b', 'HUP a', 'HUP b'])
   t.equal(agent.worker.task(one.id)?.status?.container?.pid, pid, 'the same process')
   agent.assign({ ...now, desiredState: TaskState.SHUTDOWN })
   await agent.until(one.id, TaskState.SHUTDOWN)

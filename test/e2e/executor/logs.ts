@@ -13,20 +13,22 @@ t.test('logs: both streams, tail, follow, terminal', async t => {
   })
   const tty = task({ args: ['sh', '-c', 'echo x; echo; echo y; sleep 100'], tty: true })
   const long = task({ args: ['sh', '-c', 'head -c 40000 /dev/zero | tr "\\0" z; echo; echo end'] })
-  agent.assign(one, tty, long)
-  await agent.until(one.id, TaskState.RUNNING)
+  agent.assign(tty, long)
   await agent.until(tty.id, TaskState.RUNNING)
   await agent.until(long.id, TaskState.COMPLETE)
-  t.strictSame(await agent.readLog(one, { tail: -1, follow: true }, 3), ['a', 'b', 'c'])
   await agent.readLog(tty, { tail: -1, follow: true }, 3)
-  t.strictSame(await agent.readLog(one, { tail: 1 }), ['c'])
-  t.strictSame(await agent.readLog(one, { tail: -1, stdout: false }), ['b'])
   t.strictSame(await agent.readLog(tty, { tail: -1 }), ['x', '', 'y'])
   const joined = await agent.readLog(long, { tail: -1 })
   t.strictSame(
     joined.map(line => line.length),
     [40_000, 3],
   )
+  // Started last, so that only the reads below have to finish before it prints "d".
+  agent.assign(one)
+  await agent.until(one.id, TaskState.RUNNING)
+  t.strictSame(await agent.readLog(one, { tail: -1, follow: true }, 3), ['a', 'b', 'c'])
+  t.strictSame(await agent.readLog(one, { tail: 1 }), ['c'])
+  t.strictSame(await agent.readLog(one, { tail: -1, stdout: false }), ['b'])
   const followed = await agent.readLog(one, { tail: 1, follow: true }, 2)
   t.strictSame(followed, ['c', 'd'], 'followed until cancelled')
 })
