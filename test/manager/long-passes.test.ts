@@ -34,7 +34,7 @@ t.test('all objects are examined every minute, or at 10,000 tasks a minute', asy
   const resets = async (tasks: number): Promise<number> => {
     const w = new World()
     const ids = Array.from({ length: tasks }, (_, n) => `t${n}`)
-    await w.store.batch(ids, (tx, id) => tx.create('task', make(v1.Task, { id })))
+    await w.store.batch(ids, (tx, id) => tx.create('task', make(v1.Task, { id, serviceId: id })))
     let count = 0
     const loop = new Reconciler(loopDeps(w.deps), {
       name: 'test',

@@ -1,6 +1,6 @@
 // Goal: explanations use the same comparisons as placement, and suggestions are tested by trying
 // them.
-// Method: stores with objects written by hand. brute-force.test.ts compares explanations and
+// Method: stores with objects written by hand. brute-force.slow.test.ts compares explanations and
 // decisions in 2,000 small clusters.
 import t from 'tap'
 import { explain } from '../../../manager/scheduler/explain.ts'
