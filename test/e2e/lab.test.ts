@@ -151,7 +151,9 @@ t.test('down spares a namespace that has the inode number of a dead host', async
 })
 
 t.test('a failed start removes everything except the logs, and names them', async t => {
-  const bin = t.testdir({ dockerd: '#!/bin/sh\nseq 20\necho no such kernel\nexit 1\n' })
+  const bin = t.testdir({
+    dockerd: '#!/bin/sh\n[ "$1" = --version ] && exit\nseq 20\necho no such kernel\nexit 1\n',
+  })
   chmodSync(join(bin, 'dockerd'), 0o755)
   const path = process.env['PATH']
   process.env['PATH'] = `${bin}:${path}`
