@@ -4,12 +4,13 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { cgroupMembers } from '../lab/cgroups.ts'
 import { isOnPath } from '../lab/install.ts'
 import { type Host, Lab } from '../lab/lab.ts'
 import { labDir } from '../lab/layout.ts'
-import { identify, netnsOf, signal } from '../lab/processes.ts'
+import { identify, isRunning, netnsOf, signal } from '../lab/processes.ts'
 import { remaining, reserveNames, tracesOf } from '../lab/traces.ts'
 import { waitFor } from '../lab/wait.ts'
 
@@ -122,8 +123,6 @@ t.test('a second lab of the same name is refused; down removes everything', asyn
       `a cgroup of ${name}`,
     )
   await lab.down()
-  // As labs of other test files do at any time.
-  for (let count = 0; count < 20; count++) await unrelatedNamespace(t)
   t.same(remaining(traces), { cgroups: [], processes: [], namespaces: [] })
   t.same(tracesOf(NAME), { cgroups: [], processes: [], namespaces: [] }, 'nothing new either')
   t.equal(rules(), rulesBefore)
@@ -136,6 +135,20 @@ t.test('a second lab of the same name is refused; down removes everything', asyn
   )
   t.ok(isOnPath('dockerd'), 'the programs stay')
   await t.rejects(Lab.attach(NAME), /there is no lab/)
+})
+
+t.test('a new namespace of another lab is not taken for a leftover', async t => {
+  const id = identify(await unrelatedNamespace(t))
+  if (id === undefined) throw new Error('the process has exited')
+  const traces = { cgroups: [], processes: [id], namespaces: [netnsOf(id.pid) ?? ''] }
+  t.teardown(reserveNames(traces))
+  t.same(remaining(traces), traces)
+  signal(id, 'SIGKILL')
+  await waitFor(() => !isRunning(id), 30_000)
+  // The kernel frees an unused namespace in the background, and then reuses its inode number.
+  await sleep(500)
+  await unrelatedNamespace(t)
+  t.same(remaining(traces), { cgroups: [], processes: [], namespaces: [] })
 })
 
 t.test('down spares a namespace that has the inode number of a dead host', async t => {
