@@ -2,9 +2,13 @@
 // Method: hand-written changes, without a cluster.
 import t from 'tap'
 import { make } from '../../proto/codec.ts'
-import { type Task, TaskState, v1 } from '../../proto/index.ts'
+import { type Node, NodeState, type Task, TaskState, v1 } from '../../proto/index.ts'
+import { SimClock } from '../../runtime/clock.ts'
 import { aNode, aService } from '../manager/world.ts'
+import { FakeExecutor } from '../support/fake-executor.ts'
 import { brokenPromise, type TaskChange } from './availability.ts'
+import type { Host } from './host.ts'
+import { SecondRuns } from './second-runs.ts'
 
 t.test('two slots may be replaced at once only when their joined containers end', async t => {
   const base = aService('web', { replicated: { replicas: 2 }, update: { parallelism: 1 } })
@@ -35,4 +39,52 @@ t.test('two slots may be replaced at once only when their joined containers end'
   }
   t.equal(judge(TaskState.SHUTDOWN), undefined)
   t.equal(judge(TaskState.RUNNING), 'service web: 2 slots are updated at once, not 1')
+})
+
+/** Task a on n1 and task b on n2, both of the same slot in the first run of a job. */
+function firstRun() {
+  const faults: string[] = []
+  const nodes = new Map<string, Node>(['n1', 'n2'].map(id => [id, aNode(id)]))
+  const tasks = new Map<string, Task>()
+  const checker = new SecondRuns({ tasks, nodes }, what => faults.push(what))
+  const host = { engine: new FakeExecutor(new SimClock(0)) } as Host
+  const put = (id: string, state: TaskState): void => {
+    const nodeId = id === 'a' ? 'n1' : 'n2'
+    const init = { id, nodeId, serviceName: 'job', slot: 1, desiredState: TaskState.COMPLETE }
+    tasks.set(id, make(v1.Task, { ...init, status: { state } }))
+    checker.task(tasks.get(id))
+  }
+  put('a', TaskState.STARTING)
+  put('b', TaskState.STARTING)
+  const complete = (id: string): void => {
+    host.engine.plant(id)
+    checker.runs(host, id)
+    host.engine.exit(id, 0)
+    put(id, TaskState.COMPLETE)
+  }
+  const lose = (id: string): void => {
+    nodes.set(id, { ...aNode(id), status: make(v1.NodeStatus, { state: NodeState.DOWN }) })
+    checker.node(aNode(id), nodes.get(id))
+  }
+  return { faults, complete, lose }
+}
+
+t.test(
+  'a job’s first run must not repeat finished work, even when its node is lost later',
+  async t => {
+    const { faults, complete, lose } = firstRun()
+    complete('a')
+    lose('n1')
+    complete('b')
+    t.strictSame(faults, ['job.1 (b) does the work of a on n1, which has done it'])
+  },
+)
+
+t.test('a lost task may run before or after its replacement', async t => {
+  for (const order of ['ab', 'ba']) {
+    const { faults, complete, lose } = firstRun()
+    lose('n1')
+    for (const id of order) complete(id)
+    t.strictSame(faults, [], order)
+  }
 })

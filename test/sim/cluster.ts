@@ -88,8 +88,7 @@ export class World {
         this.told.changed(change, version)
         if (change.kind === 'task') this.traffic.task(change.before, change.after, this.hosts)
         if (change.kind === 'task') this.secondRuns.task(change.after)
-        if (change.kind === 'node')
-          this.secondRuns.node(change.before, change.after, timeline.monotonic())
+        if (change.kind === 'node') this.secondRuns.node(change.before, change.after)
         if (change.kind === 'service') {
           const { before, after } = change
           this.hooks.changed(before, after)

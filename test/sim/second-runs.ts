@@ -1,10 +1,12 @@
 // A job does its work once: a slot of a run gets a second container only after the first has
-// failed, or when its node was DOWN and the result is unknown.
+// failed, or when one of the two tasks was lost with its node, so that its result is unknown.
 import { type Node, NodeState, type Task } from '../../proto/index.ts'
-import { isJobTask, taskName } from '../../services/model/task.ts'
+import { isJobTask, isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import type { FakeContainer } from '../support/fake-executor.ts'
 import type { Host } from './host.ts'
 import type { Invariants } from './invariants.ts'
+
+type Stored = Pick<Invariants, 'tasks' | 'nodes'>
 
 interface Begun {
   readonly host: Host
@@ -14,12 +16,12 @@ interface Begun {
 }
 
 export class SecondRuns {
-  readonly #invariants: Invariants
+  readonly #invariants: Stored
   readonly #fail: (what: string) => void
   /** Containers that have started, by run and slot. */
   readonly #begun = new Map<string, Begun[]>()
-  /** The latest moment at which the node was DOWN, monotonic ms. */
-  readonly #downMs = new Map<string, number>()
+  /** Tasks that had not ended when their node was DOWN or removed. */
+  readonly #lost = new Set<string>()
   /** When containers were told to stop, monotonic ms. */
   readonly #stoppedMs = new Map<string, number>()
   /** Ids of the tasks of jobs. */
@@ -27,22 +29,22 @@ export class SecondRuns {
   /** Number of second containers. */
   count = 0
 
-  constructor(invariants: Invariants, fail: (what: string) => void) {
+  constructor(invariants: Stored, fail: (what: string) => void) {
     this.#invariants = invariants
     this.#fail = fail
   }
 
-  /** @param nowMs monotonic, as the times of containers */
-  node(before: Node | undefined, after: Node | undefined, nowMs: number): void {
-    if (!before) return
-    // A removed node never reports again, even about a container that its engine starts later.
-    if (!after) this.#downMs.set(before.id, Infinity)
-    else if (before.status?.state === NodeState.DOWN || after.status?.state === NodeState.DOWN)
-      this.#downMs.set(before.id, nowMs)
+  node(before: Node | undefined, after: Node | undefined): void {
+    if (!before || !isLost(after)) return
+    for (const task of this.#invariants.tasks.values())
+      if (task.nodeId === before.id) this.task(task)
   }
 
   task(task: Task | undefined): void {
-    if (task && isJobTask(task)) this.#jobTasks.add(task.id)
+    if (!task) return
+    if (isJobTask(task)) this.#jobTasks.add(task.id)
+    const isOpen = task.nodeId !== '' && !isTerminal(observedState(task))
+    if (isOpen && isLost(this.#invariants.nodes.get(task.nodeId))) this.#lost.add(task.id)
   }
 
   stops(taskId: string, nowMs: number): void {
@@ -59,6 +61,8 @@ export class SecondRuns {
     if (begun.some(other => other.container === container)) return
     this.#begun.set(key, [...begun, { host, life: host.life, task, container }])
     if (begun.length > 0) this.count += 1
+    // A lost node may start its container late, even after the replacement has finished.
+    if (this.#lost.has(taskId)) return
     const first = begun.find(other => !this.#mayHaveFailed(other))
     if (first)
       this.#fail(
@@ -72,7 +76,7 @@ export class SecondRuns {
    */
   #mayHaveFailed({ host, life, task, container }: Begun): boolean {
     if (container.phase === 'exited' && container.exitCode !== 0) return true
-    if ((this.#downMs.get(task.nodeId) ?? -Infinity) >= container.startedMs) return true
+    if (this.#lost.has(task.id)) return true
     // Somebody else removed it while it ran.
     const isThere = host.engine.containers.get(task.id) === container
     if (container.phase === 'running' && !isThere) return true
@@ -82,4 +86,8 @@ export class SecondRuns {
       (container.endedMs >= (this.#stoppedMs.get(task.id) ?? Infinity) || host.life !== life)
     )
   }
+}
+
+function isLost(node: Node | undefined): boolean {
+  return node === undefined || node.status?.state === NodeState.DOWN
 }
