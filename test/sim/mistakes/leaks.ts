@@ -12,13 +12,9 @@ export interface Leak {
 /** year.slow.test.ts plants them together; each shows in other amounts. */
 export const LEAKS: readonly Leak[] = [
   {
-    name: 'revisions of removed services are kept',
-    reports: [/^revision objects: grew/m, /^revision bytes: \d+ left/m],
-    edit: edit(
-      'manager/revisions/reconcile.ts',
-      'removed: kept.map(({ id }) => id)',
-      'removed: []',
-    ),
+    name: 'the limit of revisions is ignored',
+    reports: [/^revision objects: grew/m, /^revision bytes: grew/m],
+    edit: edit('manager/revisions/reconcile.ts', 'Math.max(0, unpinned.length - limit)', '0'),
   },
   {
     name: 'revoked certificates never expire',
