@@ -154,7 +154,10 @@ export class Restic {
 
 function failure(stderr: string): StatusError {
   if (stderr.includes('snapshot is empty'))
-    return new StatusError('FailedPrecondition', 'it is empty, and a backup needs at least one file')
+    return new StatusError(
+      'FailedPrecondition',
+      'it is empty, and a backup needs at least one file',
+    )
   const [first = 'it failed without a word'] = stderr.split('\n').filter(line => line.trim() !== '')
   return new StatusError('Internal', `restic: ${first.replace(/^Fatal: /, '').slice(0, 500)}`)
 }

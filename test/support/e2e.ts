@@ -15,6 +15,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   metrics: '10.80.6',
   network: '10.80.7',
   executor: '10.80.8',
+  commands: '10.80.61',
   manual: '10.80.9',
   backup: '10.80.10',
   chaos: '10.80.11',

@@ -1,0 +1,9 @@
+// Goal: no command is missing from the test that runs each as a process (test/e2e/commands.test.ts).
+// Method: compares its scenarios with the command tree, without running them.
+import t from 'tap'
+import { SCENARIOS } from '../e2e/commands/all.ts'
+import { commandPaths } from '../e2e/commands/paths.ts'
+
+t.test('every command has exactly one scenario in test/e2e/commands', async t => {
+  t.same(SCENARIOS.map(({ command }) => command).toSorted(), (await commandPaths()).toSorted())
+})

@@ -1,0 +1,31 @@
+import { ACCESS } from './access.ts'
+import { DISSOLVING, FORMING, OPERATING } from './cluster.ts'
+import { GENERAL } from './general.ts'
+import { JOBS } from './jobs.ts'
+import { NETWORKS } from './networks.ts'
+import { NODES } from './nodes.ts'
+import { PAYLOADS } from './payloads.ts'
+import type { Scenario } from './scenario.ts'
+import { SERVICES } from './services.ts'
+import { STACKS } from './stacks.ts'
+import { IMAGES, VOLUMES } from './storage.ts'
+
+/**
+ * One scenario for each command, in the order in which they run. Those of one list build on each
+ * other. The lists between the first and the last need only a cluster of three nodes.
+ */
+export const SCENARIOS: readonly Scenario[] = [
+  ...FORMING,
+  ...GENERAL,
+  ...PAYLOADS,
+  ...ACCESS,
+  ...SERVICES,
+  ...JOBS,
+  ...STACKS,
+  ...NETWORKS,
+  ...VOLUMES,
+  ...IMAGES,
+  ...NODES,
+  ...OPERATING,
+  ...DISSOLVING,
+]

@@ -1,0 +1,143 @@
+import { closeSync, openSync, writeSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { nodeFs, readLog, segmentName } from 'raft-ts/storage'
+import { quoted } from '../../../cli/remote/install.ts'
+import type { Host } from '../../lab/lab.ts'
+import { type Calls, type Scenario, scenario } from './scenario.ts'
+
+const dataDir = (host: Host): string => join(host.dir, 'skein')
+
+async function joinArgs(c: Calls, host: Host, role: 'manager' | 'worker'): Promise<string> {
+  const token = await c.cluster.token(role)
+  return `--token ${token} --advertise-addr ${host.address} ${c.h1.address}:2377`
+}
+
+/** From three hosts without daemons to a cluster: h1 leads, h2 is a manager, h3 a worker. */
+export const FORMING: readonly Scenario[] = [
+  scenario('daemon', async c => {
+    const args = `--data-dir ${dataDir(c.h1)} --engine-socket ${c.h1.dockerSocket}`
+    await c.ok(args, /stopping/, { stop: { after: /skein is up/, signal: 'SIGTERM' } })
+    await c.misused('--nope', /--nope/)
+    await Promise.all(c.cluster.lab.hosts.map(host => c.cluster.startDaemon(host)))
+  }),
+  scenario('init', async c => {
+    await c.ok(`--advertise-addr ${c.h1.address}`, /--token/)
+    await c.fails(`--advertise-addr ${c.h1.address}`, /already/)
+  }),
+  scenario('swarm join-token', async c => {
+    await c.ok('worker', /--token/)
+    await c.misused('nope', /worker/)
+  }),
+  scenario('swarm join', async c => {
+    const args = await joinArgs(c, c.h2, 'manager')
+    await c.ok(args, /manager/, { on: c.h2 })
+    await c.fails(args, /already/, { on: c.h2 })
+  }),
+  scenario('join', async c => {
+    await c.fails(`--token nope ${c.h1.address}:2377`, /token/, { on: c.h3 })
+    await c.ok(await joinArgs(c, c.h3, 'worker'), /worker/, { on: c.h3 })
+    await c.until('node ls', /( Ready [^]*){3}/)
+  }),
+]
+
+export const OPERATING: readonly Scenario[] = [
+  scenario('swarm info', async c => {
+    await c.ok('', /active/)
+    await c.failsWithoutDaemon()
+  }),
+  scenario('manager status', async c => {
+    await c.ok('', /h2/)
+    await c.fails('', /manager/, { on: c.h3 })
+  }),
+  scenario('swarm update', async c => {
+    await c.ok('--task-history-limit 3', /updated/i)
+    await c.misused('--task-history-limit nope', /--task-history-limit/)
+  }),
+  scenario('swarm ca', async c => {
+    await c.ok('', /BEGIN CERTIFICATE/)
+    await c.ok('--rotate', /BEGIN CERTIFICATE/)
+    await c.misused(`--rotate --ca-cert ${c.path('root.pem')}`, /--ca-key/)
+  }),
+  // test/e2e/remote.test.ts installs another version by ssh.
+  scenario('upgrade', async c => {
+    await c.ok('--check', /opens the state of the cluster/)
+    await c.ok('', /All nodes that answer have/)
+    await c.ok('--finish', /finished/)
+    await c.misused(`--package ${c.path('nope.deb')}`, /nope\.deb/)
+  }),
+  scenario('cluster backup', async c => {
+    await c.ok(c.path('state.backup'), /is in .*state\.backup/)
+    await c.ok(`verify ${c.path('state.backup')}`, /3 nodes/)
+    await c.fails(`verify ${c.file('bad.backup', 'nope')}`, /backup/)
+  }),
+]
+
+/** Commands that remove nodes, lose managers or start another cluster. */
+export const DISSOLVING: readonly Scenario[] = [
+  scenario('swarm leave', async c => {
+    await c.fails('', /--force/)
+    await c.ok('', /left/, { on: c.h3 })
+  }),
+  scenario('node rm', async c => {
+    await c.ok('--force h3', /^h3\n$/)
+    await c.fails('h2', /manager/)
+  }),
+  scenario('host add', async c => {
+    // In place of ssh: runs the script on h3, with this build in its PATH.
+    const [launcher = ''] = c.cluster.command()
+    const shell = c.h3.command([
+      'env',
+      `PATH=${dirname(launcher)}:${c.h3.env()['PATH']}`,
+      'sh',
+      '-c',
+    ])
+    const ssh = c.file('ssh', `#!/bin/sh\nexec ${shell.map(quoted).join(' ')} "$2"\n`)
+    await c.ok(`--ssh ${ssh} --advertise-addr ${c.h3.address} root@h3`, /Node h3 is ready/)
+    await c.fails('--ssh false root@h3', /exit code 1/)
+    await c.skein('swarm leave', c.h3)
+  }),
+  scenario('cluster recover', async c => {
+    await c.fails('--yes', /leader/)
+    await c.cluster.stopDaemon(c.h2)
+    await c.until('manager status', /There is no quorum/)
+    await c.ok('--yes', /leads alone/)
+  }),
+  scenario('manager repair', async c => {
+    await c.fails(`--data-dir ${dataDir(c.h1)} --yes`, /in use by process/)
+    await damageLog(c.h2)
+    await c.ok(`--data-dir ${dataDir(c.h2)} --yes`, /the last entry kept is/, { on: c.h2 })
+  }),
+  scenario('swarm unlock-key', async c => {
+    await c.fails('', /lock/)
+    await c.skein('swarm update --autolock')
+    await c.ok('', /swarm unlock/)
+  }),
+  scenario('swarm unlock', async c => {
+    const input = await c.skein('swarm unlock-key --quiet')
+    await c.cluster.stopDaemon(c.h1)
+    await c.cluster.startDaemon(c.h1)
+    await c.fails('', /key/, { input: 'nope' })
+    await c.ok('', /^$/, { input })
+    await c.until('node ls', /Leader/)
+  }),
+  scenario('cluster restore', async c => {
+    const args = `${c.path('state.backup')} --advertise-addr ${c.h3.address}`
+    await c.fails(args, /already|member|part of/)
+    await c.skein('swarm leave --force')
+    await c.ok(args, /3 nodes/, { on: c.h3 })
+  }),
+  scenario('swarm init', async c => {
+    await c.ok(`--advertise-addr ${c.h1.address}`, /--token/)
+    await c.fails(`--advertise-addr ${c.h1.address}`, /already/)
+  }),
+]
+
+/** Overwrites bytes in the middle of a stopped manager's log. */
+async function damageLog(host: Host): Promise<void> {
+  const dir = join(dataDir(host), 'manager/raft/wal')
+  const { tail } = await readLog(nodeFs, dir, { countOnly: true })
+  if (!tail) throw new Error(`no log segment in ${dir}`)
+  const file = openSync(join(dir, segmentName(tail.sequence)), 'r+')
+  writeSync(file, Buffer.alloc(8, 0xff), 0, 8, Math.floor(tail.size / 2))
+  closeSync(file)
+}

@@ -1,0 +1,120 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import { Exit } from '../../../cli/failure.ts'
+import type { Host } from '../../lab/lab.ts'
+import { type Cluster, until } from '../../support/cluster.ts'
+import { NODE_WARNING, type ProcessOptions, runProcess } from './process.ts'
+
+/** Arguments: separated by spaces, or as a list when one contains a space. */
+type Args = string | readonly string[]
+
+interface CallOptions extends ProcessOptions {
+  /** Default: h1. */
+  readonly on?: Host
+}
+
+export interface Scenario {
+  /** The command's path in the tree, such as `service ls`. */
+  readonly command: string
+  readonly run: (calls: Calls) => Promise<unknown>
+}
+
+export const scenario = (command: string, run: Scenario['run']): Scenario => ({ command, run })
+
+/** A container that runs until it is stopped, and stops immediately. */
+export const SLEEPER = '--init skein/tools:1 sleep 100000'
+
+/**
+ * Calls one command as a process, and asserts its exit code, its output, and that Node.js printed
+ * no warning. The arguments follow the command's path.
+ */
+export class Calls {
+  readonly t: Test
+  readonly cluster: Cluster
+  readonly h1: Host
+  readonly h2: Host
+  readonly h3: Host
+  readonly #command: string
+  /** Number of calls that were expected to succeed. */
+  successes = 0
+
+  constructor(t: Test, cluster: Cluster, command: string) {
+    this.t = t
+    this.cluster = cluster
+    this.h1 = cluster.lab.host('h1')
+    this.h2 = cluster.lab.host('h2')
+    this.h3 = cluster.lab.host('h3')
+    this.#command = command
+  }
+
+  /** @returns the standard output without the last newline */
+  ok(args: Args, output: RegExp, options: CallOptions = {}): Promise<string> {
+    this.successes++
+    return this.#call(args, Exit.DONE, output, options)
+  }
+
+  fails(args: Args, output: RegExp, options: CallOptions & { exit?: Exit } = {}): Promise<string> {
+    return this.#call(args, options.exit ?? Exit.REFUSED, output, options)
+  }
+
+  /** A call that fails because no daemon is listening. */
+  failsWithoutDaemon(args: Args = ''): Promise<string> {
+    return this.fails(args, /no Skein daemon/, { env: { SKEIN_HOST: this.path('nope.sock') } })
+  }
+
+  /** A call with invalid flags or arguments. */
+  misused(args: Args, output: RegExp): Promise<string> {
+    return this.#call(args, Exit.USAGE, output, {})
+  }
+
+  /** A call that continues until Ctrl-C, which is sent once it has printed `output`. */
+  follows(args: Args, output: RegExp): Promise<string> {
+    const stop = { after: output, signal: 'SIGINT' } as const
+    return this.#call(args, Exit.INTERRUPTED, output, { stop })
+  }
+
+  /** Runs any other command, within the test's process. @throws when it fails */
+  skein(args: Args, on: Host = this.h1): Promise<string> {
+    return this.cluster.run(on, ...wordsOf(args))
+  }
+
+  /** Repeats another command until its output matches. */
+  async until(args: Args, output: RegExp, on: Host = this.h1): Promise<void> {
+    let last = ''
+    await until(
+      async () => output.test((last = await this.skein(args, on))),
+      20_000,
+      () => `skein ${wordsOf(args).join(' ')} does not match ${output}:\n${last}`,
+    )
+  }
+
+  /** A path that all hosts can read and write. */
+  path(name: string): string {
+    return join(this.h1.dir, name)
+  }
+
+  /** Writes a file. @returns its path */
+  file(name: string, text: string): string {
+    writeFileSync(this.path(name), text, { mode: 0o700 })
+    return this.path(name)
+  }
+
+  async #call(args: Args, exit: Exit, output: RegExp, options: CallOptions): Promise<string> {
+    const words = [...wordsOf(this.#command), ...wordsOf(args)]
+    const result = await runProcess(options.on ?? this.h1, this.cluster.command(...words), options)
+    const title = `skein ${words.join(' ')}`
+    this.t.equal(result.exit, exit, `${title}: exits with ${exit}`, { result })
+    this.t.match(
+      exit === Exit.REFUSED ? result.stderr : result.stdout + result.stderr,
+      output,
+      `${title}: output`,
+    )
+    this.t.notMatch(result.stderr, NODE_WARNING, `${title}: no warning of Node.js`)
+    return result.stdout.trimEnd()
+  }
+}
+
+function wordsOf(args: Args): readonly string[] {
+  return typeof args === 'string' ? args.split(' ').filter(Boolean) : args
+}

@@ -1,0 +1,65 @@
+import { Exit } from '../../../cli/failure.ts'
+import { type Calls, type Scenario, scenario } from './scenario.ts'
+
+/** Writes a compose file with three services. @returns its path */
+function composeFile(c: Calls, image: string): string {
+  const config = { monitor: '200ms' }
+  const service = {
+    image,
+    init: true,
+    command: ['sleep', '100000'],
+    deploy: { update_config: config, rollback_config: config },
+  }
+  return c.file(
+    'shop.yml',
+    JSON.stringify({ name: 'shop', services: { a: service, b: service, c: service } }),
+  )
+}
+
+export const STACKS: readonly Scenario[] = [
+  scenario('stack config', async c => {
+    await c.ok(`-c ${composeFile(c, 'skein/tools:1')}`, /skein\/tools:1/)
+    await c.fails(`-c ${c.path('nope.yml')}`, /nope\.yml/)
+  }),
+  scenario('deploy', async c => {
+    const file = composeFile(c, 'skein/tools:1')
+    await c.fails(`--dry-run --exit-code ${file}`, /shop_a/, { exit: Exit.CHANGES })
+    await c.ok(file, /shop_c: 1 of 1/)
+  }),
+  scenario('stack deploy', async c => {
+    await c.ok(`-c ${composeFile(c, 'skein/tools:2')} shop`, /shop_c: 1 of 1/)
+    await c.fails(`-c ${c.file('bad.yml', 'services: 1')} shop`, /services/)
+  }),
+  scenario('stack ls', async c => {
+    await c.ok('', /shop +3/)
+    await c.failsWithoutDaemon()
+  }),
+  scenario('stack ps', async c => {
+    await c.ok('shop', /shop_a\.1/)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('stack services', async c => {
+    await c.ok('shop', /shop_a +replicated +1\/1/)
+    await c.failsWithoutDaemon('shop')
+  }),
+  scenario('stack history', async c => {
+    await c.ok('shop', /^2\b/m)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('stack diff', async c => {
+    await c.ok('shop 1 2', /tools:2/)
+    await c.fails('shop 1 99', /99/)
+  }),
+  scenario('stack pin', async c => {
+    await c.ok('shop 1', /shop/)
+    await c.fails('shop 99', /99/)
+  }),
+  scenario('stack rollback', async c => {
+    await c.ok('--to 1 shop', /shop_c: 1 of 1/)
+    await c.fails('--to 1 nope', /nope/)
+  }),
+  scenario('stack rm', async c => {
+    await c.ok('shop', /Removing service shop_a/)
+    await c.failsWithoutDaemon('shop')
+  }),
+]

@@ -1,0 +1,67 @@
+import { SLEEPER, type Scenario, scenario } from './scenario.ts'
+
+export const VOLUMES: readonly Scenario[] = [
+  scenario('volume create', async c => {
+    await c.ok('data', /^data\n$/)
+    await c.fails('--opt colour=red odd', /colour/)
+  }),
+  scenario('volume ls', async c => {
+    await c.skein(`service create --name db --mount type=volume,src=data,dst=/data ${SLEEPER}`)
+    await c.ok('', /data +local +h\d/)
+    await c.misused('--filter nope=1', /nope/)
+  }),
+  scenario('volume inspect', async c => {
+    await c.ok('data', /"Name": "data"/)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('volume move', async c => {
+    const to = /data +local +h2/.test(await c.skein('volume ls')) ? 'h3' : 'h2'
+    await c.ok(`data --to ${to}`, new RegExp(to))
+    await c.fails('data --to nope', /nope/)
+  }),
+  scenario('volume backup', async c => {
+    const args = ['data', '--to', c.path('backups')]
+    await c.fails(args, /it is empty/)
+    await c.ok([...args, '--before', 'echo 1 > /data/dump'], /read back/)
+  }),
+  scenario('volume backups', async c => {
+    await c.ok('data', /^[\da-f]{8}/m)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('volume restore', async c => {
+    await c.ok('data --as copy', /^copy$/m)
+    await c.fails('data --as copy', /copy/)
+  }),
+  scenario('volume settle', async c => {
+    for (const host of [c.h2, c.h3]) await host.docker('volume', 'create', 'twice')
+    await c.until('volume ls', /twice +local +h\d.*h\d/)
+    await c.ok('twice --node h2', /^twice\n$/)
+    await c.fails('twice --node h1', /has no data/)
+  }),
+  scenario('volume rm', async c => {
+    await c.ok('copy', /^copy\n$/)
+    await c.fails('data', /in use/)
+    await c.skein('volume create remote')
+    const token = await c.skein('token create remote --role admin')
+    const env = { SKEIN_HOST: `https://${c.h1.address}:2443`, SKEIN_TOKEN: token }
+    await c.ok('remote', /^remote\n$/, { on: c.h3, env })
+  }),
+  scenario('volume prune', async c => {
+    await c.skein('service rm db')
+    await c.skein('volume create unused')
+    await c.ok('--all --force', /unused/)
+    await c.failsWithoutDaemon('--all --force')
+  }),
+]
+
+export const IMAGES: readonly Scenario[] = [
+  scenario('image ls', async c => {
+    await c.ok('', /skein\/tools/)
+    await c.failsWithoutDaemon()
+  }),
+  scenario('image push', async c => {
+    await c.h1.docker('tag', 'skein/tools:1', 'skein/local:1')
+    await c.ok('skein/local:1 h2', /h2: /)
+    await c.fails('skein/nope:1', /nope/)
+  }),
+]
