@@ -122,12 +122,6 @@ async function main(): Promise<void> {
   })
   await listen(http, splitAddress(config.metricsListen))
   await node.start()
-  log.info('skein is up', {
-    version: VERSION,
-    socket: socketPath(config.runDir),
-    hostname: config.hostname,
-    niceness,
-  })
 
   const stop = (signal: string): void => {
     log.info('stopping', { signal })
@@ -150,6 +144,13 @@ async function main(): Promise<void> {
   }
   process.once('SIGTERM', stop)
   process.once('SIGINT', stop)
+  // After the handlers: a supervisor may send a signal as soon as it has read this line.
+  log.info('skein is up', {
+    version: VERSION,
+    socket: socketPath(config.runDir),
+    hostname: config.hostname,
+    niceness,
+  })
 }
 
 function notReady(node: SkeinNode): string | undefined {
