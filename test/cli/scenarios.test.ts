@@ -1,4 +1,4 @@
-// Goal: no command is missing from the test that runs each as a process (test/e2e/commands.test.ts).
+// Goal: test/e2e/commands.test.ts, which runs each command as a process, leaves none out.
 // Method: compares its scenarios with the command tree, without running them.
 import t from 'tap'
 import { SCENARIOS } from '../e2e/commands/all.ts'
