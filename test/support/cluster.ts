@@ -21,6 +21,8 @@ export interface ClusterOptions {
   readonly daemonArgs?: readonly string[]
   /** Environment added to a host's daemon. */
   readonly daemonEnv?: (host: Host) => Readonly<Record<string, string>>
+  /** Socket through which a host's daemon reaches its engine. Default: the engine's own. */
+  readonly engineSocket?: (host: Host) => string
   readonly log?: (line: string) => void
   /** deploy/skein of another release, which all daemons run at first. */
   readonly launcher?: string
@@ -31,6 +33,7 @@ export class Cluster {
   readonly #daemons = new Map<string, number>()
   readonly #daemonArgs: readonly string[]
   readonly #daemonEnv: NonNullable<ClusterOptions['daemonEnv']>
+  readonly #engineSocket: NonNullable<ClusterOptions['engineSocket']>
   /** The launcher of each host that has another release installed. */
   readonly #launchers = new Map<string, string>()
 
@@ -38,6 +41,7 @@ export class Cluster {
     this.lab = lab
     this.#daemonArgs = options.daemonArgs ?? []
     this.#daemonEnv = options.daemonEnv ?? (() => ({}))
+    this.#engineSocket = options.engineSocket ?? (host => host.dockerSocket)
     if (!existsSync(join(ROOT, 'dist', 'daemon', 'main.js'))) {
       throw new Error('dist/ is missing: run `npm run build` first')
     }
@@ -120,7 +124,7 @@ export class Cluster {
   async spawnDaemon(host: Host): Promise<number> {
     const launcher = this.#launchers.get(host.name) ?? LAUNCHER
     const argv = [launcher, 'daemon', '--hostname', host.name]
-    argv.push('--data-dir', join(host.dir, 'skein'), '--engine-socket', host.dockerSocket)
+    argv.push('--data-dir', join(host.dir, 'skein'), '--engine-socket', this.#engineSocket(host))
     const { pid } = await host.spawn([...argv, ...this.#daemonArgs], {
       logFile: this.logFile(host),
       env: this.#daemonEnv(host),

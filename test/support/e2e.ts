@@ -27,6 +27,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   ports: '10.80.18',
   subnets: '10.80.19',
   stores: '10.80.27',
+  soak: '10.80.60',
   compose: '10.80.20',
   move: '10.80.33',
   packages: '10.80.35',

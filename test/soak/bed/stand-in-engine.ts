@@ -1,0 +1,155 @@
+// A proxy between a daemon and its real engine. Requests in API version STAND_IN_VERSION never
+// change the engine: the proxy responds to writes itself and replays recent responses to reads.
+// The daemon passes a client's version on, so each request chooses its engine, while all of
+// Skein's own code runs as usual.
+import { randomBytes } from 'node:crypto'
+import {
+  Agent,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  createServer,
+  request as httpRequest,
+} from 'node:http'
+import { type Socket, connect } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import { splice } from './splice.ts'
+
+/** Older than every engine of the lab, so the daemon never chooses it for another request. */
+export const STAND_IN_VERSION = '1.40'
+
+/** With this query the stand-in responds with 204 to any method and path. */
+export const NO_CONTENT = '?no-content=1'
+
+const REPLAY_MS = 20_000
+
+interface Recorded {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer | string
+}
+
+const json = (status: number, value: unknown): Recorded => ({
+  status,
+  headers: { 'content-type': 'application/json' },
+  body: `${JSON.stringify(value)}\n`,
+})
+const empty = (status: number): Recorded => ({ status, headers: {}, body: '' })
+const TAR = {
+  status: 200,
+  headers: { 'content-type': 'application/x-tar' },
+  body: Buffer.alloc(4_096),
+}
+
+/** The first match is used. */
+const RESPONSES: readonly (readonly [RegExp, Recorded])[] = [
+  [/^GET .*\/(export|get)$/, TAR],
+  [/^GET \/images\/search$/, json(200, [])],
+  [/^POST \/auth$/, json(200, { Status: 'Login Succeeded' })],
+  [/^POST \/commit$/, json(201, { Id: `sha256:${'0'.repeat(64)}` })],
+  [/^POST .*\/exec$/, json(201, { Id: 'EXEC_ID' })],
+  [/^POST .*\/wait$/, json(200, { StatusCode: 0 })],
+  [/^POST .*\/update$/, json(200, { Warnings: [] })],
+  [/^POST .*\/prune$/, json(200, { SpaceReclaimed: 0 })],
+  [/^POST .*\/tag$/, empty(201)],
+  [/^POST \/(build|images\/.*)$/, json(200, { status: 'done' })],
+  [/^POST .*\/(resize|connect|disconnect|cancel)$/, empty(200)],
+  [/^PUT /, empty(200)],
+  [/^DELETE \/images\//, json(200, [{ Untagged: 'stand-in' }])],
+  [/^(POST|DELETE) /, empty(204)],
+]
+
+/** Creates the proxy without binding it. */
+export function standInEngine(engineSocket: string): Server {
+  const agent = new Agent({ keepAlive: true })
+  const recent = new Map<string, Promise<Recorded>>()
+  // Like an engine it knows only its own exec sessions, which it recognizes by this prefix.
+  const execPrefix = randomBytes(8).toString('hex')
+  let execs = 0
+
+  const replay = ({ method, url }: IncomingMessage): Promise<Recorded> => {
+    const key = `${method} ${url}`
+    const known = recent.get(key)
+    if (known) return known
+    const recorded = new Promise<IncomingMessage>((resolve, reject) => {
+      httpRequest({ socketPath: engineSocket, agent, method, path: url }, resolve)
+        .on('error', reject)
+        .end()
+    }).then(async real => ({
+      status: real.statusCode ?? 500,
+      headers: real.headers,
+      body: await buffer(real),
+    }))
+    recent.set(key, recorded)
+    setTimeout(() => recent.delete(key), REPLAY_MS).unref()
+    return recorded
+  }
+
+  const standIn = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    await buffer(request)
+    if (request.url?.endsWith(NO_CONTENT)) return void response.writeHead(204).end()
+    const line = `${request.method} ${pathOf(request)}`
+    if (line.startsWith('GET /exec/'))
+      return void response.writeHead(line.includes(execPrefix) ? 200 : 404).end('{}')
+    const [, fixed] = RESPONSES.find(([pattern]) => pattern.test(line)) ?? []
+    const { status, headers, body } = fixed ?? (await replay(request))
+    const newId = (): string => execPrefix + (execs += 1).toString(16).padStart(48, '0')
+    response.writeHead(status, headers)
+    response.end(typeof body === 'string' ? body.replace('EXEC_ID', newId) : body)
+  }
+
+  const server = createServer({ requestTimeout: 0, keepAliveTimeout: 0 }, (request, response) => {
+    // The daemon queries registries without a version. The soak has no registry.
+    if (pathOf(request).startsWith('/distribution/')) {
+      const { status, headers, body } = json(200, { Descriptor: {}, Platforms: [] })
+      response.writeHead(status, headers).end(body)
+    } else if (isForStandIn(request)) standIn(request, response).catch(() => response.destroy())
+    else forward(request, response, engineSocket, agent)
+  })
+  server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+    if (isForStandIn(request)) return hijack(request, socket)
+    const engine = connect({ path: engineSocket, allowHalfOpen: true })
+    const headers = Object.entries(request.headers).map(
+      ([name, value]) => `${name}: ${String(value)}\r\n`,
+    )
+    engine.write(`${request.method} ${request.url} HTTP/1.1\r\n${headers.join('')}\r\n`)
+    engine.write(head)
+    splice(socket, engine)
+  })
+  return server
+}
+
+const isForStandIn = ({ url = '' }: IncomingMessage): boolean =>
+  url.startsWith(`/v${STAND_IN_VERSION}/`)
+
+const pathOf = ({ url = '' }: IncomingMessage): string =>
+  url.replace(/^\/v[\d.]+/, '').replace(/\?.*/, '')
+
+/** A container stream or build session that prints one line and ends. */
+function hijack({ headers }: IncomingMessage, socket: Socket): void {
+  socket.on('error', () => socket.destroy()).resume()
+  socket.end(
+    `HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: ${headers.upgrade}\r\n\r\nstand-in\n`,
+  )
+}
+
+function forward(
+  request: IncomingMessage,
+  response: ServerResponse,
+  socketPath: string,
+  agent: Agent,
+): void {
+  const { method, url: path, headers } = request
+  const sent = httpRequest({ socketPath, agent, method, path, headers }, real => {
+    response.writeHead(real.statusCode ?? 500, real.headers)
+    // Callers wait for the head of a stream, such as /events, before its first data.
+    if (real.headers['content-length'] === undefined) response.flushHeaders()
+    real.on('error', () => response.destroy()).pipe(response)
+  })
+  sent.on('error', () => response.destroy())
+  response.on('close', () => {
+    if (!response.writableFinished) sent.destroy()
+  })
+  request.pipe(sent)
+}

@@ -1,0 +1,123 @@
+// Three managers in a lab, each with the probe preloaded and a stand-in in front of its engine.
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Host, Lab } from '../../lab/lab.ts'
+import { Cluster, until } from '../../support/cluster.ts'
+import { cappedLimits } from '../limits.ts'
+import type { SidecarConfig } from './sidecar.ts'
+
+const PORTS = { rpc: 2377, https: 2443, metrics: 9477 } as const
+type SocketName = keyof typeof PORTS | 'control' | 'docker' | 'engine' | 'node' | 'probe'
+
+/** A daemon under test. */
+export interface Daemon {
+  readonly host: Host
+  readonly pid: number
+  readonly nodeId: string
+  /** Unix sockets that this process can connect to. */
+  readonly sockets: Readonly<Record<SocketName, string>>
+  readonly dataDir: string
+  readonly tempDir: string
+  readonly logFile: string
+}
+
+export interface Testbed {
+  readonly cluster: Cluster
+  /** The leader comes first. */
+  readonly daemons: readonly [Daemon, Daemon, Daemon]
+  readonly rootPem: string
+}
+
+export interface TestbedOptions {
+  /** Limits on calls that are higher than this are lowered to it. */
+  readonly limit: number
+  /** Whether heap snapshots will be written, which stop a daemon for seconds. */
+  readonly snapshots: boolean
+}
+
+export async function startTestbed(
+  lab: Lab,
+  { limit, snapshots }: TestbedOptions,
+): Promise<Testbed> {
+  await startSidecar(lab)
+  for (const host of lab.hosts) mkdirSync(tempDirOf(host))
+  const cluster = await Cluster.up(lab, {
+    daemonArgs: [
+      // The probe stops a daemon for longer than the default timeouts allow on a busy machine.
+      ...['--election-timeout-ms', snapshots ? '30000' : '5000'],
+      // Frequent snapshots keep the Raft log's share of the heap small and steady.
+      ...['--snapshot-entries', '500'],
+      ...['--resource-limits', cappedLimits(limit)],
+    ],
+    engineSocket: host => socketOf(host, 'engine'),
+    daemonEnv: host => ({
+      NODE_OPTIONS: `--import=${new URL('probe.mjs', import.meta.url).href}`,
+      SKEIN_SOAK_PROBE: socketOf(host, 'probe'),
+      TMPDIR: tempDirOf(host),
+    }),
+  })
+  const heartbeat = ['--dispatcher-heartbeat', snapshots ? '20s' : '5s']
+  await cluster.run(cluster.firstHost(), 'swarm', 'update', ...heartbeat)
+  const nodes = await cluster.rows(cluster.firstHost(), 'node', 'ls', '--no-trunc')
+  const [first, second, third] = lab.hosts.map(host =>
+    daemonOn(cluster, host, nodes.find(row => row['Hostname'] === host.name)?.['ID'] ?? ''),
+  )
+  if (!first || !second || !third) throw new Error('the soak needs a lab with three hosts')
+  const rootPem = readFileSync(join(first.dataDir, 'identity', 'root.pem'), 'utf8')
+  return { cluster, daemons: [first, second, third], rootPem }
+}
+
+const socketOf = (host: Host, name: SocketName): string => join(host.dir, `soak-${name}.sock`)
+const tempDirOf = (host: Host): string => join(host.dir, 'soak-tmp')
+
+async function startSidecar(lab: Lab): Promise<void> {
+  const config: SidecarConfig = {
+    engines: lab.hosts.map(host => ({
+      socket: socketOf(host, 'engine'),
+      engineSocket: host.dockerSocket,
+    })),
+    ports: lab.hosts.flatMap(host =>
+      Object.entries(PORTS).map(([name, port]) => ({
+        socket: socketOf(host, name as SocketName),
+        host: host.address,
+        port,
+      })),
+    ),
+  }
+  const logFile = join(lab.client.dir, 'sidecar.log')
+  const program = join(import.meta.dirname, 'sidecar.ts')
+  // As part of each engine it gets the priority of the daemons that wait for it.
+  const node = ['nice', '-n', '-10', process.execPath, `--import=${import.meta.resolve('tsx')}`]
+  await lab.client.spawn([...node, program, JSON.stringify(config)], {
+    logFile,
+    env: { NODE_OPTIONS: '' },
+  })
+  await until(
+    async () => config.ports.every(({ socket }) => existsSync(socket)),
+    30_000,
+    () => `the sidecar did not start: ${readFileSync(logFile, 'utf8')}`,
+  )
+}
+
+function daemonOn(cluster: Cluster, host: Host, nodeId: string): Daemon {
+  const pid = cluster.daemonPid(host)
+  const runDir = `/proc/${pid}/root/run/skein`
+  return {
+    host,
+    pid,
+    nodeId,
+    sockets: {
+      control: join(runDir, 'control.sock'),
+      docker: join(runDir, 'skein.sock'),
+      node: join(runDir, 'local.sock'),
+      engine: socketOf(host, 'engine'),
+      probe: socketOf(host, 'probe'),
+      rpc: socketOf(host, 'rpc'),
+      https: socketOf(host, 'https'),
+      metrics: socketOf(host, 'metrics'),
+    },
+    dataDir: join(host.dir, 'skein'),
+    tempDir: tempDirOf(host),
+    logFile: cluster.logFile(host),
+  }
+}

@@ -1,0 +1,113 @@
+// Compares a daemon after the soak with its baseline.
+import { isVarying } from './gauges.ts'
+import { nameOf } from './metrics.ts'
+import type { Sample } from './sample.ts'
+
+export interface Check {
+  readonly name: string
+  /** The numbers that were compared. */
+  readonly detail: string
+  /** Empty when the check has passed. */
+  readonly problems: readonly string[]
+}
+
+/**
+ * The agent keeps a pool of tool processes that fills on demand (agent/tools): up to four shells,
+ * and one process for each batch command.
+ */
+const POOLED: readonly (readonly [RegExp, number])[] = [
+  [/^sh$/, 4],
+  [/^(ip|bridge) .*-batch -$|^nft (-s )?-i$/, 1],
+]
+/** Standard input, output and error of a child process. */
+const SOCKETS_PER_CHILD = 3
+
+export function baselineChecks(before: Sample, after: Sample): readonly Check[] {
+  const kinds = Object.keys(before.objects).map(kind =>
+    sameObjects(kind, before.objects[kind] ?? [], after.objects[kind] ?? []),
+  )
+  const checks = [gauges, descriptors, timers, children].map(check => check(before, after))
+  return [...checks, ...kinds].map(check => ({ ...check, name: `${after.host} ${check.name}` }))
+}
+
+/** A series that is absent counts as 0, but a new one of another value than 0 is a difference. */
+function gauges(before: Sample, after: Sample): Check {
+  const all = Object.keys({ ...before.gauges, ...after.gauges })
+  const compared = all.filter(series => !isVarying(nameOf(series)))
+  const problems = compared.flatMap(series => {
+    const [was = 0, is = 0] = [before.gauges[series], after.gauges[series]]
+    return was === is ? [] : [`${series}: ${was} -> ${is}`]
+  })
+  const [was, is] = [before, after].map(sample => Object.keys(sample.gauges).length)
+  const detail = `${compared.length} series compared, ${all.length - compared.length} may vary; ${was} -> ${is} series`
+  return { name: 'gauges', detail, problems }
+}
+
+function descriptors(before: Sample, after: Sample): Check {
+  // The log's segments are numbered.
+  const own = ({ fds, children }: Sample): readonly string[] =>
+    missingFrom(
+      Array.from({ length: children.length * SOCKETS_PER_CHILD }, () => 'socket'),
+      fds.map(fd => fd.replace(/\d+\.wal$/, 'N.wal')),
+    )
+  return {
+    name: 'file descriptors',
+    detail: `${own(before).length} -> ${own(after).length}, besides those of child processes`,
+    problems: counted('more', missingFrom(own(before), own(after))),
+  }
+}
+
+/** Only their number is compared, because delays vary. */
+function timers(before: Sample, after: Sample): Check {
+  const kinds = ({ timers }: Sample): readonly string[] =>
+    timers.map(timer => timer.replace(/^\d+ ms/, delay => delay.replace(/(?<=\d)\d/g, '0')))
+  const hasGrown = after.timers.length > before.timers.length
+  return {
+    name: 'timers',
+    detail: `${before.timers.length} -> ${after.timers.length}`,
+    problems: hasGrown ? counted('more', missingFrom(kinds(before), kinds(after))) : [],
+  }
+}
+
+function children(before: Sample, after: Sample): Check {
+  const pool = [...new Set(after.children)].flatMap(command => {
+    const [, size = 0] = POOLED.find(([pattern]) => pattern.test(command)) ?? []
+    return Array.from({ length: size }, () => command)
+  })
+  return {
+    name: 'child processes',
+    detail: `${before.children.length} -> ${after.children.length}`,
+    problems: counted('outside the pool of tools', missingFrom(pool, after.children)),
+  }
+}
+
+function sameObjects(name: string, before: readonly string[], after: readonly string[]): Check {
+  return {
+    name,
+    detail: `${before.length} -> ${after.length}`,
+    problems: [
+      ...counted('more', missingFrom(before, after)),
+      ...counted('fewer', missingFrom(after, before)),
+    ],
+  }
+}
+
+/** The items that `known` lacks. Equal items count separately. */
+function missingFrom(known: readonly string[], items: readonly string[]): readonly string[] {
+  const left = countsOf(known)
+  return items.filter(item => {
+    const count = left.get(item) ?? 0
+    left.set(item, count - 1)
+    return count <= 0
+  })
+}
+
+function counted(what: string, items: readonly string[]): readonly string[] {
+  return [...countsOf(items)].map(([item, count]) => `${count} ${what}: ${item}`)
+}
+
+function countsOf(items: readonly string[]): Map<string, number> {
+  const counts = new Map<string, number>()
+  for (const item of items) counts.set(item, (counts.get(item) ?? 0) + 1)
+  return counts
+}

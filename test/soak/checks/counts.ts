@@ -1,0 +1,79 @@
+// Checks that the clients did what the soak promises.
+import type { Drill } from '../drills/drill.ts'
+import { type Limits, callLimit, limitOf, resourcesCounting } from '../limits.ts'
+import type { Tally } from '../tally.ts'
+import type { Check } from './baseline.ts'
+
+export interface Goals {
+  readonly endpoints: readonly string[]
+  readonly limits: Limits
+  /** Whether every limit must be exceeded. Otherwise one call of each endpoint is enough. */
+  readonly isFull: boolean
+  /** Least number of successful Docker API requests that reach other nodes. */
+  readonly relayed: number
+}
+
+export function countChecks(
+  tally: Tally,
+  { endpoints, limits, isFull, relayed }: Goals,
+): readonly Check[] {
+  const limit = callLimit(limits)
+  const callsOf = (endpoint: string): number => tally.calls.get(endpoint) ?? 0
+  const note = isFull ? '' : '; not required in a short run'
+  const { real, 'stand-in': standIn } = tally.relayed
+  return [
+    {
+      name: 'Docker API requests to other nodes',
+      detail: `${tally.totalRelayed} succeeded (${real} with real engines, ${standIn} with the stand-in); required ${relayed}`,
+      problems: tally.totalRelayed < relayed ? ['too few'] : [],
+    },
+    {
+      name: 'calls of each endpoint',
+      detail: `${endpoints.length} endpoints, each at least ${Math.min(...endpoints.map(callsOf))} times; limit ${limit}${note}`,
+      problems: endpoints
+        .filter(endpoint => callsOf(endpoint) <= (isFull ? limit : 0))
+        .map(endpoint => `${endpoint}: ${callsOf(endpoint)}`),
+    },
+    ...resourcesCounting('work').map(name => {
+      const [used, most] = [tally.uses.get(name) ?? 0, limitOf(limits, name)]
+      return {
+        name: `use of ${name}`,
+        detail: `${used}; limit ${most}${note}`,
+        problems: isFull && used <= most ? ['the limit was not exceeded'] : [],
+      }
+    }),
+  ]
+}
+
+export function resultsCheck(tally: Tally): Check {
+  const scenarios = [...tally.scenarios.values()].reduce((sum, runs) => sum + runs, 0)
+  return {
+    name: 'unexpected results',
+    detail: `${tally.totalUnexpected}; as expected: ${tally.totalCalls} calls, ${scenarios} scenarios, ${tally.disconnects} disconnects midway`,
+    problems: [...tally.unexpected].map(
+      ([what, { count, example }]) => `${count} x ${what}: ${example}`,
+    ),
+  }
+}
+
+/**
+ * The leader's own count of the streams that agents opened. It must confirm the clients' count,
+ * because each relayed request takes at least one.
+ */
+export function relayedCrossCheck(tally: Tally, streams: number): Check {
+  return {
+    name: 'streams from agents, counted by the leader',
+    detail: String(streams),
+    problems: streams < tally.totalRelayed ? [`fewer than ${tally.totalRelayed} requests`] : [],
+  }
+}
+
+/** One line for each endpoint: its calls, the limit, and how it was driven. */
+export function callTable(tally: Tally, goals: Goals, drills: readonly Drill[]): readonly string[] {
+  const limit = callLimit(goals.limits)
+  return goals.endpoints.map(endpoint => {
+    const modes = drills.filter(drill => drill.endpoints.includes(endpoint)).map(({ mode }) => mode)
+    const calls = String(tally.calls.get(endpoint) ?? 0).padStart(7)
+    return `${calls} / ${limit}  ${[...new Set(modes)].join('+').padEnd(13)}  ${endpoint}`
+  })
+}

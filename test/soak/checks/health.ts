@@ -1,0 +1,73 @@
+// Checks of the whole run on one daemon: heap, sessions and log.
+import type { Check } from './baseline.ts'
+import { type Metrics, total } from './metrics.ts'
+import type { Probed } from './process-objects.ts'
+
+const MIB = 1024 * 1024
+/**
+ * Growth that is allowed in the second half of the load. It covers the sawtooth of the Raft log and
+ * V8's feedback data. A short run also ends before bounded caches, such as the events, are full.
+ */
+const HEAP_TOLERANCE = { full: 2 * MIB, short: 6 * MIB }
+
+export type Heap = Pick<Probed, 'bufferBytes' | 'heapBytes'>
+export interface HeapReadings {
+  readonly baseline: Heap
+  readonly halfway: Heap
+  readonly end: Heap
+}
+
+const bytesOf = ({ heapBytes, bufferBytes }: Heap): number => heapBytes + bufferBytes
+export const heapMib = (heap: Heap): string => (bytesOf(heap) / MIB).toFixed(1)
+
+export function heapCheck(
+  host: string,
+  { baseline, halfway, end }: HeapReadings,
+  isFull: boolean,
+): Check {
+  const tolerance = HEAP_TOLERANCE[isFull ? 'full' : 'short']
+  const growth = bytesOf(end) - bytesOf(halfway)
+  const grew = `${(growth / MIB).toFixed(2)} MiB in the second half (tolerance ${tolerance / MIB})`
+  return {
+    name: `${host} heap and buffers`,
+    detail: `${[baseline, halfway, end].map(heapMib).join(' -> ')} MiB; ${grew}`,
+    problems: growth > tolerance ? [`still growing: ${grew}`] : [],
+  }
+}
+
+const LOSSES = [
+  'skein_dispatcher_session_ends_total',
+  'skein_agent_session_failures_total',
+  'skein_dispatcher_nodes_down_total',
+  'skein_raft_leader_changes_total',
+]
+
+/** The counters of lost sessions and leaders that have risen. */
+export function sessionLosses(before: Metrics, after: Metrics): readonly string[] {
+  return Object.entries(after.counters).flatMap(([series, count]) => {
+    const rise = count - (before.counters[series] ?? 0)
+    return rise > 0 && LOSSES.some(name => series.startsWith(name)) ? [`${series}: +${rise}`] : []
+  })
+}
+
+export function sessionCheck(host: string, before: Metrics, after: Metrics): Check {
+  const isConnected = total(after.gauges, 'skein_agent_connected') === 1
+  const losses = sessionLosses(before, after)
+  return {
+    name: `${host} sessions`,
+    detail: losses.length === 0 ? 'none lost, same leader' : 'lost',
+    problems: [...losses, ...(isConnected ? [] : ['the agent is not connected'])],
+  }
+}
+
+/** Errors, and anything that is not a log entry, such as a warning of Node. */
+export function logCheck(host: string, log: string): Check {
+  const lines = log.split('\n').filter(line => line !== '')
+  const warnings = lines.filter(line => line.startsWith('{"level":40,'))
+  const errors = lines.filter(line => !/^\{"level":[1-4]0,/.test(line))
+  return {
+    name: `${host} log`,
+    detail: `${lines.length} lines, ${warnings.length} warnings, ${errors.length} errors`,
+    problems: errors.map(line => line.slice(0, 400)),
+  }
+}

@@ -1,0 +1,59 @@
+// Lists what a daemon may leave behind on its host: kernel objects, engine objects and files.
+import { readFileSync, readdirSync } from 'node:fs'
+import { engineCall } from '../../support/engine-api.ts'
+import type { Daemon } from '../bed/testbed.ts'
+
+/** One line for each object, by kind. */
+export type Inventory = Readonly<Record<string, readonly string[]>>
+
+/** Entries that the kernel learns from traffic and expires itself are left out. */
+const KERNEL = {
+  links: 'ip -brief link',
+  addresses: 'ip -brief address',
+  routes: 'ip route show table all; ip rule',
+  neighbours: 'ip neighbour show nud permanent',
+  'forwarding entries': 'bridge fdb show | sed -n "/permanent\\|static/p"',
+  'nft rules': 'nft --stateless list ruleset',
+}
+const SEPARATOR = '-- next --'
+
+/** The Raft log and its snapshot are replaced as the state changes; the audit log rotates. */
+const ROTATING = /^(manager\/raft\/(wal|snap)\/[^/]+\.(wal|snap)|audit\/audit\.1\.jsonl)$/
+
+export async function hostObjects(daemon: Daemon): Promise<Inventory> {
+  const { host, pid } = daemon
+  const script = Object.values(KERNEL).join(`; echo ${SEPARATOR}; `)
+  const { code, stdout, stderr } = await host.exec(['sh', '-ec', script])
+  if (code !== 0) throw new Error(`cannot list the kernel objects of ${host.name}: ${stderr}`)
+  const parts = stdout.split(SEPARATOR)
+  const list = async <T>(path: string): Promise<T> => (await engineCall(host, 'GET', path)) as T
+  const [containers, networks, { Volumes }, images] = await Promise.all([
+    list<{ Names: string[]; State: string }[]>('/containers/json?all=1'),
+    list<{ Name: string }[]>('/networks'),
+    list<{ Volumes: { Name: string }[] | null }>('/volumes'),
+    list<{ Id: string; RepoTags: string[] | null }[]>('/images/json?all=1'),
+  ])
+  return {
+    ...Object.fromEntries(Object.keys(KERNEL).map((kind, at) => [kind, linesOf(parts[at] ?? '')])),
+    mounts: linesOf(readFileSync(`/proc/${pid}/mounts`, 'utf8')).map(line =>
+      line.split(' ', 3).join(' '),
+    ),
+    'engine containers': containers.map(({ Names, State }) => `${Names.join()} ${State}`),
+    'engine networks': networks.map(({ Name }) => Name),
+    'engine volumes': (Volumes ?? []).map(({ Name }) => Name),
+    'engine images': images.map(({ Id, RepoTags }) => `${Id} ${RepoTags?.join() ?? ''}`),
+    'temporary files': [...filesIn(daemon.tempDir), ...filesIn(`/proc/${pid}/root/run/skein`)],
+    'data files': filesIn(daemon.dataDir)
+      .map(file => (ROTATING.test(file) ? '' : file))
+      .filter(Boolean),
+  }
+}
+
+const linesOf = (text: string): readonly string[] =>
+  text
+    .split('\n')
+    .map(line => line.trim().replace(/\s+/g, ' '))
+    .filter(line => line !== '')
+
+const filesIn = (dir: string): readonly string[] =>
+  readdirSync(dir, { recursive: true, encoding: 'utf8' })

@@ -1,0 +1,81 @@
+// Reads a daemon's heap, timers, file descriptors and child processes.
+import { readFileSync, readdirSync, readlinkSync } from 'node:fs'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
+import type { Daemon } from '../bed/testbed.ts'
+import { CALL_LIMIT_MS } from '../clients/feed.ts'
+
+/** The response of bed/probe.mjs. Sizes are measured after a forced collection. */
+export interface Probed {
+  readonly heapBytes: number
+  readonly bufferBytes: number
+  readonly timers: readonly string[]
+}
+
+export interface ProbeRequest {
+  /** Whether to search for timers too, which stops the daemon for longer. */
+  readonly withTimers?: boolean
+  readonly snapshotFile?: string
+}
+
+export async function probe({ sockets }: Daemon, request: ProbeRequest = {}): Promise<Probed> {
+  const socket = connect(sockets.probe)
+  socket.setTimeout(CALL_LIMIT_MS, () => socket.destroy(new Error('the probe did not respond')))
+  socket.write(JSON.stringify(request))
+  const result = JSON.parse(await text(socket)) as Probed | { readonly error: string }
+  if ('error' in result) throw new Error(`the probe failed: ${result.error}`)
+  return result
+}
+
+/** Command lines of all descendants of a process. */
+export function childProcesses(pid: number): readonly string[] {
+  const parents = readdirSync('/proc')
+    .filter(name => /^\d+$/.test(name))
+    // proc_pid_stat(5): the state and the parent follow the name in brackets.
+    .map(name => [
+      name,
+      readOrEmpty(`/proc/${name}/stat`)
+        .replace(/^.*\) \S+ /s, '')
+        .split(' ')[0],
+    ])
+  const below = (parent: string): readonly string[] =>
+    parents.flatMap(([child = '', its]) => (its === parent ? [child, ...below(child)] : []))
+  return below(String(pid)).map(
+    child => readOrEmpty(`/proc/${child}/cmdline`).replaceAll('\0', ' ').trim() || '(zombie)',
+  )
+}
+
+/** What each open file descriptor refers to. TCP and UDP sockets are described by their port. */
+export function fileDescriptors(pid: number): readonly string[] {
+  const sockets = new Map<string, string>(
+    ['tcp', 'tcp6', 'udp', 'udp6'].flatMap(protocol =>
+      readOrEmpty(`/proc/${pid}/net/${protocol}`)
+        .split('\n')
+        .map(line => line.trim().split(/\s+/))
+        .map(([, local = '', remote = '', ...rest]) => {
+          const ports = [local, remote].map(address => Number.parseInt(address.slice(-4), 16))
+          // The other port of a connection is a random, higher one.
+          const port = Math.min(...ports.filter(each => each > 0))
+          return [`socket:[${rest[6]}]`, `${protocol} port ${port}`] as const
+        }),
+    ),
+  )
+  return readdirSync(`/proc/${pid}/fd`).flatMap(fd => {
+    try {
+      const target = readlinkSync(`/proc/${pid}/fd/${fd}`)
+      return sockets.get(target) ?? target.replace(/:\[\d+\]$/, '')
+    } catch {
+      // It was closed after the listing.
+      return []
+    }
+  })
+}
+
+/** Files in /proc disappear with their process. */
+function readOrEmpty(file: string): string {
+  try {
+    return readFileSync(file, 'utf8')
+  } catch {
+    return ''
+  }
+}

@@ -1,0 +1,40 @@
+// Takes samples of daemons that are no longer used. Timeouts of abandoned requests and the removal
+// of objects take a while, so a sample is repeated until it stops changing.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Daemon } from '../bed/testbed.ts'
+import { type Check, baselineChecks } from './baseline.ts'
+import { type Sample, takeSample } from './sample.ts'
+
+const PAUSE_MS = 3_000
+const SETTLE_LIMIT_MS = 75_000
+
+const hasPassed = (checks: readonly Check[]): boolean =>
+  checks.every(({ problems }) => problems.length === 0)
+
+/** The first samples that equal the previous ones on all daemons, or the last within the limit. */
+export async function takeBaseline(daemons: readonly Daemon[]): Promise<readonly Sample[]> {
+  const endMs = performance.now() + SETTLE_LIMIT_MS
+  let previous: readonly Sample[] = []
+  for (;;) {
+    await sleep(PAUSE_MS)
+    const samples = await Promise.all(daemons.map(takeSample))
+    const isSteady = samples.every((sample, at) => {
+      const before = previous[at]
+      return (
+        before && hasPassed([...baselineChecks(before, sample), ...baselineChecks(sample, before)])
+      )
+    })
+    if (isSteady || performance.now() > endMs) return samples
+    previous = samples
+  }
+}
+
+/** The first sample that is back at the baseline, or the last within the limit. */
+export async function takeFinalSample(daemon: Daemon, baseline: Sample): Promise<Sample> {
+  const endMs = performance.now() + SETTLE_LIMIT_MS
+  for (;;) {
+    await sleep(PAUSE_MS)
+    const sample = await takeSample(daemon)
+    if (hasPassed(baselineChecks(baseline, sample)) || performance.now() > endMs) return sample
+  }
+}

@@ -1,0 +1,79 @@
+// One client for each listener of a daemon.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type PeerCertificate, createSecureContext } from 'node:tls'
+import { ChannelCredentials } from '@grpc/grpc-js'
+import { PORTAL_UNIT } from '../../../proto/certificate.ts'
+import { clientCredentials } from '../../../proto/tls.ts'
+import type { Daemon } from '../bed/testbed.ts'
+import { HttpClient } from './http.ts'
+import { RpcClient } from './rpc.ts'
+
+export interface Clients {
+  readonly daemon: Daemon
+  /** The cluster's Docker API on the local socket. */
+  readonly docker: HttpClient
+  /** The Docker API of this node alone. */
+  readonly nodeDocker: HttpClient
+  /** The Docker API and the console over HTTPS, with a token. */
+  readonly https: HttpClient
+  /** The same listener without a token. */
+  readonly browser: HttpClient
+  readonly metrics: HttpClient
+  /** gRPC on the local socket. */
+  readonly rpc: RpcClient
+  /** gRPC over HTTPS, with a token. */
+  readonly remoteRpc: RpcClient
+  /** The managers' port, with this node's certificate. */
+  readonly managerRpc: RpcClient
+  /** The managers' port without a certificate, as a joining node calls it. */
+  readonly joinerRpc: RpcClient
+}
+
+export function localRpc({ sockets }: Daemon): RpcClient {
+  const credentials = ChannelCredentials.createInsecure()
+  return new RpcClient({ socketPath: sockets.control, credentials })
+}
+
+export function clientsOf(daemon: Daemon, rootPem: string, token: string): Clients {
+  const { sockets } = daemon
+  const secureContext = createSecureContext({ ca: rootPem })
+  const tls = { secureContext, checkServerIdentity }
+  const nodePem = readFileSync(join(daemon.dataDir, 'identity', 'node.pem'), 'utf8')
+  const onManagerPort = (identity: object): RpcClient =>
+    new RpcClient({
+      socketPath: sockets.rpc,
+      credentials: clientCredentials(() => ({ rootPems: [rootPem], ...identity })),
+    })
+  return {
+    daemon,
+    docker: new HttpClient({ socketPath: sockets.docker }),
+    nodeDocker: new HttpClient({ socketPath: sockets.node }),
+    https: new HttpClient({
+      socketPath: sockets.https,
+      tls,
+      headers: { authorization: `Bearer ${token}` },
+    }),
+    browser: new HttpClient({ socketPath: sockets.https, tls }),
+    metrics: new HttpClient({ socketPath: sockets.metrics }),
+    rpc: localRpc(daemon),
+    remoteRpc: new RpcClient({
+      socketPath: sockets.https,
+      credentials: ChannelCredentials.createFromSecureContext(secureContext, {
+        checkServerIdentity,
+      }),
+      token,
+    }),
+    managerRpc: onManagerPort({ certificatePem: nodePem, keyPem: nodePem }),
+    joinerRpc: onManagerPort({}),
+  }
+}
+
+export function disconnectAll(all: readonly Clients[]): void {
+  for (const client of all.flatMap(clients => Object.values(clients) as unknown[]))
+    if (client instanceof HttpClient || client instanceof RpcClient) client.disconnect()
+}
+
+function checkServerIdentity(_name: string, { subject }: PeerCertificate): Error | undefined {
+  return subject.OU === PORTAL_UNIT ? undefined : new Error('the server is not a manager')
+}

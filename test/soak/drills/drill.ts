@@ -1,0 +1,70 @@
+// A drill is a short use of one endpoint, or of a few that belong together. It is cheap enough to
+// repeat thousands of times, and leaves nothing behind.
+import { type Random, below } from '../../../runtime/random.ts'
+import type { ResourceName } from '../../../runtime/resource-limits.ts'
+import type { Clients } from '../clients/clients.ts'
+import { DISCONNECTS, type HttpClient, type HttpRequest } from '../clients/http.ts'
+import type { BaseTask, World } from '../fixtures.ts'
+
+/** How much of each bounded resource one run acquires and releases. */
+export type Uses = Readonly<Partial<Record<ResourceName, number>>>
+
+export interface Drill {
+  readonly endpoints: readonly string[]
+  /** `stand-in`: the stand-in engine responds. `rejected`: the expected result is an error. */
+  readonly mode: 'real' | 'rejected' | 'stand-in'
+  /** Whether each call reaches the engine of another node through the leader's relay. */
+  readonly isRelayed?: boolean
+  /** Cheap drills run more often than the limits require, to reach the total of relayed calls. */
+  readonly isCheap?: boolean
+  readonly uses?: Uses
+  /** @throws on any unexpected result */
+  run(turn: Turn): Promise<unknown>
+  /** Makes the same call, but disconnects midway. Absent where that could leave an object. */
+  abandon?(turn: Turn): Promise<unknown>
+}
+
+/** How a client reaches the cluster. */
+export interface Path {
+  /** The manager that is called. */
+  readonly via: Clients
+  /** Whether the call is made with a token over HTTPS, where the API is offered there too. */
+  readonly isRemote: boolean
+}
+
+/** The choices for one run of a drill or scenario. */
+export interface Turn extends World, Path {
+  /** A task on another node than `via`. */
+  readonly task: BaseTask
+  /** A number and a name that no other turn uses. */
+  readonly serial: number
+  readonly name: string
+  readonly random: Random
+}
+
+/** Three quarters of the calls go to the leader, where they cost least. */
+const VIA = [0, 0, 0, 0, 0, 0, 1, 2] as const
+
+export function newTurn(world: World, random: Random, serial: number, path?: Path): Turn {
+  const via = path?.via ?? world.clients[pick(random, VIA)]
+  const elsewhere = world.fixtures.tasks.filter(({ nodeId }) => nodeId !== via.daemon.nodeId)
+  const isRemote = path?.isRemote ?? below(random, 6) === 0
+  const task = pick(random, elsewhere)
+  return { ...world, via, isRemote, task, serial, name: `soak${serial}`, random }
+}
+
+export function pick<T>(random: Random, choices: readonly T[]): T {
+  return choices[below(random, choices.length)] as T
+}
+
+export const dockerOf = ({ via, isRemote }: Turn): HttpClient => (isRemote ? via.https : via.docker)
+
+export const rpcOf = ({ via, isRemote }: Turn): Clients['rpc'] =>
+  isRemote ? via.remoteRpc : via.rpc
+
+/** A delay before a disconnect, spread over the time that a call takes. */
+export const disconnectDelayMs = ({ random }: Turn): number => below(random, 8)
+
+export function abandonHttp(client: HttpClient, request: HttpRequest, turn: Turn): Promise<void> {
+  return client.abandon(request, pick(turn.random, DISCONNECTS), disconnectDelayMs(turn))
+}

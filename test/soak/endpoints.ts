@@ -1,0 +1,40 @@
+// Every route and RPC of the product, read from the product's own tables.
+import { SOCKETS, routesOf } from '../../daemon/console/site.ts'
+import { backend } from '../../daemon/docker/backend.ts'
+import { localRoutes } from '../../daemon/docker/local-routes.ts'
+import type { Route } from '../../daemon/docker/router.ts'
+import { dockerRoutes } from '../../daemon/docker/routes.ts'
+import { HTTP_PATHS } from '../../daemon/http/server.ts'
+import { METHODS } from '../../daemon/rpc/rules.ts'
+import { systemClock } from '../../runtime/clock.ts'
+
+/** daemon/people/server.ts dispatches these without a table. */
+const LOGIN_ROUTES = [
+  'POST /api/session',
+  'GET /api/session',
+  'DELETE /api/session',
+  'GET /api/oidc',
+  'GET /api/oidc/login',
+  'GET /api/oidc/callback',
+]
+
+/** The Docker API's routes on the cluster's socket, and those that only the node's socket has. */
+export function dockerTables(): Readonly<Record<'docker' | 'node', readonly Route[]>> {
+  // The handlers are never called.
+  const unused = backend({ clock: systemClock, local: {}, nodeId: () => '' } as never)
+  return { docker: dockerRoutes(unused), node: localRoutes(unused, []) }
+}
+
+/** Names such as `docker GET /nodes/{id}`, `rpc Control.getNode` and `console WS /api/logs`. */
+export function allEndpoints(): readonly string[] {
+  const pages = routesOf({ calls: {}, clock: systemClock, directory: '' } as never)
+  return [
+    ...Object.entries(dockerTables()).flatMap(([api, routes]) =>
+      routes.map(({ method, path }) => `${api} ${method} ${path}`),
+    ),
+    ...Object.keys(METHODS).map(name => `rpc ${name}`),
+    ...[...Object.keys(pages), ...LOGIN_ROUTES].map(route => `console ${route}`),
+    ...Object.keys(SOCKETS).map(path => `console WS ${path}`),
+    ...HTTP_PATHS.map(path => `metrics GET ${path}`),
+  ]
+}

@@ -1,0 +1,116 @@
+// Objects that exist from before the baseline until after the checks.
+import { CredentialKind, TaskState } from '../../proto/index.ts'
+import { builderNode } from '../../services/docker/images/builder.ts'
+import { until } from '../support/cluster.ts'
+import type { Testbed } from './bed/testbed.ts'
+import { type Clients, clientsOf, localRpc } from './clients/clients.ts'
+
+export const IMAGE = 'skein/tools:1'
+/** Name of the global service, its network, volume, secret, config and stack, and of the user. */
+export const BASE = 'base'
+export const PASSWORD = 'a password for the soak'
+/** Each container of the base service prints this line once. */
+export const GREETING = 'base is up'
+/** Runs until SIGTERM, which the shell as process 1 would otherwise ignore. */
+export const SLEEP = 'trap "exit 0" TERM; sleep 100000000 & wait'
+
+/** The base service's task on one node. */
+export interface BaseTask {
+  readonly id: string
+  readonly nodeId: string
+  readonly containerId: string
+}
+
+export interface Fixtures {
+  readonly token: string
+  readonly tasks: readonly BaseTask[]
+  /** The node that builds images. */
+  readonly builderId: string
+  /** A file of the console, such as `assets/index-….js`. */
+  readonly asset: string
+}
+
+/** What drills and scenarios work with. */
+export interface World {
+  readonly bed: Testbed
+  readonly fixtures: Fixtures
+  /** In the order of the testbed's daemons. */
+  readonly clients: readonly [Clients, Clients, Clients]
+}
+
+export async function createWorld(bed: Testbed): Promise<World> {
+  const rpc = localRpc(bed.daemons[0])
+  const { control, access } = rpc
+  const annotations = { name: BASE }
+  const data = Buffer.from('RESTIC_PASSWORD=soak\n')
+  try {
+    await access.createUser({ spec: { annotations, roles: ['admin'] }, password: PASSWORD })
+    const { secret: token } = await access.createCredential({
+      spec: { annotations: { name: 'soak' }, kind: CredentialKind.TOKEN, roles: ['admin'] },
+    })
+    await control.createNetwork({ spec: { annotations, driver: 'overlay', attachable: true } })
+    await control.createSecret({ spec: { annotations, data } })
+    await control.createConfig({ spec: { annotations, data } })
+    await control.createVolume({ spec: { annotations } })
+    await control.deployStack({ name: BASE, services: [idleService(`${BASE}_idle`)] })
+    const container = { image: IMAGE, command: ['sh', '-c', `echo ${GREETING}; ${SLEEP}`] }
+    await control.createService({
+      spec: { annotations, global: {}, task: { container, networks: [{ target: BASE }] } },
+    })
+    const tasks = await until(
+      async () => {
+        const running = (await control.listTasks({})).tasks.filter(
+          task => task.status?.state === TaskState.RUNNING,
+        )
+        return running.length === bed.daemons.length && running
+      },
+      60_000,
+      () => 'the base service did not start on every node',
+    )
+    const clients = connectAll(bed, token)
+    return {
+      bed,
+      clients,
+      fixtures: {
+        token,
+        builderId: builderNode((await control.listNodes({})).nodes)?.id ?? '',
+        asset: await findAsset(clients),
+        tasks: tasks.map(({ id, nodeId, status }) => ({
+          id,
+          nodeId,
+          containerId: status?.container?.containerId ?? '',
+        })),
+      },
+    }
+  } finally {
+    rpc.disconnect()
+  }
+}
+
+export function connectAll({ daemons, rootPem }: Testbed, token: string): World['clients'] {
+  const [first, second, third] = daemons
+  return [
+    clientsOf(first, rootPem, token),
+    clientsOf(second, rootPem, token),
+    clientsOf(third, rootPem, token),
+  ]
+}
+
+/** A service without replicas: it uses the managers' control loops, but no engine. */
+export function idleService(name: string, env: readonly string[] = []) {
+  return {
+    annotations: { name },
+    replicated: { replicas: 0 },
+    task: { container: { image: IMAGE, env: [...env] } },
+  }
+}
+
+/** Also waits for the HTTPS listeners, which open a moment after a node has become a manager. */
+async function findAsset(clients: readonly Clients[]): Promise<string> {
+  const [page] = await until(
+    () => Promise.all(clients.map(({ https }) => https.send({ method: 'GET', path: '/' }, 200))),
+    30_000,
+    () => 'the console is not served',
+  )
+  return /assets\/icon[^"]+/.exec(page?.text ?? '')?.[0] ?? ''
+}

@@ -1,0 +1,62 @@
+// How often the soak must call each endpoint and use each bounded resource. The limits come from
+// the daemons' gauge skein_resource_limit.
+import {
+  ADJUSTABLE_RESOURCES,
+  RESOURCE_LIMITS,
+  type ResourceName,
+} from '../../runtime/resource-limits.ts'
+
+export type Limits = Readonly<Partial<Record<ResourceName, number>>>
+
+/**
+ * `calls`: counts requests or their connections; every endpoint must be called more often than the
+ * highest of these limits. `work`: counts work that drills and scenarios declare in `uses`.
+ * `no request`: no route or RPC acquires it.
+ */
+export const COUNTS: Readonly<Record<ResourceName, 'calls' | 'no request' | 'work'>> = {
+  engine_relays: 'calls',
+  pending_streams: 'calls',
+  image_transfers: 'calls',
+  log_subscriptions: 'calls',
+  credentials: 'calls',
+  watches: 'calls',
+  forwarded_calls: 'calls',
+  https_connections: 'calls',
+  console_sockets: 'calls',
+  docker_connections: 'calls',
+  engine_calls: 'calls',
+  agent_streams: 'calls',
+  password_checks: 'work',
+  volume_backups: 'work',
+  volume_copies: 'work',
+  container_starts: 'work',
+  console_request_bytes: 'work',
+  grpc_request_bytes: 'work',
+  docker_request_bytes: 'work',
+  status_reports: 'no request',
+  dns_forwards: 'no request',
+  dns_connections: 'no request',
+  port_connections: 'no request',
+  port_flows: 'no request',
+}
+
+export const resourcesCounting = (what: 'calls' | 'work'): readonly ResourceName[] =>
+  (Object.keys(COUNTS) as ResourceName[]).filter(name => COUNTS[name] === what)
+
+/** The value of the daemon's option resource-limits that lowers every limit on calls to `cap`. */
+export function cappedLimits(cap: number): string {
+  return resourcesCounting('calls')
+    .filter(name => ADJUSTABLE_RESOURCES.includes(name))
+    .map(name => `${name}=${Math.min(cap, RESOURCE_LIMITS[name].limit)}`)
+    .join(',')
+}
+
+/** @throws when the daemons do not report the limit */
+export function limitOf(limits: Limits, name: ResourceName): number {
+  const limit = limits[name]
+  if (limit === undefined) throw new Error(`skein_resource_limit has no series for ${name}`)
+  return limit
+}
+
+export const callLimit = (limits: Limits): number =>
+  Math.max(...resourcesCounting('calls').map(name => limitOf(limits, name)))

@@ -1,0 +1,61 @@
+// Streams that stay open through the load and the idle phase, and must still deliver afterwards.
+import { disconnectAll } from './clients/clients.ts'
+import type { Feed } from './clients/feed.ts'
+import { BASE, type World, connectAll } from './fixtures.ts'
+import { exec } from './scenarios/containers.ts'
+
+export interface LongStreams {
+  /** Causes output on every stream. @returns by stream, why it did not arrive; '' if it did */
+  verify(marker: string): Promise<ReadonlyMap<string, string>>
+  close(): Promise<void>
+}
+
+/** Opens them on a follower, with a container on the other follower: the longest path. */
+export async function openLongStreams({ bed, fixtures }: World): Promise<LongStreams> {
+  const clients = connectAll(bed, fixtures.token)
+  const [, { docker, https, rpc, remoteRpc }, other] = clients
+  const container =
+    fixtures.tasks.find(({ nodeId }) => nodeId === other.daemon.nodeId)?.containerId ?? ''
+  const get = (path: string) => ({ method: 'GET', path })
+  const shell = await https.openWebSocket(`/api/shell?container=${container}`)
+  const feeds: Readonly<Record<string, Feed>> = {
+    'docker events': await docker.open(get('/events?filters={"type":["container"]}')),
+    'docker logs -f': await https.open(get(`/containers/${container}/logs?stdout=1&follow=1`)),
+    'skein logs -f': remoteRpc.open('Logs.subscribe', {
+      targets: [BASE],
+      query: { follow: true, stdout: true, tail: -1 },
+    }),
+    watch: rpc.open('Control.watch', { kinds: ['secret'] }),
+    'console changes': await https.open(get('/api/stream')),
+    'console logs': await https.openWebSocket(`/api/logs?of=${BASE}&follow`),
+    'console shell': shell,
+  }
+  return {
+    async verify(marker) {
+      const { control } = other.rpc
+      // The quotes keep the terminal's echo of the input from matching.
+      shell.write(`echo ${marker.slice(0, 1)}''${marker.slice(1)}\n`)
+      await exec(other.docker, container, `echo ${marker} > /proc/1/fd/1`)
+      await control.createSecret({
+        spec: { annotations: { name: marker }, data: Buffer.from('x') },
+      })
+      const results = await Promise.all(
+        Object.entries(feeds).map(([name, feed]) =>
+          feed.until(marker).then(
+            () => [name, ''] as const,
+            (error: Error) => [name, error.message] as const,
+          ),
+        ),
+      )
+      await control.removeSecret({ id: marker })
+      return new Map(results)
+    },
+    async close() {
+      // The engine would keep an abandoned shell running in the container.
+      shell.write('exit\n')
+      await shell.ended().catch(() => undefined)
+      for (const feed of Object.values(feeds)) feed.close()
+      disconnectAll(clients)
+    },
+  }
+}

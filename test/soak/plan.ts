@@ -1,0 +1,50 @@
+// The phases of a run and the pace of each drill.
+import type { Drill } from './drills/drill.ts'
+import { relayedRequests } from './tally.ts'
+
+const MINUTE_MS = 60_000
+/** From this length on, a run must reach every count. Shorter runs keep the same pace. */
+export const FULL_MINUTES = 60
+export const FULL_RELAYED = 100_000
+/** The drills run this much faster than the counts require, which absorbs the pauses. */
+const RESERVE = 1.2
+
+export interface Plan {
+  readonly isFull: boolean
+  readonly warmUpMs: number
+  /** Before the idle phase. */
+  readonly loadMs: number
+  readonly idleMs: number
+  /** After the idle phase. */
+  readonly shortLoadMs: number
+  /** Time under load in which a full run reaches its counts. */
+  readonly paceMs: number
+}
+
+export function planOf(minutes: number): Plan {
+  const totalMs = minutes * MINUTE_MS
+  const busyMs = (totalMs * 2) / 3
+  return {
+    isFull: minutes >= FULL_MINUTES,
+    warmUpMs: busyMs * 0.1,
+    loadMs: busyMs * 0.75,
+    idleMs: totalMs / 3,
+    shortLoadMs: busyMs * 0.15,
+    paceMs: Math.max(busyMs, (FULL_MINUTES * MINUTE_MS * 2) / 3) / RESERVE,
+  }
+}
+
+/**
+ * How often each drill runs in `paceMs`: more often than the limit, and the cheap relayed ones as
+ * often as it takes to reach FULL_RELAYED.
+ */
+export function quotasOf(drills: readonly Drill[], limit: number): ReadonlyMap<Drill, number> {
+  const least = limit + 1
+  const perRound = (some: readonly Drill[]): number =>
+    some.reduce((sum, drill) => sum + relayedRequests(drill), 0)
+  const cheap = drills.filter(drill => drill.isCheap && relayedRequests(drill) > 0)
+  const extra = Math.max(0, FULL_RELAYED - least * perRound(drills)) / perRound(cheap)
+  return new Map(
+    drills.map(drill => [drill, least + (cheap.includes(drill) ? Math.ceil(extra) : 0)]),
+  )
+}
