@@ -65,7 +65,8 @@ export class StreamServer {
     const stream = this.#deps.openStream(address)
     if (request.kind === 'engine') return this.#engine(request, request.engine, stream)
     const release = this.#streams.tryAcquire()
-    if (!release) return refuse(request, stream, limitReached('agent_streams').message)
+    if (!release)
+      return refuse(request, stream, limitReached('agent_streams', this.#streams.limit).message)
     const work = async (): Promise<void> =>
       this.#work(request, stream) ??
       refuse(request, stream, 'this node cannot answer such a stream')
@@ -85,7 +86,8 @@ export class StreamServer {
     const { log, engineCall } = this.#deps
     if (!engineCall) return refuse(request, stream, 'this node cannot answer such a stream')
     const release = this.#engineCalls.tryAcquire()
-    if (!release) return refuse(request, stream, limitReached('engine_calls').message)
+    if (!release)
+      return refuse(request, stream, limitReached('engine_calls', this.#engineCalls.limit).message)
     stream.send(make(v1.StreamFrame, { streamId: request.id }))
     engineCall(call, stream)
       .catch((error: unknown) => {

@@ -10,6 +10,8 @@ import { systemFs } from '../runtime/fs.ts'
 import { systemKernelFiles } from '../runtime/kernel-files.ts'
 import { jsonLog } from '../runtime/log.ts'
 import { systemRandom } from '../runtime/random.ts'
+import { parseResourceLimits } from '../runtime/resource-limits.ts'
+import { setResourceLimits } from '../runtime/resources.ts'
 
 import { AuditFile, auditDir } from './audit/file.ts'
 import { Syslog } from './audit/syslog.ts'
@@ -46,6 +48,7 @@ async function main(): Promise<void> {
   const log = jsonLog(config.logLevel)
   const registry = new Registry()
   processMetrics(registry)
+  setResourceLimits(registry, parseResourceLimits(config.resourceLimits))
   const die = (reason: string, error: unknown): void => {
     log.error(reason, {
       error: messageOf(error),

@@ -3,6 +3,7 @@
 import { hostname } from 'node:os'
 import { splitAddress } from '../runtime/address.ts'
 import type { Level } from '../runtime/log.ts'
+import { parseResourceLimits } from '../runtime/resource-limits.ts'
 import { parseNodeGeneric } from '../services/resource/generic.ts'
 
 export interface DaemonOption<T extends string | number = string | number> {
@@ -68,6 +69,10 @@ export const OPTIONS = {
       'generic resources of the node, which tasks can reserve: usb=/dev/ttyUSB0,licence=3',
     ),
     check: parseNodeGeneric,
+  },
+  resourceLimits: {
+    ...text('', 'list', 'limits of open connections and streams: watches=20000,engine_relays=8192'),
+    check: parseResourceLimits,
   },
   networkKeyHours: number(
     720,

@@ -150,3 +150,28 @@ export const RESOURCE_LIMITS = {
 } as const satisfies Readonly<Record<string, ResourceLimit>>
 
 export type ResourceName = keyof typeof RESOURCE_LIMITS
+
+/** Other limits depend on the size of requests, the host or the agents' protocol. */
+export const ADJUSTABLE_RESOURCES: readonly ResourceName[] = (
+  Object.keys(RESOURCE_LIMITS) as ResourceName[]
+).filter(name => ['rejected', 'dropped'].includes(RESOURCE_LIMITS[name].whenFull))
+
+/**
+ * Parses the daemon's option: `watches=20000,engine_relays=512`.
+ * @throws Error for an unknown or fixed resource, or a limit that is not a positive integer
+ */
+export function parseResourceLimits(text: string): ReadonlyMap<ResourceName, number> {
+  const entries = text.split(',').filter(entry => entry.trim() !== '')
+  return new Map(
+    entries.map(entry => {
+      const [, given, limit] = /^\s*(\w+)=([1-9]\d{0,8})\s*$/.exec(entry) ?? []
+      if (given === undefined)
+        throw new Error(`expected resource=limit with a positive integer, got "${entry}"`)
+      const name = ADJUSTABLE_RESOURCES.find(known => known === given)
+      if (name) return [name, Number(limit)]
+      throw new Error(
+        `"${given}" is not an adjustable resource (${ADJUSTABLE_RESOURCES.join(', ')})`,
+      )
+    }),
+  )
+}

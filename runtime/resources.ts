@@ -18,8 +18,7 @@ export class ResourcePool {
   #limit: number
   #inUse = 0
 
-  /** @param limit Default: that of RESOURCE_LIMITS */
-  constructor(registry: Registry, name: ResourceName, limit: number = RESOURCE_LIMITS[name].limit) {
+  constructor(registry: Registry, name: ResourceName, limit = resourceLimit(registry, name)) {
     this.#name = name
     this.#account = resourceMetrics(registry)[name]
     this.#limit = limit
@@ -69,11 +68,21 @@ export class ResourcePool {
   }
 }
 
+/** The limit that is in effect: the configured one, or the default of RESOURCE_LIMITS. */
+export function resourceLimit(registry: Registry, name: ResourceName): number {
+  return resourceMetrics(registry)[name].limit
+}
+
+/** Overrides default limits. Call it before the registry has a pool. */
+export function setResourceLimits(
+  registry: Registry,
+  limits: ReadonlyMap<ResourceName, number>,
+): void {
+  for (const [name, limit] of limits) resourceMetrics(registry)[name].limit = limit
+}
+
 /** The error for a request that a full resource rejects. */
-export function limitReached(
-  name: ResourceName,
-  limit: number = RESOURCE_LIMITS[name].limit,
-): StatusError {
+export function limitReached(name: ResourceName, limit: number): StatusError {
   const message = `too many ${RESOURCE_LIMITS[name].what} (limit ${limit})`
   return new StatusError('ResourceExhausted', message)
 }

@@ -4,8 +4,7 @@ import { formatPersonToken, hashOfSecret } from '../../proto/person-token.ts'
 import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { newId, type Random } from '../../runtime/random.ts'
-import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
-import { limitReached } from '../../runtime/resources.ts'
+import { limitReached, resourceLimit } from '../../runtime/resources.ts'
 import { originsOf } from '../../services/net/origin.ts'
 import { redactCredential } from '../controlapi/redact.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
@@ -62,7 +61,8 @@ export async function createCredential(
       const spec = { ...withOwner(tx, asked), expiresAtMs }
       const user = spec.userId === '' ? undefined : tx.get('user', spec.userId)
       checkGiven(tx, giverOf(tx, caller, nowMs), user ? (user.spec?.roles ?? []) : spec.roles)
-      if (asked.kind === CredentialKind.TOKEN) checkFree(tx, spec.annotations?.name ?? '')
+      if (asked.kind === CredentialKind.TOKEN)
+        checkFree(tx, spec.annotations?.name ?? '', resourceLimit(deps.registry, 'credentials'))
       const secretHash = isCertificate ? new Uint8Array() : hashOfSecret(secret)
       const made = make(v1.Credential, { id, spec, secretHash })
       tx.create('credential', made)
@@ -108,9 +108,9 @@ function withOwner(tx: ReadTx, spec: CredentialSpec): CredentialSpec {
   return { ...spec, userId: user.id, roles: [], annotations: { name, labels: {} } }
 }
 
-function checkFree(tx: ReadTx, name: string): void {
+function checkFree(tx: ReadTx, name: string, limit: number): void {
   const all = tx.list('credential')
-  if (all.length >= RESOURCE_LIMITS.credentials.limit) throw limitReached('credentials')
+  if (all.length >= limit) throw limitReached('credentials', limit)
   const isTaken = all.some(
     ({ spec }) => spec?.kind === CredentialKind.TOKEN && spec.annotations?.name === name,
   )

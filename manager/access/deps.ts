@@ -1,3 +1,4 @@
+import type { Registry } from 'prom-client'
 import { ACCESS_FORMAT } from '../../proto/log-format.ts'
 import type { Caller } from '../../proto/service.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -12,6 +13,7 @@ export interface AccessDeps {
   readonly store: Store
   readonly clock: Clock
   readonly random: Random
+  readonly registry: Registry
   /** As in ControlDeps. */
   readonly current?: () => Promise<void>
 }

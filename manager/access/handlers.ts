@@ -1,4 +1,3 @@
-import type { Registry } from 'prom-client'
 import type { HandlersOf } from '../../proto/service.ts'
 import type { AccessDeps } from './deps.ts'
 import { createCredential, listCredentials, noteUse, removeCredential } from './credentials.ts'
@@ -16,7 +15,7 @@ export type AccessHandlers = Omit<HandlersOf<'Access'>, 'listAudit'>
 export const ACCESS_ANSWERED_HERE = ['whoAmI', 'listAudit'] as const
 
 /** The handlers of service Access. The leader answers all but ACCESS_ANSWERED_HERE. */
-export function accessHandlers(deps: AccessDeps & { readonly registry: Registry }): AccessHandlers {
+export function accessHandlers(deps: AccessDeps): AccessHandlers {
   const passwords = new Passwords(deps.random, deps.registry)
   const { store, clock } = deps
   const read = async <T>(answer: () => T): Promise<T> => {

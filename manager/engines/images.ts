@@ -95,7 +95,7 @@ export function imageHandler(deps: ImagesDeps): (asking: Frames, caller: Caller)
     onFirstMessage(stream, (first, asking) => {
       if (!first.image) return asking.end(new StatusError('InvalidArgument', 'no image is named'))
       const release = transfers.tryAcquire()
-      if (!release) return asking.end(limitReached('image_transfers'))
+      if (!release) return asking.end(limitReached('image_transfers', transfers.limit))
       asking.onEnd(release)
       asking.pause?.()
       send(first.image, asking, caller).catch((error: unknown) => asking.end(toStatusError(error)))

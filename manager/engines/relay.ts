@@ -40,7 +40,7 @@ export function engineHandlers(
           return
         }
         const release = relays.tryAcquire()
-        if (!release) return asking.end(limitReached('engine_relays'))
+        if (!release) return asking.end(limitReached('engine_relays', relays.limit))
         asking.onEnd(release)
         asking.pause?.()
         const id = newId(deps.random)

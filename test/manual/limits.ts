@@ -34,7 +34,8 @@ finds no room for 5 seconds is refused with \`Unavailable\`, and nothing of it w
 ## Open connections, streams and queues
 Each daemon reports these resources as \`skein_resource_in_use{resource}\` and \`skein_resource_limit{resource}\`. Where a limit applies
 to each listener, agent or network separately, the gauge shows the fullest. \`SkeinResourceNearLimit\` fires when one stays above 80 %
-for 10 minutes ([monitoring](monitoring.md)). On an idle cluster, use that only grows is a leak: please report it.
+for 10 minutes ([monitoring](monitoring.md)). On an idle cluster, use that only grows is a leak: please report it. The daemon
+option \`resource-limits\` changes the limits of resources whose further work is rejected or dropped ([configuration](configuration.md)).
 
 ${table(['resource', 'counts', 'limit', 'per', 'further work'], resources)}
 `

@@ -9,8 +9,10 @@ import {
   ResourcePool,
   limitConnections,
   observeResource,
+  setResourceLimits,
   shareResourceMetrics,
 } from '../../runtime/resources.ts'
+import { parseResourceLimits } from '../../runtime/resource-limits.ts'
 import { resourcesInUse } from '../support/resources.ts'
 
 t.test('rejects what exceeds the limit, until something is released', async t => {
@@ -85,4 +87,21 @@ t.test('a listener drops connections beyond the limit and releases closed ones',
   first.end()
   await once(accepted, 'close')
   t.equal(pool.inUse, 0)
+})
+
+t.test('a configured limit replaces the default', async t => {
+  const registry = new Registry()
+  setResourceLimits(registry, parseResourceLimits('watches=1, engine_relays=7'))
+  const pool = new ResourcePool(registry, 'watches')
+  pool.acquire()
+  t.throws(() => pool.acquire(), { message: 'too many open watches (limit 1)' })
+  t.match(await registry.metrics(), 'skein_resource_limit{resource="engine_relays"} 7\n')
+  t.equal(new ResourcePool(registry, 'pending_streams').limit, 1_000)
+})
+
+t.test('rejects a malformed limit, and one for an unknown or fixed resource', async t => {
+  for (const text of ['watches', 'watches=0', 'watches=-1', 'watches=1.5'])
+    t.throws(() => parseResourceLimits(text), /expected resource=limit/)
+  for (const text of ['unknown=1', 'status_reports=1', 'docker_request_bytes=1'])
+    t.throws(() => parseResourceLimits(text), /is not an adjustable resource/)
 })
