@@ -66,7 +66,8 @@ function connect(
   input: Writable,
   resize: (size: readonly [number, number]) => Promise<unknown>,
 ): void {
-  input.on('error', () => connection.close())
+  // Input also fails when the shell has exited. The output's end or error is what gets reported.
+  input.on('error', () => connection.resume())
   input.on('drain', () => connection.resume())
   onAbort(signal, () => input.destroy())
   connection.on('message', (data: Buffer, isBinary) => {

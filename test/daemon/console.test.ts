@@ -4,6 +4,7 @@
 import { createServer, request as ask } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { PassThrough } from 'node:stream'
+import { setTimeout as delay } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { WebSocket } from 'ws'
 import { Registry } from 'prom-client'
@@ -325,6 +326,24 @@ t.test('a shell carries bytes both ways, and its end', async t => {
   t.equal(told[0], 'echo hi\n')
   t.same(paths.slice(0, 2), ['POST /containers/c1/exec', 'POST /exec/e1/start'])
   t.ok(paths.includes('POST /exec/e1/resize?h=30&w=100'))
+})
+
+t.test('a shell reports its exit code when its output ends while its input is open', async t => {
+  const docker = async (call: Call) => {
+    if (call.path.endsWith('/exec')) return created({ Id: 'e1' })
+    if (call.path.endsWith('/json')) return delay(20, ok({ ExitCode: 3 }))
+    if (!call.path.endsWith('/start')) return ok({})
+    // As for a container on another node, one stream carries both directions.
+    const both = new PassThrough()
+    both.push(null)
+    return { status: 101, stream: both, input: both }
+  }
+  const { port } = await site(t, { docker })
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/api/shell?container=c1`)
+  const messages: string[] = []
+  socket.on('message', data => messages.push((data as Buffer).toString()))
+  await new Promise(resolve => socket.on('close', resolve))
+  t.strictSame(messages, ['{"exit":3}'])
 })
 
 t.test('a shell that cannot start tells why', async t => {
