@@ -123,7 +123,7 @@ async function runPhases(run: Run): Promise<readonly Check[]> {
 
   progress.enter('baseline')
   disconnectAll(world.clients)
-  const baseline = await takeBaseline(daemons)
+  const baseline = await takeBaseline(daemons, run.log)
   await readHeaps(run, 'baseline')
 
   progress.enter('load')

@@ -67,6 +67,7 @@ export function standInEngine(engineSocket: string): Server {
   // Like an engine it knows only its own exec sessions, which it recognizes by this prefix.
   const execPrefix = randomBytes(8).toString('hex')
   let execs = 0
+  let execContainer = ''
 
   const replay = ({ method, url }: IncomingMessage): Promise<Recorded> => {
     const key = `${method} ${url}`
@@ -90,8 +91,11 @@ export function standInEngine(engineSocket: string): Server {
     await buffer(request)
     if (request.url?.endsWith(NO_CONTENT)) return void response.writeHead(204).end()
     const line = `${request.method} ${pathOf(request)}`
+    execContainer = /^POST \/containers\/(\w+)\/exec$/.exec(line)?.[1] ?? execContainer
     if (line.startsWith('GET /exec/'))
-      return void response.writeHead(line.includes(execPrefix) ? 200 : 404).end('{}')
+      return void response
+        .writeHead(line.includes(execPrefix) ? 200 : 404)
+        .end(JSON.stringify({ ContainerID: execContainer }))
     const [, fixed] = RESPONSES.find(([pattern]) => pattern.test(line)) ?? []
     const { status, headers, body } = fixed ?? (await replay(request))
     const newId = (): string => execPrefix + (execs += 1).toString(16).padStart(48, '0')

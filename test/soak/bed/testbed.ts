@@ -44,10 +44,10 @@ export async function startTestbed(
   const cluster = await Cluster.up(lab, {
     daemonArgs: [
       // The probe stops a daemon for longer than the default timeouts allow on a busy machine.
-      ...['--election-timeout-ms', snapshots ? '30000' : '5000'],
+      `--election-timeout-ms=${snapshots ? 30_000 : 5_000}`,
       // Frequent snapshots keep the Raft log's share of the heap small and steady.
-      ...['--snapshot-entries', '500'],
-      ...['--resource-limits', cappedLimits(limit)],
+      '--snapshot-entries=500',
+      `--resource-limits=${cappedLimits(limit)}`,
     ],
     engineSocket: host => socketOf(host, 'engine'),
     daemonEnv: host => ({

@@ -12,19 +12,27 @@ const hasPassed = (checks: readonly Check[]): boolean =>
   checks.every(({ problems }) => problems.length === 0)
 
 /** The first samples that equal the previous ones on all daemons, or the last within the limit. */
-export async function takeBaseline(daemons: readonly Daemon[]): Promise<readonly Sample[]> {
+export async function takeBaseline(
+  daemons: readonly Daemon[],
+  log: (line: string) => void,
+): Promise<readonly Sample[]> {
   const endMs = performance.now() + SETTLE_LIMIT_MS
   let previous: readonly Sample[] = []
   for (;;) {
     await sleep(PAUSE_MS)
     const samples = await Promise.all(daemons.map(takeSample))
-    const isSteady = samples.every((sample, at) => {
+    const changes = samples.flatMap((sample, at) => {
       const before = previous[at]
-      return (
-        before && hasPassed([...baselineChecks(before, sample), ...baselineChecks(sample, before)])
-      )
+      if (!before) return ['first sample']
+      const checks = [...baselineChecks(before, sample), ...baselineChecks(sample, before)]
+      return checks.flatMap(({ name, problems }) => problems.map(each => `${name}: ${each}`))
     })
-    if (isSteady || performance.now() > endMs) return samples
+    if (changes.length === 0) return samples
+    log('DEBUG ' + changes.slice(0, 8).join('; '))
+    if (performance.now() > endMs) {
+      log(`the baseline is still changing: ${changes.join('; ')}`)
+      return samples
+    }
     previous = samples
   }
 }

@@ -1,0 +1,20 @@
+// Goal: mixed use of every route and RPC leaves nothing behind on the daemons, and the Docker API
+// still works after more requests to other nodes than the default limit of open relays.
+// Method: a short run of the soak (docs/guides/soak.md). On a busy machine it runs until the
+// requests are made.
+import t from 'tap'
+import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
+import { runSoak } from '../soak/run.ts'
+import { labFor } from '../support/e2e.ts'
+
+const lab = await labFor(t, 'soak')
+
+t.test('a short soak passes every check', async t => {
+  const { checks } = await runSoak(lab, {
+    minutes: 2,
+    relayed: RESOURCE_LIMITS.engine_relays.limit + 1,
+    overtimeMs: 180_000,
+    log: line => t.comment(line),
+  })
+  for (const { name, detail, problems } of checks) t.strictSame(problems, [], `${name}: ${detail}`)
+})
