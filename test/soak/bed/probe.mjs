@@ -1,6 +1,8 @@
 // Preloaded into each daemon through NODE_OPTIONS. On request over a unix socket it forces a
-// garbage collection and reports the heap and all pending timers. It does nothing in between, so
-// the daemon runs as it does in production.
+// garbage collection and reports the heap, pending timers and file descriptors. It does nothing in
+// between, so the daemon runs as it does in production.
+import { readdirSync, readlinkSync } from 'node:fs'
+import { globalAgent } from 'node:http'
 import { Session } from 'node:inspector/promises'
 import { createServer } from 'node:net'
 import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
@@ -26,6 +28,9 @@ async function inspect({ withTimers, snapshotFile }) {
   const session = new Session()
   session.connect()
   try {
+    // An idle keep-alive connection to the engine comes and goes with the agent's polls.
+    for (const socket of Object.values(globalAgent.freeSockets).flat()) socket.destroy()
+    const descriptors = openDescriptors()
     const timers = withTimers ? await pendingTimers(session) : []
     await session.post('HeapProfiler.collectGarbage')
     // Machine code comes and goes with V8's optimizer and holds no data of the program.
@@ -33,10 +38,21 @@ async function inspect({ withTimers, snapshotFile }) {
     const heapBytes = spaces.reduce((sum, space) => sum + space.space_used_size, 0)
     const bufferBytes = process.memoryUsage().arrayBuffers
     if (snapshotFile) writeHeapSnapshot(snapshotFile)
-    return { heapBytes, bufferBytes, timers }
+    return { heapBytes, bufferBytes, timers, descriptors }
   } finally {
     session.disconnect()
   }
+}
+
+function openDescriptors() {
+  return readdirSync('/proc/self/fd').flatMap(fd => {
+    try {
+      return readlinkSync(`/proc/self/fd/${fd}`)
+    } catch {
+      // The descriptor of the listing itself is closed by now.
+      return []
+    }
+  })
 }
 
 /** Searches the heap, because process.getActiveResourcesInfo() omits unreferenced timers. */

@@ -20,6 +20,9 @@ const SEPARATOR = '-- next --'
 /** The Raft log and its snapshot are replaced as the state changes; the audit log rotates. */
 const ROTATING = /^(manager\/raft\/(wal|snap)\/[^/]+\.(wal|snap)|audit\/audit\.1\.jsonl)$/
 
+/** The agent creates these directories at first use and keeps them. Their content counts. */
+const PERMANENT = /^(agent\/files|files|volumes)$/
+
 export async function hostObjects(daemon: Daemon): Promise<Inventory> {
   const { host, pid } = daemon
   const script = Object.values(KERNEL).join(`; echo ${SEPARATOR}; `)
@@ -43,9 +46,7 @@ export async function hostObjects(daemon: Daemon): Promise<Inventory> {
     'engine volumes': (Volumes ?? []).map(({ Name }) => Name),
     'engine images': images.map(({ Id, RepoTags }) => `${Id} ${RepoTags?.join() ?? ''}`),
     'temporary files': [...filesIn(daemon.tempDir), ...filesIn(`/proc/${pid}/root/run/skein`)],
-    'data files': filesIn(daemon.dataDir)
-      .map(file => (ROTATING.test(file) ? '' : file))
-      .filter(Boolean),
+    'data files': filesIn(daemon.dataDir).filter(file => !ROTATING.test(file)),
   }
 }
 
@@ -56,4 +57,4 @@ const linesOf = (text: string): readonly string[] =>
     .filter(line => line !== '')
 
 const filesIn = (dir: string): readonly string[] =>
-  readdirSync(dir, { recursive: true, encoding: 'utf8' })
+  readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter(file => !PERMANENT.test(file))

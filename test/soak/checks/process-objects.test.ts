@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Daemon } from '../bed/testbed.ts'
-import { childProcesses, fileDescriptors, probe } from './process-objects.ts'
+import { childProcesses, probe } from './process-objects.ts'
 
 const PROGRAM = `
 process.stdin.on('end', () => process.exit()).once('data', () => {
@@ -36,7 +36,7 @@ t.test('finds leaked memory, timers, descriptors and child processes', async t =
   const before = await probe(daemon, { withTimers: true })
   t.strictSame(before.timers, [])
   t.strictSame(childProcesses(pid), [])
-  t.notOk(fileDescriptors(pid).includes('/dev/zero'))
+  t.notOk(before.descriptors.includes('/dev/zero'))
 
   child.stdin.write('leak')
   await once(child.stdout, 'data')
@@ -44,5 +44,5 @@ t.test('finds leaked memory, timers, descriptors and child processes', async t =
   t.strictSame(after.timers, ['77000 ms: function leaked() {}'])
   t.ok(after.heapBytes - before.heapBytes > 3_000_000)
   t.strictSame(childProcesses(pid), ['cat'])
-  t.ok(fileDescriptors(pid).includes('/dev/zero'))
+  t.ok(after.descriptors.includes('/dev/zero'))
 })

@@ -1,5 +1,5 @@
 // Reads a daemon's heap, timers, file descriptors and child processes.
-import { readFileSync, readdirSync, readlinkSync } from 'node:fs'
+import { readFileSync, readdirSync } from 'node:fs'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { Daemon } from '../bed/testbed.ts'
@@ -10,6 +10,8 @@ export interface Probed {
   readonly heapBytes: number
   readonly bufferBytes: number
   readonly timers: readonly string[]
+  /** The targets of the links in /proc/PID/fd. */
+  readonly descriptors: readonly string[]
 }
 
 export interface ProbeRequest {
@@ -45,8 +47,11 @@ export function childProcesses(pid: number): readonly string[] {
   )
 }
 
-/** What each open file descriptor refers to. TCP and UDP sockets are described by their port. */
-export function fileDescriptors(pid: number): readonly string[] {
+/** Removes the inode numbers from descriptors, and describes TCP and UDP sockets by their port. */
+export function describeDescriptors(
+  pid: number,
+  descriptors: readonly string[],
+): readonly string[] {
   const sockets = new Map<string, string>(
     ['tcp', 'tcp6', 'udp', 'udp6'].flatMap(protocol =>
       readOrEmpty(`/proc/${pid}/net/${protocol}`)
@@ -60,15 +65,7 @@ export function fileDescriptors(pid: number): readonly string[] {
         }),
     ),
   )
-  return readdirSync(`/proc/${pid}/fd`).flatMap(fd => {
-    try {
-      const target = readlinkSync(`/proc/${pid}/fd/${fd}`)
-      return sockets.get(target) ?? target.replace(/:\[\d+\]$/, '')
-    } catch {
-      // It was closed after the listing.
-      return []
-    }
-  })
+  return descriptors.map(target => sockets.get(target) ?? target.replace(/:\[\d+\]$/, ''))
 }
 
 /** Files in /proc disappear with their process. */
