@@ -49,9 +49,10 @@ export async function serveEngineCall(
       ? await askEngine(serving.socketPath, { ...asked, body: call.body }, gone.signal)
       : await askEngine(serving.socketPath, asked, gone.signal, hasBody(call) ? stream : undefined)
     stream.answer(answer)
-    const { input } = answer
-    const out = pipeline(answer.output, stream)
-    await (input ? Promise.all([out, pipeline(stream, input)]) : out)
+    // The call ends with the output. The engine then closes the input too, which must not fail the
+    // stream: that would discard the output that is still being sent.
+    if (answer.input) stream.pipe(answer.input)
+    await pipeline(answer.output, stream)
   } catch (error) {
     if (!stream.destroyed) stream.fail(error)
   } finally {

@@ -161,6 +161,22 @@ t.test('raw bytes pass after an upgrade, and each direction ends by itself', asy
   t.equal(await text(output), 'hello heard {"Tty":false}typed')
 })
 
+// An error would cancel the gRPC call, which discards the output that has not been sent yet.
+t.test('a stream ends without an error when the engine closes it before the client', async t => {
+  const { server } = await rig(t, () => undefined)
+  server.on('upgrade', (_request, socket: Socket) =>
+    socket.end('HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\nlast words'),
+  )
+  const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
+  const output: Uint8Array[] = []
+  manager.onMessage(({ data }) => output.push(data))
+  const ended = new Promise(resolve => manager.onEnd(resolve))
+  const call = make(v1.EngineCall, { ...post('/exec/abc/start'), upgrade: true })
+  await serveEngineCall(call, node, { socketPath: server.address() as string, clock, hostFiles })
+  t.equal(await ended, undefined)
+  t.equal(Buffer.concat(output).toString(), 'last words')
+})
+
 t.test('a build’s session sends one header per method, also to another node’s engine', async t => {
   const { calls, server } = await rig(t, () => undefined)
   const name = 'x-docker-expose-session-grpc-method'
