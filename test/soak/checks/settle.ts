@@ -28,7 +28,6 @@ export async function takeBaseline(
       return checks.flatMap(({ name, problems }) => problems.map(each => `${name}: ${each}`))
     })
     if (changes.length === 0) return samples
-    log('DEBUG ' + changes.slice(0, 8).join('; '))
     if (performance.now() > endMs) {
       log(`the baseline is still changing: ${changes.join('; ')}`)
       return samples
