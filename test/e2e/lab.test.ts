@@ -138,6 +138,8 @@ t.test('a second lab of the same name is refused; down removes everything', asyn
 })
 
 t.test('a new namespace of another lab is not taken for a leftover', async t => {
+  // The kernel frees unused namespaces in the background, and then reuses the lowest inode number.
+  await sleep(500)
   const id = identify(await unrelatedNamespace(t))
   if (id === undefined) throw new Error('the process has exited')
   const traces = { cgroups: [], processes: [id], namespaces: [netnsOf(id.pid) ?? ''] }
@@ -145,7 +147,6 @@ t.test('a new namespace of another lab is not taken for a leftover', async t => 
   t.same(remaining(traces), traces)
   signal(id, 'SIGKILL')
   await waitFor(() => !isRunning(id), 30_000)
-  // The kernel frees an unused namespace in the background, and then reuses its inode number.
   await sleep(500)
   await unrelatedNamespace(t)
   t.same(remaining(traces), { cgroups: [], processes: [], namespaces: [] })
