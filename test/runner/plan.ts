@@ -19,8 +19,11 @@ const SHARED = CAPACITY / 3
 const IDLE_JOBS = 2
 const FILES_PER_JOB = 20
 
-/** These measure how fast the cluster recovers, so they have the machine to themselves. */
-const RUN_ALONE = ['chaos', 'failure', 'load', 'ports']
+/**
+ * The scenarios measure how fast the cluster recovers. The year uses both cores, and is one long
+ * run that could exceed its time limit at idle priority.
+ */
+const RUN_ALONE = ['chaos', 'failure', 'load', 'ports', 'test/sim/year.slow.test.ts']
 /** Two of these keep two cores busy. Longest first. */
 const RUN_PAIRED = [
   'soak',
@@ -57,13 +60,13 @@ const ORDER = [...RUN_ALONE, ...RUN_PAIRED, ...RUN_EARLY]
 /** The jobs for `files` in starting order: unit tests, tests in real time, simulations. */
 export function planJobs(files: readonly string[]): readonly Job[] {
   const units = files.filter(file => tierOf(file) === 'unit')
-  const simulations = files.filter(isSimulation)
+  const simulations = files.filter(file => isSimulation(file) && !RUN_ALONE.includes(file))
   const others = files.filter(file => !units.includes(file) && !simulations.includes(file))
   return [
     ...groups(units).map(group => ({ files: group, weight: SHARED, timeoutMs: 180_000 })),
     ...others
       .toSorted((a, b) => rank(a) - rank(b))
-      .map(file => ({ files: [file], weight: weightOf(file), timeoutMs: 600_000 })),
+      .map(file => ({ files: [file], weight: weightOf(file), timeoutMs: 900_000 })),
     ...simulations.map(file => ({ files: [file], weight: 0, timeoutMs: 3_000_000 })),
   ]
 }

@@ -64,6 +64,7 @@ t.test('jobs share the machine according to their weight', async t => {
   t.strictSame(startedTogether([...light, 'e2e/soak']), ['e2e/soak', 'e2e/a'])
   t.strictSame(startedTogether([...light, 'e2e/failure']), ['e2e/failure'])
   t.strictSame(startedTogether(['e2e/a', 'e2e/failure', 'cli/a']), ['cli/a'], 'no overtaking')
+  t.strictSame(startedTogether([...light, 'sim/year.slow']), ['sim/year.slow'])
   const simulations = ['sim/a', 'sim/b', 'sim/c']
   t.strictSame(startedTogether(['e2e/failure', ...simulations]), ['e2e/failure', 'sim/a', 'sim/b'])
 })
