@@ -11,7 +11,7 @@ import { DEFAULT_LIMIT, runSoak } from './run.ts'
 const USAGE = `usage: npm run soak -- [--minutes N] [--limit N] [--snapshots] [--out DIR] [--name LAB]
   --minutes N   length, a third of it idle; from 60 on all counts are required (default: 60)
   --limit N     lower the daemons' limits on calls to N, at least 128 (default: ${DEFAULT_LIMIT})
-  --snapshots   write heap snapshots at the baseline, halfway and at the end
+  --snapshots   write a heap snapshot of each daemon at the end
   --out DIR     directory for snapshots, and for logs after a failure
   --name LAB    name of the lab (default: soak)`
 

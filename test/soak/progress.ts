@@ -58,13 +58,14 @@ export class Progress {
     if (isMeasuring || isResting) return this.#log(counts)
     const samples: string[] = []
     for (const [at, daemon] of daemons.entries()) {
-      const heap = heapMib(await probe(daemon))
+      const probed = await probe(daemon)
+      const heap = heapMib(probed)
       const metrics = await scrape(daemon)
       const fds = total(metrics.gauges, 'process_open_fds')
       const relays = total(metrics.gauges, 'skein_resource_in_use', '"engine_relays"')
       const losses = sessionLosses(initial[at] ?? metrics, metrics).map(loss => ` LOST ${loss}`)
       samples.push(
-        `${daemon.host.name} ${heap} MiB ${fds} fds${at === 0 ? ` ${relays} relays` : ''}${losses.join('')}`,
+        `${daemon.host.name} ${heap} MiB (gc ${probed.pauseMs.toFixed(0)} ms) ${fds} fds${at === 0 ? ` ${relays} relays` : ''}${losses.join('')}`,
       )
     }
     this.#log(`${counts}; ${samples.join(', ')}`)

@@ -63,7 +63,7 @@ interface Run extends SoakOptions {
 /** @param lab three hosts without daemons */
 export async function runSoak(lab: Lab, options: SoakOptions): Promise<SoakReport> {
   const { log, limit = DEFAULT_LIMIT, snapshotDir } = options
-  const bed = await startTestbed(lab, { limit, snapshots: snapshotDir !== undefined })
+  const bed = await startTestbed(lab, limit)
   const world = await createWorld(bed)
   const { daemons } = bed
   const initial = await Promise.all(daemons.map(scrape))
@@ -79,7 +79,8 @@ export async function runSoak(lab: Lab, options: SoakOptions): Promise<SoakRepor
     random: systemRandom,
     quotas: quotasOf(drills, callLimit(limits)),
     paceMs: plan.paceMs,
-    scenarios: [...CONTAINER_SCENARIOS, ...SERVICE_SCENARIOS, ...DATA_SCENARIOS],
+    // Services come first, so that the networks they used expire during the other scenarios.
+    scenarios: [...SERVICE_SCENARIOS, ...CONTAINER_SCENARIOS, ...DATA_SCENARIOS],
   })
   const progress = new Progress({ daemons, initial, tally, log })
   try {
@@ -90,7 +91,7 @@ export async function runSoak(lab: Lab, options: SoakOptions): Promise<SoakRepor
       'grpc_server_started_total',
       'grpc_method="Stream"',
     )
-    return {
+    const report = {
       calls: callTable(tally, goals, drills),
       checks: [
         ...checks,
@@ -104,6 +105,11 @@ export async function runSoak(lab: Lab, options: SoakOptions): Promise<SoakRepor
         resultsCheck(tally),
       ],
     }
+    // Last, because the pause may cause an election.
+    if (snapshotDir)
+      for (const daemon of daemons)
+        await probe(daemon, join(snapshotDir, `${daemon.host.name}.heapsnapshot`))
+    return report
   } finally {
     progress.stop()
     disconnectAll(world.clients)
@@ -123,14 +129,13 @@ async function runPhases(run: Run): Promise<readonly Check[]> {
 
   progress.enter('baseline')
   disconnectAll(world.clients)
-  const baseline = await takeBaseline(daemons, run.log)
-  await readHeaps(run, 'baseline')
+  const baseline = await Promise.all(daemons.map(daemon => takeBaseline(daemon, run.log)))
 
   progress.enter('load')
   const streams = await openLongStreams(world)
   const idleAtMs = plan.warmUpMs + plan.loadMs
   await load.run(() => isPast((idleAtMs + plan.shortLoadMs) / 2))
-  const halfway = await readHeaps(run, 'halfway')
+  const halfway = await readHeaps(world)
   await load.run(() => load.rounds >= 2 && isPast(idleAtMs))
 
   progress.enter('idle')
@@ -156,19 +161,15 @@ async function runPhases(run: Run): Promise<readonly Check[]> {
       return [...baselineChecks(before, end), heap]
     }),
   )
-  await readHeaps(run, 'end')
   return [...checks.flat(), delivered]
 }
 
-async function readHeaps({ world, snapshotDir }: Run, moment: string): Promise<readonly Probed[]> {
+async function readHeaps(world: World): Promise<readonly Probed[]> {
   disconnectAll(world.clients)
   // Lets the daemons close those connections and finish the last calls.
   await sleep(2_000)
   const heaps: Probed[] = []
-  for (const daemon of world.bed.daemons) {
-    const file = `${daemon.host.name}-${moment}.heapsnapshot`
-    heaps.push(await probe(daemon, snapshotDir ? { snapshotFile: join(snapshotDir, file) } : {}))
-  }
+  for (const daemon of world.bed.daemons) heaps.push(await probe(daemon))
   return heaps
 }
 

@@ -1,47 +1,78 @@
 // Preloaded into each daemon through NODE_OPTIONS. On request over a unix socket it forces a
-// garbage collection and reports the heap, pending timers and file descriptors. It does nothing in
-// between, so the daemon runs as it does in production.
+// garbage collection and reports the heap, pending timers and file descriptors.
+//
+// It must not stop the daemon for long: managers drop a connection whose ping is unanswered for two
+// seconds, and then elect another leader. So it records timers instead of searching the heap.
 import { readdirSync, readlinkSync } from 'node:fs'
 import { globalAgent } from 'node:http'
-import { Session } from 'node:inspector/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { createServer } from 'node:net'
-import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
+import nodeTimers from 'node:timers'
+import { getHeapSpaceStatistics, setFlagsFromString, writeHeapSnapshot } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+
+const PRUNE_EVERY = 200
 
 const path = process.env.SKEIN_SOAK_PROBE
 // Node processes that the daemon starts must not take over the socket.
 delete process.env.SKEIN_SOAK_PROBE
+if (path) serve(path, recordTimers())
 
-if (path) {
+function serve(path, pendingTimers) {
+  setFlagsFromString('--expose-gc')
+  const collectGarbage = runInNewContext('gc')
   const server = createServer({ allowHalfOpen: true }, socket => {
     socket.on('error', () => socket.destroy())
     socket.once('data', request => {
-      inspect(JSON.parse(request.toString())).then(
-        result => socket.end(JSON.stringify(result)),
-        error => socket.end(JSON.stringify({ error: String(error.stack) })),
-      )
+      const { snapshotFile } = JSON.parse(request.toString())
+      // An idle keep-alive connection to the engine comes and goes with the agent's polls.
+      for (const idle of Object.values(globalAgent.freeSockets).flat()) idle.destroy()
+      const descriptors = openDescriptors()
+      const timers = pendingTimers().map(describeTimer)
+      const startMs = performance.now()
+      collectGarbage()
+      const pauseMs = performance.now() - startMs
+      const heapBytes = heapWithoutCode()
+      if (snapshotFile) writeHeapSnapshot(snapshotFile)
+      // The memory of collected buffers is released in the background.
+      setTimeout(() => {
+        const bufferBytes = process.memoryUsage().arrayBuffers
+        socket.end(JSON.stringify({ heapBytes, bufferBytes, pauseMs, timers, descriptors }))
+      }, 200)
     })
   })
   server.listen(path).unref()
 }
 
-async function inspect({ withTimers, snapshotFile }) {
-  const session = new Session()
-  session.connect()
-  try {
-    // An idle keep-alive connection to the engine comes and goes with the agent's polls.
-    for (const socket of Object.values(globalAgent.freeSockets).flat()) socket.destroy()
-    const descriptors = openDescriptors()
-    const timers = withTimers ? await pendingTimers(session) : []
-    await session.post('HeapProfiler.collectGarbage')
-    // Machine code comes and goes with V8's optimizer and holds no data of the program.
-    const spaces = getHeapSpaceStatistics().filter(space => !space.space_name.startsWith('code'))
-    const heapBytes = spaces.reduce((sum, space) => sum + space.space_used_size, 0)
-    const bufferBytes = process.memoryUsage().arrayBuffers
-    if (snapshotFile) writeHeapSnapshot(snapshotFile)
-    return { heapBytes, bufferBytes, timers, descriptors }
-  } finally {
-    session.disconnect()
+/**
+ * process.getActiveResourcesInfo() would omit unreferenced timers.
+ * @returns a function that lists the pending timers
+ */
+function recordTimers() {
+  const timers = new Set()
+  let created = 0
+  const prune = () => {
+    for (const timer of timers) if (timer._destroyed) timers.delete(timer)
+    return [...timers]
   }
+  for (const name of ['setTimeout', 'setInterval']) {
+    const recording = new Proxy(nodeTimers[name], {
+      apply(create, _this, args) {
+        if (++created % PRUNE_EVERY === 0) prune()
+        const timer = create(...args)
+        timers.add(timer)
+        return timer
+      },
+    })
+    globalThis[name] = nodeTimers[name] = recording
+  }
+  syncBuiltinESMExports()
+  return prune
+}
+
+function describeTimer(timer) {
+  const source = String(timer._onTimeout).replace(/\s+/g, ' ').slice(0, 70)
+  return `${Math.round(timer._idleTimeout)} ms: ${source}`
 }
 
 function openDescriptors() {
@@ -55,29 +86,9 @@ function openDescriptors() {
   })
 }
 
-/** Searches the heap, because process.getActiveResourcesInfo() omits unreferenced timers. */
-async function pendingTimers(session) {
-  const objectGroup = 'soak'
-  const { result } = await session.post('Runtime.evaluate', {
-    expression: '(t => (clearTimeout(t), Object.getPrototypeOf(t)))(setTimeout(() => {}, 1))',
-    objectGroup,
-  })
-  const { objects } = await session.post('Runtime.queryObjects', {
-    prototypeObjectId: result.objectId,
-    objectGroup,
-  })
-  const described = await session.post('Runtime.callFunctionOn', {
-    objectId: objects.objectId,
-    functionDeclaration: describeTimers.toString(),
-    returnByValue: true,
-  })
-  await session.post('Runtime.releaseObjectGroup', { objectGroup })
-  return described.result.value
-}
-
-function describeTimers() {
-  return this.filter(timer => timer._destroyed === false && timer._onTimeout).map(timer => {
-    const source = String(timer._onTimeout).replace(/\s+/g, ' ').slice(0, 70)
-    return `${Math.round(timer._idleTimeout)} ms: ${source}`
-  })
+/** Machine code comes and goes with V8's optimizer and holds no data of the program. */
+function heapWithoutCode() {
+  return getHeapSpaceStatistics()
+    .filter(space => !space.space_name.startsWith('code'))
+    .reduce((sum, space) => sum + space.space_used_size, 0)
 }

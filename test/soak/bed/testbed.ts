@@ -28,23 +28,14 @@ export interface Testbed {
   readonly rootPem: string
 }
 
-export interface TestbedOptions {
-  /** Limits on calls that are higher than this are lowered to it. */
-  readonly limit: number
-  /** Whether heap snapshots will be written, which stop a daemon for seconds. */
-  readonly snapshots: boolean
-}
-
-export async function startTestbed(
-  lab: Lab,
-  { limit, snapshots }: TestbedOptions,
-): Promise<Testbed> {
+/** @param limit the daemons' limits on calls are lowered to this */
+export async function startTestbed(lab: Lab, limit: number): Promise<Testbed> {
   await startSidecar(lab)
   for (const host of lab.hosts) mkdirSync(tempDirOf(host))
   const cluster = await Cluster.up(lab, {
     daemonArgs: [
       // The probe stops a daemon for longer than the default timeouts allow on a busy machine.
-      `--election-timeout-ms=${snapshots ? 30_000 : 5_000}`,
+      '--election-timeout-ms=5000',
       // Frequent snapshots keep the Raft log's share of the heap small and steady.
       '--snapshot-entries=500',
       `--resource-limits=${cappedLimits(limit)}`,
@@ -56,8 +47,7 @@ export async function startTestbed(
       TMPDIR: tempDirOf(host),
     }),
   })
-  const heartbeat = ['--dispatcher-heartbeat', snapshots ? '20s' : '5s']
-  await cluster.run(cluster.firstHost(), 'swarm', 'update', ...heartbeat)
+  await cluster.run(cluster.firstHost(), 'swarm', 'update', '--dispatcher-heartbeat', '5s')
   const nodes = await cluster.rows(cluster.firstHost(), 'node', 'ls', '--no-trunc')
   const [first, second, third] = lab.hosts.map(host =>
     daemonOn(cluster, host, nodes.find(row => row['Hostname'] === host.name)?.['ID'] ?? ''),

@@ -21,6 +21,7 @@ const BASELINE: Sample = {
   counters: {},
   heapBytes: 30 * MIB,
   bufferBytes: MIB,
+  pauseMs: 0,
   timers: ['1000 ms: heartbeat'],
   fds: ['tcp port 2377', '/raft/wal/0000000001.wal', ...PIPES],
   children: ['sh'],

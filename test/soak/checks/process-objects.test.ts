@@ -33,14 +33,14 @@ t.test('finds leaked memory, timers, descriptors and child processes', async t =
   })
   const { pid = 0 } = child
   await once(child.stdout, 'data')
-  const before = await probe(daemon, { withTimers: true })
+  const before = await probe(daemon)
   t.strictSame(before.timers, [])
   t.strictSame(childProcesses(pid), [])
   t.notOk(before.descriptors.includes('/dev/zero'))
 
   child.stdin.write('leak')
   await once(child.stdout, 'data')
-  const after = await probe(daemon, { withTimers: true })
+  const after = await probe(daemon)
   t.strictSame(after.timers, ['77000 ms: function leaked() {}'])
   t.ok(after.heapBytes - before.heapBytes > 3_000_000)
   t.strictSame(childProcesses(pid), ['cat'])

@@ -9,24 +9,19 @@ import { CALL_LIMIT_MS } from '../clients/feed.ts'
 export interface Probed {
   readonly heapBytes: number
   readonly bufferBytes: number
+  /** How long the collection stopped the daemon. */
+  readonly pauseMs: number
   readonly timers: readonly string[]
   /** The targets of the links in /proc/PID/fd. */
   readonly descriptors: readonly string[]
 }
 
-export interface ProbeRequest {
-  /** Whether to search for timers too, which stops the daemon for longer. */
-  readonly withTimers?: boolean
-  readonly snapshotFile?: string
-}
-
-export async function probe({ sockets }: Daemon, request: ProbeRequest = {}): Promise<Probed> {
+/** @param snapshotFile where to write a heap snapshot, which stops the daemon for seconds */
+export async function probe({ sockets }: Daemon, snapshotFile?: string): Promise<Probed> {
   const socket = connect(sockets.probe)
   socket.setTimeout(CALL_LIMIT_MS, () => socket.destroy(new Error('the probe did not respond')))
-  socket.write(JSON.stringify(request))
-  const result = JSON.parse(await text(socket)) as Probed | { readonly error: string }
-  if ('error' in result) throw new Error(`the probe failed: ${result.error}`)
-  return result
+  socket.write(JSON.stringify({ snapshotFile }))
+  return JSON.parse(await text(socket)) as Probed
 }
 
 /** Command lines of all descendants of a process. */

@@ -13,7 +13,7 @@ export interface Sample extends Metrics, Omit<Probed, 'descriptors'> {
 
 export async function takeSample(daemon: Daemon): Promise<Sample> {
   const children = childProcesses(daemon.pid)
-  const { descriptors, ...probed } = await probe(daemon, { withTimers: true })
+  const { descriptors, ...probed } = await probe(daemon)
   const fds = describeDescriptors(daemon.pid, descriptors)
   const metrics = await scrape(daemon)
   return {

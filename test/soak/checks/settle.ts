@@ -1,47 +1,57 @@
-// Takes samples of daemons that are no longer used. Timeouts of abandoned requests and the removal
+// Takes samples of a daemon that is no longer used. Timeouts of abandoned requests and the removal
 // of objects take a while, so a sample is repeated until it stops changing.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { GATEWAY_IDLE_MS } from '../../../manager/allocator/gateways.ts'
+import { until } from '../../support/cluster.ts'
 import type { Daemon } from '../bed/testbed.ts'
-import { type Check, baselineChecks } from './baseline.ts'
+import { baselineChecks } from './baseline.ts'
+import { scrape, total } from './metrics.ts'
 import { type Sample, takeSample } from './sample.ts'
 
-const PAUSE_MS = 3_000
-const SETTLE_LIMIT_MS = 75_000
+const PAUSE_MS = 4_000
+const SETTLE_LIMIT_MS = 60_000
 
-const hasPassed = (checks: readonly Check[]): boolean =>
-  checks.every(({ problems }) => problems.length === 0)
-
-/** The first samples that equal the previous ones on all daemons, or the last within the limit. */
-export async function takeBaseline(
-  daemons: readonly Daemon[],
-  log: (line: string) => void,
-): Promise<readonly Sample[]> {
+/** The first sample that equals the previous one, or the last within the time limit. */
+export async function takeBaseline(daemon: Daemon, log: (line: string) => void): Promise<Sample> {
+  await untilNetworksExpired(daemon)
   const endMs = performance.now() + SETTLE_LIMIT_MS
-  let previous: readonly Sample[] = []
+  let previous = await takeSample(daemon)
   for (;;) {
     await sleep(PAUSE_MS)
-    const samples = await Promise.all(daemons.map(takeSample))
-    const changes = samples.flatMap((sample, at) => {
-      const before = previous[at]
-      if (!before) return ['first sample']
-      const checks = [...baselineChecks(before, sample), ...baselineChecks(sample, before)]
-      return checks.flatMap(({ name, problems }) => problems.map(each => `${name}: ${each}`))
-    })
-    if (changes.length === 0) return samples
-    if (performance.now() > endMs) {
-      log(`the baseline is still changing: ${changes.join('; ')}`)
-      return samples
-    }
-    previous = samples
+    const sample = await takeSample(daemon)
+    const changes = [...differences(previous, sample), ...differences(sample, previous)]
+    if (changes.length === 0) return sample
+    log(`${sample.host} is still changing: ${changes.slice(0, 3).join('; ')}`)
+    if (performance.now() > endMs) return sample
+    previous = sample
   }
 }
 
-/** The first sample that is back at the baseline, or the last within the limit. */
+/** The first sample that is back at the baseline, or the last within the time limit. */
 export async function takeFinalSample(daemon: Daemon, baseline: Sample): Promise<Sample> {
+  // The comparison reports a network that stays.
+  await untilNetworksExpired(daemon).catch(() => undefined)
   const endMs = performance.now() + SETTLE_LIMIT_MS
   for (;;) {
     await sleep(PAUSE_MS)
     const sample = await takeSample(daemon)
-    if (hasPassed(baselineChecks(baseline, sample)) || performance.now() > endMs) return sample
+    if (differences(baseline, sample).length === 0 || performance.now() > endMs) return sample
   }
+}
+
+const differences = (before: Sample, after: Sample): readonly string[] =>
+  baselineChecks(before, after).flatMap(({ problems }) => problems)
+
+/** A node keeps a network for a while after its last use. Only the base service's must remain. */
+async function untilNetworksExpired(daemon: Daemon): Promise<void> {
+  await until(
+    async () => {
+      const { gauges } = await scrape(daemon)
+      const ingress = total(gauges, 'skein_network_addresses_used', '"ingress"')
+      if (ingress === 0 && total(gauges, 'skein_overlay_networks') === 1) return true
+      return sleep(2_000, false)
+    },
+    GATEWAY_IDLE_MS / 2,
+    () => `${daemon.host.name} keeps an overlay network that no container uses`,
+  )
 }
