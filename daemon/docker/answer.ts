@@ -99,6 +99,8 @@ export async function send(
   else if ('text' in answer) response.setHeader('Content-Type', 'text/plain; charset=utf-8')
   if (answer.status !== 204) response.setHeader('Content-Length', Buffer.byteLength(body))
   response.writeHead(answer.status)
+  // The client is gone, so no further event would cancel the timer.
+  if (signal.aborted) return void response.destroy()
   const cancel = clock.after(TAKE_LIMIT_MS, () => response.destroy())
   response.once('close', cancel).once('finish', cancel)
   response.end(response.req.method === 'HEAD' ? undefined : body)

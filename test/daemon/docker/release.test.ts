@@ -2,7 +2,7 @@
 // disconnects.
 // Method: single routes on a real socket, raw clients, and the resource gauges.
 import t, { type Test } from 'tap'
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:https'
 import { type AddressInfo, connect, type Socket } from 'node:net'
@@ -43,7 +43,7 @@ async function served(t: Test, routes: readonly Route[]) {
     }
     return resourcesInUse(registry)
   }
-  return { path, registry, heldAfter }
+  return { path, registry, clock, heldAfter }
 }
 
 /** Sends an upgrade request and waits for the start of the response. */
@@ -122,4 +122,21 @@ t.test('logs are not followed for a client that left while the service was looke
   )
   t.equal(answer?.status, 200)
   t.equal(open, 0)
+})
+
+t.test('a response to a client that has disconnected leaves no timer', async t => {
+  const steps = new EventEmitter()
+  const late = route('GET', '/late', async ({ signal }) => {
+    steps.emit('received')
+    await once(signal, 'abort')
+    setImmediate(() => steps.emit('sent'))
+    return ok({})
+  })
+  const { path, clock } = await served(t, [late])
+  const socket = connect(path)
+  socket.write('GET /late HTTP/1.1\r\nHost: docker\r\n\r\n')
+  await once(steps, 'received')
+  socket.destroy()
+  await once(steps, 'sent')
+  t.equal(clock.nextDueMs(), undefined)
 })
