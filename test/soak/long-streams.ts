@@ -1,6 +1,6 @@
 // Streams that stay open through the load and the idle phase, and must still deliver afterwards.
 import { disconnectAll } from './clients/clients.ts'
-import type { Feed } from './clients/feed.ts'
+import { Feed } from './clients/feed.ts'
 import { BASE, type World, connectAll } from './fixtures.ts'
 import { exec } from './scenarios/containers.ts'
 
@@ -17,17 +17,19 @@ export async function openLongStreams({ bed, fixtures }: World): Promise<LongStr
   const container =
     fixtures.tasks.find(({ nodeId }) => nodeId === other.daemon.nodeId)?.containerId ?? ''
   const get = (path: string) => ({ method: 'GET', path })
-  const shell = await https.openWebSocket(`/api/shell?container=${container}`)
+  const shell = await https.openWebSocket(`/api/shell?container=${container}`).catch(failed)
   const feeds: Readonly<Record<string, Feed>> = {
-    'docker events': await docker.open(get('/events?filters={"type":["container"]}')),
-    'docker logs -f': await https.open(get(`/containers/${container}/logs?stdout=1&follow=1`)),
+    'docker events': await docker.open(get('/events?filters={"type":["container"]}')).catch(failed),
+    'docker logs -f': await https
+      .open(get(`/containers/${container}/logs?stdout=1&follow=1`))
+      .catch(failed),
     'skein logs -f': remoteRpc.open('Logs.subscribe', {
       targets: [BASE],
       query: { follow: true, stdout: true, tail: -1 },
     }),
     watch: rpc.open('Control.watch', { kinds: ['secret'] }),
-    'console changes': await https.open(get('/api/stream')),
-    'console logs': await https.openWebSocket(`/api/logs?of=${BASE}&follow`),
+    'console changes': await https.open(get('/api/stream')).catch(failed),
+    'console logs': await https.openWebSocket(`/api/logs?of=${BASE}&follow`).catch(failed),
     'console shell': shell,
   }
   return {
@@ -58,4 +60,11 @@ export async function openLongStreams({ bed, fixtures }: World): Promise<LongStr
       disconnectAll(clients)
     },
   }
+}
+
+/** A stream that could not be opened fails its check, but does not stop the soak. */
+function failed(error: Error): Feed {
+  const feed = new Feed(() => undefined)
+  feed.end(error.message)
+  return feed
 }

@@ -129,7 +129,9 @@ async function runPhases(run: Run): Promise<readonly Check[]> {
 
   progress.enter('baseline')
   disconnectAll(world.clients)
-  const baseline = await Promise.all(daemons.map(daemon => takeBaseline(daemon, run.log)))
+  const baseline = await Promise.all(
+    daemons.map(daemon => takeBaseline(daemon, error => tally.failed('baseline', error))),
+  )
 
   progress.enter('load')
   const streams = await openLongStreams(world)

@@ -12,17 +12,18 @@ const PAUSE_MS = 4_000
 const SETTLE_LIMIT_MS = 60_000
 
 /** The first sample that equals the previous one, or the last within the time limit. */
-export async function takeBaseline(daemon: Daemon, log: (line: string) => void): Promise<Sample> {
-  await untilNetworksExpired(daemon)
+export async function takeBaseline(
+  daemon: Daemon,
+  onError: (error: Error) => void,
+): Promise<Sample> {
+  await untilNetworksExpired(daemon).catch(onError)
   const endMs = performance.now() + SETTLE_LIMIT_MS
   let previous = await takeSample(daemon)
   for (;;) {
     await sleep(PAUSE_MS)
     const sample = await takeSample(daemon)
     const changes = [...differences(previous, sample), ...differences(sample, previous)]
-    if (changes.length === 0) return sample
-    log(`${sample.host} is still changing: ${changes.slice(0, 3).join('; ')}`)
-    if (performance.now() > endMs) return sample
+    if (changes.length === 0 || performance.now() > endMs) return sample
     previous = sample
   }
 }
