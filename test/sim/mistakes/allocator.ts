@@ -18,7 +18,13 @@ export const ALLOCATOR: readonly Mistake[] = [
     name: 'a virtual address is given again at once',
     budget: 60,
     found: 21,
-    edits: [edit('manager/allocator/subnet-pool.ts', 'of [true, false])', 'of [false])')],
+    edits: [
+      edit(
+        'manager/allocator/subnet-pool.ts',
+        'this.#isFree(number) && !this.#freed.has(number)',
+        'this.#isFree(number)',
+      ),
+    ],
   },
   {
     name: 'a VNI is given twice',
