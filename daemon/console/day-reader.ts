@@ -79,7 +79,10 @@ export class DayReader {
         this.#last = { afterVersion: 0, afterPosition: 0 }
         continue
       }
-      if (page.cut) this.#knownSinceMs = page.events[0]?.atMs ?? this.#clock.now()
+      if (page.cut) {
+        this.#knownSinceMs = page.events[0]?.atMs ?? this.#clock.now()
+        this.#day.noteGap()
+      }
       for (const event of page.events) this.#day.note(event)
       const newest = page.events.at(-1)
       if (newest) this.#last = { afterVersion: newest.version, afterPosition: newest.position }

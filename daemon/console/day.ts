@@ -35,6 +35,13 @@ export class Day {
     else if (event.kind === 'task') this.#noteTask(event)
   }
 
+  /** Discards what only a later event would remove, because events were missed. */
+  noteGap(): void {
+    this.#unplaced.clear()
+    this.#versions.clear()
+    this.#finished.clear()
+  }
+
   /** Forgets what is older than a day. */
   prune(nowMs: number): void {
     const first = firstPeriod(nowMs)

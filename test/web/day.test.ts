@@ -114,6 +114,24 @@ t.test('the memory goes on when the managers have dropped older events', async t
   reader.close()
 })
 
+t.test('a task whose placement fell into a gap of the events does not wait forever', async t => {
+  const clock = new SimClock(DAY)
+  let page = { events: [task('create', 'a', HOUR)], cut: false }
+  const calls = {
+    unary: async (_service: string, method: string) =>
+      method === 'listServices' ? { services: [{ id: 's' }] } : { ...page, more: false, version },
+  } as unknown as PersonCalls
+  const reader = new DayReader(calls, clock)
+  t.teardown(() => reader.close())
+  const waits = async (): Promise<boolean> => {
+    const { services } = await reader.answer({ nodeId: '', role: 'person', address: '' })
+    return (services['s'] ?? []).some(mark => mark.hasWaited)
+  }
+  t.ok(await waits())
+  page = { events: [], cut: true }
+  t.notOk(await waits())
+})
+
 t.test('what follows from an event is folded under it', async t => {
   const made = service('update', 0)
   const create = task('create', 'a', 1, made)
