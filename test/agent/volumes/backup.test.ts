@@ -1,7 +1,12 @@
 // Goal: a backup whose --before command hangs does not keep its volume and its slot forever.
-// Method: a command that never exits, on a simulated clock; restic is a stand-in.
+// Method: a command that never exits, on a simulated clock; restic and the engine are stand-ins.
 import t, { type Test } from 'tap'
+import { once } from 'node:events'
+import { type ServerResponse, createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import Dockerode from 'dockerode'
 import { type BackupDeps, backupVolume } from '../../../agent/volumes/backup.ts'
+import { dockerVolumes } from '../../../agent/volumes/engine-volumes.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
@@ -38,4 +43,33 @@ t.test('the command is abandoned after 24 hours', async t => {
   t.equal(await outcome(), 'still running')
   clock.advance(3_600_000)
   t.match(await outcome(), { code: 'DeadlineExceeded', message: /pg_dump/ })
+})
+
+t.test('abandoning a command closes its connection to the engine', async t => {
+  const engine = createServer(({ url = '' }, response) => {
+    if (url.includes('/start')) return void engine.emit('started', response.writeHead(200))
+    const container = { Id: 'c1', Mounts: [{ Name: 'db' }] }
+    response.setHeader('Content-Type', 'application/json')
+    response.end(
+      JSON.stringify(url.startsWith('/containers/json') ? [container] : { Id: 'e1', ExitCode: 0 }),
+    )
+  })
+  await once(engine.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => engine.close())
+  const { port } = engine.address() as AddressInfo
+  const volumes = dockerVolumes(new Dockerode({ protocol: 'http', host: '127.0.0.1', port }))
+  const start = async () => {
+    const abandoned = new AbortController()
+    const running = volumes.runInUser('db', 'pg_dump', abandoned.signal)
+    const [response] = (await once(engine, 'started')) as [ServerResponse]
+    await new Promise(resolve => response.write('dumping', resolve))
+    return { abandoned, running, response }
+  }
+  const finished = await start()
+  finished.response.end()
+  await t.resolves(finished.running)
+  finished.abandoned.abort()
+  const { abandoned, running, response } = await start()
+  abandoned.abort()
+  await Promise.all([t.rejects(running), once(response, 'close')])
 })

@@ -4,6 +4,7 @@
 // call.
 import t from 'tap'
 import { Registry } from 'prom-client'
+import { resourcesInUse } from '../../support/resources.ts'
 import { trustOf, type Identity } from '../../../agent/identity/identity.ts'
 import { LeaderProxy, type Leadership } from '../../../daemon/rpc/leader-proxy.ts'
 import { addService } from '../../../daemon/rpc/server.ts'
@@ -47,12 +48,15 @@ interface Member {
   stop(): void
 }
 
+/** Shared by all members. */
+const registry = new Registry()
+
 async function member(waitMs = 2_000): Promise<Member> {
   const identity = await cluster.node('manager')
   const leadership = new HandMoved()
   const credentials = clientCredentials(() => trustOf(identity))
   const proxy = new LeaderProxy({
-    registry: new Registry(),
+    registry,
     leadership,
     credentials,
     clock,
@@ -240,7 +244,7 @@ t.test('a stream from the leader is read through a follower, to its end or its e
   const start = (leadership: Leadership) => {
     const credentials = clientCredentials(() => trustOf(identity))
     const proxy = new LeaderProxy({
-      registry: new Registry(),
+      registry,
       leadership,
       credentials,
       clock,
@@ -281,4 +285,8 @@ t.test('a stream from the leader is read through a follower, to its end or its e
   for (let i = 0; i < 50 && !cancelled; i += 1)
     await new Promise(resolve => setTimeout(resolve, 20))
   t.equal(cancelled, true)
+})
+
+t.test('none of these calls is still counted as forwarded', async t => {
+  t.same(await resourcesInUse(registry), {})
 })

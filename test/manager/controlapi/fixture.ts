@@ -28,6 +28,7 @@ export interface Bench {
   readonly store: MemoryStore
   readonly clock: SimClock
   readonly control: HandlersOf<'Control'>
+  readonly controlRegistry: Registry
   readonly newId: () => string
 }
 
@@ -41,8 +42,9 @@ export async function bench(deps: Partial<ControlDeps> = {}): Promise<Bench> {
     tx.create('cluster', make(v1.Cluster, { id: 'c1', spec, rootCa }))
     tx.create('node', aNode('m1', { manager: true }))
   })
+  const controlRegistry = new Registry()
   const control = controlHandlers({
-    registry: new Registry(),
+    registry: controlRegistry,
     store,
     clock,
     random,
@@ -50,7 +52,7 @@ export async function bench(deps: Partial<ControlDeps> = {}): Promise<Bench> {
     nodeId: () => 'm1',
     ...deps,
   })
-  return { store, clock, control, newId: () => newId(random) }
+  return { store, clock, control, controlRegistry, newId: () => newId(random) }
 }
 
 export function aNode(

@@ -2,6 +2,8 @@
 // never delays the store.
 // Method: an outlet that records; the store in memory written to directly.
 import t from 'tap'
+import { resourcesInUse } from '../../support/resources.ts'
+import { OutletQueue } from '../../../daemon/docker/swarm/outlet-queue.ts'
 import { make } from '../../../proto/codec.ts'
 import { ActionKind, v1, type WatchMessage } from '../../../proto/index.ts'
 import type { StatusError } from '../../../runtime/errors.ts'
@@ -124,4 +126,13 @@ t.test('a client that is too slow is disconnected, with the advice to start agai
   t.equal(dropped, 1, 'and counted')
   await store.update(tx => tx.create('task', aTask('t2')))
   t.equal(out.messages.length, 1)
+})
+
+t.test('a watch is counted until its client leaves', async t => {
+  const { control, controlRegistry } = await bench()
+  const out = new OutletQueue<object>()
+  control.watch(request, out, caller)
+  t.same(await resourcesInUse(controlRegistry), { watches: 1 })
+  out.end()
+  t.same(await resourcesInUse(controlRegistry), {})
 })
