@@ -25,7 +25,7 @@ export const ASSIGNMENTS: readonly Mistake[] = [
   {
     name: 'an agent is not told what it must drop',
     budget: 10,
-    found: 6,
+    found: 7,
     edits: [
       edit(
         'manager/dispatcher/diff.ts',

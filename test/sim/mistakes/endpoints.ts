@@ -118,7 +118,7 @@ export const ENDPOINTS: readonly Mistake[] = [
   {
     name: 'a drain wait ends unnoticed between two readings of the clock',
     budget: 80,
-    found: 8,
+    found: 28,
     edits: [
       edit(
         'agent/task/task-manager.ts',
