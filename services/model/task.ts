@@ -108,8 +108,8 @@ export function isStandalone(task: Task): boolean {
 
 /**
  * Whether the task is known to belong to a job. A job's first run has iteration 0, as the tasks of
- * other services do, so its tasks are recognized only while their desired state is COMPLETE. Callers
- * that need the result after a shutdown request have to keep it.
+ * other services do, so its tasks are recognized only while their desired state is COMPLETE.
+ * Callers that need the result after a shutdown request have to keep it.
  */
 export function isJobTask(task: Task): boolean {
   return task.desiredState === TaskState.COMPLETE || task.jobIteration > 0
