@@ -10,7 +10,7 @@ import { applyWrites, writesOf } from './apply.ts'
 import { batch } from './batch.ts'
 import { Lanes } from './lanes.ts'
 import { refuseLaterLog } from './log-format.ts'
-import { ChangeRing } from './ring.ts'
+import { ChangeRing, HISTORY_CHANGES } from './ring.ts'
 import { type Capture, type StoreState, capture } from './snapshot.ts'
 import { TableSet } from './tables.ts'
 import { Transaction } from './tx.ts'
@@ -74,7 +74,7 @@ export class MemoryStore implements Store {
 
   constructor(options: MemoryStoreOptions) {
     this.#options = options
-    this.#ring = new ChangeRing(options.limits?.historyChanges ?? 20_000)
+    this.#ring = new ChangeRing(options.limits?.historyChanges ?? HISTORY_CHANGES)
   }
 
   get version(): number {

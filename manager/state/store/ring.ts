@@ -1,10 +1,14 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import type { ChangeBatch } from './types.ts'
 
+/** Default number of changes from which a watch can resume. */
+export const HISTORY_CHANGES = 20_000
+
 /** The newest change batches, limited by their total number of changes. */
 export class ChangeRing {
   readonly #maxChanges: number
-  #batches: ChangeBatch[] = []
+  /** Undefined before `#first`. */
+  #batches: (ChangeBatch | undefined)[] = []
   #first = 0
   #changes = 0
   /** The ring has all batches after this version. */
@@ -21,6 +25,7 @@ export class ChangeRing {
     while (this.#changes > this.#maxChanges) {
       const oldest = this.#batches[this.#first]
       if (oldest === undefined) break
+      this.#batches[this.#first] = undefined
       this.#first += 1
       this.#changes -= oldest.changes.length
       this.#floor = oldest.version
@@ -56,6 +61,6 @@ export class ChangeRing {
       if ((this.#batches[middle]?.version ?? 0) <= version) low = middle + 1
       else high = middle
     }
-    return this.#batches.slice(low)
+    return this.#batches.slice(low) as ChangeBatch[]
   }
 }
