@@ -1,8 +1,9 @@
-// Prints one line a minute.
+// Prints one line a minute. Memory is shown as heap+buffers, after a forced collection.
 import { readFileSync } from 'node:fs'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Daemon } from './bed/testbed.ts'
-import { heapMib, sessionLosses } from './checks/health.ts'
+import { sessionLosses } from './checks/health.ts'
+import { inMib } from './checks/memory.ts'
 import { type Metrics, scrape, total } from './checks/metrics.ts'
 import { probe } from './checks/process-objects.ts'
 import type { Tally } from './tally.ts'
@@ -59,7 +60,7 @@ export class Progress {
     const samples: string[] = []
     for (const [at, daemon] of daemons.entries()) {
       const probed = await probe(daemon)
-      const heap = heapMib(probed)
+      const heap = `${inMib(probed.heapBytes)}+${inMib(probed.bufferBytes)}`
       const metrics = await scrape(daemon)
       const fds = total(metrics.gauges, 'process_open_fds')
       const relays = total(metrics.gauges, 'skein_resource_in_use', '"engine_relays"')

@@ -13,9 +13,10 @@ import {
   relayedCrossCheck,
   resultsCheck,
 } from './checks/counts.ts'
-import { heapCheck, logCheck, sessionCheck } from './checks/health.ts'
+import { logCheck, sessionCheck } from './checks/health.ts'
+import { type Memory, memoryChecks } from './checks/memory.ts'
 import { limitsIn, scrape, total } from './checks/metrics.ts'
-import { type Probed, probe } from './checks/process-objects.ts'
+import { probe } from './checks/process-objects.ts'
 import { takeBaseline, takeFinalSample } from './checks/settle.ts'
 import { disconnectAll } from './clients/clients.ts'
 import { allDrills, drilledEndpoints } from './drills/all.ts'
@@ -159,19 +160,20 @@ async function runPhases(run: Run): Promise<readonly Check[]> {
       const [before, middle] = [baseline[at], halfway[at]]
       if (!before || !middle) throw new Error(`${daemon.host.name} has no baseline`)
       const end = await takeFinalSample(daemon, before)
-      const heap = heapCheck(end.host, { baseline: before, halfway: middle, end }, plan.isFull)
-      return [...baselineChecks(before, end), heap]
+      const memory = memoryChecks(end.host, { baseline: before, halfway: middle, end })
+      return [...baselineChecks(before, end), ...memory]
     }),
   )
   return [...checks.flat(), delivered]
 }
 
-async function readHeaps(world: World): Promise<readonly Probed[]> {
+async function readHeaps(world: World): Promise<readonly Memory[]> {
   disconnectAll(world.clients)
   // Lets the daemons close those connections and finish the last calls.
   await sleep(2_000)
-  const heaps: Probed[] = []
-  for (const daemon of world.bed.daemons) heaps.push(await probe(daemon))
+  const heaps: Memory[] = []
+  for (const daemon of world.bed.daemons)
+    heaps.push({ ...(await probe(daemon)), ...(await scrape(daemon)) })
   return heaps
 }
 

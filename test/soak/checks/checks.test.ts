@@ -7,7 +7,8 @@ import { resourcesCounting } from '../limits.ts'
 import { Tally } from '../tally.ts'
 import { type Check, baselineChecks } from './baseline.ts'
 import { type Goals, countChecks, relayedCrossCheck, resultsCheck } from './counts.ts'
-import { heapCheck, logCheck, sessionCheck } from './health.ts'
+import { logCheck, sessionCheck } from './health.ts'
+import { memoryChecks } from './memory.ts'
 import { limitsIn, parseMetrics } from './metrics.ts'
 import type { Sample } from './sample.ts'
 
@@ -81,15 +82,19 @@ t.test('an additional or missing object on the host fails', async t => {
 })
 
 t.test('heap or buffers that grow in the second half fail', async t => {
-  const heap = (heapMib: number, bufferMib = 0) => ({
+  const heap = (heapMib: number, bufferMib: number, changes: number) => ({
     heapBytes: heapMib * MIB,
     bufferBytes: bufferMib * MIB,
+    gauges: {},
+    counters: { skein_store_watch_events_total: changes },
   })
-  const problems = (end: ReturnType<typeof heap>): number =>
-    heapCheck('h1', { baseline: heap(20), halfway: heap(30), end }, true).problems.length
-  t.equal(problems(heap(31)), 0)
-  t.equal(problems(heap(33)), 1)
-  t.equal(problems(heap(30, 3)), 1)
+  const grown = (end: ReturnType<typeof heap>, changes = 25_000): readonly string[] =>
+    failures(memoryChecks('h1', { baseline: heap(20, 0, 0), halfway: heap(30, 0, changes), end }))
+  t.strictSame(grown(heap(33, 7, 50_000)), [])
+  t.strictSame(grown(heap(35, 0, 50_000)), ['h1 heap: grew by 5.0 MiB'])
+  t.strictSame(grown(heap(30, 9, 50_000)), ['h1 buffers: grew by 9.0 MiB'])
+  t.strictSame(grown(heap(35, 0, 2_000), 1_000), [], 'the history of changes is still filling')
+  t.strictSame(grown(heap(37, 0, 2_000), 1_000), ['h1 heap: grew by 7.0 MiB'])
 })
 
 t.test('a lost session fails, even when the agent has reconnected', async t => {

@@ -1,39 +1,6 @@
-// Checks of the whole run on one daemon: heap, sessions and log.
+// Checks of the whole run on one daemon: sessions and log.
 import type { Check } from './baseline.ts'
 import { type Metrics, total } from './metrics.ts'
-import type { Probed } from './process-objects.ts'
-
-const MIB = 1024 * 1024
-/**
- * Growth that is allowed in the second half of the load. It covers the sawtooth of the Raft log and
- * V8's feedback data. A short run also ends before bounded caches, such as the events, are full.
- */
-const HEAP_TOLERANCE = { full: 2 * MIB, short: 6 * MIB }
-
-export type Heap = Pick<Probed, 'bufferBytes' | 'heapBytes'>
-export interface HeapReadings {
-  readonly baseline: Heap
-  readonly halfway: Heap
-  readonly end: Heap
-}
-
-const bytesOf = ({ heapBytes, bufferBytes }: Heap): number => heapBytes + bufferBytes
-export const heapMib = (heap: Heap): string => (bytesOf(heap) / MIB).toFixed(1)
-
-export function heapCheck(
-  host: string,
-  { baseline, halfway, end }: HeapReadings,
-  isFull: boolean,
-): Check {
-  const tolerance = HEAP_TOLERANCE[isFull ? 'full' : 'short']
-  const growth = bytesOf(end) - bytesOf(halfway)
-  const grew = `${(growth / MIB).toFixed(2)} MiB in the second half (tolerance ${tolerance / MIB})`
-  return {
-    name: `${host} heap and buffers`,
-    detail: `${[baseline, halfway, end].map(heapMib).join(' -> ')} MiB; ${grew}`,
-    problems: growth > tolerance ? [`still growing: ${grew}`] : [],
-  }
-}
 
 const LOSSES = [
   'skein_dispatcher_session_ends_total',

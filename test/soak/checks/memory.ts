@@ -1,0 +1,42 @@
+// Checks that memory after a forced collection has stopped growing in the second half of the load.
+import { HISTORY_CHANGES } from '../../../manager/state/store/ring.ts'
+import type { Check } from './baseline.ts'
+import { type Metrics, total } from './metrics.ts'
+import type { Probed } from './process-objects.ts'
+
+const MIB = 1024 * 1024
+const TOLERANCES = [
+  // Covers the stored events, which vary between 5,000 and 10,000, and V8's data about hot code.
+  { name: 'heap', field: 'heapBytes', toleranceBytes: 4 * MIB },
+  // Each entry of the Raft log or the history can keep a whole 8 KiB block of Node's buffer pool.
+  { name: 'buffers', field: 'bufferBytes', toleranceBytes: 8 * MIB },
+] as const
+/**
+ * Allowed in addition for each change while the store's history fills, which takes about 18 minutes
+ * of load. This matters only to shorter runs, in which other bounded caches are filling too.
+ */
+const BYTES_PER_KEPT_CHANGE = 2 * 1024
+
+export type Memory = Metrics & Pick<Probed, 'bufferBytes' | 'heapBytes'>
+export type MemoryReadings = Readonly<Record<'baseline' | 'end' | 'halfway', Memory>>
+
+export function memoryChecks(
+  host: string,
+  { baseline, halfway, end }: MemoryReadings,
+): readonly Check[] {
+  const fillBytes = (keptChanges(end) - keptChanges(halfway)) * BYTES_PER_KEPT_CHANGE
+  return TOLERANCES.map(({ name, field, toleranceBytes }) => {
+    const [growth, tolerance] = [end[field] - halfway[field], toleranceBytes + fillBytes]
+    const sizes = [baseline, halfway, end].map(reading => inMib(reading[field])).join(' -> ')
+    return {
+      name: `${host} ${name}`,
+      detail: `${sizes} MiB (baseline, halfway, end); tolerance ${inMib(tolerance)} from halfway`,
+      problems: growth > tolerance ? [`grew by ${inMib(growth)} MiB`] : [],
+    }
+  })
+}
+
+export const inMib = (bytes: number): string => (bytes / MIB).toFixed(1)
+
+const keptChanges = ({ counters }: Metrics): number =>
+  Math.min(HISTORY_CHANGES, total(counters, 'skein_store_watch_events_total'))
