@@ -9,7 +9,9 @@ import type { AddressInfo } from 'node:net'
 import { withResolvedImage } from '../../cli/commands/image.ts'
 import type { Context } from '../../cli/context.ts'
 import { type Credentials, resolveImage } from '../../cli/registry.ts'
+import { Scope } from '../../cli/scope.ts'
 import { Flags } from '../../cli/spec/flags.ts'
+import { systemClock } from '../../runtime/clock.ts'
 import { withDefaults } from '../../services/spec/defaults.ts'
 import { validateService } from '../../services/spec/validate.ts'
 
@@ -141,9 +143,12 @@ t.test('failures are reported with the registry and a remedy', async t => {
 })
 
 t.test('the spec is pinned only with the flag', async t => {
+  const scope = new Scope(systemClock, new AbortController().signal)
+  t.teardown(() => scope.close())
   const { host } = await registry(t, open)
   const context = {
     env: { HOME: '/none' },
+    scope,
     readFile: async () => {
       throw new Error('no file')
     },
