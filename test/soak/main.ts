@@ -1,6 +1,6 @@
 // npm run soak -- --minutes N: see docs/guides/soak.md.
 import { mkdirSync } from 'node:fs'
-import { setPriority, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { testedEngines } from '../lab/engine-build.ts'
@@ -43,13 +43,6 @@ const log = (line: string): void => console.log(line)
 
 await (await Lab.attach(name).catch(() => undefined))?.down()
 const lab = await Lab.up({ hosts: 3, name, engine: testedEngines(), log })
-
-// The clients must keep their pace on a busy machine. The engines keep their priority.
-try {
-  setPriority(-10)
-} catch {
-  log('cannot raise the priority of the clients')
-}
 
 async function finish(code: number): Promise<never> {
   if (code !== 0) keepLogs(lab, outDir)

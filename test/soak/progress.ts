@@ -5,12 +5,12 @@ import type { Daemon } from './bed/testbed.ts'
 import { sessionLosses } from './checks/health.ts'
 import { inMib } from './checks/memory.ts'
 import { type Metrics, scrape, total } from './checks/metrics.ts'
-import { probe } from './checks/process-objects.ts'
+import { type Probed, probe } from './checks/process-objects.ts'
 import type { Tally } from './tally.ts'
 
 const MINUTE_MS = 60_000
-/** An idle cluster is left alone, except for a sample after so many minutes. */
-const IDLE_SAMPLE_MINUTES = 5
+/** Interval of forced collections, and of any sample while the cluster is idle. */
+const PROBE_MINUTES = 5
 
 export type Phase = 'baseline' | 'checks' | 'idle' | 'load' | 'short load' | 'warm-up'
 
@@ -55,18 +55,17 @@ export class Progress {
     this.#cpuSeconds = seconds
     const counts = `${tally.totalCalls} calls, ${tally.totalRelayed} to other nodes, ${tally.totalUnexpected} unexpected, ${cores} cores`
     const isMeasuring = this.#phase === 'baseline' || this.#phase === 'checks'
-    const isResting = this.#phase === 'idle' && this.#minutes % IDLE_SAMPLE_MINUTES !== 0
-    if (isMeasuring || isResting) return this.#log(counts)
+    const isProbed = this.#minutes % PROBE_MINUTES === 0
+    if (isMeasuring || (this.#phase === 'idle' && !isProbed)) return this.#log(counts)
     const samples: string[] = []
     for (const [at, daemon] of daemons.entries()) {
-      const probed = await probe(daemon)
-      const heap = `${inMib(probed.heapBytes)}+${inMib(probed.bufferBytes)}`
+      const memory = isProbed ? ` ${describeMemory(await probe(daemon))}` : ''
       const metrics = await scrape(daemon)
       const fds = total(metrics.gauges, 'process_open_fds')
       const relays = total(metrics.gauges, 'skein_resource_in_use', '"engine_relays"')
       const losses = sessionLosses(initial[at] ?? metrics, metrics).map(loss => ` LOST ${loss}`)
       samples.push(
-        `${daemon.host.name} ${heap} MiB (gc ${probed.pauseMs.toFixed(0)} ms) ${fds} fds${at === 0 ? ` ${relays} relays` : ''}${losses.join('')}`,
+        `${daemon.host.name}${memory} ${fds} fds${at === 0 ? ` ${relays} relays` : ''}${losses.join('')}`,
       )
     }
     this.#log(`${counts}; ${samples.join(', ')}`)
@@ -77,6 +76,9 @@ export class Progress {
     this.#deps.log(`${time} ${this.#phase}: ${line}`)
   }
 }
+
+const describeMemory = ({ heapBytes, bufferBytes, pauseMs }: Probed): string =>
+  `${inMib(heapBytes)}+${inMib(bufferBytes)} MiB (gc ${pauseMs.toFixed(0)} ms)`
 
 /** CPU time of the daemons and the clients. The engines' time is not included. */
 function cpuSeconds(daemons: readonly Daemon[]): number {

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { raisePriority } from '../../daemon/priority.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import type { Lab } from '../lab/lab.ts'
 import { startTestbed } from './bed/testbed.ts'
@@ -65,6 +66,8 @@ interface Run extends SoakOptions {
 export async function runSoak(lab: Lab, options: SoakOptions): Promise<SoakReport> {
   const { log, limit = DEFAULT_LIMIT, snapshotDir } = options
   const bed = await startTestbed(lab, limit)
+  // For the clients' pace on a busy machine. Not earlier: a daemon keeps an inherited priority.
+  raisePriority()
   const world = await createWorld(bed)
   const { daemons } = bed
   const initial = await Promise.all(daemons.map(scrape))

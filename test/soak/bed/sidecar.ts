@@ -2,6 +2,7 @@
 // the hosts' TCP ports, which the soak's own process cannot reach from outside the lab.
 import { once } from 'node:events'
 import { type Server, connect, createServer } from 'node:net'
+import { raisePriority } from '../../../daemon/priority.ts'
 import { splice } from './splice.ts'
 import { standInEngine } from './stand-in-engine.ts'
 
@@ -13,6 +14,9 @@ export interface SidecarConfig {
     readonly port: number
   }[]
 }
+
+// The daemons wait for this process, so it gets their priority.
+raisePriority()
 
 const { engines, ports } = JSON.parse(process.argv[2] ?? '') as SidecarConfig
 const listen = (server: Server, socket: string): Promise<unknown> =>

@@ -76,8 +76,7 @@ async function startSidecar(lab: Lab): Promise<void> {
   }
   const logFile = join(lab.client.dir, 'sidecar.log')
   const program = join(import.meta.dirname, 'sidecar.ts')
-  // As part of each engine it gets the priority of the daemons that wait for it.
-  const node = ['nice', '-n', '-10', process.execPath, `--import=${import.meta.resolve('tsx')}`]
+  const node = [process.execPath, `--import=${import.meta.resolve('tsx')}`]
   await lab.client.spawn([...node, program, JSON.stringify(config)], {
     logFile,
     env: { NODE_OPTIONS: '' },
