@@ -58,6 +58,8 @@ const IMAGE_OPTIONS: grpc.ClientOptions = {
 export class Dialer {
   readonly #credentials: grpc.ChannelCredentials
   readonly #clients = new ClientCache()
+  /** Addresses of the managers to which spare connections are kept. */
+  #spares: readonly string[] = []
 
   constructor(credentials: grpc.ChannelCredentials) {
     this.#credentials = credentials
@@ -68,23 +70,19 @@ export class Dialer {
    * because the manager was silent, the next one gets a new connection: a failed host closes none.
    */
   session(address: string): Duplex<ManagerMessage, AgentMessage> {
+    this.#evictUnreachable([address, ...this.#spares])
     const client = this.#dispatcher(address)
     return clientDuplex(client.session() as never, ({ code }) => {
       if (code === 'DeadlineExceeded') this.#clients.evict((_key, kept) => kept === client)
     })
   }
 
-  /**
-   * Connects to these managers for a later session. Gives up other managers that cannot be reached,
-   * which grpc-js would dial every second.
-   */
+  /** Connects to these managers for a later session. */
   keepConnected(addresses: readonly string[]): void {
-    const wanted = new Set<grpc.Client>(addresses.map(address => this.#dispatcher(address)))
-    this.#clients.evict((key, client) => {
-      if (!key.startsWith('dispatcher ')) return false
-      const state = client.getChannel().getConnectivityState(wanted.has(client))
-      return !wanted.has(client) && state !== connectivityState.READY
-    })
+    this.#spares = addresses
+    this.#evictUnreachable(addresses)
+    for (const address of addresses)
+      this.#dispatcher(address).getChannel().getConnectivityState(true)
   }
 
   /** Opens the stream that answers one request of the manager. */
@@ -122,6 +120,17 @@ export class Dialer {
 
   close(): void {
     this.#clients.close()
+  }
+
+  /** grpc-js would dial a manager that is gone every second, for as long as the daemon runs. */
+  #evictUnreachable(except: readonly string[]): void {
+    const kept = new Set(except.map(address => `dispatcher ${address}`))
+    this.#clients.evict(
+      (key, client) =>
+        key.startsWith('dispatcher ') &&
+        !kept.has(key) &&
+        client.getChannel().getConnectivityState(false) !== connectivityState.READY,
+    )
   }
 
   #dispatcher(address: string): Client<InstanceType<V1['Dispatcher']>, V1> {

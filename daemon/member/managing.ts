@@ -38,7 +38,7 @@ import { ReplaceableCredentials } from '../rpc/credentials.ts'
 import { LeaderProxy } from '../rpc/leader-proxy.ts'
 import { certificateIdentifier } from '../rpc/peer.ts'
 import { addService, createRpcServer, type RpcOptions } from '../rpc/server.ts'
-import { stateSaver } from './save-state.ts'
+import { removeStaleBackups, stateSaver } from './save-state.ts'
 import { httpsSigners } from './signers.ts'
 
 /** Time limit for another manager to report its state. */
@@ -126,6 +126,7 @@ export class Managing {
   static async start(options: ManagingOptions): Promise<Managing> {
     const { metrics } = options
     const { clock, config } = options
+    await removeStaleBackups(config.runDir)
     const save = stateSaver(() => manager, config.runDir, clock)
     const own = { observer: metrics.observer, save }
     const manager: Manager = await Manager.open({ ...managerOptions(options), ...own })

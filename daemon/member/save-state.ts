@@ -1,5 +1,5 @@
 import { createWriteStream } from 'node:fs'
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { hostCommands } from '../../agent/tools/commands.ts'
@@ -11,6 +11,7 @@ import { backupOf } from '../local/backup.ts'
 
 /** Name of the file in the repository. */
 const FILE = 'skein.bak'
+const PREFIX = 'backup-'
 
 /**
  * Writes backups of this manager's cluster to restic repositories, and reads them back.
@@ -21,7 +22,7 @@ export function stateSaver(manager: () => Manager, runDir: string, clock: Clock)
     const restic = new Restic(hostCommands, repository, environment)
     await restic.prepare()
     await mkdir(runDir, { recursive: true })
-    const dir = await mkdtemp(join(runDir, 'backup-'))
+    const dir = await mkdtemp(join(runDir, PREFIX))
     try {
       const file = createWriteStream(join(dir, FILE), { mode: 0o600 })
       await pipeline(backupOf(manager(), { stale: false, clock }), file)
@@ -32,5 +33,17 @@ export function stateSaver(manager: () => Manager, runDir: string, clock: Clock)
     } finally {
       await rm(dir, { recursive: true, force: true })
     }
+  }
+}
+
+/** Removes the unencrypted copies that a daemon left behind when it was killed during a backup. */
+export async function removeStaleBackups(runDir: string): Promise<void> {
+  const names = await readdir(runDir).catch(() => [])
+  for (const name of names.filter(name => name.startsWith(PREFIX))) {
+    const dir = join(runDir, name)
+    const files = await readdir(dir).catch(() => undefined)
+    if (files?.every(file => file === FILE) !== true) continue
+    await rm(join(dir, FILE), { force: true })
+    await rmdir(dir)
   }
 }

@@ -7,6 +7,7 @@ import t, { type Test } from 'tap'
 import { SpareConnections } from '../../agent/spare-connections.ts'
 import { Dialer } from '../../daemon/member/dialer.ts'
 import { SimClock, sleep, systemClock } from '../../runtime/clock.ts'
+import { StatusError } from '../../runtime/errors.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { seededRandom } from '../../runtime/random.ts'
 import { advance } from './builders.ts'
@@ -91,5 +92,19 @@ t.test('a session uses the spare connection; a former manager is not dialled on'
   dialer.keepConnected([manager.address])
   const attempts = former.sockets.length
   await sleep(systemClock, 2_500)
+  t.ok(former.sockets.length <= attempts + 1, 'only an attempt that was under way arrives')
+})
+
+t.test('a session with another manager stops the attempts to reach a former one', async t => {
+  const former = await listening(t, socket => socket.destroy())
+  const next = await listening(t, () => undefined)
+  const dialer = new Dialer(grpc.credentials.createInsecure())
+  t.teardown(() => dialer.close())
+  await new Promise(resolve => dialer.session(former.address).onEnd(resolve))
+  await former.reached(2)
+  const session = dialer.session(next.address)
+  t.teardown(() => session.end(new StatusError('Cancelled', 'the test is over')))
+  const attempts = former.sockets.length
+  await sleep(systemClock, 1_500)
   t.ok(former.sockets.length <= attempts + 1, 'only an attempt that was under way arrives')
 })
