@@ -39,6 +39,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   remote: '10.80.43',
   access: '10.80.41',
   schedule: '10.80.44',
+  streams: '10.80.73',
 }
 
 /** The subnet of a file's lab. */
