@@ -7,7 +7,7 @@ import type { World } from './fixtures.ts'
 import type { Scenario } from './scenarios/scenario.ts'
 import type { Tally } from './tally.ts'
 
-const CLIENTS = 12
+const CLIENTS = 24
 /** Drills start in bursts, which costs the daemons much less than the same calls spread evenly. */
 const BURST_MS = 250
 /** One in so many runs of a drill is preceded by a call that disconnects midway. */
