@@ -91,9 +91,9 @@ t.test('heap or buffers that grow in the second half fail', async t => {
   const grown = (end: ReturnType<typeof heap>, changes = 25_000): readonly string[] =>
     failures(memoryChecks('h1', { baseline: heap(20, 0, 0), halfway: heap(30, 0, changes), end }))
   t.strictSame(grown(heap(33, 7, 50_000)), [])
-  t.strictSame(grown(heap(35, 0, 50_000)), ['h1 heap: grew by 5.0 MiB'])
+  t.strictSame(grown(heap(36, 0, 50_000)), ['h1 heap: grew by 6.0 MiB'])
   t.strictSame(grown(heap(30, 9, 50_000)), ['h1 buffers: grew by 9.0 MiB'])
-  t.strictSame(grown(heap(35, 0, 2_000), 1_000), [], 'the history of changes is still filling')
+  t.strictSame(grown(heap(36, 0, 2_000), 1_000), [], 'the history of changes is still filling')
   t.strictSame(grown(heap(37, 0, 2_000), 1_000), ['h1 heap: grew by 7.0 MiB'])
 })
 

@@ -6,8 +6,9 @@ import type { Probed } from './process-objects.ts'
 
 const MIB = 1024 * 1024
 const TOLERANCES = [
-  // Covers the stored events, which vary between 5,000 and 10,000, and V8's data about hot code.
-  { name: 'heap', field: 'heapBytes', toleranceBytes: 4 * MIB },
+  // The stored events vary between 5,000 and 10,000, which is 1.5 MiB. V8's data about hot code
+  // grows by as much whenever the number of calls doubles.
+  { name: 'heap', field: 'heapBytes', toleranceBytes: 5 * MIB },
   // Each entry of the Raft log or the history can keep a whole 8 KiB block of Node's buffer pool.
   { name: 'buffers', field: 'bufferBytes', toleranceBytes: 8 * MIB },
 ] as const
