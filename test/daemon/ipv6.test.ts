@@ -23,6 +23,10 @@ async function started(host = '[::1]'): Promise<{ node: SkeinNode; address: stri
   return { node, address: `[::1]:${port}` }
 }
 
+/** These nodes have no engine, so they are ready only until they report that. */
+const isUp = (node: Node | undefined): boolean =>
+  node?.status?.state === NodeState.NODE_READY || node?.status?.state === NodeState.UNABLE
+
 const idOf = (node: SkeinNode): string => node.membership?.identity.nodeId ?? ''
 const connected = (node: SkeinNode) => (): boolean =>
   node.membership?.working?.agent.status().connected === true
@@ -52,10 +56,7 @@ t.test('every node is listed, with an address that others can use', async t => {
     () => nodes(m1).filter(({ manager }) => manager?.learner === false).length === 3,
     'three voters',
   )
-  await until(
-    () => nodes(m1).filter(({ status }) => status?.state === NodeState.NODE_READY).length === 4,
-    'four nodes that are ready',
-  )
+  await until(() => nodes(m1).filter(isUp).length === 4, 'four nodes that are up')
   for (const node of nodes(m1)) {
     t.equal(nodeAddress(node), '::1')
     t.equal(node.description?.dataPathAddress, '127.0.0.1')
@@ -81,6 +82,6 @@ t.test('another manager takes over from the leader, and the worker finds it', as
   await until(connected(worker), 'the worker’s session')
   const leader = leads(m2)() ? m2 : m3
   const own = () => nodes(leader).find(({ id }) => id === idOf(worker))
-  await until(() => own()?.status?.state === NodeState.NODE_READY, 'the worker to be ready')
+  await until(() => isUp(own()), 'the worker to be up')
   t.equal(worker.membership?.working?.agent.status().managers.includes(address), true)
 })
