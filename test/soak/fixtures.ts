@@ -44,6 +44,9 @@ export async function createWorld(bed: Testbed): Promise<World> {
   const annotations = { name: BASE }
   const data = Buffer.from('RESTIC_PASSWORD=soak\n')
   try {
+    // An engine adds routes and rules for its default bridge at first use, and keeps them.
+    for (const { host } of bed.daemons)
+      await host.docker('run', '--detach', '--name', 'on-bridge', IMAGE, 'sh', '-c', SLEEP)
     await access.createUser({ spec: { annotations, roles: ['admin'] }, password: PASSWORD })
     const { secret: token } = await access.createCredential({
       spec: { annotations: { name: 'soak' }, kind: CredentialKind.TOKEN, roles: ['admin'] },
