@@ -18,7 +18,7 @@ const KERNEL = {
 const SEPARATOR = '-- next --'
 
 /** The Raft log and its snapshot are replaced as the state changes; the audit log rotates. */
-const ROTATING = /^(manager\/raft\/(wal|snap)\/[^/]+\.(wal|snap)|audit\/audit\.1\.jsonl)$/
+const ROTATING = /^(manager\/raft\/(wal|snap)\/[^/]+\.(wal|spare|snap)|audit\/audit\.1\.jsonl)$/
 
 /** The agent creates these directories at first use and keeps them. Their content counts. */
 const PERMANENT = /^(agent\/files|files|volumes)$/
