@@ -33,6 +33,7 @@ export async function startTestbed(lab: Lab, limit: number): Promise<Testbed> {
   await startSidecar(lab)
   for (const host of lab.hosts) mkdirSync(tempDirOf(host))
   const cluster = await Cluster.up(lab, {
+    managers: 1,
     daemonArgs: [
       // The probe stops a daemon for longer than the default timeouts allow on a busy machine.
       '--election-timeout-ms=5000',
@@ -47,6 +48,7 @@ export async function startTestbed(lab: Lab, limit: number): Promise<Testbed> {
       TMPDIR: tempDirOf(host),
     }),
   })
+  await promoteWorkers(cluster)
   await cluster.run(cluster.firstHost(), 'swarm', 'update', '--dispatcher-heartbeat', '5s')
   const nodes = await cluster.rows(cluster.firstHost(), 'node', 'ls', '--no-trunc')
   const [first, second, third] = lab.hosts.map(host =>
@@ -55,6 +57,28 @@ export async function startTestbed(lab: Lab, limit: number): Promise<Testbed> {
   if (!first || !second || !third) throw new Error('the soak needs a lab with three hosts')
   const rootPem = readFileSync(join(first.dataDir, 'identity', 'root.pem'), 'utf8')
   return { cluster, daemons: [first, second, third], rootPem }
+}
+
+/**
+ * Adds managers as the README does. Each gets a new certificate while its session is open, and
+ * that session must last through the run.
+ */
+async function promoteWorkers(cluster: Cluster): Promise<void> {
+  const [first, ...workers] = cluster.lab.hosts
+  if (!first) return
+  await cluster.run(first, 'node', 'promote', ...workers.map(host => host.name))
+  await until(
+    async () => {
+      const nodes = await cluster.rows(first, 'node', 'ls')
+      const served = await Promise.all(workers.map(host => cluster.leader(host)))
+      return (
+        nodes.every(row => /^(Leader|Reachable)$/.test(row['ManagerStatus'] ?? '')) &&
+        served.every(leader => leader !== undefined)
+      )
+    },
+    30_000,
+    () => 'the promoted nodes did not become managers',
+  )
 }
 
 const socketOf = (host: Host, name: SocketName): string => join(host.dir, `soak-${name}.sock`)
