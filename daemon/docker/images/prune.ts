@@ -28,11 +28,11 @@ async function pinsOfRevisions({ control }: Backend): Promise<readonly Pin[]> {
   const revisions: Revision[] = []
   try {
     for (const { id } of (await control.listServices({})).services)
-      revisions.push(...(await control.listRevisions({ id })).revisions)
+      revisions.push(...(await revisionsOf(control.listRevisions({ id }))))
     for (const { stack } of (await control.listStacks({})).stacks) {
       const name = stack?.spec?.annotations?.name ?? ''
       if (stack && stack.id !== '')
-        revisions.push(...(await control.listStackRevisions({ name })).revisions)
+        revisions.push(...(await revisionsOf(control.listStackRevisions({ name }))))
     }
   } catch (error) {
     // A leader of an earlier release keeps no revisions.
@@ -42,6 +42,18 @@ async function pinsOfRevisions({ control }: Backend): Promise<readonly Pin[]> {
     .flatMap(({ spec, stack }) => [spec, ...(stack?.services ?? [])])
     .flatMap(spec => spec?.task?.container ?? [])
     .filter(({ imageId }) => imageId !== '')
+}
+
+/** A service or stack that was removed after it was listed has no revisions. */
+async function revisionsOf(
+  response: Promise<{ readonly revisions: readonly Revision[] }>,
+): Promise<readonly Revision[]> {
+  try {
+    return (await response).revisions
+  } catch (error) {
+    if (hasCode(error, 'NotFound')) return []
+    throw error
+  }
 }
 
 /**
@@ -77,7 +89,10 @@ async function pruneOthers(
       await ask('POST', `/containers/create?name=${holders[i]}`, { Image: Id, Cmd: ['true'] })
     return await pruneAsAsked(backend, call, node, limitMs)
   } finally {
-    for (const holder of holders) await ask('DELETE', `/containers/${holder}`)
+    // Not the client's signal: the containers must be removed even when it has disconnected.
+    const cleanup = { method: 'DELETE', version, signal: new AbortController().signal, limitMs }
+    for (const holder of holders)
+      await askNode(backend, node, { ...cleanup, path: `/containers/${holder}` })
   }
 }
 

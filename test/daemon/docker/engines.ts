@@ -1,5 +1,5 @@
 // The API with engines that are functions of the request; the test replaces the agents.
-import { Duplex, Readable } from 'node:stream'
+import { addAbortSignal, Duplex, Readable } from 'node:stream'
 import type { Test } from 'tap'
 import type { EngineCalls } from '../../../daemon/engine/calls.ts'
 import type { EngineRequest } from '../../../daemon/engine/http.ts'
@@ -30,7 +30,8 @@ export async function rig(
 ) {
   const asked: string[] = []
   const calls: EngineCalls = {
-    async call(nodeId, request: EngineRequest, _signal, body) {
+    async call(nodeId, request: EngineRequest, signal, body) {
+      signal.throwIfAborted()
       const engine = engines[nodeId]
       if (!engine) throw new StatusError('Unavailable', `node ${nodeId} is not connected`)
       const line = `${request.method} ${request.path.replace(/^\/v[\d.]+/, '')}`
@@ -46,7 +47,7 @@ export async function rig(
         json: { message: `No such thing: ${line}` },
       }
       if (echo) {
-        const stream = upperCase()
+        const stream = addAbortSignal(signal, upperCase())
         return { status: 101, headers: {}, output: stream, input: stream }
       }
       const headers = { 'content-type': 'application/json' }
