@@ -64,9 +64,8 @@ t.test('the first release is upgraded to this version through the second', async
   await t.rejects(first.run(check), /h1 has 0\.1\.0/, 'a minor version cannot be skipped')
   for (const host of [first, second]) {
     await host.outside(`cd ${host.files}/usr/lib/node_modules/skein
-        rm -r dist && tar -xf ${SECOND}`)
+      rm -r dist && tar -xf ${SECOND}`)
     await host.run('systemctl restart skein')
-    await host.untilUp()
   }
   await until(
     async () => /h1 \(leader\): 0\.2\.0.*\n.*h2 \(worker\): 0\.2\.0/.test(await first.run(check)),
