@@ -57,7 +57,7 @@ function grpcDuplex<In, Out>(
 
   const settle = (error: StatusError | undefined): void => {
     closing = true
-    // A call does not finish while it has unread messages, and nobody resumes an ended stream: they
+    // A call does not finish while it has unread messages, and an ended stream is not resumed: they
     // are read and discarded.
     if (isPaused) call.resume()
     ending.emit(error)

@@ -88,7 +88,7 @@ export function limitReached(name: ResourceName, limit: number): StatusError {
 }
 
 /**
- * Reports a resource whose use is stored state, which nobody acquires or releases. `read` is called
+ * Reports a resource whose use is stored state, which is not acquired or released. `read` is called
  * at each scrape. Returns a function that stops the reporting.
  */
 export function observeResource(

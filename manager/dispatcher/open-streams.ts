@@ -1,5 +1,5 @@
 // A stream travels on the connection of its node's session. When that connection is lost without a
-// reset (a partition, a new address), nothing arrives on the stream any more, not even its end.
+// reset (a partition, a new address), nothing more arrives on the stream, not even its end.
 import type { Node, StreamFrame, StreamRequest } from '../../proto/index.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'

@@ -91,7 +91,7 @@ export class Explanations {
     skein_scheduler_oldest_pending_seconds: () => this.#oldestSeconds(),
   }
 
-  /** A reason that no task has any more is reported as 0. */
+  /** A reason that applies to no task is reported as 0. */
   #countByReason(): GaugeReading {
     const counts = new Map<string, number>([...this.#reasons].map(reason => [reason, 0]))
     for (const lot of this.#waiting.lots())
