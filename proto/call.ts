@@ -1,6 +1,7 @@
 import * as grpc from '@grpc/grpc-js'
 import { systemClock } from '../runtime/clock.ts'
 import { REASONS, StatusError, codeFromGrpc } from '../runtime/errors.ts'
+import { cancelCall } from './cancel.ts'
 import type { UnaryCall } from './grpc.ts'
 
 /**
@@ -27,7 +28,7 @@ export function unary<Req, Res>(
         else resolve(response as Res)
       },
     )
-    const cancel = (): void => call.cancel()
+    const cancel = (): void => cancelCall(call)
     if (options.signal?.aborted) cancel()
     else options.signal?.addEventListener('abort', cancel, { once: true })
   })

@@ -4,6 +4,7 @@ import type { Duplex } from '../runtime/duplex.ts'
 import { grpcCode, type StatusError } from '../runtime/errors.ts'
 import { EndSignal, Inbox } from '../runtime/listeners.ts'
 import { fromServiceError } from './call.ts'
+import { cancelCall } from './cancel.ts'
 
 /**
  * Wraps a server's bidirectional gRPC call as a Duplex. `trailer` is sent with an error, for
@@ -38,7 +39,7 @@ export function clientDuplex<In, Out>(
       call.end()
       return
     }
-    call.cancel()
+    cancelCall(call)
     onCancel(error)
   })
 }

@@ -2,6 +2,7 @@
 // whether it can be repeated.
 import * as grpc from '@grpc/grpc-js'
 import { fromServiceError } from '../../proto/call.ts'
+import { cancelCall } from '../../proto/cancel.ts'
 import type { Method } from '../../proto/grpc.ts'
 import type { Caller, Outlet } from '../../proto/service.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -29,7 +30,7 @@ export function relay(
   let ended = false
   outlet.onEnd(() => {
     ended = true
-    call.cancel()
+    cancelCall(call)
   })
   const resume = (): void => {
     if (ended) return
@@ -75,6 +76,6 @@ export function send(
         else resolve(response)
       },
     )
-    const done = orCancel(() => call.cancel())
+    const done = orCancel(() => cancelCall(call))
   })
 }

@@ -12,6 +12,7 @@ import {
   type IResponseOp,
   type IWatchResponse,
 } from 'etcd3'
+import { cancelCall } from '../../../proto/cancel.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { type EtcdPlace, fromEtcdError, needsLogin } from './errors.ts'
@@ -194,7 +195,7 @@ export class EtcdClient {
       listener.ended(fromEtcdError(error, this.#place))
     }
     this.#etcd.watchClient.watch().then(stream => {
-      close = () => stream.cancel()
+      close = () => cancelCall(stream)
       if (!open) return close()
       stream.on('error', end)
       stream.on('end', () => end(new Error('the watch ended')))

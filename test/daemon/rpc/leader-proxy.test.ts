@@ -4,6 +4,7 @@
 // call.
 import t from 'tap'
 import { Registry } from 'prom-client'
+import { OutletQueue } from '../../../daemon/docker/swarm/outlet-queue.ts'
 import { resourcesInUse } from '../../support/resources.ts'
 import { trustOf, type Identity } from '../../../agent/identity/identity.ts'
 import { LeaderProxy, type Leadership } from '../../../daemon/rpc/leader-proxy.ts'
@@ -16,6 +17,7 @@ import type { Caller, HandlersOf } from '../../../proto/service.ts'
 import { clientCredentials } from '../../../proto/tls.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { silentLog } from '../../../runtime/log.ts'
+import { until } from '../../support/cluster.ts'
 import { clock, serve, testCluster } from './fixture.ts'
 
 const cluster = await testCluster()
@@ -290,3 +292,45 @@ t.test('a stream from the leader is read through a follower, to its end or its e
 t.test('none of these calls is still counted as forwarded', async t => {
   t.same(await resourcesInUse(registry), {})
 })
+
+t.test(
+  'a reader that leaves while the follower connects leaves no stream on the leader',
+  async t => {
+    const identity = await cluster.node('manager')
+    const open = new Set<string>()
+    const logs: HandlersOf<'Logs'> = {
+      subscribe({ targets: [name = ''] }, outlet) {
+        open.add(name)
+        outlet.onEnd(() => open.delete(name))
+      },
+    }
+    const leader = await serve(identity, server =>
+      addService(server, 'Logs', logs, cluster.rpcOptions()),
+    )
+    t.teardown(() => leader.stop())
+    const leadership = new HandMoved()
+    leadership.move(false, leader.address)
+    const credentials = clientCredentials(() => trustOf(identity))
+    const proxy = new LeaderProxy({
+      registry: new Registry(),
+      leadership,
+      credentials,
+      clock,
+      log: silentLog,
+    })
+    t.teardown(() => proxy.close())
+    const caller: Caller = { nodeId: identity.nodeId, role: 'local', address: 'local' }
+    const subscribe = (name: string): OutletQueue<never> => {
+      const outlet = new OutletQueue<never>()
+      proxy.wrap('Logs', logs).subscribe(make(v1.LogsRequest, { targets: [name] }), outlet, caller)
+      return outlet
+    }
+    const stillOpen = (): string => `open on the leader: ${[...open].join(', ')}`
+    subscribe('first')
+    await until(async () => open.has('first'), 2_000, stillOpen)
+    subscribe('abandoned').end()
+    subscribe('last')
+    await until(async () => open.has('last') && open.size === 2, 1_000, stillOpen)
+    t.same([...open], ['first', 'last'])
+  },
+)
