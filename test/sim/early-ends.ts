@@ -31,7 +31,8 @@ export function endEarly(world: World, host: Host, taskId: string, begun: Set<st
   const lateMs = world.below(LATE_MS)
   world.timeline.after(1 + world.below(RUN_MS), () => {
     host.engine.exit(taskId, 1, lateMs)
-    if (!hangs) return
+    // After heal(), nothing would end the hang.
+    if (!hangs || world.calm) return
     host.engine.setHanging(true)
     // heal() has already done so once the storm is over.
     world.timeline.after(lateMs, () => {

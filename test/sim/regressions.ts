@@ -22,4 +22,10 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'a new leader reused a virtual address that was released before its first allocation',
     test: 'test/manager/allocator/addresses.test.ts',
   },
+  {
+    seed: 809386577,
+    stormMs: 20_000,
+    found: 'simulation: an engine began to hang after the storm and never recovered',
+    test: 'test/sim/cluster.test.ts',
+  },
 ]
