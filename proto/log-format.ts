@@ -9,7 +9,7 @@
  * The newest form that this release reads. A node reports it when it joins and in its description;
  * releases before the first form report 0.
  */
-export const LOG_FORMAT = 4
+export const LOG_FORMAT = 5
 
 /** The form since which the log has tasks without the parts that they share. */
 export const SHORT_TASKS_FORMAT = 1
@@ -43,3 +43,6 @@ export const STACK_REVISIONS_FORMAT = 3
 
 /** The form since which an update of a task has only what changes (manager/state/store/task-change.ts). */
 export const TASK_CHANGES_FORMAT = 4
+
+/** The format since which the log records the nodes that have host paths. */
+export const HOST_PATHS_FORMAT = 5

@@ -154,6 +154,7 @@ export function taskOf(
       files: spec?.files ?? [],
       start: before !== undefined && startsAgain(before),
       restartPolicy: spec?.restartPolicy ?? '',
+      clientNodeId: spec?.clientNodeId ?? '',
     },
   }
 }

@@ -70,6 +70,26 @@ export function recordVolumes(tx: Tx, task: Task, deps: RecordDeps): void {
   }
 }
 
+/**
+ * Gives a volume without data its home before the first task mounts it. All its users share this
+ * copy. A volume that has a home keeps it.
+ * @returns the id of the node with the volume's data
+ */
+export function homeVolume(
+  tx: Tx,
+  spec: VolumeSpec,
+  nodeId: string,
+  { id, nowMs }: { readonly id: string; readonly nowMs: number },
+): string {
+  const [volume] = tx.byName('volume', spec.annotations?.name ?? '')
+  const known = volume?.copies.find(copy => !copy.unclaimed) ?? volume?.copies[0]
+  if (known) return known.nodeId
+  const home = { copies: [{ nodeId, owner: '', usedAtMs: nowMs, unclaimed: false }] }
+  if (volume) tx.update('volume', { ...volume, ...home, firstUsedAtMs: nowMs })
+  else tx.create('volume', { ...make(v1.Volume, { id, spec }), ...home, firstUsedAtMs: nowMs })
+  return nodeId
+}
+
 function newVolume(
   { name, driver, options, labels }: MountedVolume,
   id: string,

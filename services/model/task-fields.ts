@@ -29,6 +29,7 @@ export const TASK_FIELDS = {
   joinedTaskId: 27,
   monitorMs: 28,
   refreshedAtMs: 29,
+  newPaths: 30,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
 
 export const STATUS_FIELDS = {
@@ -109,6 +110,7 @@ export function copyOfTask(task: Task, without = 0): Mutable<Task> {
     joinedTaskId: has(TASK_FIELDS.joinedTaskId) ? '' : task.joinedTaskId,
     monitorMs: has(TASK_FIELDS.monitorMs) ? 0 : task.monitorMs,
     refreshedAtMs: has(TASK_FIELDS.refreshedAtMs) ? 0 : task.refreshedAtMs,
+    newPaths: has(TASK_FIELDS.newPaths) ? [] : task.newPaths,
   }
 }
 

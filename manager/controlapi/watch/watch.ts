@@ -9,6 +9,9 @@ import { redact } from '../redact.ts'
 /** Number of messages that may wait for a client. */
 const MAX_BACKLOG = 1_000
 
+/** The records of host paths are internal to the managers. */
+const WATCHED: readonly string[] = KINDS.filter(kind => kind !== 'path')
+
 interface WatchFilter {
   readonly kinds: ReadonlySet<string>
   /** Empty for all objects, else only this service and its tasks. */
@@ -72,15 +75,15 @@ function refusalOf(batch: ChangeBatch, backlog: number): StatusError | undefined
 }
 
 function filterOf(deps: ControlDeps, kinds: readonly string[], service: string): WatchFilter {
-  const unknown = kinds.find(kind => !(KINDS as readonly string[]).includes(kind))
+  const unknown = kinds.find(kind => !WATCHED.includes(kind))
   if (unknown !== undefined) {
     throw new StatusError(
       'InvalidArgument',
-      `watch: there is no kind "${unknown}"; there are ${KINDS.join(', ')}`,
+      `watch: there is no kind "${unknown}"; there are ${WATCHED.join(', ')}`,
     )
   }
   const serviceId = service && deps.store.view(tx => tx.resolve('service', service)).id
-  return { kinds: new Set(kinds.length > 0 ? kinds : KINDS), serviceId }
+  return { kinds: new Set(kinds.length > 0 ? kinds : WATCHED), serviceId }
 }
 
 function matches(change: Change, filter: WatchFilter): boolean {

@@ -79,6 +79,9 @@ export function tellChange(change: Change, facts: Facts, to: Told): void {
     case 'revision':
       // The service's own event says it.
       return undefined
+    case 'path':
+      // Plans and the explanations of waiting tasks show where paths are.
+      return undefined
     case 'volume':
       tellObject(change, to)
       return tellVolumeMove(change.before, change.after, facts, to)

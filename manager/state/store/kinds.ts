@@ -22,6 +22,7 @@ const HAS_UNIQUE_NAMES: Readonly<Record<Kind, boolean>> = {
   role: true,
   credential: false,
   revision: false,
+  path: false,
 }
 
 export const KINDS = Object.keys(HAS_UNIQUE_NAMES) as readonly Kind[]

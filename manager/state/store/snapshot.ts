@@ -45,6 +45,7 @@ const FIELDS = {
   role: 'roles',
   credential: 'credentials',
   revision: 'revisions',
+  path: 'paths',
 } as const satisfies Record<Kind, keyof StoreSnapshot>
 
 const CODECS = {
@@ -62,6 +63,7 @@ const CODECS = {
   role: codec(v1.Role),
   credential: codec(v1.Credential),
   revision: codec(v1.Revision),
+  path: codec(v1.HostPath),
 } as const satisfies Record<Kind, unknown>
 
 /** Field numbers of StoreSnapshot; the kinds follow in the order of KINDS. */

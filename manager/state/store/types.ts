@@ -3,6 +3,7 @@ import type {
   Config,
   Credential,
   Event,
+  HostPath,
   Network,
   Node,
   Revision,
@@ -33,6 +34,7 @@ export interface Tables {
   readonly role: Role
   readonly credential: Credential
   readonly revision: Revision
+  readonly path: HostPath
 }
 export type Kind = keyof Tables
 export type StoreObject = Tables[Kind]

@@ -1,4 +1,5 @@
 import { decodeText } from '../../format/text-file.ts'
+import { normalPath } from '../../model/host-path.ts'
 import type { Reader } from './reader.ts'
 import type { ComposeOptions } from '../stack.ts'
 
@@ -6,16 +7,16 @@ import type { ComposeOptions } from '../stack.ts'
  * Resolves a path from the file: `./x` and `x` are relative to the file's directory, `~` is $HOME.
  */
 export function resolvePath(path: string, options: ComposeOptions, reader: Reader): string {
-  if (path.startsWith('/')) return normal(path)
+  if (path.startsWith('/')) return normalPath(path)
   if (path === '~' || path.startsWith('~/')) {
     const home = options.env['HOME']
     if (home === undefined) return reader.fail(`"${path}" needs HOME, which is not set`)
-    return normal(`${home}/${path.slice(1)}`)
+    return normalPath(`${home}/${path.slice(1)}`)
   }
   const directory = directoryFor(options, reader)
   if (directory === undefined)
     return reader.fail(`"${path}" is relative, and the file's directory is not known`)
-  return normal(`${directory}/${path}`)
+  return normalPath(`${directory}/${path}`)
 }
 
 /** The base directory for relative paths in a value. */
@@ -61,18 +62,9 @@ export function readNamedText(path: string, options: ComposeOptions, reader: Rea
 
 /** A path in a container as Compose writes it: without a slash at the end. */
 export function containerPath(path: string): string {
-  return path.startsWith('/') ? normal(path) : path
+  return path.startsWith('/') ? normalPath(path) : path
 }
 
 function directoryOf(fileName: string): string | undefined {
   return fileName.startsWith('/') ? fileName.slice(0, fileName.lastIndexOf('/')) : undefined
-}
-
-function normal(path: string): string {
-  const parts: string[] = []
-  for (const part of path.split('/')) {
-    if (part === '..') parts.pop()
-    else if (part !== '' && part !== '.') parts.push(part)
-  }
-  return `/${parts.join('/')}`
 }

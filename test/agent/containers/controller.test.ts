@@ -367,7 +367,8 @@ t.test(
 t.test('a create body that is not JSON is refused', async t => {
   const task = aTask({})
   const around = { clusterId: 'c1', networking: NETWORKING, files: [], apiVersion: '1.41' }
-  const bad = { ...task, engine: { config: Buffer.from('{'), files: [], start: false } }
+  const engine = { config: Buffer.from('{'), files: [], start: false, clientNodeId: '' }
+  const bad = { ...task, engine }
   t.throws(() => runBody(bad, around), { code: 'InvalidArgument' })
 })
 

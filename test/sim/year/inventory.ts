@@ -25,6 +25,7 @@ const CODECS: Readonly<Record<Kind, unknown>> = {
   role: codec(v1.Role),
   credential: codec(v1.Credential),
   revision: codec(v1.Revision),
+  path: codec(v1.HostPath),
 }
 const EVENTS = codec(v1.Event)
 
