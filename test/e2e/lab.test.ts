@@ -2,7 +2,15 @@
 // nothing left after its removal.
 // Method: one lab of three hosts; needs root and takes about 15 s.
 import { execFileSync, spawn } from 'node:child_process'
-import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
@@ -82,6 +90,21 @@ t.test('a container is reachable from all hosts and survives its engine', async 
   t.match(await h1.docker('ps', '--format', '{{.Names}} {{.Status}}'), /web Up/)
 })
 
+t.test('each host has private directories, which its engine and its commands share', async t => {
+  for (const dir of ['/home', '/mnt', '/opt', '/srv']) {
+    const file = `${dir}/${NAME}/owner`
+    for (const host of [h1, h2, lab.client]) host.disk.write(file, host.name)
+    const seen = [...lab.hosts, lab.client].map(host => output(host, 'cat', file))
+    t.strictSame(await Promise.all(seen), ['h1', 'h2', '', 'hx'], dir)
+    t.equal(existsSync(dirname(file)), false, 'not on this machine')
+  }
+  const mount = ['-v', `/opt/${NAME}:/data`]
+  await h2.docker('run', '--rm', ...mount, 'skein/tools:1', 'cp', '/data/owner', '/data/copy')
+  t.equal(h2.disk.read(`/opt/${NAME}/copy`), 'h2')
+  t.strictSame(h1.disk.list(`/opt/${NAME}`), ['owner'])
+  t.throws(() => h1.disk.write('/opt/../etc/motd', ''), /is shared by all hosts/)
+})
+
 t.test('a partition affects only the named hosts, and can be ended', async t => {
   await lab.partition('h1', 'h2')
   t.strictSame([await reaches(h1, h2), await reaches(h2, h1)], [false, false])
@@ -105,6 +128,7 @@ t.test('a power failure ends everything, including paused containers, except the
   await h2.start()
   t.equal(await reaches(h1, h2), true)
   t.equal((await h2.exec(['test', '-e', '/run/marker'])).code, 1, '/run is fresh')
+  t.equal(await output(h2, 'cat', `/opt/${NAME}/copy`), 'h2', 'private directories are kept')
   const running = (): Promise<string> => h2.docker('ps', '--format', '{{.Names}}')
   t.ok(await waitFor(async () => (await running()) === 'keep', 60_000, 200))
 })
@@ -162,6 +186,31 @@ t.test('down spares a namespace that has the inode number of a dead host', async
   writeFileSync(file, JSON.stringify({ ...holder, netns: netnsOf(pid) }))
   await stale.down()
   t.ok(identify(pid), 'the unrelated process is still running')
+})
+
+t.test('programs and a lab root below a private directory stay visible', async t => {
+  const dir = mkdtempSync('/opt/labcheck-')
+  const saved = { ...process.env }
+  let other: Lab | undefined
+  t.teardown(async () => {
+    await other?.down()
+    delete process.env['SKEIN_LAB_ROOT']
+    Object.assign(process.env, saved)
+    rmSync(dir, { recursive: true })
+  })
+  mkdirSync(join(dir, 'tool/bin'), { recursive: true })
+  writeFileSync(join(dir, 'tool/bin/greet'), `#!/bin/sh\ncat ${dir}/tool/text`, { mode: 0o755 })
+  writeFileSync(join(dir, 'tool/text'), 'hello')
+  writeFileSync(join(dir, 'unrelated'), '')
+  process.env['PATH'] = `${dir}/tool/bin:${saved['PATH']}`
+  process.env['SKEIN_LAB_ROOT'] = join(dir, 'labs')
+  other = await Lab.up({ hosts: 1, name: NAME, engines: false })
+  const host = other.host('h1')
+  t.equal(await output(host, 'greet'), 'hello')
+  t.equal(await output(host, 'ls', dir), 'labs\ntool')
+  t.equal(await output(host, 'cat', join(host.dir, 'etc/hostname')), 'h1')
+  await other.down()
+  t.ok(existsSync(join(dir, 'tool/text')), 'removing the lab leaves them alone')
 })
 
 t.test('a failed start removes everything except the logs, and names them', async t => {

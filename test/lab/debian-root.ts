@@ -1,5 +1,5 @@
-// A freshly installed Debian 12 as a directory, for tests that install packages. It is made once
-// and not changed later: hosts mount it below a layer of their own.
+// A freshly installed Debian 12 as a directory, for tests that install packages and for images of
+// applications. It is made once and not changed later.
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,7 +16,12 @@ const SETTINGS = [
   '--aptopt=APT::Get::Assume-Yes "true"',
   '--aptopt=APT::Install-Recommends "false"',
   '--dpkgopt=force-unsafe-io',
-  '--include=openssh-client',
+]
+/** Files that no program of an image reads. The directories stay, because packages link into them. */
+const WITHOUT_DOCUMENTATION = [
+  '--dpkgopt=path-exclude=/usr/share/locale/*',
+  '--dpkgopt=path-exclude=/usr/share/doc/*',
+  '--dpkgopt=path-exclude=/usr/share/man/*/*',
 ]
 /**
  * Runs mmdebstrap ($@) on a tmpfs ($0), because dpkg syncs every file, and copies the result to the
@@ -30,11 +35,37 @@ const BUILD = 'mount -t tmpfs tmpfs "$0/tmpfs"; "$@"; cp -a "$0/tmpfs/root" "$0/
  * @returns the directory
  * @throws {LabError} with the output of the command that failed
  */
-export async function debianRoot(
+export function debianRoot(
   packages: readonly string[],
   log: (line: string) => void,
 ): Promise<string> {
-  const settings = JSON.stringify([SUITE, SETTINGS, packages])
+  const download = `chroot "$1" apt-get -o APT::Install-Recommends=true satisfy --download-only '${packages.join(', ')}'`
+  const settings = [...SETTINGS, '--include=openssh-client']
+  const hooks = [`--customize-hook=${download}`, '--skip=cleanup/apt']
+  return cachedRoot([settings, packages], [...settings, ...hooks], log)
+}
+
+/**
+ * A root in which `packages` are installed.
+ *
+ * @returns the directory
+ * @throws {LabError} with the output of the command that failed
+ */
+export function debianRootWith(
+  packages: readonly string[],
+  log: (line: string) => void,
+): Promise<string> {
+  const options = [...SETTINGS, ...WITHOUT_DOCUMENTATION, `--include=${packages.join(',')}`]
+  return cachedRoot([options], options, log)
+}
+
+/** @param inputs everything that distinguishes this root from others */
+async function cachedRoot(
+  inputs: readonly unknown[],
+  options: readonly string[],
+  log: (line: string) => void,
+): Promise<string> {
+  const settings = JSON.stringify([SUITE, ...inputs])
   const key = createHash('sha256').update(settings).digest('hex').slice(0, 12)
   const root = join(labRoot(), 'debian', `${SUITE}-${key}`)
   if (existsSync(root)) return root
@@ -42,20 +73,18 @@ export async function debianRoot(
   await withInstallLock(async () => {
     if (existsSync(root)) return
     log(`installing Debian ${SUITE} to ${root}`)
-    await build(root, packages)
+    await build(root, options)
   })
   return root
 }
 
-async function build(root: string, packages: readonly string[]): Promise<void> {
+async function build(root: string, options: readonly string[]): Promise<void> {
   const draft = `${root}.draft`
   rmSync(draft, { recursive: true, force: true })
   mkdirSync(join(draft, 'tmpfs'), { recursive: true })
   try {
-    const download = `chroot "$1" apt-get -o APT::Install-Recommends=true satisfy --download-only '${packages.join(', ')}'`
-    const hooks = [`--customize-hook=${download}`, '--skip=cleanup/apt']
     const target = [SUITE, join(draft, 'tmpfs/root'), await debianArchive()]
-    const command = ['mmdebstrap', '--variant=minbase', ...SETTINGS, ...hooks, ...target]
+    const command = ['mmdebstrap', '--variant=minbase', ...options, ...target]
     await runOk(['unshare', '--mount', 'sh', '-ec', BUILD, draft, ...command], {
       timeoutMs: BUILD_TIMEOUT_MS,
       title: `mmdebstrap ${SUITE}`,

@@ -7,6 +7,7 @@ import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { hostCgroupFile } from './cgroups.ts'
+import { HostDisk } from './disk.ts'
 import { LabError } from './errors.ts'
 import type { HostLayout } from './layout.ts'
 import { type ProcessId, identify, isRunning, netnsOf } from './processes.ts'
@@ -43,11 +44,14 @@ const PLUGIN_DIR = '/usr/libexec/docker/cli-plugins'
 /**
  * Runs in the new namespaces. The new sysfs shows the host's own devices in /sys/class/net; it
  * hides the cgroup trees, so they are mounted again for the engine. Each host has its own
- * /etc/docker, because engines with the same key.json report the same id.
+ * /etc/docker, because engines with the same key.json report the same id. Further arguments are
+ * pairs of a directory and its mount point.
  */
 const BOOT = `set -e
 dir=$1 name=$2 plugins=$3
+shift 3
 mount --make-rprivate /
+while [ $# -gt 0 ]; do mount --rbind "$1" "$2"; shift 2; done
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir /run/lock /run/cgroup
 mount --rbind /sys/fs/cgroup /run/cgroup
@@ -75,7 +79,8 @@ exec sleep infinity >/dev/null 2>&1`
  */
 export async function powerOn(host: HostLayout): Promise<Holder> {
   const plugins = host.client?.plugins ?? ''
-  const inside = ['sh', '-c', BOOT, 'boot', host.dir, host.name, plugins]
+  const mounts = new HostDisk(host.dir).prepare().flat()
+  const inside = ['sh', '-c', BOOT, 'boot', host.dir, host.name, plugins, ...mounts]
   const argv = [JOIN, hostCgroupFile(host.cgroup), 'unshare', '-m', '-u', '-n', '--', ...inside]
   const child = spawn('sh', ['-c', ...argv], { ...detached(), env: hostEnv() })
   // Both streams end when the script fails or becomes `sleep`.

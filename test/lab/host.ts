@@ -1,6 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { removeCgroup } from './cgroups.ts'
+import { HostDisk } from './disk.ts'
 import * as engine from './engine.ts'
 import { engineTitle } from './engine-build.ts'
 import { LabError } from './errors.ts'
@@ -37,6 +38,8 @@ export class Host {
   readonly name: string
   readonly address: string
   readonly dir: string
+  /** Files in the host's own /home, /mnt, /opt and /srv. */
+  readonly disk: HostDisk
   readonly dockerSocket: string
   /** The host's engine, such as `28.5.2`; '' without one. */
   readonly engineTitle: string
@@ -47,6 +50,7 @@ export class Host {
     this.name = layout.name
     this.address = layout.address
     this.dir = layout.dir
+    this.disk = new HostDisk(layout.dir)
     this.dockerSocket = engine.dockerSocket(layout)
     this.engineTitle = layout.engine ? engineTitle(layout.engine) : ''
     this.#layout = layout

@@ -1,7 +1,8 @@
 // The lab: N hosts as network namespaces on one bridge, each with its own real Docker Engine, and
-// an outside client. Each host has its own network, host name, /run, /sys, /etc/hosts and
-// /etc/docker. The rest of the disk is this machine's, so processes must store data of one host in
-// `host.dir`. Needs root. `npm run lab -- help` shows the command line.
+// an outside client. Each host has its own network, host name, /run, /sys, /etc/hosts,
+// /etc/docker, /home, /mnt, /opt and /srv. The rest of the disk is this machine's, so other data of
+// one host belongs in `host.dir`. Needs root.
+// `npm run lab -- help` shows the command line.
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
