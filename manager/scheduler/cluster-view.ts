@@ -6,6 +6,7 @@ import { holderOf } from '../allocator/addresses.ts'
 import type { Change, ReadTx } from '../state/store/types.ts'
 import { ExclusiveVolumes } from '../volumes/exclusive.ts'
 import { VolumeIndex } from '../volumes/volume-index.ts'
+import { DataLinks } from './data-groups/links.ts'
 import { NodeInfo, Occupant, type Placement } from './node-info.ts'
 import { NodeLog } from './node-log.ts'
 import { ServiceLists } from './service-lists.ts'
@@ -21,6 +22,7 @@ export class ClusterView {
   readonly networks = new Map<string, Network>()
   readonly volumes = new VolumeIndex()
   readonly exclusiveVolumes = new ExclusiveVolumes()
+  readonly links = new DataLinks()
   readonly #log = new NodeLog(this.nodes)
   readonly rankings = new Rankings(this.nodes, this.#log)
   readonly #services = new ServiceLists()
@@ -50,6 +52,7 @@ export class ClusterView {
     this.networks.clear()
     this.volumes.clear()
     this.exclusiveVolumes.clear()
+    this.links.clear()
     this.#addresses.clear()
     this.#tasks.clear()
     for (const node of tx.list('node'))
@@ -79,6 +82,7 @@ export class ClusterView {
 
   #putService(id: string, before: Service | undefined, after: Service | undefined): void {
     this.volumes.putService(id, after)
+    this.links.putService(before, after)
     const name = (after ?? before)?.spec?.annotations?.name ?? ''
     if (after) this.#serviceIds.set(name, id)
     else if (this.#serviceIds.get(name) === id) this.#serviceIds.delete(name)

@@ -80,7 +80,8 @@ function passes(filters: readonly Filter[], info: NodeInfo, options: PlaceOption
   return true
 }
 
-function assign(task: Task, info: NodeInfo, view: ClusterView): Placement {
+/** Adds the decision to the view. */
+export function assign(task: Task, info: NodeInfo, view: ClusterView): Placement {
   const wanted = demandOf(task.spec).generic
   const generic = wanted.length > 0 ? claimGeneric(wanted, info.freeGeneric) : undefined
   const placement: Placement = { task, nodeId: info.node.id, generic }
