@@ -1,13 +1,14 @@
-// Goal: Docker Compose and Skein read files in the same way: environment, command, ports, mounts,
-// labels, health checks.
-// Method: both read files in the style of published projects.
+// Goal: Docker Compose and Skein read every key of a project in the same way.
+// Method: both read files in the style of published projects, a file with every key, and generated
+// projects.
 import { join } from 'node:path'
 import t from 'tap'
+import { composeProgram } from '../compose/compose-config.ts'
 import { differences } from '../compose/differences.ts'
-import { clientBuild } from '../lab/engine-build.ts'
 
-const client = await clientBuild(line => t.comment(line))
-const program = join(client.plugins, 'docker-compose')
+const program = await composeProgram(line => t.comment(line))
+const env = { HOME: '/home/user' }
+const SAME = { verdict: 'same', lines: [] }
 
 const FILES: Readonly<Record<string, string>> = {
   'variables.yml': `
@@ -67,5 +68,10 @@ services:
 t.test('both read the files alike', async t => {
   const dir = t.testdir(FILES)
   for (const name of Object.keys(FILES).filter(each => each.endsWith('.yml')))
-    t.same(await differences(program, [join(dir, name)]), { verdict: 'same', lines: [] }, name)
+    t.same(await differences(program, { files: [join(dir, name)], env }), SAME, name)
+})
+
+t.test('both read the file with every key alike', async t => {
+  const files = [join(import.meta.dirname, '../compose/every-key/compose.yaml')]
+  t.same(await differences(program, { files, env }), SAME)
 })

@@ -1,0 +1,106 @@
+// Runs `docker compose config` and provides typed access to its output.
+import { type ExecException, execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { parse } from 'yaml'
+import { clientBuild } from '../lab/engine-build.ts'
+import { isSettings, type Settings } from './model.ts'
+import type { Project } from './project.ts'
+
+const run = promisify(execFile)
+const OUTPUT_MAX = 64 * 1024 * 1024
+const TIMEOUT_MS = 20_000
+
+/** Compose ran and rejected the project. */
+export class InvalidProject extends Error {}
+
+export interface ComposeConfig {
+  readonly document: Settings
+  /** Values of the variables that secrets and configs name in `environment:`. */
+  readonly variables: Settings
+}
+
+/** Path of the labs' Compose, which is downloaded when it is missing. */
+export async function composeProgram(log: (line: string) => void): Promise<string> {
+  return join((await clientBuild(log)).plugins, 'docker-compose')
+}
+
+/** @throws InvalidProject with the message of Compose */
+export async function composeConfig(program: string, project: Project): Promise<ComposeConfig> {
+  const document = await config(program, project, '')
+  const names = ['secrets', 'configs']
+    .flatMap(section => Object.values(object(document[section])))
+    .map(payload => text(object(payload)['environment']))
+    .filter(name => /^[a-z_]\w*$/i.test(name))
+  if (names.length === 0) return { document, variables: {} }
+  // The output omits these values, so a further file lets Compose interpolate them.
+  const probe = { 'x-variables': Object.fromEntries(names.map(name => [name, `\${${name}}`])) }
+  const probed = await config(program, project, JSON.stringify(probe))
+  return { document, variables: object(probed['x-variables']) }
+}
+
+/** Reads the YAML output, because Compose fails to write `build.ssh` as JSON. */
+async function config(program: string, { files, env }: Project, extra: string): Promise<Settings> {
+  const flags = [...files, ...(extra === '' ? [] : ['-'])].flatMap(file => ['-f', file])
+  const running = run(program, [...flags, 'config'], {
+    env,
+    maxBuffer: OUTPUT_MAX,
+    timeout: TIMEOUT_MS,
+    // Compose handles SIGTERM, and continues when it is in an endless loop.
+    killSignal: 'SIGKILL',
+  })
+  // Compose may exit before it reads its input; the exit code reports why.
+  running.child.stdin?.on('error', () => undefined).end(extra)
+  try {
+    return object(unescaped(parse((await running).stdout, { logLevel: 'error' })))
+  } catch (error) {
+    const { code, killed, stderr = '' } = error as ExecException & { stderr?: string }
+    if (killed === true) throw new InvalidProject(`no result after ${TIMEOUT_MS} ms`)
+    if (typeof code !== 'number') throw error
+    const lines = stderr.split('\n').filter(line => line !== '' && !line.startsWith('time='))
+    throw new InvalidProject(lines.slice(0, 2).join(' '))
+  }
+}
+
+/** Compose writes `$` as `$$`, so that its output can be read as a file again. */
+function unescaped(value: unknown): unknown {
+  if (typeof value === 'string') return value.replaceAll('$$', '$')
+  if (Array.isArray(value)) return value.map(unescaped)
+  if (!isSettings(value)) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [unescaped(key), unescaped(each)]),
+  )
+}
+
+export function object(value: unknown): Settings {
+  return isSettings(value) ? value : {}
+}
+
+export function objects(value: unknown): readonly Settings[] {
+  return Array.isArray(value) ? value.map(object) : []
+}
+
+export function text(value: unknown): string {
+  if (value === undefined || value === null) return ''
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
+
+export function texts(value: unknown): readonly string[] {
+  return Array.isArray(value) ? value.map(text) : []
+}
+
+/** A mapping of strings, without the keys that have no value. */
+export function mapping(value: unknown): ReadonlyMap<string, string> {
+  const entries = Object.entries(object(value)).filter(([, each]) => each !== null)
+  return new Map(entries.map(([key, each]) => [key, text(each)]))
+}
+
+const UNITS_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 }
+
+/** `1m30s`, as Go writes durations. */
+export function durationMs(value: unknown): number {
+  const parts = [...text(value).matchAll(/([\d.]+)(ms|h|m|s)/g)]
+  return Math.round(
+    parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * (UNITS_MS[unit] ?? 0), 0),
+  )
+}

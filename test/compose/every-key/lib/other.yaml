@@ -1,0 +1,2 @@
+services:
+  part: { image: other, domainname: other.example.com }

@@ -1,0 +1,128 @@
+// Random choices, and scalars in their usual spellings: plain, quoted, or from a variable.
+import { below, type Random } from '../../../runtime/random.ts'
+import type { Yaml, YamlMap } from './yaml.ts'
+
+/** Strings that YAML reads as strings without quotes. */
+const PLAIN =
+  /^(?!(?:true|false|null)$)(?:[a-z/$]|\.{1,2}\/|\d+[a-z:/])(?:[^:#\n]|:(?=\S))*(?<!\s)$/i
+/** Values that need no quotes in a default or in `.env`. */
+const SIMPLE = /^[\w./:=@-]+$/
+
+export class Draw {
+  /** Lines of `.env` for the variables that were used. */
+  readonly dotEnv: string[] = []
+  readonly #random: Random
+  #serial = 0
+
+  constructor(random: Random) {
+    this.#random = random
+  }
+
+  chance(probability: number): boolean {
+    return this.#random.next() < probability
+  }
+
+  /** An integer from `least` to `most`. */
+  between(least: number, most: number): number {
+    return least + below(this.#random, most - least + 1)
+  }
+
+  /** A number that is new in the project, for lists in which Compose rejects duplicates. */
+  serial(): number {
+    return ++this.#serial
+  }
+
+  pick<T>(...choices: readonly T[]): T {
+    return choices[below(this.#random, choices.length)] as T
+  }
+
+  /** Between one and `most` different choices, in random order. */
+  some<T>(most: number, choices: readonly T[]): readonly T[] {
+    const rest = [...choices]
+    const count = Math.min(this.between(1, most), rest.length)
+    return Array.from({ length: count }, () =>
+      rest.splice(below(this.#random, rest.length), 1),
+    ).flat()
+  }
+
+  /** The entries of `required`, and each of `optional` with the given probability. */
+  map(required: YamlMap, optional: YamlMap, probability = 0.4): YamlMap {
+    const chosen = Object.entries(optional).filter(() => this.chance(probability))
+    return { ...required, ...Object.fromEntries(chosen) }
+  }
+
+  /** One of the strings. `$` in them is left for interpolation. */
+  text(...choices: readonly string[]): string {
+    const value = this.pick(...choices)
+    return this.quoted(SIMPLE.test(value) && this.chance(0.1) ? this.#variable(value) : value)
+  }
+
+  /** A list of some of the strings. */
+  texts(most: number, ...choices: readonly string[]): readonly string[] {
+    return this.some(most, choices).map(choice => this.text(choice))
+  }
+
+  /** One of the strings, or a list of some. */
+  textOrList(...choices: readonly string[]): Yaml {
+    return this.chance(0.4) ? this.text(...choices) : this.texts(2, ...choices)
+  }
+
+  number(...choices: readonly number[]): string {
+    const value = String(this.pick(...choices))
+    return this.chance(0.1) ? this.quoted(this.#variable(value)) : value
+  }
+
+  boolean(): string {
+    const value = this.pick('true', 'true', 'false')
+    if (this.chance(0.1)) return this.quoted(this.#variable(value))
+    return this.chance(0.1) ? this.pick('True', 'FALSE', '"true"', 'yes', 'no', 'on') : value
+  }
+
+  duration(): string {
+    return this.text('10s', '1m30s', '500ms', '2h', '1.5s', '90s', '1h5m', '5m')
+  }
+
+  /** Sizes with the given numbers of megabytes, in any unit. */
+  size(...megabytes: readonly number[]): string {
+    const amount = this.pick(...megabytes)
+    if (this.chance(0.15)) return this.number(amount * 1024 * 1024)
+    return this.text(
+      `${amount}m`,
+      `${amount}M`,
+      `${amount}mb`,
+      `${amount / 1024}G`,
+      `${amount * 1024}k`,
+    )
+  }
+
+  /** Some keys with values, as a mapping or as a list of `KEY=value`. */
+  pairs(most: number, choices: Readonly<Record<string, readonly string[]>>): Yaml {
+    const chosen = this.some(most, Object.entries(choices))
+    return this.chance(0.5)
+      ? chosen.map(([key, values]) => this.text(`${key}=${this.pick(...values)}`))
+      : Object.fromEntries(chosen.map(([key, values]) => [key, this.text(...values)]))
+  }
+
+  quoted(value: string): string {
+    if (PLAIN.test(value) && this.chance(0.6)) return value
+    const isSingle = !value.includes('\n') && this.chance(0.4)
+    return isSingle ? `'${value.replaceAll("'", "''")}'` : JSON.stringify(value)
+  }
+
+  /** An expression that interpolates to the value. */
+  #variable(value: string): string {
+    if (this.chance(0.5))
+      return this.pick(
+        `\${UNSET:-${value}}`,
+        `\${UNSET-${value}}`,
+        `\${EMPTY:-${value}}`,
+        `\${UNSET:-\${EMPTY:-${value}}}`,
+        `\${FROM_SHELL:+${value}}`,
+        `\${EMPTY-other}${value}`,
+      )
+    const name = `V${this.dotEnv.length}`
+    const [prefix, quote] = [this.pick('', '', 'export '), this.pick('', '', '"', "'")]
+    this.dotEnv.push(`${prefix}${name}=${quote}${value}${quote}${this.pick('', '', ' # note')}`)
+    return this.pick(`$${name}`, `\${${name}}`, `\${${name}:-other}`, `\${${name}:?is required}`)
+  }
+}

@@ -1,0 +1,35 @@
+// The keys of services/compose/keys.ts by their location in a file.
+import type { Fate } from '../../services/compose/fate.ts'
+import { PLACES } from '../manual/compose.ts'
+import { isSettings } from './model.ts'
+
+/** Keys and indexes from the root of a document to a value. */
+export type Path = readonly (string | number)[]
+
+/**
+ * Keys such as `services.NAME.ports[].target`. A table that several locations share is listed at the
+ * first one.
+ */
+export function keysWithFate(kind: Fate['kind']): readonly string[] {
+  return Object.entries(PLACES).flatMap(([places, keys]) => {
+    const [place = ''] = places.split(',')
+    return Object.entries(keys)
+      .filter(([, fate]) => fate.kind === kind)
+      .map(([key]) => (place === '' ? key : `${place}.${key}`))
+  })
+}
+
+/** Where a document has the key. */
+export function occurrences(document: unknown, key: string): readonly Path[] {
+  return below(document, key.replaceAll('[]', '.[]').split('.'))
+}
+
+function below(value: unknown, [step, ...rest]: readonly string[]): readonly Path[] {
+  if (step === undefined) return [[]]
+  const isAny = step === 'NAME' || step === '*'
+  const children: readonly (readonly [string | number, unknown])[] =
+    step === '[]'
+      ? [...(Array.isArray(value) ? value : []).entries()]
+      : Object.entries(isSettings(value) ? value : {}).filter(([name]) => isAny || name === step)
+  return children.flatMap(([name, child]) => below(child, rest).map(path => [name, ...path]))
+}

@@ -1,0 +1,59 @@
+// Compares the generated project of one seed, and leaves a reproduction when it fails.
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { type Comparison, differences, isFailure } from './differences.ts'
+import { generateProject, type GeneratedProject } from './generate/project.ts'
+import type { Project } from './project.ts'
+import { reduced } from './reduce.ts'
+
+export interface SeedOptions {
+  /** Directory for the projects. Only those that fail are kept. */
+  readonly root: string
+  /** Whether to remove the lines that a failure does not need. */
+  readonly reduce: boolean
+}
+
+/** The last line of a failure is the command that repeats it. */
+export async function compareSeed(
+  program: string,
+  seed: number,
+  { root, reduce }: SeedOptions,
+): Promise<Comparison> {
+  const generated = generateProject(seed)
+  const base = join(root, `seed-${seed}`)
+  const compare = (texts: GeneratedProject['texts']): Promise<Comparison> =>
+    differences(program, written({ ...generated, texts }, base))
+  const comparison = await compare(generated.texts)
+  if (!isFailure(comparison)) {
+    rmSync(base, { recursive: true })
+    return comparison
+  }
+  const subject = subjectOf(comparison.lines[0] ?? '')
+  const texts = reduce
+    ? await reduced(generated.texts, async candidate => {
+        const { verdict, lines } = await compare(candidate)
+        return verdict === comparison.verdict && lines.some(line => subjectOf(line) === subject)
+      })
+    : generated.texts
+  const { files, env } = written({ ...generated, texts }, base)
+  const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
+  const command = `${variables.join(' ')} npm run compare -- ${files.join()}`
+  return { ...comparison, lines: [...comparison.lines, `repeat with: ${command}`] }
+}
+
+/** What a line reports, without the positions and values that change when lines are removed. */
+function subjectOf(line: string): string {
+  return line.replace(/: Compose .*/s, '').replace(/^\S+:\d+:\d+: |\[\d+\]/g, '')
+}
+
+/** Replaces the content of `base` by the project. */
+function written({ directory, texts, files, env }: GeneratedProject, base: string): Project {
+  rmSync(base, { recursive: true, force: true })
+  for (const [name, text] of texts) {
+    const path = join(base, directory, name)
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, text)
+  }
+  const present = files.filter(name => texts.has(name))
+  return { files: present.map(name => join(base, directory, name)), env }
+}

@@ -1,0 +1,49 @@
+// The arguments that Skein passes to `docker buildx build`, under the names of Compose's keys.
+import type { Build } from '../../services/compose/stack.ts'
+import { parseBytes } from '../../services/resource/parse.ts'
+import { setOf, type Settings } from './model.ts'
+
+export function buildOf({ context, dockerfile: inline, flags }: Build): Settings {
+  const all = (flag: string): readonly string[] => flags.filter((_, i) => flags[i - 1] === flag)
+  const implied = context.startsWith('/') ? `${context}/Dockerfile` : 'Dockerfile'
+  const secrets = all('--secret').map(secret => {
+    const fields = pairsOf(secret.split(','))
+    return [fields.get('id'), { file: fields.get('src'), environment: fields.get('env') }] as const
+  })
+  return {
+    context,
+    dockerfile: all('--file')[0] ?? (inline === undefined ? implied : undefined),
+    dockerfile_inline: inline,
+    target: all('--target')[0],
+    args: pairsOf(all('--build-arg')),
+    labels: pairsOf(all('--label')),
+    secrets: new Map(secrets),
+    ssh: setOf(all('--ssh')),
+    cache_from: all('--cache-from'),
+    cache_to: all('--cache-to'),
+    platforms: all('--platform'),
+    tags: all('--tag'),
+    entitlements: all('--allow'),
+    network: all('--network')[0],
+    shm_size: all('--shm-size').map(parseBytes)[0],
+    extra_hosts: all('--add-host').map(hostOf).toSorted(),
+    additional_contexts: pairsOf(all('--build-context')),
+    no_cache: flags.includes('--no-cache'),
+    pull: flags.includes('--pull'),
+  }
+}
+
+/** A list of `KEY=value`. */
+export function pairsOf(entries: readonly string[]): ReadonlyMap<string, string> {
+  return new Map(
+    entries.map(entry => {
+      const [key = '', ...value] = entry.split('=')
+      return [key, value.join('=')]
+    }),
+  )
+}
+
+/** `db:[::1]` → `db=::1` */
+export function hostOf(entry: string): string {
+  return entry.replace(/[:=]/, '=').replace(/\[(.*)\]$/, '$1')
+}

@@ -1,0 +1,91 @@
+// The stack that `skein deploy` reads from a project, as a Model.
+import { readFileSync } from 'node:fs'
+import type { Context } from '../../cli/context.ts'
+import { findPath } from '../../cli/find-path.ts'
+import { composeFiles, readStack } from '../../cli/stack/file.ts'
+import { make } from '../../proto/codec.ts'
+import { type NetworkSpecInit, type SecretSpecInit, v1 } from '../../proto/index.ts'
+import type { Declared, FoundPath, Stack } from '../../services/compose/stack.ts'
+import type { Model, Settings } from './model.ts'
+import type { Project } from './project.ts'
+import { labelsOf, mapOf, serviceOf } from './skein-service.ts'
+
+/** The template that stands for empty content, which the cluster cannot store. */
+const EMPTY = '{{""}}'
+
+/** Reads the files with the command line's own code. @throws with every mistake, one per line */
+export async function skeinStack({ files, env }: Project): Promise<Stack> {
+  const context: Partial<Context> = {
+    env,
+    stderr: { write() {}, copy() {}, draw() {}, isTty: false, columns: 80 },
+    readFile: path => Promise.resolve(readFileSync(path)),
+    readFileSync,
+    findPath: withoutContent,
+  }
+  return readStack(await composeFiles(context as Context, files, {}), undefined)
+}
+
+/** Reports paths as too large to send as configs, so that they stay mounts as with Compose. */
+export function withoutContent(path: string): FoundPath | undefined {
+  const found = findPath(path)
+  return found?.kind === 'file' ? { ...found, sizeBytes: Infinity } : found && { kind: 'other' }
+}
+
+/** @throws StatusError when a template of a service cannot be expanded */
+export function skeinModel(stack: Stack): Model {
+  return {
+    name: stack.name,
+    services: new Map([...stack.services.keys()].map(key => [key, serviceOf(key, stack)])),
+    networks: section(stack.networks, networkOf),
+    volumes: section(stack.volumes, ({ driver, options, labels }) => ({
+      driver,
+      driver_opts: mapOf(options),
+      labels: labelsOf(labels),
+    })),
+    configs: section(stack.configs, payloadOf),
+    secrets: section(stack.secrets, payloadOf),
+  }
+}
+
+function section<S>(
+  objects: ReadonlyMap<string, Declared<S>>,
+  convert: (spec: S) => Settings,
+): ReadonlyMap<string, Settings> {
+  return new Map(
+    [...objects].map(([key, declared]) => [
+      key,
+      { name: declared.name, ...(declared.external ? { external: true } : convert(declared.spec)) },
+    ]),
+  )
+}
+
+function networkOf(init: NetworkSpecInit): Settings {
+  const spec = make(v1.NetworkSpec, init)
+  const subnets = [...spec.ipam, ...spec.ipv6Ipam].map(
+    ({ subnet, gateway, range, reserved }) =>
+      [subnet, { gateway, ip_range: range, aux_addresses: mapOf(reserved) }] as const,
+  )
+  return {
+    driver: spec.driver,
+    driver_opts: mapOf({ ...spec.driverOptions, ...(spec.encrypted && { encrypted: 'true' }) }),
+    labels: labelsOf(spec.annotations?.labels),
+    internal: spec.internal,
+    attachable: spec.attachable,
+    enable_ipv4: true,
+    enable_ipv6: spec.ipv6,
+    ipam: { config: new Map(subnets) },
+  }
+}
+
+function payloadOf(init: SecretSpecInit): Settings {
+  const { annotations, data, driver, templating } = make(v1.SecretSpec, init)
+  const content = Buffer.from(data).toString()
+  return {
+    ...(content === EMPTY && templating !== null
+      ? {}
+      : { content, template_driver: templating?.name }),
+    labels: labelsOf(annotations?.labels),
+    driver: driver?.name,
+    driver_opts: mapOf(driver?.options),
+  }
+}
