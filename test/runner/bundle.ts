@@ -67,7 +67,12 @@ function filesAsSubtests(jobs: readonly Job[]): Plugin {
             await import(${JSON.stringify(resolve(ROOT, file))})
           })`,
         )
-        const contents = ["import root from 'tap'", 'root.setTimeout(0)', ...subtests].join('\n')
+        const contents = [
+          "import { loadTap } from './test/runner/load-tap.ts'",
+          'const root = await loadTap()',
+          'root.setTimeout(0)',
+          ...subtests,
+        ].join('\n')
         return { contents, loader: 'js', resolveDir: ROOT }
       })
       plugin.onResolve({ filter: /^tap$/ }, ({ importer }) =>
