@@ -2,6 +2,7 @@ import assert from 'node:assert'
 import type { IncomingMessage } from 'node:http'
 import { connect as dial } from 'node:net'
 import * as grpc from '@grpc/grpc-js'
+import { cancelCall } from '../proto/cancel.ts'
 import { fromServiceError, unary } from '../proto/call.ts'
 import { clientDuplex } from '../proto/duplex.ts'
 import { type UnaryCall, clientFor, isRead } from '../proto/grpc.ts'
@@ -105,7 +106,7 @@ export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
       scope.run(signal => {
         signal.throwIfAborted()
         const call = local.restore()
-        signal.addEventListener('abort', () => call.cancel(), { once: true })
+        signal.addEventListener('abort', () => cancelCall(call), { once: true })
         return upload<RestoreResponse>(clientDuplex(call), backup, target, scope.clock)
       }),
     docker: (method, path, limitMs) =>
@@ -233,7 +234,7 @@ async function* streamed<T>(
   const operation = scope.open()
   // Cancelling makes the call emit a last error, which has no other listener.
   call.on('error', () => undefined)
-  const cancel = (): void => call.cancel()
+  const cancel = (): void => cancelCall(call)
   signal.addEventListener('abort', cancel, { once: true })
   operation.signal.addEventListener('abort', cancel, { once: true })
   try {
@@ -245,6 +246,6 @@ async function* streamed<T>(
   } finally {
     signal.removeEventListener('abort', cancel)
     operation.done()
-    call.cancel()
+    cancel()
   }
 }
