@@ -48,7 +48,8 @@ const FIELDS = {
   path: 'paths',
 } as const satisfies Record<Kind, keyof StoreSnapshot>
 
-const CODECS = {
+/** The codec of each kind of stored object. */
+export const CODECS = {
   cluster: codec(v1.Cluster),
   node: codec(v1.Node),
   service: codec(v1.Service),

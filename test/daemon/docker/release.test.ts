@@ -1,4 +1,4 @@
-// Goal: a request to the Docker API releases what it holds, also when it fails or its client
+// Goal: a request to the Docker API releases what it holds, even when it fails or its client
 // disconnects.
 // Method: single routes on a real socket, raw clients, and the resource gauges.
 import t, { type Test } from 'tap'

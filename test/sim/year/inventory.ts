@@ -1,6 +1,7 @@
 // Measures everything that a cluster stores or holds.
 import { KINDS } from '../../../manager/state/store/kinds.ts'
-import type { Kind, ReadTx, StoreObject } from '../../../manager/state/store/types.ts'
+import { CODECS } from '../../../manager/state/store/snapshot.ts'
+import type { ReadTx, StoreObject } from '../../../manager/state/store/types.ts'
 import { type Codec, codec } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { holdsAddresses } from '../../../manager/allocator/addresses.ts'
@@ -10,23 +11,6 @@ import type { Operator } from './operator.ts'
 /** Amounts by name. Names of sizes end in "bytes". */
 export type Inventory = Readonly<Record<string, number>>
 
-const CODECS: Readonly<Record<Kind, unknown>> = {
-  cluster: codec(v1.Cluster),
-  node: codec(v1.Node),
-  service: codec(v1.Service),
-  task: codec(v1.Task),
-  network: codec(v1.Network),
-  secret: codec(v1.Secret),
-  config: codec(v1.Config),
-  volume: codec(v1.Volume),
-  container: codec(v1.StandaloneContainer),
-  stack: codec(v1.Stack),
-  user: codec(v1.User),
-  role: codec(v1.Role),
-  credential: codec(v1.Credential),
-  revision: codec(v1.Revision),
-  path: codec(v1.HostPath),
-}
 const EVENTS = codec(v1.Event)
 
 const sum = <T>(items: Iterable<T>, amount: (item: T) => number): number =>
