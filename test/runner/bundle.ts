@@ -10,6 +10,8 @@ import { ROOT } from './tiers.ts'
 const PRELOAD = 'test/support/preload.ts'
 /** Tests create mostly short-lived objects; a larger young generation saves a fifth of the time. */
 const NODE_FLAGS = ['--enable-source-maps', '--max-semi-space-size=64']
+/** Unit tests keep every core busy, so helper threads for garbage collection only add CPU time. */
+const GROUP_FLAGS = ['--single-threaded-gc']
 
 /**
  * Writes the programs to `dir`, which must be below the repository's root to find the packages.
@@ -37,12 +39,19 @@ export async function bundleJobs(
     platform: 'node',
     target: 'node20',
     sourcemap: true,
+    // Node parses each map as it loads the module; tap reads the sources from their files.
+    sourcesContent: false,
     conditions: ['development'],
     plugins: [filesAsSubtests(jobs), sourceLocations, externalPackages],
     logLevel: 'warning',
   })
   const flags = [...NODE_FLAGS, `--import=${join(dir, 'preload.mjs')}`]
-  return new Map(jobs.map((job, at) => [job, [...flags, join(dir, `${at}.mjs`)]]))
+  return new Map(
+    jobs.map((job, at) => [
+      job,
+      [...(job.files.length > 1 ? GROUP_FLAGS : []), ...flags, join(dir, `${at}.mjs`)],
+    ]),
+  )
 }
 
 /**

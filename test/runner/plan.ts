@@ -17,7 +17,10 @@ const PAIRED = CAPACITY / 2
 const SHARED = CAPACITY / 3
 /** Jobs at idle priority that run at the same time. */
 const IDLE_JOBS = 2
-const FILES_PER_JOB = 20
+/** Each process spends about 1.5 s of CPU time on loading modules. */
+const FILES_PER_JOB = 40
+/** Unit tests that wait in real time. They start first, so that others use the cores meanwhile. */
+const WAITING_UNITS = /^test\/(daemon|cli)\//
 
 /**
  * The scenarios measure how fast the cluster recovers. The year uses both cores, and is one long
@@ -95,6 +98,7 @@ export function nextJob(
 /** Splits files by directory, such as test/manager, and then into groups of limited size. */
 function groups(files: readonly string[]): readonly (readonly string[])[] {
   const dirOf = (file: string): string => file.split('/').slice(0, 2).join('/')
+  const waits = ([first = '']: readonly string[]): number => Number(WAITING_UNITS.test(first))
   return [...new Set(files.map(dirOf))]
     .flatMap(dir => {
       const inDir = files.filter(file => dirOf(file) === dir)
@@ -103,7 +107,7 @@ function groups(files: readonly string[]): readonly (readonly string[])[] {
       return Array.from({ length: count }, (_, at) => inDir.slice(at * size, (at + 1) * size))
     })
     .filter(group => group.length > 0)
-    .toSorted((a, b) => b.length - a.length)
+    .toSorted((a, b) => waits(b) - waits(a) || b.length - a.length)
 }
 
 function scenarioOf(file: string): string {
