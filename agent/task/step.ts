@@ -43,6 +43,8 @@ export interface Facts {
   readonly isOutdated?: boolean
   /** The task belongs to a job, and its container was not told to stop. */
   readonly worksOn?: boolean
+  /** The container belongs to no service, so its user removes it through the engine. */
+  readonly isStandalone?: boolean
   /** Error of the last action, if it must not be repeated. */
   readonly failure: StatusError | undefined
 }
@@ -151,12 +153,14 @@ function running(facts: Facts): Step {
 
 function notStarted(facts: Facts): Step {
   const { state, desired, seen } = facts
+  if (facts.isStandalone && state >= TaskState.RUNNING && seen.phase === 'absent')
+    return report(facts, TaskState.SHUTDOWN, 'removed')
   if (state >= TaskState.STARTING && seen.phase === 'absent') {
     return report(
       facts,
       TaskState.FAILED,
       'stopped',
-      'its container was removed by someone other than the cluster',
+      'its container was removed by a user or another program',
     )
   }
   if (state >= TaskState.RUNNING) {

@@ -7,7 +7,7 @@ import type { Log } from '../../runtime/log.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { Random } from '../../runtime/random.ts'
 import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
-import { isJobTask, isTerminal, observedState } from '../../services/model/task.ts'
+import { isJobTask, isStandalone, isTerminal, observedState } from '../../services/model/task.ts'
 import { copyOfStatus, copyOfTask } from '../../services/model/task-fields.ts'
 import type { Controller, Observation } from '../executor/types.ts'
 import { Observer, isReported } from './observer.ts'
@@ -323,6 +323,7 @@ export class TaskManager {
       released: this.#released,
       removed: this.#removed,
       worksOn: this.#isJob && !this.#wasStopped,
+      isStandalone: isStandalone(this.#task),
       failure: this.#failure,
       isOutdated:
         this.#task.refreshedAtMs > 0 && this.#task.status?.filesVersion !== this.#task.specVersion,

@@ -205,6 +205,11 @@ t.test('a missing container fails its task with the reason', async t => {
   t.match(said(step(facts({ state: TaskState.RUNNING }))), /^FAILED its container was removed/)
 })
 
+t.test('the removal of a standalone container is not a failure', async t => {
+  t.equal(said(step(facts({ state: TaskState.RUNNING, isStandalone: true }))), 'SHUTDOWN')
+  t.match(said(step(facts({ state: TaskState.STARTING, isStandalone: true }))), /^FAILED/)
+})
+
 t.test('temporary errors are retried a limited number of times', async t => {
   const away = new StatusError('Unavailable', 'no answer')
   t.ok(worthRetrying('prepare', away, 1))
