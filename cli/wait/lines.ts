@@ -1,9 +1,9 @@
 // The texts that describe a wait. Decides nothing.
 import { type Service, TaskState, UpdateState } from '../../proto/index.ts'
-import { isJob } from '../../services/model/service.ts'
 import { isRunnable, isTerminal, observedState, stateName } from '../../services/model/task.ts'
 import type { NodeNames } from '../model/lookup.ts'
-import { type SlotView, failureReason, hasFailed, isUnplaceable, keepsEnding } from './view.ts'
+import { earlyExits } from './early-exit.ts'
+import { type SlotView, failureReason, hasFailed, isUnplaceable } from './view.ts'
 
 /** The managers' message for an update without deviations from its spec. */
 const PLAIN_UPDATE = 'update in progress'
@@ -54,15 +54,12 @@ export function lineOf(service: Service, slot: SlotView, names: NodeNames): Line
   if (slot.isDone) {
     const done = slot.current.find(other => observedState(other) >= TaskState.RUNNING) ?? task
     const at = done.nodeId === '' ? '' : ` on ${names.of(done.nodeId)}`
-    const isFinite = service.spec !== null && isJob(service.spec)
-    const again =
-      observedState(done) === TaskState.COMPLETE && !isFinite && keepsEnding(slot.current)
-        ? ', and is started again each time; with restart on-failure it stays ended'
-        : ''
-    return { name: slot.name, text: `${stateName(observedState(done))}${at}${again}`, mark: 'good' }
+    return { name: slot.name, text: `${stateName(observedState(done))}${at}`, mark: 'good' }
   }
-  const failed = slot.current.find(hasFailed)
-  const count = slot.current.filter(hasFailed).length
+  const exits = earlyExits(slot.current)
+  const failures = exits.length > 0 ? exits : slot.current.filter(hasFailed)
+  const [failed] = failures
+  const count = failures.length
   const before =
     failed === undefined || failed === task
       ? ''

@@ -19,6 +19,7 @@ import { isWanted } from '../../services/model/task.ts'
 import { isPausedByHand, pauseText } from '../../services/model/update.ts'
 import { Exit } from '../failure.ts'
 import { serviceName } from '../model/lookup.ts'
+import { EARLY_EXITS, earlyExits, hasExitedEarly, runMs } from './early-exit.ts'
 import { type Memory, SAME_FAILURES } from './memory.ts'
 import { type SlotView, failureReason, hasFailed } from './view.ts'
 
@@ -144,7 +145,7 @@ function ofUpdate(
 
 /** The task that the update's message names (row UP-13), else the last one that failed. */
 function culprit(message: string, tasks: readonly Task[]): Task | undefined {
-  const failed = tasks.filter(hasFailed)
+  const failed = tasks.filter(task => hasFailed(task) || hasExitedEarly(task))
   return (
     failed.find(task => message.includes(task.id)) ??
     failed.toSorted((a, b) => b.createdOrder - a.createdOrder)[0]
@@ -167,6 +168,16 @@ function ofFailures(
         exit: Exit.REFUSED,
         reason: `${slot.name} stopped and will not be restarted`,
         task: last ?? slot.abandoned,
+      }
+    }
+    const exits = memory.exits.get(slot.key) ?? []
+    if (exits.length >= EARLY_EXITS) {
+      return {
+        kind: 'failed',
+        exit: Exit.REFUSED,
+        reason: `${slot.name} is not up: it keeps exiting with code 0`,
+        task: exits.at(-1),
+        isRetried: true,
       }
     }
     const reasons = new Set(failures.map(failureReason))
@@ -206,7 +217,12 @@ function ofSettling(
   nowMs: number,
 ): Outcome {
   if (memory.steadySinceMs === undefined) return { kind: 'waiting' }
-  const settleMs = settlingMs(slots, service)
+  // A task that follows early exits has to run for longer than they did.
+  const exits = slots.flatMap(({ current }) => earlyExits(current))
+  const settleMs = exits.reduce(
+    (longest, task) => Math.max(longest, runMs(task) + SETTLE_MS),
+    settlingMs(slots, service),
+  )
   return { kind: nowMs - memory.steadySinceMs >= settleMs ? 'done' : 'waiting' }
 }
 

@@ -11,6 +11,7 @@ import { type Display, canRedraw } from '../output/progress.ts'
 import { explanationLines } from '../output/explanation.ts'
 import type { Companions } from './companions.ts'
 import { type Progress, look } from './converge.ts'
+import { EARLY_EXIT_ADVICE, hasExitedEarly } from './early-exit.ts'
 import { ServiceFeed } from './feed.ts'
 import { BLANK, type Memory } from './memory.ts'
 import type { Goal } from './outcome.ts'
@@ -171,7 +172,8 @@ export function taskWhy(task: Task, names: NodeNames): readonly string[] {
   const code = container?.exitCode ?? 0
   const exit = code === 0 || reason.includes(String(code)) ? '' : ` (exit code ${code})`
   const log = container?.lastLogLines ?? []
-  return [`${taskName(task)}${where}: ${reason}${exit}`, ...lastLines(log)]
+  const advice = hasExitedEarly(task) ? [EARLY_EXIT_ADVICE] : []
+  return [`${taskName(task)}${where}: ${reason}${exit}`, ...lastLines(log), ...advice]
 }
 
 function lastLines(log: readonly string[]): readonly string[] {

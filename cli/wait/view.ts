@@ -6,6 +6,7 @@ import { isBetweenRuns, isGlobal, isJob } from '../../services/model/service.ts'
 import { isRunnable, isTerminal, isWanted, observedState } from '../../services/model/task.ts'
 import { isDirty } from '../../services/spec/diff.ts'
 import { NodeNames } from '../model/lookup.ts'
+import { hasExitedEarly } from './early-exit.ts'
 
 /** The state that a wait evaluates. `service` is undefined after its removal. */
 export interface Snapshot {
@@ -135,7 +136,7 @@ function slotView(
     newest: tasks[0],
     abandoned: abandonedTask(service, tasks, nodes),
     isSurplus: false,
-    isDone: isDone || (!isFinite && (ranToItsEnd(service, current) || keepsEnding(current))),
+    isDone: isDone || (!isFinite && ranToItsEnd(service, current)),
   }
 }
 
@@ -144,17 +145,6 @@ function ranToItsEnd(service: Service, current: readonly Task[]): boolean {
   const [newest] = current
   if (newest === undefined || observedState(newest) !== TaskState.COMPLETE) return false
   return service.spec?.task?.restart !== null && service.spec?.task?.restart.condition !== 0
-}
-
-/**
- * Whether tasks end with success although the service's policy starts them again, as a script does
- * that has nothing left to do. Further waiting would change nothing.
- */
-export function keepsEnding(current: readonly Task[]): boolean {
-  return (
-    current.filter(task => observedState(task) === TaskState.COMPLETE).length > 1 &&
-    !current.some(hasFailed)
-  )
 }
 
 /**
@@ -192,6 +182,7 @@ export function failureReason(task: Task): string {
   if (container?.oomKilled === true) return 'out of memory'
   const error = task.status?.error ?? ''
   if (error !== '') return error
+  if (hasExitedEarly(task)) return 'exited with code 0 soon after its start'
   if (container != null && container.exitCode !== 0) return `exited with code ${container.exitCode}`
   return isTerminal(observedState(task)) ? (task.status?.message ?? '') : ''
 }

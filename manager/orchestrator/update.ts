@@ -1,5 +1,6 @@
 import {
   Monitoring,
+  RestartCondition,
   type Service,
   type Task,
   TaskState,
@@ -129,12 +130,15 @@ function progressOf(
     live.length === 0 && !wentBack && last !== undefined && !mayRestart(last, slot.tasks)
   const dirty = live.length > 0 ? !current : ended && last !== undefined && draft.isDirty(last)
   const first = made[0]
+  const monitorMs = config?.monitorMs ?? 0
+  const isFailure =
+    first && hasFailed(first, monitorMs) && (dirty || !isFinishedOneOff(first, slot, monitorMs))
   return {
     slot,
     dirty,
     underWay,
     doneAtMs: doneTimes.length > 0 ? Math.min(...doneTimes) : undefined,
-    failed: first && hasFailed(first, config?.monitorMs ?? 0) ? first : undefined,
+    failed: isFailure ? first : undefined,
     monitored: first && isMonitored(first) && !onLostNode(draft, first) ? first : undefined,
     refreshable,
   }
@@ -179,6 +183,20 @@ function hasFailed(task: Task, monitorMs: number): boolean {
   if (ranAtMs > 0 && monitorMs > 0 && monitoring !== Monitoring.UNMONITORED)
     return monitoring === Monitoring.MONITORED
   return ranAtMs === 0 || appliedAtMs(task) - ranAtMs <= monitorMs
+}
+
+/**
+ * Whether the task exited with 0 and was meant to. Swarm counts every early exit as a failure, so
+ * that a one-off cannot be updated. Servers use `on-failure` too: there the exit stays a failure
+ * when the update stopped a task that had run for longer than `monitorMs`.
+ */
+function isFinishedOneOff(task: Task, slot: Slot, monitorMs: number): boolean {
+  if (observedState(task) !== TaskState.COMPLETE) return false
+  const condition = task.spec?.restart?.condition
+  if (condition !== RestartCondition.ON_FAILURE) return condition === RestartCondition.NONE
+  const before = slot.tasks[slot.tasks.indexOf(task) - 1]
+  if (!before?.status?.runningAtMs || observedState(before) !== TaskState.SHUTDOWN) return true
+  return appliedAtMs(before) - before.status.runningAtMs <= monitorMs
 }
 
 /**

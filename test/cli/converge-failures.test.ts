@@ -161,3 +161,39 @@ t.test('a blocked service counts as unplaceable', async t => {
   ])
   t.match(progress, { note: /port 80/, outcome: { exit: Exit.UNPLACEABLE } })
 })
+
+const seed = aService({ name: 'seed', replicas: 1 })
+const restarted = (state: TaskState): Task => aTask(seed, { order: 9, state })
+
+function exited(order: number, ranMs = 50): Task {
+  const status = { state: TaskState.COMPLETE, runningAtMs: 1_000, appliedAtMs: 1_000 + ranMs }
+  const task = aTask(seed, { order, desired: TaskState.SHUTDOWN })
+  return { ...task, status: make(v1.TaskStatus, status) }
+}
+
+t.test('a service that keeps exiting with 0 is not up', async t => {
+  const next = restarted(TaskState.READY)
+  const failure = { exit: Exit.REFUSED, reason: 'seed.1 is not up: it keeps exiting with code 0' }
+  t.equal(outcomeAfterAMinute(seed, [exited(1), next]).kind, 'waiting')
+  t.match(outcomeAfterAMinute(seed, [exited(1), exited(2), next]), failure)
+  const shortHistory = watch(GOAL, [
+    [0, snapshot(seed, [exited(1)])],
+    [5_000, snapshot(seed, [exited(2), next])],
+  ])
+  t.match(shortHistory, {
+    outcome: failure,
+    lines: [{ text: /before: exited with code 0 soon after its start/, mark: 'bad' }],
+  })
+  const worker = [exited(1), exited(2, 3_600_000), exited(3, 3_600_000), next]
+  t.equal(outcomeAfterAMinute(seed, worker).kind, 'waiting', 'long runs are normal restarts')
+})
+
+t.test('after early exits a task is up once it has run for longer than they did', async t => {
+  const seen = snapshot(seed, [exited(1, 3_000), exited(2, 3_000), restarted(TaskState.RUNNING)])
+  const after = (ms: number): string =>
+    watch(GOAL, [
+      [0, seen],
+      [ms, seen],
+    ]).outcome.kind
+  t.strictSame([after(3_000), after(4_000)], ['waiting', 'done'])
+})

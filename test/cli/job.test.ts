@@ -121,25 +121,6 @@ t.test('a slot that is not restarted ends the wait with its task', async t => {
   })
 })
 
-t.test('a service whose tasks end with success again and again ends the wait', async t => {
-  const service = aService({ name: 'seed', replicas: 1 })
-  const ended = (id: string): Task => ({
-    ...aTask(service, { slot: 1, state: TaskState.COMPLETE, id }),
-    desiredState: TaskState.SHUTDOWN,
-  })
-  const next = aTask(service, { slot: 1, state: TaskState.READY, id: 't3' })
-  const after = (tasks: readonly Task[]) => {
-    const snapshot = { service, tasks, nodes: NODES }
-    const { memory } = look(GOAL, BLANK, snapshot, 0)
-    return look(GOAL, memory, snapshot, 2_000).progress
-  }
-  t.match(after([ended('t1'), next]), { outcome: { kind: 'waiting' } })
-  t.match(after([ended('t1'), ended('t2'), next]), {
-    outcome: { kind: 'done' },
-    lines: [{ text: /^complete on .* with restart on-failure it stays ended$/ }],
-  })
-})
-
 function history(runs: InitOf<typeof v1.JobRuns>, tasks: readonly Task[] = []) {
   const job = { ...replicated, runs: make(v1.JobRuns, runs) }
   return runRows(job, tasks, NODES, 9_000).map(row =>

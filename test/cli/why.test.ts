@@ -53,3 +53,16 @@ t.test(
     t.equal(explanationLines(explanation).at(-1), 'Closest is n2: one reason against it')
   },
 )
+
+t.test('a service that keeps exiting with 0: the wait and `why` give the same advice', async t => {
+  const { daemon, skein } = await started(t)
+  const ended = { state: TaskState.COMPLETE, desired: TaskState.SHUTDOWN }
+  daemon.onWrite = service => {
+    for (const order of [1, 2]) daemon.putTask(aTask(service, { ...ended, order }))
+    daemon.putTask(aTask(service, { state: TaskState.READY, order: 3 }))
+  }
+  const advice = /seed\.1 on host-n1: exited with code 0 soon after its start\n.*set restart: "no"/
+  const created = await skein('service', 'create', '--name', 'seed', 'img:1')
+  t.match(created, { code: 1, stderr: advice })
+  t.match(await skein('why', 'seed'), { code: 0, stdout: advice })
+})

@@ -90,8 +90,16 @@ same node, starts after that container, and is replaced with it. Ports are publi
 each joins the one of its own number. Other containers reach it by both names.
 
 ## Services that end
-All services start at once. One that others wait for with \`condition: service_completed_successfully\` is restarted until it has
-succeeded. Any other is restarted whenever it ends: give one that is to end \`restart: on-failure\`.
+Unlike with \`docker compose\`, a service without \`restart:\` is restarted whenever it exits, even with code 0.
+
+| service | after it exits with 0 | \`skein deploy\` |
+|---|---|---|
+| \`restart: "no"\` | stays stopped until its definition changes | succeeds; fails on any other exit code |
+| \`restart: on-failure\`, or others wait for it with \`condition: service_completed_successfully\` | the same; after a failure it is restarted | succeeds once it has exited with 0 |
+| any other | is restarted | fails when it exits twice in a row within 10 s of its start, and suggests \`restart: "no"\` |
+
+\`skein why SERVICE\` gives the same explanation. A deploy does not wait for a task that is still running after its first second
+(or its update's monitoring period), so it does not report a later exit.
 
 ## Commands in running containers
 \`post_start\` commands run after the start of each task, which counts as running when all have succeeded. One that fails ends the

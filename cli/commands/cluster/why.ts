@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { type Node, type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { hasCode } from '../../../runtime/errors.ts'
+import { counted } from '../../../services/format/counted.ts'
 import { leavingText } from '../../../services/model/motion.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
 import { isTerminal, observedState, taskName } from '../../../services/model/task.ts'
@@ -12,6 +13,7 @@ import { countReplicas, replicasText } from '../../model/replicas.ts'
 import { taskStateText, updateStateName } from '../../../services/model/words.ts'
 import { ago } from '../../output/ago.ts'
 import { explanationLines } from '../../output/explanation.ts'
+import { earlyExits, hasExitedEarly } from '../../wait/early-exit.ts'
 import { newestFirst, type SlotView, slotsOf } from '../../wait/view.ts'
 import { taskWhy } from '../../wait/run.ts'
 import { getService } from '../get.ts'
@@ -92,11 +94,13 @@ async function whyService(
       lines.push(head, ...(isSame ? ['  for the same reason'] : reasons))
       told = reasons
     }
-    const failed = slot.current.find(
-      other =>
-        other !== task && isTerminal(observedState(other)) && (other.status?.error ?? '') !== '',
-    )
-    if (failed !== undefined) {
+    const failed =
+      earlyExits(slot.current)[0] ??
+      slot.current.find(
+        other =>
+          other !== task && isTerminal(observedState(other)) && (other.status?.error ?? '') !== '',
+      )
+    if (failed !== undefined && failed !== task) {
       lines.push(
         ...taskWhy(failed, names).map((line, i) => `  ${i === 0 ? 'before: ' : ''}${line}`),
       )
@@ -121,6 +125,10 @@ async function whyPlaced(
   for (const task of running.slice(0, TASKS_MAX))
     lines.push(...(await whyTask(context, api, task, nodes)))
   if (running.length > TASKS_MAX) lines.push(`and ${running.length - TASKS_MAX} more that run`)
+  const finished = slots.filter(({ current }) =>
+    current.every(task => isTerminal(observedState(task))),
+  )
+  if (finished.length > 0) lines.push(`${counted(finished.length, 'task')} completed with code 0`)
   return lines
 }
 
@@ -142,7 +150,8 @@ async function whyTask(
   }
   if (isTerminal(state)) {
     const why = taskWhy(task, names)
-    if (state !== TaskState.COMPLETE) lines.push(...why.map(line => `  ${line}`))
+    if (state !== TaskState.COMPLETE || hasExitedEarly(task))
+      lines.push(...why.map(line => `  ${line}`))
   } else if (task.status?.error && task.status.error !== explanation?.summary)
     lines.push(`  ${task.status.error}`)
   const leaving = leavingText(task)

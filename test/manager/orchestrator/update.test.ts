@@ -2,6 +2,7 @@
 // stored.
 // Method: hand-made services mid-update; the plan is read, or driven forward with tasks that obey.
 import t from 'tap'
+import { make } from '../../../proto/codec.ts'
 import {
   Monitoring,
   MountType,
@@ -14,6 +15,7 @@ import {
   UpdateFailureAction,
   UpdateOrder,
   UpdateState,
+  v1,
 } from '../../../proto/index.ts'
 import type { Plan } from '../../../manager/orchestrator/draft.ts'
 import { reconcile } from '../../../manager/orchestrator/reconcile.ts'
@@ -193,6 +195,34 @@ t.test('a task that ran longer than the monitor, or was stopped by us, is no fai
   t.match(decide(service, [ended(TaskState.FAILED, 4_000), ...rest]).service?.updateStatus, {
     state: UpdateState.UPDATE_PAUSED,
   })
+})
+
+t.test('an early exit with 0 fails the update of a server, but not of a one-off', async t => {
+  const { ANY, NONE, ON_FAILURE } = RestartCondition
+  const { COMPLETE, FAILED, SHUTDOWN } = TaskState
+  const isPaused = (condition: RestartCondition, before: TaskState, state = COMPLETE): boolean => {
+    const service = updating({
+      replicated: { replicas: 1 },
+      task: aTaskSpec({ container: { image: 'web:2' }, restart: { condition } }),
+      update: { parallelism: 1, monitorMs: 5_000 },
+    })
+    const ended = (task: Task, state: TaskState, ranMs: number): Task => ({
+      ...task,
+      desiredState: SHUTDOWN,
+      status: make(v1.TaskStatus, { state, appliedAtMs: NOW, runningAtMs: NOW - ranMs }),
+    })
+    const tasks = [
+      ended(old(service, 1), before, 60_000),
+      ended(aTask(service, { slot: 1 }), state, 9),
+    ]
+    return decide(service, tasks).service?.updateStatus?.state === UpdateState.UPDATE_PAUSED
+  }
+  t.equal(isPaused(NONE, COMPLETE), false)
+  t.equal(isPaused(NONE, SHUTDOWN), false)
+  t.equal(isPaused(ON_FAILURE, COMPLETE), false)
+  t.equal(isPaused(ON_FAILURE, SHUTDOWN), true, 'it replaced a running server')
+  t.equal(isPaused(ANY, COMPLETE), true)
+  t.equal(isPaused(NONE, COMPLETE, FAILED), true)
 })
 
 t.test('an update pauses when another service has taken a port of the previous spec', async t => {
