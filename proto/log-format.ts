@@ -38,6 +38,9 @@ export const REQUIREMENTS_FORMAT = 3
 /** The form since which jobs have schedules, which an earlier release would drop. */
 export const SCHEDULES_FORMAT = 3
 
+/** The format since which schedules may use `@every`, `N/STEP` and full names of days and months. */
+export const CRON_SYNTAX_FORMAT = 5
+
 /** The form since which the log has revisions of stacks, which an earlier release would delete. */
 export const STACK_REVISIONS_FORMAT = 3
 

@@ -1,6 +1,7 @@
 import { make } from '../../proto/codec.ts'
 import { RolloutPhase, UpdateState, v1, type Service, type ServiceSpec } from '../../proto/index.ts'
-import { SCHEDULES_FORMAT } from '../../proto/log-format.ts'
+import { CRON_SYNTAX_FORMAT, SCHEDULES_FORMAT } from '../../proto/log-format.ts'
+import { isBasicSyntax } from '../../services/schedule/cron.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { isJob, modeName } from '../../services/model/service.ts'
 import { isPaused } from '../../services/model/update.ts'
@@ -110,7 +111,10 @@ export function newService(id: string, spec: ServiceSpec, nowMs: number, message
 /** Refuses settings that an earlier release would drop, while it may still be installed again. */
 export function checkFormat(tx: ReadTx, { schedule }: ServiceSpec): void {
   const [cluster] = tx.list('cluster')
-  if (cluster && schedule) requireFormat(cluster, SCHEDULES_FORMAT, 'schedules of jobs')
+  if (!cluster || !schedule) return
+  requireFormat(cluster, SCHEDULES_FORMAT, 'schedules of jobs')
+  if (!isBasicSyntax(schedule.cron))
+    requireFormat(cluster, CRON_SYNTAX_FORMAT, 'schedules with @every, N/STEP or full names')
 }
 
 /** Answers never contain registry credentials, so a client that sends back a spec omits them. */

@@ -41,7 +41,7 @@ function dueTicks(
   const keptSinceMs = Math.max(decidedMs, nowMs - KEPT_MS)
   const kept: number[] = []
   for (
-    let tick = nextTick(schedule, keptSinceMs);
+    let tick = nextTick(schedule, keptSinceMs, decidedMs);
     tick !== undefined && tick <= nowMs;
     tick = nextTick(schedule, tick)
   )

@@ -38,6 +38,13 @@ const dueTimes = (job: Service): string[] =>
     ({ dueAtMs }) => new Date(dueAtMs).toISOString().slice(5, 19),
   )
 
+t.test('@every keeps its rhythm after late decisions and missed times', async t => {
+  let job = aJob({ cron: '@every 1h30m' })
+  for (const minutes of [89, 90.5, 200, 270.9, 359, 360])
+    job = decideTicks(finish(job, START + minutes * MINUTE), START + minutes * MINUTE)
+  t.same(dueTimes(job), ['12-01T01:30:00', '12-01T04:30:00', '12-01T06:00:00'])
+})
+
 t.test('nothing runs before the first time, and then once', async t => {
   const job = aJob({ cron: '0 3 * * *' })
   t.equal(job.runs?.current, null)

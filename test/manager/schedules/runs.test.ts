@@ -172,3 +172,16 @@ t.test('schedules wait for the end of an upgrade', async t => {
     message: /schedules of jobs are available once the upgrade/,
   })
 })
+
+t.test('syntax that the previous release cannot parse requires a finished upgrade', async t => {
+  const { w, control, now } = await withJob(t, { cron: '@every 1h' })
+  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
+  const create = (cron: string) => {
+    const annotations = { name: 'other', labels: {} }
+    const spec = { ...now()?.spec, annotations, schedule: make(v1.Schedule, { cron }) } as never
+    return control.createService({ spec }, caller)
+  }
+  for (const cron of ['@every 1h', '0/30 * * * *', '0 3 * * monday', '0 3 * * 6-0'])
+    await t.rejects(create(cron), { code: 'FailedPrecondition', message: /upgrade --finish/ }, cron)
+  await t.resolves(create('30 2,14 */2 * MON'))
+})
