@@ -1,0 +1,36 @@
+// Goal: in a process that several files share, an uncaught error fails the running test only, and
+// tap does not track promises.
+// Method: bundle and run two small test files.
+import { join, relative } from 'node:path'
+import t from 'tap'
+import { bundleJobs } from './bundle.ts'
+import { type FileResult, runJob } from './job.ts'
+import { ROOT } from './tiers.ts'
+
+const FAILING = `import t from 'tap'
+const wait = () => new Promise(resolve => setTimeout(resolve, 50))
+t.test('throws', async () => { setTimeout(() => { throw new Error('in a timer') }); await wait() })
+t.test('rejects', async () => { Promise.reject(new Error('unhandled')); await wait() })
+t.test('passes', async t => t.pass())`
+
+// Node gives promises an id only while a hook tracks them.
+const UNTRACKED = `import { executionAsyncId } from 'node:async_hooks'
+import t from 'tap'
+t.test('untracked', async t => {
+  await new Promise(resolve => setTimeout(resolve))
+  t.equal(executionAsyncId(), 0)
+})`
+
+t.test('uncaught errors fail the running test', async t => {
+  const dir = t.testdir({ 'a.ts': FAILING, 'b.ts': UNTRACKED })
+  const files = ['a.ts', 'b.ts'].map(name => relative(ROOT, join(dir, name)))
+  const job = { files, weight: 1, timeoutMs: 120_000 }
+  const args = (await bundleJobs([job], join(dir, 'out'))).get(job) ?? []
+  const results: FileResult[] = []
+  const { signal } = new AbortController()
+  await runJob(job, { args, logDir: dir, signal, onResult: result => results.push(result) })
+  t.strictSame(
+    results.map(({ passed, failures }) => [passed, ...failures.map(({ path }) => path.join(': '))]),
+    [[1, 'throws: in a timer', 'rejects: unhandled'], [1]],
+  )
+})
