@@ -210,6 +210,15 @@ t.test('every way to fail shows its reason', { jobs: 5 }, async t => {
     },
   )
 
+  t.test('a command that exits with 0 is not up until it is made a one-off', async t => {
+    const created = await create('seed', '--restart-delay', '200ms', IMAGE, 'echo', 'seeded')
+    t.match(created, { code: 1, stderr: /keeps exiting with code 0[^]*restart: "no"/ })
+    const once = ['--restart-condition', 'none', '--update-monitor', '1s']
+    t.match(await cluster.skein(h1, 'service', 'update', ...once, 'seed'), { code: 0 })
+    t.match(await cluster.skein(h1, 'why', 'seed'), { stdout: /1 task completed with code 0/ })
+    await cluster.run(h1, 'service', 'rm', 'seed')
+  })
+
   t.test('a constraint no node meets: says so and exits with 6', async t => {
     const { code, stderr } = await create(
       'nowhere',
