@@ -44,7 +44,7 @@ export function parseCron(expression: string, timeZone: string): Cron {
 /** Whether releases before CRON_SYNTAX_FORMAT, which use croner's own syntax, can parse it. */
 export function isBasicSyntax(expression: string): boolean {
   try {
-    return new CronPattern(expression.trim(), undefined, { mode: MODE }) !== undefined
+    return Boolean(new CronPattern(expression.trim(), undefined, { mode: MODE }).pattern)
   } catch {
     return false
   }
