@@ -1,5 +1,5 @@
 import type { Cluster, Network } from '../../proto/index.ts'
-import { parseCidr } from '../../services/net/ip.ts'
+import { numberToIp, parseCidr } from '../../services/net/ip.ts'
 import { fittingMtu, IPV6_MTU_MIN, type Way } from '../../services/net/mtu.ts'
 import { DEFAULT_SUBNET_SIZE, subnetsOf } from '../../services/net/subnets.ts'
 import { messageOf, StatusError } from '../../runtime/errors.ts'
@@ -16,6 +16,8 @@ import { takeVni } from './vni.ts'
  */
 export const INGRESS_SIZE = 16
 const ROOMY_SIZE = 12
+/** Smaller subnets have no address to spare for a default gateway. */
+const GATEWAY_PREFIX_MAX = 29
 
 /** Whether a pool is many times larger than the ingress network. */
 function isRoomy(pool: string): boolean {
@@ -56,7 +58,8 @@ function allocate(tx: Tx, network: Network): void {
   if (!taken) throw new StatusError('ResourceExhausted', 'no VXLAN id is free')
   const subnet = chooseSubnet(tx, cluster, network)
   for (const added of network.spec?.ipam.slice(1) ?? []) checkRequested(tx, network, added.subnet)
-  const gateway = network.gateway || (network.spec?.ipam[0]?.gateway ?? '')
+  const gateway =
+    network.gateway || network.spec?.ipam[0]?.gateway || defaultGateway(network, subnet)
   const encrypted = isToBeEncrypted(cluster, network)
   // Only VXLAN carries MACs. The ingress network needs them to return answers, and IPv6 to discover
   // neighbours.
@@ -72,6 +75,13 @@ function allocate(tx: Tx, network: Network): void {
   const given = { vni, subnet, gateway, mtu, encrypted, routed, ...ipv6 }
   tx.update('network', { ...network, ...given, blockedBy: '' })
   tx.update('cluster', { ...cluster, nextVni: taken.next })
+}
+
+/** Like an engine, reserves the first address of a bridge whose subnet the user did not choose. */
+function defaultGateway({ spec }: Network, subnet: string): string {
+  const { first, prefix } = parseCidr(subnet)
+  const isDefaultBridge = spec?.askedDriver && !spec.ingress && !spec.ipam[0]?.subnet
+  return isDefaultBridge && prefix <= GATEWAY_PREFIX_MAX ? numberToIp(first) : ''
 }
 
 function isToBeEncrypted({ spec: cluster }: Cluster, { spec }: Network): boolean {

@@ -88,6 +88,7 @@ export function tableOf(
       .map(({ subnet }) => subnet),
     ipv6Subnet: network.ipv6Subnet,
     ipv6Gateway: network.ipv6Gateway,
+    sharedGateway: network.gateway,
   }
 }
 

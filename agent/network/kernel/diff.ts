@@ -328,12 +328,15 @@ function neighboursOf(stations: readonly Station[]): Map<string, string> {
 /**
  * Routes of a network on this node: virtual addresses, subnets in which the node has no address,
  * and the mesh's answers. Virtual addresses are `local` on the bridge, so that the kernel answers
- * ARP for them and the host's own connections to them use the gateway as source.
+ * ARP for them and the host's own connections to them use the gateway as source. The shared
+ * gateway is `local` too.
  */
-function routesOf({ bridge, gateway, added, virtual, ingress }: NetworkPlan): OwnRoute[] {
+function routesOf(network: NetworkPlan): OwnRoute[] {
+  const { bridge, gateway, sharedGateway, added, virtual, ingress } = network
   const way = { device: bridge, source: gateway, via: '' }
   const routes = [
     ...virtual.map(({ address }) => ({ ...way, table: 'local', destination: address })),
+    ...(sharedGateway === '' ? [] : [{ ...way, table: 'local', destination: sharedGateway }]),
     ...added
       .filter(subnet => subnet.gateway === '')
       .map(({ subnet }) => ({ ...way, table: 'main', destination: subnet })),

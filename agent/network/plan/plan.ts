@@ -68,6 +68,8 @@ export interface NetworkPlan extends SubnetPlans {
   readonly vxlan: string
   /** This node's address in the network's main subnet. */
   readonly gateway: string
+  /** The gateway that the network shows, at which every node answers. Empty: none. */
+  readonly sharedGateway: string
   readonly mac: string
   readonly mtu: number
   /** Underlay address from which frames are sent. */
@@ -236,6 +238,8 @@ function planNetwork(
     main,
     added,
     gateway,
+    sharedGateway:
+      table.ingress || table.sharedGateway === '' ? '' : canonical(table.sharedGateway),
     mac: macOf(gateway),
     mtu: table.mtu > 0 ? table.mtu : fittingMtu(underlayMtu, table),
     local: canonical(state.address),

@@ -16,7 +16,7 @@ import { type Json, metaOf, omitEmpty, timestamp } from '../json.ts'
  */
 export function networkObject(network: Network): Json {
   const { spec } = network
-  const subnets = subnetsOf(network)
+  const subnets = subnetsOf({ ...network, gateway: shownGateway(network) })
   const ipv6 = ipv6SubnetOf(network)
   const ipam = [
     ...(subnets.length > 0 ? subnets : (spec?.ipam ?? [])),
@@ -63,6 +63,12 @@ export function networkObject(network: Network): Json {
       BlockedBy: network.blockedBy,
     }),
   }
+}
+
+/** A default bridge of an earlier release has no reserved gateway, and shows that of a node. */
+function shownGateway({ gateway, gateways, spec }: Network): string {
+  const isDefaultBridge = spec?.askedDriver && spec.ipam.length === 0
+  return gateway || (isDefaultBridge && gateways[0]?.address) || ''
 }
 
 /**

@@ -54,6 +54,17 @@ t.test('the MTU is that of the smallest link, minus the tunnels’ overhead', as
   })
 })
 
+t.test('a bridge without a requested subnet reserves its first address as gateway', async t => {
+  const { made, store } = await world([1_500])
+  const bridge = await made('bridge', { askedDriver: 'bridge' })
+  t.equal(bridge.gateway, bridge.subnet.replace(/0\/20$/, '1'))
+  const table = store.view(tx => networkTable(tx, bridge, { tasks: [], services: [] }))
+  t.equal(table.sharedGateway, bridge.gateway)
+  const ipam = [{ subnet: '172.30.0.0/24' }]
+  t.equal((await made('chosen', { askedDriver: 'bridge', ipam })).gateway, '')
+  t.equal((await made('overlay')).gateway, '')
+})
+
 t.test('it stays when a smaller link comes: containers keep the MTU they began with', async t => {
   const { made, store } = await world([1_500])
   const before = await made('blue')
