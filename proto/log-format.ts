@@ -49,3 +49,6 @@ export const TASK_CHANGES_FORMAT = 4
 
 /** The format since which the log records the nodes that have host paths. */
 export const HOST_PATHS_FORMAT = 5
+
+/** The format since which a service records that its restart window of 0 was explicit. */
+export const ZERO_WINDOW_FORMAT = 5

@@ -7,12 +7,14 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from '../../proto/index.ts'
+import { ZERO_WINDOW_FORMAT } from '../../proto/log-format.ts'
 import { StatusError, hasCode } from '../../runtime/errors.ts'
 import { wantedReplicas } from '../../services/model/service.ts'
 import { containsIpv6, ipv6ToNumber, parseIpv6Cidr } from '../../services/net/ipv6.ts'
 import { subnetAt, subnetsOf } from '../../services/net/subnets.ts'
 import { addressFor, ipv6AddressFor } from '../../services/template/expand.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { mayWrite } from '../state/store/log-format.ts'
 import { withExactNames } from './joined.ts'
 import { resolveRollout } from './order.ts'
 
@@ -26,8 +28,10 @@ export function resolveReferences(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
   if (!task) return spec
   const what = `service ${spec.annotations?.name ?? ''}`
   const rollout = resolveRollout(tx, spec.rollout)
+  // An earlier release would drop the field, which only affects the Docker API's output.
+  const { explicitZeroWindow: _, ...earlier } = spec
   return {
-    ...spec,
+    ...(mayWrite(tx.list('cluster')[0], ZERO_WINDOW_FORMAT) ? spec : earlier),
     rollout,
     task: resolveTaskReferences(tx, task, what, wantedReplicas(spec) ?? 1),
   }

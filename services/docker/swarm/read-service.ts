@@ -71,6 +71,7 @@ function readSpec(fields: Fields, before: ServiceSpec | null): ServiceSpecInit {
     annotations: { name: fields.text('Name'), labels },
     task,
     networksBesideTask,
+    explicitZeroWindow: task.restart?.windowMs === 0 || undefined,
     ...readMode(fields),
     update: update ?? null,
     rollback: rollback ?? null,

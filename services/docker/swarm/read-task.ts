@@ -54,7 +54,7 @@ export function readTask(
       delayMs: delay?.ms,
       delayNs: delay?.ns,
       maxAttempts: given.count('MaxAttempts'),
-      windowMs: window?.ms ?? 0,
+      windowMs: window?.ms,
       windowNs: window?.ns,
     }
   })

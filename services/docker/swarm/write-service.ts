@@ -78,7 +78,7 @@ export function withoutDefaults(service: Json): Json {
 /** A ServiceSpec in Docker's layout. */
 export function serviceSpecObject(spec: ServiceSpec | null): Json {
   if (spec === null) return {}
-  const { Networks, ...task } = taskSpecObject(spec.task)
+  const { Networks, ...task } = taskSpecObject(spec.task, spec.explicitZeroWindow)
   const isBeside = spec.networksBesideTask
   return {
     Name: spec.annotations?.name ?? '',

@@ -31,7 +31,7 @@ export function taskObject(task: Task, context: TaskContext = {}): Json {
     ID: task.id,
     ...metaOf(task.meta),
     Labels: {},
-    Spec: taskSpecObject(task.spec),
+    Spec: taskSpecObject(task.spec, spec?.explicitZeroWindow),
     ServiceID: task.serviceId,
     ...omitEmpty({ Slot: slotOf(task, context), NodeID: task.nodeId }),
     Status: statusObject(task),
@@ -106,7 +106,8 @@ function attachmentObject(attachment: NetworkAttachment, network: Network | unde
   }
 }
 
-export function taskSpecObject(spec: TaskSpec | null): Json {
+/** @param showsZeroWindow includes a restart window of 0, which means the same as none */
+export function taskSpecObject(spec: TaskSpec | null, showsZeroWindow = false): Json {
   if (spec === null) return { ContainerSpec: containerObject(null), ForceUpdate: 0 }
   const { restart, placement, logDriver } = spec
   return {
@@ -121,6 +122,7 @@ export function taskSpecObject(spec: TaskSpec | null): Json {
               // Shown also when it is 0, because a missing delay means the default.
               Delay: exactNanoseconds(restart.delayMs, restart.delayNs),
               MaxAttempts: restart.maxAttempts,
+              ...(showsZeroWindow && { Window: 0 }),
               ...omitEmpty({ Window: exactNanoseconds(restart.windowMs, restart.windowNs) }),
             },
     }),

@@ -57,6 +57,34 @@ t.test('a duration is shown as it was written, and lasts at least a millisecond'
   t.match(restart, { delayMs: 1, windowMs: 2 })
 })
 
+t.test('a restart window of 0 is shown if it was sent, and replaces no task', async t => {
+  const { ask, store } = await dockerApi(t)
+  const shown = async () =>
+    (await ask('GET', '/services/a')).json as {
+      readonly Version: { readonly Index: number }
+      readonly Spec: { readonly TaskTemplate: { readonly RestartPolicy: object } }
+    }
+  const task = (): unknown => store.view(tx => tx.resolve('service', 'a')).spec?.task
+  const policy = { Condition: 'any', Delay: 0, MaxAttempts: 0 }
+  const bodyOf = (RestartPolicy: object) => ({
+    Name: 'a',
+    TaskTemplate: { ContainerSpec, RestartPolicy },
+  })
+  const updated = async (RestartPolicy: object): Promise<object> => {
+    const { Index } = (await shown()).Version
+    await ask('POST', `/services/a/update?version=${Index}`, bodyOf(RestartPolicy))
+    return (await shown()).Spec.TaskTemplate.RestartPolicy
+  }
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
+  await ask('POST', '/services/create', bodyOf({ ...policy, Window: 0 }))
+  t.strictSame((await shown()).Spec.TaskTemplate.RestartPolicy, { ...policy, Window: 0 })
+  const before = task()
+  t.strictSame(await updated(policy), policy)
+  t.strictSame(task(), before)
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
+  t.strictSame(await updated({ ...policy, Window: 0 }), policy, 'not stored during an upgrade')
+})
+
 t.test(
   'every spread preference of Swarm is accepted, with a warning when it has no effect',
   async t => {
