@@ -110,8 +110,11 @@ async function update({ control }: Backend, call: Call): Promise<void> {
   const specVersion = call.specVersion('swarm')
   const { cluster } = await control.getCluster({})
   const before: ClusterSpec = cluster?.spec ?? make(v1.ClusterSpec, {})
-  const { spec, rotateRoot } = readObject(await call.json(), '', fields =>
-    readClusterFields(fields, before),
+  const rotatesKey = call.strictFlag('rotateManagerUnlockKey')
+  const body = rotatesKey && !call.hasBody ? {} : await call.json()
+  // A request for a new key does not turn autolock off by omitting it.
+  const { spec, rotateRoot } = readObject(body ?? {}, '', fields =>
+    readClusterFields(fields, before, rotatesKey && before.autolock),
   )
   await control.updateCluster({
     specVersion,
@@ -119,7 +122,8 @@ async function update({ control }: Backend, call: Call): Promise<void> {
     rotateRoot,
     rotateWorkerToken: call.strictFlag('rotateWorkerToken'),
     rotateManagerToken: call.strictFlag('rotateManagerToken'),
-    rotateUnlockKey: call.strictFlag('rotateManagerUnlockKey'),
+    // As in Swarm, there is nothing to rotate without autolock.
+    rotateUnlockKey: rotatesKey && spec.autolock,
   })
 }
 

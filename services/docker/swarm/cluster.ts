@@ -64,10 +64,15 @@ export interface ClusterChange {
 
 /**
  * Applies a SwarmSpec to the cluster's current spec.
+ * @param defaultAutolock applies when the spec has no EncryptionConfig
  * @throws StatusError naming the field, Unimplemented for settings of the daemon's own
  * configuration
  */
-export function readClusterFields(fields: Fields, before: ClusterSpec): ClusterChange {
+export function readClusterFields(
+  fields: Fields,
+  before: ClusterSpec,
+  defaultAutolock = false,
+): ClusterChange {
   fields.ignore('version', 'rotateWorkerToken', 'rotateManagerToken', 'rotateManagerUnlockKey')
   const name = fields.text('Name')
   const named = before.annotations?.name || 'default'
@@ -96,7 +101,7 @@ export function readClusterFields(fields: Fields, before: ClusterSpec): ClusterC
       heartbeatMs: kept(heartbeatMs, before.heartbeatMs, HEARTBEAT_MS),
       certificateValidityMs: kept(ca?.validityMs, before.certificateValidityMs, CERTIFICATE_MS),
       defaultLogDriver: defaultLogDriver ?? null,
-      autolock: autolock ?? false,
+      autolock: autolock ?? defaultAutolock,
       raft: raft === undefined ? before.raft : raft,
       forceRotate: forceRotate || before.forceRotate,
     },

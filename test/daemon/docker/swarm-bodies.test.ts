@@ -71,3 +71,19 @@ t.test(
     t.ok(read({ CAConfig: { ForceRotate: 2 } }, spec).rotateRoot)
   },
 )
+
+t.test('the unlock key is rotated with an empty spec, and autolock stays on', async t => {
+  const { ask, store } = await dockerApi(t)
+  const update = async (query: string, body?: unknown): Promise<string> => {
+    const version = store.view(tx => tx.cluster().meta?.specVersion)
+    const { status, text } = await ask('POST', `/swarm/update?version=${version}${query}`, body)
+    t.equal(status, 200, text)
+    return ((await ask('GET', '/swarm/unlockkey')).json as { UnlockKey: string }).UnlockKey
+  }
+  const rotate = '&rotateManagerUnlockKey=true'
+  t.equal(await update(rotate, {}), '', 'without autolock there is no key')
+  const keys = [await update('', { EncryptionConfig: { AutoLockManagers: true } })]
+  for (const body of [{}, 'null', undefined]) keys.push(await update(rotate, body))
+  t.equal(new Set(keys.filter(key => key.startsWith('SKNKEY'))).size, 4)
+  t.equal(await update(rotate, { EncryptionConfig: { AutoLockManagers: false } }), '')
+})
