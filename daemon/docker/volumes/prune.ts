@@ -2,7 +2,7 @@
 // is given; older engines know no such filter and remove named volumes too.
 import type { Node } from '../../../proto/index.ts'
 import type { Filters } from '../../../services/docker/filters.ts'
-import type { KnownVolume } from '../../../services/docker/swarm/write-volume.ts'
+import { ANONYMOUS_LABEL, type KnownVolume } from '../../../services/docker/swarm/write-volume.ts'
 import { isWorkspace } from '../../../services/model/workspace-volume.ts'
 import { type Answer, ok } from '../answer.ts'
 import { type NodeAnswer, askNode, silentHeader } from '../engines/ask.ts'
@@ -31,17 +31,20 @@ export async function pruneVolumes(backend: Backend, call: Call): Promise<Answer
   const known = await knownVolumes(backend)
   // An engine does not know services that mount a volume while their tasks are stopped or waiting.
   const kept = new Set(known.filter(isUsed).map(({ name }) => name))
+  const anonymous = known.filter(isAnonymous)
   const { removed, bytes, silent } = await pruneEach(
     backend,
     'VolumesDeleted',
     async (node, limitMs) => {
-      const answer = await pruneNode(backend, call, { node, limitMs, isNamedToo, kept })
+      const answer = await pruneNode(backend, call, { node, limitMs, isNamedToo, kept, anonymous })
       await forgetOn(backend, node, answer, known)
       return answer
     },
   )
   const unmade = known.filter(each => each.nodes.length === 0 && !isUsed(each))
-  const asked = isNamedToo ? unmade.filter(({ spec }) => isAsked(filters, spec?.annotations)) : []
+  const asked = unmade.filter(
+    each => (isNamedToo || isAnonymous(each)) && isAsked(filters, each.spec?.annotations),
+  )
   for (const { name } of asked) await backend.control.removeVolume({ id: name })
   const names = [...removed, ...asked.map(({ name }) => name)]
   return {
@@ -52,6 +55,9 @@ export async function pruneVolumes(backend: Backend, call: Call): Promise<Answer
 
 const isUsed = ({ services, containers }: KnownVolume): boolean =>
   services.length + containers.length > 0
+
+const isAnonymous = ({ spec }: KnownVolume): boolean =>
+  spec?.annotations?.labels[ANONYMOUS_LABEL] !== undefined
 
 /** Whether the client's filters match a volume with these labels. */
 function isAsked(
@@ -69,28 +75,36 @@ interface NodePrune {
   readonly limitMs: number
   readonly isNamedToo: boolean
   readonly kept: ReadonlySet<string>
+  /** The volumes that were created in the cluster without a name. */
+  readonly anonymous: readonly KnownVolume[]
 }
 
 /** Removes the volumes that the client's API version selects, whatever the engine's version is. */
 async function pruneNode(
   backend: Backend,
   call: Call,
-  { node, limitMs, isNamedToo, kept }: NodePrune,
+  { node, limitMs, isNamedToo, kept, anonymous }: NodePrune,
 ): Promise<NodeAnswer> {
   const { version, signal } = call
   const ask = (method: string, path: string): Promise<NodeAnswer> =>
     askNode(backend, node, { method, path, version, signal, limitMs })
   const engine = node.description?.engine?.apiVersion ?? ''
   const isOldEngine = engine !== '' && !atLeast(engine, KEEPS_NAMED_API)
-  const removesNamed = isNamedToo || isOldEngine
-  if (!removesNamed) return ask('POST', `/volumes/prune?${call.query.toString()}`)
+  const here = anonymous.filter(({ nodes }) => nodes.some(({ id }) => id === node.id))
+  // The engine's own prune would also remove an anonymous volume that a service mounts.
+  if (!isNamedToo && !isOldEngine && here.length === 0)
+    return ask('POST', `/volumes/prune?${call.query.toString()}`)
   const filters = call.filters(FILTERS)
   const measured = await ask('GET', '/system/df')
   if (measured.status !== 200) return measured
   const { Volumes: volumes } = measured.json as { readonly Volumes?: readonly Measured[] | null }
   const removed: Measured[] = []
   for (const volume of volumes ?? []) {
-    const isMeant = isNamedToo ? !kept.has(volume.Name) : ANONYMOUS.test(volume.Name)
+    const isMarked = isOldEngine
+      ? ANONYMOUS.test(volume.Name)
+      : volume.Labels?.[ANONYMOUS_LABEL] !== undefined ||
+        here.some(({ name }) => name === volume.Name)
+    const isMeant = (isNamedToo || isMarked) && !kept.has(volume.Name)
     const isUnused = volume.UsageData?.RefCount === 0 && !isWorkspace(volume.Name)
     if (!isMeant || !isUnused || !isAsked(filters, { labels: volume.Labels ?? {} })) continue
     // A volume that a new container now uses is refused, and stays.

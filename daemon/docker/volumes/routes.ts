@@ -5,7 +5,11 @@ import { v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { readObject } from '../../../services/docker/fields.ts'
 import { mergeDiskUse, mergeVolumes } from '../../../services/docker/merge.ts'
-import { passes, volumeObject } from '../../../services/docker/swarm/write-volume.ts'
+import {
+  ANONYMOUS_LABEL,
+  passes,
+  volumeObject,
+} from '../../../services/docker/swarm/write-volume.ts'
 import { isWorkspace } from '../../../services/model/workspace-volume.ts'
 import { type Answer, created, ok } from '../answer.ts'
 import {
@@ -102,7 +106,8 @@ async function create(backend: Backend, call: Call): Promise<Answer> {
       labels: fields.map('Labels'),
     }
   })
-  const { driver, options, labels } = asked
+  const { driver, options } = asked
+  const labels = { ...asked.labels, ...(asked.name === '' && { [ANONYMOUS_LABEL]: '' }) }
   // Engines generate such names for anonymous volumes.
   const name = asked.name || Buffer.from(backend.random.bytes(32)).toString('hex')
   const spec = make(v1.VolumeSpec, { annotations: { name, labels }, driver, options })

@@ -2,6 +2,9 @@ import type { VolumeSpec } from '../../../proto/index.ts'
 import type { Filters } from '../filters.ts'
 import { type Json, timestamp } from '../json.ts'
 
+/** The label by which engines from API 1.42 on mark a volume that was created without a name. */
+export const ANONYMOUS_LABEL = 'com.docker.volume.anonymous'
+
 /** What the managers know of a volume. */
 export interface KnownVolume {
   readonly name: string

@@ -141,3 +141,35 @@ t.test(
     )
   },
 )
+
+t.test('a volume created without a name is pruned, unless a service mounts it', async t => {
+  const Volumes: object[] = []
+  const api = await rig(t, {
+    m1: line => (line.startsWith('POST') ? { json: {} } : undefined),
+    w1: line => {
+      if (line.startsWith('DELETE')) return { status: 204 }
+      if (line.startsWith('POST /volumes/prune')) return { json: {} }
+      return line === 'GET /system/df' ? { json: { Volumes } } : undefined
+    },
+  })
+  const create = async (Name = ''): Promise<string> =>
+    ((await api.ask('POST', '/volumes/create', { Name })).json as { Name: string }).Name
+  const [unused, filled, mounted] = [await create(), await create(), await create()]
+  await create('a'.repeat(64))
+  const Labels = { 'com.docker.volume.anonymous': '' }
+  t.match((await api.ask('GET', `/volumes/${unused}`)).json, { Labels })
+  await api.store.update(tx => {
+    for (const Name of [filled, mounted]) {
+      const { copies } = make(v1.Volume, { copies: [{ nodeId: 'w1' }] })
+      tx.update('volume', { ...tx.resolve('volume', Name), copies })
+      Volumes.push({ Name, Labels, UsageData: { Size: 7, RefCount: 0 } })
+    }
+    const mounts = [{ type: MountType.VOLUME, source: mounted, target: '/data' }]
+    const spec = { annotations: { name: 'db' }, task: { container: { image: 'x', mounts } } }
+    tx.create('service', make(v1.Service, { id: 's1', spec }))
+  })
+  const { json } = await api.ask('POST', '/volumes/prune')
+  const { VolumesDeleted: deleted } = json as { VolumesDeleted: string[] }
+  t.strictSame(deleted, [filled, unused])
+  t.equal(api.store.view(tx => tx.list('volume')).length, 2)
+})
