@@ -44,7 +44,9 @@ export function networkingFields(
     // The agent resolves names, but clients look for a container's aliases in its endpoints.
     const attachment = task.networks.find(each => each.networkId === networkId)
     const aliases = attachment?.aliases ?? endpoint.Aliases ?? []
-    const kept = ENGINES_FIELDS.flatMap(key =>
+    // On a network of the node's own, the engine resolves links too.
+    const fields = attachment ? ENGINES_FIELDS : [...ENGINES_FIELDS, 'Links']
+    const kept = fields.flatMap(key =>
       isEmpty(requestedEndpoint[key]) ? [] : [[key, requestedEndpoint[key]]],
     )
     const own: JsonObject = Object.fromEntries(kept)

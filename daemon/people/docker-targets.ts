@@ -13,6 +13,7 @@ import { objectOf, writtenBody } from '../../services/docker/containers/run-body
 import type { Answer } from '../docker/answer.ts'
 import type { Backend } from '../docker/backend.ts'
 import { Call } from '../docker/call.ts'
+import { attachesInput } from '../docker/containers/attach.ts'
 import { askAll } from '../docker/engines/ask.ts'
 import type { RouteTarget } from '../rpc/rules.ts'
 
@@ -68,7 +69,7 @@ export const ROUTE_TARGETS = {
   /** Without input it shows what the logs show. */
   'attached container': async asked => {
     const { call } = asked
-    const right = call.flag('stdin') ? 'exec' : 'logs'
+    const right = attachesInput(call) ? 'exec' : 'logs'
     const running = await containerOf({ ...asked, right }, call.id)
     if (right === 'exec') confined(asked, running, call.id)
     return {}

@@ -241,6 +241,7 @@ export const ROUTES: Readonly<Record<string, RouteRule>> = {
   // ps can print the environment.
   'GET /containers/{id+}/top': ['exec', 'container'],
   'POST /containers/{id+}/attach': ['exec', 'attached container'],
+  'GET /containers/{id+}/attach/ws': ['exec', 'attached container'],
   'POST /containers/{id+}/exec': ['exec', 'entered container'],
   'GET /containers/{id+}/archive': ['exec', 'entered container'],
   'HEAD /containers/{id+}/archive': ['exec', 'entered container'],

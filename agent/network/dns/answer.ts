@@ -147,12 +147,16 @@ function scopeOf(source: string, tables: NameTables): Scope | undefined {
   return { networks: around, project: '', complete: false, links: [] }
 }
 
-/** The other container's name or short id where the client asked for a link's alias. */
-function linked(name: string, { links }: Scope): string {
-  const link = links.find(each => each.toLowerCase().endsWith(`:${name}`))
-  if (link === undefined) return name
-  const other = link.slice(0, link.lastIndexOf(':')).replace(/^\//, '').toLowerCase()
-  return /^[0-9a-f]{64}$/.test(other) ? other.slice(0, 12) : other
+/** Replaces a link's alias, also in `alias.network`, by the other container's name or short id. */
+function linked(name: string, { links, networks }: Scope): string {
+  if (links.length === 0) return name
+  for (const alias of [name, ...networks.flatMap(each => withoutNetwork(name, each) ?? [])]) {
+    const link = links.find(each => each.toLowerCase().endsWith(`:${alias}`))
+    if (link === undefined) continue
+    const other = link.slice(0, link.lastIndexOf(':')).replace(/^\//, '').toLowerCase()
+    return (/^[0-9a-f]{64}$/.test(other) ? other.slice(0, 12) : other) + name.slice(alias.length)
+  }
+  return name
 }
 
 /** The filters to search a name with, one after the other. */

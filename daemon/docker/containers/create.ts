@@ -17,7 +17,7 @@ import type { Call } from '../call.ts'
 import { settleName } from '../images/name.ts'
 import { follow } from './follow.ts'
 import { knownOwner } from './owner.ts'
-import { linked, type Links } from './links.ts'
+import { linked, type Links, withLinks } from './links.ts'
 import type { Placement } from './placement.ts'
 
 /** A container that has no node after this time is refused with the scheduler's reason. */
@@ -47,7 +47,8 @@ export async function createContainer(backend: Backend, call: Call): Promise<Ans
   const run = withPorts(asked, image.Config?.ExposedPorts ?? {})
   const name = call.text('name').replace(/^\//, '') || randomName(random)
   const { place, links } = await linked(backend, call, run)
-  const spec = specOf(call, { run, name, place, links })
+  const bodies = withLinks(run, links, name, image.Config?.Env ?? [])
+  const spec = specOf(call, { run: { ...run, ...bodies }, name, place, links })
   const { portRanges } = run
   const { container } = await control
     .createContainer({ spec, portRanges })
@@ -94,16 +95,6 @@ function specOf(
   const { task } = spec
   const auth = call.headers['x-registry-auth']
   const pull = { registryAuth: typeof auth === 'string' ? auth : '', policy: '' }
-  const host = config['HostConfig'] as Record<string, unknown>
-  const extra = [...((host['ExtraHosts'] as string[] | null | undefined) ?? []), ...links.hosts]
-  const given = {
-    ...config,
-    HostConfig: {
-      ...host,
-      ...(extra.length > 0 && { ExtraHosts: extra }),
-      ...(links.hosts.length > 0 && { Links: null }),
-    },
-  }
   return {
     ...spec,
     annotations: { labels: spec.annotations?.labels ?? {}, name },
@@ -123,8 +114,8 @@ function specOf(
         strategy: 0,
       },
     },
-    engineConfig: Buffer.from(JSON.stringify(given)),
-    asked: Buffer.from(JSON.stringify(changedFields(body, given))),
+    engineConfig: Buffer.from(JSON.stringify(config)),
+    asked: Buffer.from(JSON.stringify(changedFields(body, config))),
     files: place.files,
   }
 }

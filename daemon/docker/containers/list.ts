@@ -10,6 +10,10 @@ import {
   isListed,
   namedRow,
 } from '../../../services/docker/containers/row.ts'
+import {
+  engineFilterValues,
+  matchesSwarmLabels,
+} from '../../../services/docker/containers/labels.ts'
 import { removedNode } from '../../../services/docker/containers/lost.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { type Filters, portsOf } from '../../../services/docker/filters.ts'
@@ -87,7 +91,11 @@ export async function listContainers(backend: Backend, call: Call): Promise<Answ
   const rows = await filterInSlices(
     clock,
     [...present, ...lastKnown.flat()],
-    row => isTask(row, filters) && isOnNetwork(row, filters) && hasPorts(row, filters),
+    row =>
+      matchesSwarmLabels(filters, row.Labels ?? {}) &&
+      isTask(row, filters) &&
+      isOnNetwork(row, filters) &&
+      hasPorts(row, filters),
   )
   const newestFirst = rows.toSorted((a, b) => b.Created - a.Created)
   return {
@@ -127,18 +135,11 @@ function spareTasks(tasks: readonly Task[]): ReadonlySet<string> {
   return new Set(prepared.filter(isBeside).map(({ id }) => id))
 }
 
-/**
- * The filters that engines apply. Swarm's label names are translated to Skein's, which the
- * containers carry.
- */
+/** The filters that engines apply. */
 function enginesFilters(filters: Filters): Record<string, readonly string[]> {
-  const asked = CONTAINER_FILTERS.filter(key => !OWN_FILTERS.has(key) && filters.has(key))
-  return Object.fromEntries(
-    asked.map(key => [
-      key,
-      filters.of(key).map(value => value.replace(/^com\.docker\.swarm\./, 'io.skein.')),
-    ]),
-  )
+  const keys = CONTAINER_FILTERS.filter(key => !OWN_FILTERS.has(key))
+  const entries = keys.map(key => [key, engineFilterValues(filters, key)] as const)
+  return Object.fromEntries(entries.filter(([, values]) => values.length > 0))
 }
 
 function isOf(node: Node, filters: Filters): boolean {
@@ -147,7 +148,7 @@ function isOf(node: Node, filters: Filters): boolean {
 
 function isTask({ Labels: labels }: Row, filters: Filters): boolean {
   const wanted = filters.truth('is-task')
-  return wanted === undefined || wanted === ((labels?.['io.skein.service.id'] ?? '') !== '')
+  return wanted === undefined || wanted === ((labels?.['com.docker.swarm.service.id'] ?? '') !== '')
 }
 
 /** Matches a network's name or the beginning of its id. */

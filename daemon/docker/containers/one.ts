@@ -28,7 +28,6 @@ const PASSED: readonly (readonly [string, string])[] = [
   ['GET', 'stats'],
   ['GET', 'top'],
   ['HEAD', 'archive'],
-  ['POST', 'attach'],
   ['POST', 'kill'],
   ['POST', 'pause'],
   ['POST', 'resize'],

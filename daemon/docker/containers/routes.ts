@@ -3,6 +3,7 @@ import { copyToBuilder } from '../images/build.ts'
 import { forward } from '../engines/forward.ts'
 import { pruneRoute } from '../engines/prune.ts'
 import { type Route, route } from '../router.ts'
+import { attachRoutes } from './attach.ts'
 import { connectionRoutes } from './connect.ts'
 import { createContainer } from './create.ts'
 import { execRoutes } from './exec.ts'
@@ -31,6 +32,7 @@ export function containerRoutes(backend: Backend): readonly Route[] {
       const warning = await copyToBuilder(backend, call, image, node)
       return { ...answer, headers: { ...answer.headers, ...warning } }
     }),
+    ...attachRoutes(backend),
     ...connectionRoutes(backend),
     ...execRoutes(backend),
     ...oneContainerRoutes(backend),

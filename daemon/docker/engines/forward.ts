@@ -46,10 +46,11 @@ export async function forward(
 
 /**
  * Build sessions and BuildKit's own API use HTTP/2 after the upgrade, container streams use plain
- * bytes.
+ * bytes or WebSocket frames.
  */
 export function protocolOf({ headers }: Pick<Call, 'headers'>): string {
-  return headers.upgrade?.toLowerCase() === 'h2c' ? 'h2c' : 'tcp'
+  const protocol = headers.upgrade?.toLowerCase()
+  return protocol === 'h2c' || protocol === 'websocket' ? protocol : 'tcp'
 }
 
 function streamed({

@@ -9,8 +9,11 @@ import type { Call } from '../call.ts'
 import { isImageId } from './ids.ts'
 
 interface ImageObject {
-  /** `{"80/tcp": {}}` */
-  readonly Config?: { readonly ExposedPorts?: Readonly<Record<string, unknown>> | null } | null
+  readonly Config?: {
+    readonly Env?: readonly string[] | null
+    /** `{"80/tcp": {}}` */
+    readonly ExposedPorts?: Readonly<Record<string, unknown>> | null
+  } | null
 }
 
 /**

@@ -1,8 +1,10 @@
-import type { Network } from '../../../proto/index.ts'
+import type { Network, Node } from '../../../proto/index.ts'
+import { sleep } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { isHidden } from '../../../services/docker/containers/networks.ts'
 import type { Filters } from '../../../services/docker/filters.ts'
-import type { Json } from '../../../services/docker/json.ts'
+import { type Json, omitEmpty } from '../../../services/docker/json.ts'
+import { pruneUntilMs } from '../../../services/docker/prune-until.ts'
 import { readNetworkSpec } from '../../../services/docker/swarm/read-objects.ts'
 import {
   driverOf,
@@ -16,7 +18,8 @@ import { refuseWhileActive } from './active-endpoints.ts'
 import { type Answer, created, done, ok, okList } from '../answer.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
-import { askAll } from '../engines/ask.ts'
+import { askAll, askNode } from '../engines/ask.ts'
+import { ownEngine } from '../engines/own-engine.ts'
 import { removeWhenFree } from './remove.ts'
 import { type Route, route } from '../router.ts'
 
@@ -26,11 +29,17 @@ const TYPES = ['builtin', 'custom']
 const HONOURED = /^(?:encrypted|com\.docker\.network\.driver\.mtu)$/
 /** Networks that every engine has. Tasks can use them like any other. */
 const ENGINE_NETWORKS = ['bridge', 'host', 'none'] as const
+/** How long `inspect` waits for the subnet of a new network, counted from its creation. */
+const ALLOCATION_MS = 2_000
+const ALLOCATION_POLL_MS = 25
+/** A list omits the default bridge's addresses when the engine takes longer. */
+const BRIDGE_LIMIT_MS = 1_000
 const isEngines = (name: string): name is (typeof ENGINE_NETWORKS)[number] =>
   (ENGINE_NETWORKS as readonly string[]).includes(name)
 
 export function networkRoutes(backend: Backend): readonly Route[] {
   const { control } = backend
+  const self = ownEngine(backend)
   return [
     route('GET', '/networks', async call => {
       const filters = call.filters(FILTERS)
@@ -43,8 +52,11 @@ export function networkRoutes(backend: Backend): readonly Route[] {
         .filter(network => isWanted(network, filters))
         .filter(({ id }) => dangling === undefined || used.has(id) !== dangling)
       const engines = dangling === undefined ? ENGINE_NETWORKS.filter(engineWanted(filters)) : []
+      const bridge = engines.includes('bridge') ? await ownBridge(backend, call, await self()) : {}
       return okList([...wanted, ...engines], each =>
-        typeof each === 'string' ? engineNetworkObject(each, 'local') : networkObject(each),
+        typeof each === 'string'
+          ? { ...engineNetworkObject(each, 'local'), ...(each === 'bridge' && bridge) }
+          : networkObject(each),
       )
     }),
     route('GET', '/networks/{id}', call => inspect(backend, call)),
@@ -90,7 +102,7 @@ async function inspect(backend: Backend, call: Call): Promise<Answer> {
   const { control } = backend
   const isOfCluster = call.text('scope') === 'swarm'
   try {
-    const { network } = await control.getNetwork({ id: call.id })
+    const network = await allocatedNetwork(backend, call)
     if (!network) return ok(null)
     const object = networkObject(network)
     // A network shown as a bridge is also found in the scope `swarm`, because services can use it.
@@ -104,6 +116,27 @@ async function inspect(backend: Backend, call: Call): Promise<Answer> {
     if (isOfCluster) return ok(engineNetworkObject(call.id, 'swarm'))
     return ok(await engineNetwork(backend, call, call.id))
   }
+}
+
+/** Clients inspect a network immediately after creating it, and expect its addresses. */
+async function allocatedNetwork({ control, clock }: Backend, call: Call): Promise<Network | null> {
+  for (;;) {
+    const { network } = await control.getNetwork({ id: call.id })
+    const isPending =
+      network?.spec?.askedDriver && network.subnet === '' && network.blockedBy === ''
+    const ageMs = Math.abs(clock.now() - (network?.meta?.createdAtMs ?? 0))
+    if (!isPending || ageMs > ALLOCATION_MS) return network
+    await sleep(clock, ALLOCATION_POLL_MS, call.signal)
+  }
+}
+
+/** The addresses and options of this node's default bridge, as `inspect` shows them. */
+async function ownBridge(backend: Backend, { version, signal }: Call, node: Node): Promise<Json> {
+  const request = { path: '/networks/bridge', version, signal, limitMs: BRIDGE_LIMIT_MS }
+  const answer = await askNode(backend, node, request).catch(() => undefined)
+  if (answer?.status !== 200) return {}
+  const { IPAM, Options } = answer.json as Json
+  return omitEmpty({ IPAM, Options })
 }
 
 /**
@@ -138,21 +171,18 @@ async function usedNetworks({ control }: Backend): Promise<ReadonlySet<string>> 
  */
 async function prune(backend: Backend, call: Call): Promise<Answer> {
   const filters = call.filters(['label', 'label!', 'until'])
-  const until = filters.of('until')[0]
-  if (until !== undefined)
-    throw new StatusError(
-      'Unimplemented',
-      'Invalid filter until: networks are pruned by label only',
-    )
+  const untilMs = pruneUntilMs(filters, backend.clock.now())
   const { control } = backend
   const [{ networks }, used] = await Promise.all([control.listNetworks({}), usedNetworks(backend)])
-  const free = networks.filter(({ id, spec }) => {
+  const free = networks.filter(({ id, spec, meta }) => {
+    if ((meta?.createdAtMs ?? 0) > untilMs) return false
     const labels = spec?.annotations?.labels ?? {}
     const isKept = filters.has('label!') && filters.labels('label!', labels)
     return !spec?.ingress && !used.has(id) && filters.labels('label', labels) && !isKept
   })
   const deleted: string[] = []
-  for (const { id, spec } of free) {
+  for (const network of free) {
+    const { id, spec } = network
     const isGone = await control.removeNetwork({ id }).then(
       () => true,
       (error: unknown) => {
@@ -160,7 +190,7 @@ async function prune(backend: Backend, call: Call): Promise<Answer> {
         throw error
       },
     )
-    if (isGone) deleted.push(spec?.annotations?.name ?? id)
+    if (isGone && !isHidden(network)) deleted.push(spec?.annotations?.name ?? id)
   }
   return ok({ NetworksDeleted: deleted } satisfies Json)
 }

@@ -4,7 +4,12 @@ import type { Filters } from '../../../services/docker/filters.ts'
 import { hopelessReason } from '../../../services/docker/swarm/hopeless.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { taskObject } from '../../../services/docker/swarm/write-task.ts'
-import { containerName, stateFromName, stateName } from '../../../services/model/task.ts'
+import {
+  containerName,
+  isStandalone,
+  stateFromName,
+  stateName,
+} from '../../../services/model/task.ts'
 import { isDirty } from '../../../services/spec/diff.ts'
 import { ok, okList } from '../answer.ts'
 import type { Backend } from '../backend.ts'
@@ -103,8 +108,10 @@ async function converter(
   return task => taskObject(task, { service: services.get(task.serviceId), networks })
 }
 
+/** To Docker's clients a standalone container is not a task. */
 function isWanted(task: Task, filters: Filters): boolean {
   return (
+    !isStandalone(task) &&
     filters.prefix('id', task.id) &&
     filters.prefix('name', containerName(task)) &&
     filters.labels('label', task.serviceLabels) &&

@@ -2,6 +2,7 @@
 // the engines report. Each carries the name of its node.
 import { type Node, NodeState } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
+import { engineFilterValues } from '../../../services/docker/containers/labels.ts'
 import type { Filters } from '../../../services/docker/filters.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
@@ -47,7 +48,9 @@ function filtersOfEngines(filters: Filters): string | undefined {
   )
   const isOfCluster = OF_CLUSTER.some(key => filters.has(key)) || !filters.exact('scope', 'local')
   if (types.length === 0 || isOfCluster) return undefined
-  const passed = PASSED.filter(key => filters.has(key)).map(key => [key, filters.of(key)] as const)
+  const passed = PASSED.filter(key => filters.has(key))
+    .map(key => [key, engineFilterValues(filters, key)] as const)
+    .filter(([, values]) => values.length > 0)
   return JSON.stringify({ type: types, ...Object.fromEntries(passed) })
 }
 

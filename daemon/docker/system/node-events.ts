@@ -1,5 +1,6 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
+import { shownEvent } from '../../../services/docker/engine-event.ts'
 import type { Filters } from '../../../services/docker/filters.ts'
 import { networkEvent } from '../../../services/docker/network-event.ts'
 import type { Backend } from '../backend.ts'
@@ -98,12 +99,13 @@ export class NodeEvents {
       if (status !== 200) return status < 500
       for await (const line of textLines(output)) {
         if (this.#cursor.has(line)) continue
-        const shown = line.includes('"Type":"network"')
+        const named = line.includes('"Type":"network"')
           ? networkEvent(line, (await control.listNetworks({})).networks, filters)
           : line
         this.#cursor.add(line)
+        const shown = named && shownEvent(named, hostnameOf(this.#node), filters)
         this.#waitingSinceMs = Infinity
-        if (shown !== undefined) yield Buffer.from(`${withNode(shown, hostnameOf(this.#node))}\n`)
+        if (shown) yield Buffer.from(`${shown}\n`)
         this.#waitingSinceMs = clock.now()
       }
       return !attempt.signal.aborted
@@ -114,12 +116,4 @@ export class NodeEvents {
       attempt.abort()
     }
   }
-}
-
-/** Inserts the name as text, because JSON.parse would round nanoseconds since 1970. */
-function withNode(line: string, host: string): string {
-  return line.replace(/"Attributes":\{(\})?/, (_match, empty: string | undefined) => {
-    const name = `"Attributes":{"node.name":${JSON.stringify(host)}`
-    return empty === undefined ? `${name},` : `${name}}`
-  })
 }

@@ -2,7 +2,9 @@ import type { Node, Port, StandaloneContainer, Task } from '../../../proto/index
 import { protocolName } from '../../format/ports.ts'
 import { nodeAddress } from '../../model/node.ts'
 import { askedEndpoint, containerEndpoints, type Endpoint, type Networks } from './networks.ts'
-import { hostIpsOf, usersLabels, usersMounts } from './row.ts'
+import { type ContainerLabels, shownLabels } from './labels.ts'
+import { withoutLinkVariables } from './link-variables.ts'
+import { hostIpsOf, usersMounts } from './row.ts'
 import type { Json } from '../json.ts'
 import { clusterNetworks, constraintsOf, macOf, readRun } from './read-run.ts'
 import { objectOf, usersBody } from './users-body.ts'
@@ -25,8 +27,10 @@ export interface Known {
 export function inspectedContainer(object: Json, node: Node, known: Known): Json {
   const settings = objectOf(object['NetworkSettings'])
   const endpoints = containerEndpoints(settings['Networks'], known.task, known.networks)
+  const config = objectOf(object['Config'])
   const shown = {
     ...object,
+    Config: { ...config, Labels: shownLabels(objectOf(config['Labels']) as ContainerLabels) },
     NetworkSettings: {
       ...settings,
       Networks: Object.fromEntries(endpoints.map(each => [each.name, each.json])),
@@ -45,7 +49,9 @@ function asAsked(
   const spec = known.container?.spec
   if (!spec) return object
   const body = usersBody(spec)
-  const config = objectOf(object['Config'])
+  const engines = objectOf(object['Config'])
+  const env = engines['Env']
+  const config = { ...engines, ...(Array.isArray(env) && { Env: withoutLinkVariables(env, spec) }) }
   const settings = objectOf(object['NetworkSettings'])
   const isRunning = objectOf(object['State'])['Running'] === true
   const named = endpoints.map(each => [each.name, namedEndpoint(each, object, known)] as const)
@@ -80,13 +86,11 @@ const macAt = ({ json }: Endpoint): unknown => json['MacAddress']
  */
 function usersConfig(body: Json, config: Json, macs: readonly unknown[]): Json {
   const { MacAddress: engines, ...rest } = config
-  const labels = objectOf(config['Labels']) as Readonly<Record<string, string>>
   const [env, constraints] = [config['Env'], constraintsOf(body)]
   const mac = clusterNetworks(body).length > 0 ? macOf(body) : engines
   return {
     ...rest,
     Image: body['Image'] ?? config['Image'],
-    Labels: usersLabels(labels),
     ...(constraints.length > 0 && { Env: [...(Array.isArray(env) ? env : []), ...constraints] }),
     ...(textOf(mac) !== '' && (macs.length === 0 || macs.includes(mac)) && { MacAddress: mac }),
   }

@@ -9,6 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import { type Json, timestamp } from '../json.ts'
 import { inspectedContainer, type Known } from './inspect.ts'
+import { labelsOfTask } from './labels.ts'
 import { constraintsOf } from './read-run.ts'
 import { textsOf } from './run-body.ts'
 import { objectOf, usersBody } from './users-body.ts'
@@ -59,7 +60,7 @@ export function lostContainer(task: Task, node: Node, known: Omit<Known, 'task'>
     Config: {
       Hostname: container?.hostname ?? '',
       Image: container?.image ?? '',
-      Labels: container?.labels ?? {},
+      Labels: labelsOfTask(task),
       Cmd: null,
       Tty: false,
       ...config,

@@ -58,7 +58,11 @@ export function readRun(given: unknown): RunRequest {
   if (image === '') throw wrong('Image', 'must be given')
   const networks = clusterNetworks(body).map((name, i) => {
     const endpoint = readEndpoint(name, objectOf(endpointsOf(body), name))
-    return i === 0 ? { ...endpoint, mac: endpoint.mac || macOf(body) } : endpoint
+    if (i > 0) return endpoint
+    // Some clients send the links of the first network only in HostConfig.
+    const ofHost = textsOf(host, 'Links').map(link => linkOf(link).join(':'))
+    const links = endpoint.links.length > 0 ? endpoint.links : ofHost
+    return { ...endpoint, mac: endpoint.mac || macOf(body), links }
   })
   const env = textsOf(body, 'Env')
   const links = [...textsOf(host, 'Links'), ...networks.flatMap(each => each.links)]

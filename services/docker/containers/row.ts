@@ -2,6 +2,7 @@ import { type Node, type Port, type Task, TaskState } from '../../../proto/index
 import { humanDuration } from '../../format/duration.ts'
 import { containerName, isStandalone, isTerminal, observedState } from '../../model/task.ts'
 import { protocolName } from '../../format/ports.ts'
+import { type ContainerLabels, labelsOfTask, shownLabels } from './labels.ts'
 import { askedEndpoint, containerEndpoints, isHidden, type Networks } from './networks.ts'
 import type { Filters } from '../filters.ts'
 import { type Json, omitEmpty } from '../json.ts'
@@ -36,18 +37,6 @@ const stateOf = (task: Task): string => {
 
 const nameOf = (task: Task): string => (isStandalone(task) ? task.serviceName : containerName(task))
 
-/**
- * Prefixes of the labels that identify the cluster's containers: Swarm's for clients, Skein's in
- * the engine.
- */
-const SWARM = 'com.docker.swarm.'
-const OURS = 'io.skein.'
-
-/** The user's labels, without those by which the node's agent identifies the container. */
-export function usersLabels(labels: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(Object.entries(labels).filter(([key]) => !key.startsWith(OURS)))
-}
-
 /** The cluster's state about the containers that engines list. */
 export interface Cluster {
   readonly tasks: ReadonlyMap<string, Task>
@@ -60,25 +49,17 @@ export interface Cluster {
  */
 export function namedRow(row: Json, node: Node, { tasks, networks }: Cluster): Json {
   const names = (row['Names'] as readonly string[] | null | undefined) ?? []
-  const labels = (row['Labels'] ?? {}) as Readonly<Record<string, string>>
-  const swarm = Object.entries(labels).filter(([key]) => key.startsWith(OURS))
-  const isTask = (labels[`${OURS}service.id`] ?? '') !== ''
-  const task = tasks.get(labels[`${OURS}task.id`] ?? '')
+  const labels = (row['Labels'] ?? {}) as ContainerLabels
+  const task = tasks.get(labels['io.skein.task.id'] ?? '')
   const published = task && isStandalone(task) ? portRows(task.endpoint?.ports ?? [], node) : []
+  const hasPorts = row['State'] === 'running' || row['State'] === 'paused'
   const settings = (row['NetworkSettings'] ?? {}) as Json
   const endpoints = containerEndpoints(settings['Networks'], task, networks)
   return {
     ...row,
-    ...(published.length > 0 && row['State'] === 'running' && { Ports: published }),
+    ...(published.length > 0 && hasPorts && { Ports: withPublished(row['Ports'], published) }),
     Names: [...names, ...names.map(name => `/${node.description?.hostname || node.id}${name}`)],
-    Labels: isTask
-      ? {
-          ...labels,
-          ...Object.fromEntries(
-            swarm.map(([key, value]) => [SWARM + key.slice(OURS.length), value]),
-          ),
-        }
-      : usersLabels(labels),
+    Labels: shownLabels(labels),
     HostConfig: modeOf(row, task, networks),
     NetworkSettings: {
       ...settings,
@@ -86,6 +67,17 @@ export function namedRow(row: Json, node: Node, { tasks, networks }: Cluster): J
     },
     Mounts: usersMounts(row['Mounts'], task),
   }
+}
+
+/** The engine lists every port as only exposed, because the cluster publishes them. */
+function withPublished(exposed: unknown, published: readonly Json[]): readonly Json[] {
+  const keyOf = ({ PrivatePort: port, Type: type }: Json): string =>
+    `${Number(port)}/${String(type)}`
+  const keys = new Set(published.map(keyOf))
+  return [
+    ...published,
+    ...((exposed ?? []) as readonly Json[]).filter(port => !keys.has(keyOf(port))),
+  ]
 }
 
 /**
@@ -108,19 +100,6 @@ export function usersMounts(mounts: unknown, task: Task | undefined): unknown {
   )
 }
 
-/** Labels of the task's container in the engine, with Swarm's names. */
-function labelsOf(task: Task): Readonly<Record<string, string>> {
-  return {
-    ...task.spec?.container?.labels,
-    'com.docker.swarm.node.id': task.nodeId,
-    'com.docker.swarm.service.id': task.serviceId,
-    'com.docker.swarm.service.name': task.serviceName,
-    'com.docker.swarm.task': '',
-    'com.docker.swarm.task.id': task.id,
-    'com.docker.swarm.task.name': containerName(task),
-  }
-}
-
 /** Whether a task has a container that `docker ps` shows. */
 export function isListed(task: Task, filters: Filters, all: boolean): boolean {
   const id = task.status?.container?.containerId ?? ''
@@ -132,7 +111,7 @@ export function isListed(task: Task, filters: Filters, all: boolean): boolean {
     (all || filters.has('status') || state === 'running' || state === LOST) &&
     filters.prefix('id', id) &&
     filters.any('name', value => name.includes(value.replace(/^\^?\/?|\$$/g, ''))) &&
-    filters.labels('label', labelsOf(task)) &&
+    filters.labels('label', labelsOfTask(task)) &&
     filters.exact('status', state) &&
     !['ancestor', 'exited', 'expose', 'health', 'network', 'publish', 'volume'].some(key =>
       filters.has(key),
@@ -178,7 +157,7 @@ export function containerRow(
     Command: [...(container?.command ?? []), ...(container?.args ?? [])].join(' '),
     Created: Math.floor((task.meta?.createdAtMs ?? 0) / 1_000),
     Ports: (status?.ports ?? []).map(portRow),
-    Labels: labelsOf(task),
+    Labels: labelsOfTask(task),
     State: state,
     Status:
       state === LOST

@@ -29,6 +29,11 @@ export function usersBody({
   return { ...given, ...changed, HostConfig: host }
 }
 
+/** The body that the engine receives, before the agent adds its part. */
+export function engineBody({ engineConfig }: Pick<StandaloneContainerSpec, 'engineConfig'>): Json {
+  return parsed(engineConfig)
+}
+
 function differing(asked: Json, given: Json): Json {
   return Object.fromEntries(
     Object.entries(asked).filter(([key, value]) => !equal(value ?? null, given[key] ?? null)),

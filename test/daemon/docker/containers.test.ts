@@ -163,8 +163,9 @@ t.test('ps lists the containers of every node, and reports one that does not ans
   t.same(await ids(filters({ before: ['old'] })), [])
   const unknown = await api.ask('GET', `/containers/json?${filters({ since: ['nosuch'] })}`)
   t.same([unknown.status, unknown.json], [404, { message: 'No such container: nosuch' }])
-  await ids(filters({ label: ['com.docker.swarm.service.name=web'] }))
-  t.match(decodeURIComponent(api.asked.at(-1) ?? ''), '"label":["io.skein.service.name=web"]')
+  t.same(await ids(filters({ label: ['com.docker.swarm.service.id=s', 'a=b'] })), ['a1'])
+  t.match(decodeURIComponent(api.asked.at(-1) ?? ''), '"label":["a=b"]')
+  t.same(await ids(filters({ label: ['com.docker.swarm.task'] })), ['a1'])
 })
 
 t.test('the engines’ own networks have the containers of all nodes', async t => {
@@ -185,6 +186,9 @@ t.test('the engines’ own networks have the containers of all nodes', async t =
     IPAM: { Config: [{ Gateway: '172.17.0.1' }] },
     Containers: { a: { Name: 'a' }, b: { Name: 'b' } },
   })
+  t.match((await api.ask('GET', '/networks')).json, [
+    { Id: 'bridge', IPAM: { Config: [{ Gateway: '172.17.0.1' }] } },
+  ])
   const host = (await api.ask('GET', '/networks/host')).json as { Id: string; Containers: object }
   t.strictSame([host.Id, host.Containers], ['host', {}])
 })
@@ -265,7 +269,14 @@ t.test('exec runs on the container’s node, and its stream reaches the client',
 })
 
 /** Sends an upgrade request, directly followed by input. Answers all that is heard. */
-function upgraded(path: string, url: string, body: string, typed: string): Promise<string> {
+function upgraded(
+  path: string,
+  url: string,
+  body: string,
+  typed: string,
+  protocol = 'tcp',
+): Promise<string> {
+  const method = protocol === 'websocket' ? 'GET' : 'POST'
   return new Promise((resolve, reject) => {
     let heard = ''
     const socket = connect({ path, allowHalfOpen: true })
@@ -276,7 +287,7 @@ function upgraded(path: string, url: string, body: string, typed: string): Promi
       resolve(heard)
     })
     socket.write(
-      `POST ${url} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}${typed}`,
+      `${method} ${url} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}${typed}`,
     )
     if (typed !== '') socket.end()
   })
@@ -359,3 +370,89 @@ t.test(
     t.same(await told({ network: ['blue'] }), [blue('connect'), blue('disconnect')])
   },
 )
+
+t.test('containers of services have Swarm’s labels in inspect, events and filters', async t => {
+  const own = { 'io.skein.task.id': 't1', 'io.skein.task.name': 'web.1', mine: '"}' }
+  const [ofService, standalone] = ['s1', ''].map(id => ({ ...own, 'io.skein.service.id': id }))
+  const event = (id: string, labels: unknown): string =>
+    `{"Type":"container","Actor":{"ID":"${id}","Attributes":${JSON.stringify(labels)}},"timeNano":123456789012345678${id}}`
+  const api = await rig(t, {
+    m1: line => (line.startsWith('GET /events') ? { text: '' } : undefined),
+    w1: line =>
+      line.startsWith('GET /events')
+        ? { text: `${event('1', ofService)}\n${event('2', standalone)}` }
+        : { json: { Id: ID, Config: { Labels: ofService } } },
+  })
+  const swarm = {
+    'com.docker.swarm.service.id': 's1',
+    'com.docker.swarm.task': '',
+    'com.docker.swarm.task.id': 't1',
+    'com.docker.swarm.task.name': 'web.1.t1',
+  }
+  const { Config } = (await api.ask('GET', '/containers/web/json')).json as { Config: object }
+  t.strictSame(Config, { Labels: { ...ofService, ...swarm } })
+  const lines = async (...label: string[]): Promise<readonly string[]> => {
+    const query = encodeURIComponent(JSON.stringify({ type: ['container'], label }))
+    const { text } = await api.ask('GET', `/events?since=0&until=1&filters=${query}`)
+    return text.split('\n').filter(Boolean)
+  }
+  const [first = '', second] = await lines()
+  t.match(JSON.parse(first), { Actor: { Attributes: swarm } })
+  t.equal(second, event('2', { 'node.name': 'host-w1', mine: '"}' }))
+  t.strictSame(await lines('com.docker.swarm.task.id=t1'), [first])
+  t.notMatch(api.asked.at(-1), 'label')
+  t.strictSame(await lines('com.docker.swarm.service.id=s2'), [])
+})
+
+t.test('the list of tasks omits standalone containers', async t => {
+  const api = await rig(t, { w1: image })
+  await api.ask('POST', '/containers/create?name=box', BODY)
+  await api.store.update(tx => tx.create('task', make(v1.Task, { id: 't1', serviceId: 's1' })))
+  const tasks = (await api.ask('GET', '/tasks')).json as { ID: string }[]
+  t.strictSame(
+    tasks.map(task => task.ID),
+    ['t1'],
+  )
+  t.equal(api.store.view(tx => tx.list('task')).length, 2)
+})
+
+t.test('a link on a network is left to DNS, and may name a future container', async t => {
+  const api = await rig(t, { w1: image })
+  await api.ask('POST', '/networks/create', { Name: 'blue' })
+  const HostConfig = { NetworkMode: 'blue', Links: ['/db:/box/sql'] }
+  const made = await api.ask('POST', '/containers/create?name=box', { ...BODY, HostConfig })
+  t.equal(made.status, 201, made.text)
+  const { spec } = api.store.view(tx => tx.resolve('container', 'box'))
+  t.strictSame(spec?.task?.networks[0]?.links, ['db:sql'])
+  t.notMatch(Buffer.from(spec?.engineConfig ?? []).toString(), 'ExtraHosts')
+})
+
+t.test('network prune keeps networks that were created after `until`', async t => {
+  const api = await rig(t, {})
+  await api.ask('POST', '/networks/create', { Name: 'blue' })
+  const createdAtMs = api.store.view(tx => tx.resolve('network', 'blue')).meta?.createdAtMs ?? 0
+  const prune = async (...until: string[]): Promise<unknown> => {
+    const query = encodeURIComponent(JSON.stringify({ until }))
+    return (await api.ask('POST', `/networks/prune?filters=${query}`)).json
+  }
+  t.strictSame(await prune(String(createdAtMs / 1_000 - 1)), { NetworksDeleted: [] })
+  t.strictSame(await prune('x'), { message: 'failed to parse value as time or duration: "x"' })
+  t.strictSame(await prune('1h', '2h'), { message: 'more than one until filter specified' })
+  t.strictSame(await prune(new Date(createdAtMs).toISOString()), { NetworksDeleted: ['blue'] })
+})
+
+t.test('attach/ws is forwarded as a WebSocket, with input only if it was requested', async t => {
+  const api = await rig(t, {
+    m1: () => undefined,
+    w1: line => image(line) ?? (line.includes('/attach') ? { echo: true } : undefined),
+  })
+  await api.ask('POST', '/containers/create?name=box', BODY)
+  const attach = (version: string, query: string): Promise<string> =>
+    upgraded(api.path, `/v${version}/containers/box/attach/ws?${query}`, '', 'typed', 'websocket')
+  t.match(await attach('1.42', 'stdin=1'), /^HTTP\/1\.1 101 [^]*Upgrade: websocket\r\n\r\nTYPED$/)
+  t.equal(api.asked.at(-1), `w1 GET /containers/${ID}/attach/ws?stdin=1`)
+  t.match(await attach('1.41', 'stdout=1'), /TYPED$/)
+  t.match(await attach('1.42', 'stdout=1'), /websocket\r\n\r\n$/)
+  t.match(await upgraded(api.path, '/containers/box/attach?stdout=1', '', 'typed'), /tcp\r\n\r\n$/)
+  t.equal((await api.ask('GET', '/containers/box/attach/ws')).status, 400)
+})

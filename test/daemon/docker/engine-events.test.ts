@@ -10,12 +10,12 @@ import { make } from '../../../proto/codec.ts'
 import { type Node, NodeState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import type { Filters } from '../../../services/docker/filters.ts'
+import { Filters } from '../../../services/docker/filters.ts'
 import { advance } from '../../agent/builders.ts'
 import { aNode } from '../../manager/controlapi/fixture.ts'
 
 const START_MS = 1_800_000_000_000
-const NO_FILTERS = { exact: () => true, has: () => false } as unknown as Filters
+const NO_FILTERS = new Filters()
 
 class Engine {
   readonly events: { readonly atMs: number; readonly line: string }[] = []

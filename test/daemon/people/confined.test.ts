@@ -94,6 +94,7 @@ t.test('known ways out are closed', async t => {
     [`GET /containers/${OTHERS}/json`],
     [`GET /containers/${OTHERS}/logs?stdout=1`],
     [`POST /containers/${OTHERS}/attach?stdout=1`],
+    [`GET /containers/${OTHERS}/attach/ws?stdout=1`],
     [`DELETE /containers/${OTHERS}?force=1`],
     [`DELETE /containers/${OTHERS}/web?link=1`],
     [`POST /commit?container=${OTHERS}`],

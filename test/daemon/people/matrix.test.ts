@@ -158,6 +158,8 @@ t.test('Docker API, by HTTP and by upgrade', async t => {
   }
   t.strictSame([...unused], [], 'every entry is a route')
   await check(`POST /containers/${ID}/attach?stdout=1`, usersFor('logs'))
+  await check(`GET /v1.42/containers/${ID}/attach/ws?stdout=1`, usersFor('logs'))
+  await check(`GET /v1.41/containers/${ID}/attach/ws?stdout=1`, usersFor('exec'))
   await check('POST /images/create?fromSrc=-', usersFor('images'))
 })
 

@@ -2,9 +2,12 @@
 // same output, same exit codes.
 // Method: four hosts of the lab. Three form a cluster, the fourth is a plain engine. Each command
 // line runs on both, in directories with the same files.
+import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { WebSocket } from 'ws'
 import { testedEngines } from '../../lab/engine-build.ts'
 import { ensurePackages } from '../../lab/install.ts'
 import type { Host } from '../../lab/lab.ts'
@@ -104,4 +107,28 @@ t.test('daily command lines have the same results as with one engine', async t =
   const shells = both(USER_FILES)
   for (const [rows, lines] of Object.entries(USER_LINES))
     t.same(await differences(common(lines), ...shells), [], `rows ${rows}`)
+})
+
+t.test('attach/ws carries input and output as with one engine', async t => {
+  const sockets = [plain.dockerSocket, `/proc/${cluster.daemonPid(h2)}/root${sides[1].socket}`]
+  // The cluster calls its own node's engine directly, and relays to the others.
+  for (const [at, shell] of both({}).entries())
+    for (const node of ['h2', 'h3']) {
+      await shell(`docker run -di --name echo -e constraint:node==${node} skein/tools:1 head -n 1`)
+      const query = 'stream=1&stdin=1&stdout=1'
+      const socket = new WebSocket(`ws://engine/containers/echo/attach/ws?${query}`, {
+        createConnection: () => connect(sockets[at] ?? ''),
+      })
+      const signal = AbortSignal.timeout(30_000)
+      await once(socket, 'open', { signal })
+      const [reply, closed] = [
+        once(socket, 'message', { signal }),
+        once(socket, 'close', { signal }),
+      ]
+      socket.send('hello\n')
+      const [data, isBinary] = await reply
+      t.same([String(data), isBinary], ['hello\n', true], `${sides[at]?.socket} ${node}`)
+      await closed
+      await shell('docker rm -f echo')
+    }
 })

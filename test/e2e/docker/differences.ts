@@ -195,6 +195,8 @@ export async function compareShapes(t: Test, swarm: Docker, skein: Docker): Prom
       `${make} – ${show}`,
     )
   }
+  const labels = await Promise.all([swarm, skein].map(swarmLabels))
+  t.same(labels[1], labels[0], 'labels of a task’s container in inspect and events')
   for (const line of [
     'service rm shape one',
     'secret rm shape',
@@ -202,4 +204,23 @@ export async function compareShapes(t: Test, swarm: Docker, skein: Docker): Prom
     'network rm shape',
   ])
     for (const docker of [swarm, skein]) await docker(line)
+}
+
+/** Swarm's labels on the container of the service `one`, in inspect and in its start event. */
+async function swarmLabels(docker: Docker): Promise<readonly string[]> {
+  const task = (await docker('service ps -q --no-trunc one')).stdout.trim()
+  const filter = `--filter label=com.docker.swarm.task.id=${task}`
+  const id = (await docker(`ps -q ${filter}`)).stdout.trim()
+  const outputs = [
+    await docker(`inspect --format {{json .Config.Labels}} ${id}`),
+    await docker(
+      `events --since 10m --until 0s --filter event=start ${filter} --format {{json .Actor.Attributes}}`,
+    ),
+  ]
+  return outputs.flatMap(({ stdout }) =>
+    Object.entries(JSON.parse(stdout) as Record<string, string>)
+      .filter(([key]) => /^com\.docker\.swarm\.(?:node|service|task)/.test(key))
+      .map(([key, value]) => normalised(`${key}=${value}`))
+      .toSorted(),
+  )
 }

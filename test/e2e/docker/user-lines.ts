@@ -4,6 +4,8 @@ import type { Line } from './side-by-side.ts'
 
 const IMAGE = 'skein/tools:1'
 const NAMES = "--format '{{.Names}}'"
+const api = (path: string): string =>
+  `curl -s --unix-socket \${DOCKER_HOST#unix://} http://x/${path}`
 
 /**
  * A Dockerfile with every instruction in two stages, a build argument, a secret, and files excluded
@@ -175,6 +177,9 @@ export const USER_LINES: Readonly<Record<string, readonly Line[]>> = {
     ],
     [`docker run --rm -v kept:/data ${IMAGE} cat /data/f`],
     ['docker volume rm kept; docker volume prune -af --filter label=a=b'],
+    [
+      `empty=$(docker volume create --label a=c); used=$(docker volume create --label a=c); docker run --rm -v $used:/data ${IMAGE} touch /data/f; docker volume inspect -f '{{json .Labels}}' $empty $used; docker volume prune -f --filter label=a=c | grep -c -e $empty -e $used; docker volume ls -q --filter label=a=c`,
+    ],
   ],
   E: [
     [
@@ -199,6 +204,31 @@ export const USER_LINES: Readonly<Record<string, readonly Line[]>> = {
     [`docker run --rm --link late:friend ${IMAGE} ping -q -c 1 friend | grep received`],
     [
       'docker network rm my_net 2> /dev/null; docker rm -f net1 net2 late; docker network rm my_net',
+    ],
+    [
+      `docker network create plain > /dev/null; docker run -d --name linker --network plain --link target:pal ${IMAGE} sleep 1000 > /dev/null; docker exec linker ping -c 1 pal`,
+    ],
+    ...['first', 'recreated'].map(
+      (text): Line => [
+        `docker rm -f target 2> /dev/null > /dev/null; docker run -d --name target --network plain ${IMAGE} sh -c 'echo ${text} > /www/who; web' > /dev/null; docker exec linker sh -c 'for i in 1 2 3 4 5; do wget -q -O - pal/who pal.plain/who && break; sleep 1; done; grep -c pal /etc/hosts'`,
+      ],
+    ),
+    [
+      `gateway=$(docker network inspect -f '{{(index .IPAM.Config 0).Gateway}}' plain); echo \${gateway##*.}; for name in linker target; do docker exec $name ping -q -c 1 $gateway | grep received; done; docker rm -f linker target`,
+    ],
+    [`${api('networks')} | grep -o '"Name":"bridge"[^}]*' | grep -c Gateway`],
+    ['docker network prune -f --filter until=1h; docker network ls --filter name=plain -q | wc -l'],
+    ['docker system prune -f --filter until=87600h; docker network prune -f --filter until=never'],
+    ['docker network prune -f --filter until=0s | grep -x plain'],
+    // On the cluster the containers are on different nodes. To an engine a constraint is a variable.
+    [
+      `docker run -d --name my-db -h dbhost -e constraint:node==h1 -e A=a=b -e B=theirs --expose 53/udp --expose 7000-7001 --expose 9000-9002 -p 3355:80 ${IMAGE} web > /dev/null; docker ps --filter name=my-db --format '{{.Ports}}'; docker ps --filter expose=7001 --format '{{.Names}}'`,
+    ],
+    [
+      `docker run --name user -e constraint:node==h3 -e SQL_DB_ENV_B=mine --link my-db:sql-db ${IMAGE} sh -c 'env | grep ^SQL_DB | grep -v constraint | sort; for name in sql-db dbhost my-db $SQL_DB_PORT_80_TCP_ADDR; do ping -q -c 1 $name | grep received; done'`,
+    ],
+    [
+      `docker inspect -f '{{range .Config.Env}}{{println .}}{{end}}{{.HostConfig.ExtraHosts}} {{.HostConfig.Links}}' user | sort; docker rm -f user my-db`,
     ],
     [
       'docker network ls --filter name=my_net -q; docker network prune -f; docker network rm my_net',

@@ -3,6 +3,7 @@ import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { eventObject, isTold } from '../../../services/docker/event.ts'
 import { Filters } from '../../../services/docker/filters.ts'
+import { pruneUntilMs } from '../../../services/docker/prune-until.ts'
 
 const removed = (askedDriver: string) =>
   make(v1.Event, { kind: 'network', action: 'remove', name: 'front', objectId: 'n1', askedDriver })
@@ -23,4 +24,16 @@ t.test('an overlay network is removed, as in Swarm', async t => {
   t.match(eventObject(removed('')), { Action: 'remove', scope: 'swarm' })
   t.ok(isTold(removed(''), filters({ event: ['remove'] })))
   t.notOk(isTold(removed(''), filters({ event: ['destroy'] })))
+})
+
+t.test('`until` of a prune is a duration, Unix seconds or a date', async t => {
+  const read = (text: string): number => pruneUntilMs(filters({ until: [text] }), 10_000_000)
+  t.strictSame(
+    ['1h30m', '0', '12.5', '1970-01-02Z', '1970-01-01T03+02:00', '1970-01-01T00:00:01.5Z'].map(
+      read,
+    ),
+    [4_600_000, 0, 12_500, 86_400_000, 3_600_000, 1_500],
+  )
+  t.equal(read('2020-05-06'), new Date(2020, 4, 6).getTime(), 'in the local time zone')
+  for (const text of ['', '1d', '2020-13-01']) t.throws(() => read(text), /failed to parse/, text)
 })

@@ -192,13 +192,15 @@ t.test('a node with IPv6 serves a published port on those addresses too', async 
       ],
     },
   })
-  const row = { State: 'running', Labels: { 'io.skein.task.id': 'task-1' } }
+  const exposed = [
+    { PrivatePort: 80, Type: 'udp' },
+    { PrivatePort: 443, Type: 'tcp' },
+  ]
+  const Ports = [{ PrivatePort: 80, Type: 'tcp' }, ...exposed]
+  const row = { State: 'running', Ports, Labels: { 'io.skein.task.id': 'task-1' } }
   const shown = namedRow(row, h1, { tasks: new Map([[task.id, task]]), networks })
   const port = { PublicPort: 30_000, PrivatePort: 80, Type: 'tcp' }
-  t.same(shown['Ports'], [
-    { IP: '0.0.0.0', ...port },
-    { IP: '::', ...port },
-  ])
+  t.same(shown['Ports'], [{ IP: '0.0.0.0', ...port }, { IP: '::', ...port }, ...exposed])
 })
 
 t.test('a row of ps names the same networks with the same ids', async t => {

@@ -4,6 +4,7 @@
 import t from 'tap'
 import { constraintsFor } from '../../../services/docker/containers/placement.ts'
 import { mergeImages, mergeVolumes } from '../../../services/docker/merge.ts'
+import { linkVariables } from '../../../services/docker/containers/link-variables.ts'
 import { readRun } from '../../../services/docker/containers/read-run.ts'
 
 t.test('the command of a Redis Cluster', async t => {
@@ -162,4 +163,32 @@ t.test('lists of several engines are merged', async t => {
       ['v', 'h2'],
     ],
   )
+})
+
+t.test('a link has the variables that an engine sets', async t => {
+  const target = {
+    alias: 'my-db',
+    address: '10.1.0.5',
+    env: ['A=a=b', 'B=theirs', 'UNSET', 'HOME=/x', 'PATH=/bin'],
+    ports: ['53/udp', '81/tcp', '80/tcp'],
+  }
+  const ofPort = (port: number, protocol: string): readonly string[] =>
+    [
+      `=${protocol}://10.1.0.5:${port}`,
+      '_ADDR=10.1.0.5',
+      `_PORT=${port}`,
+      `_PROTO=${protocol}`,
+    ].map(each => `MY_DB_PORT_${port}_${protocol.toUpperCase()}${each}`)
+  t.strictSame(linkVariables('web', [target], ['MY_DB_ENV_B=mine']), [
+    'MY_DB_PORT=tcp://10.1.0.5:80',
+    ...ofPort(80, 'tcp'),
+    ...ofPort(81, 'tcp'),
+    ...ofPort(53, 'udp'),
+    'MY_DB_PORT_80_TCP_START=tcp://10.1.0.5:80',
+    'MY_DB_PORT_80_TCP_PORT_START=80',
+    'MY_DB_PORT_80_TCP_END=tcp://10.1.0.5:81',
+    'MY_DB_PORT_80_TCP_PORT_END=81',
+    'MY_DB_NAME=/web/my-db',
+    'MY_DB_ENV_A=a=b',
+  ])
 })

@@ -14,7 +14,7 @@ export interface HttpRequest {
   /** Anything but a Buffer is sent as JSON. */
   readonly body?: unknown
   readonly headers?: Readonly<Record<string, string>>
-  /** The protocol to switch to: tcp or h2c. */
+  /** The protocol to switch to: tcp, h2c or websocket. */
   readonly upgrade?: string
 }
 

@@ -39,6 +39,10 @@ export const ENGINE_CALLS: readonly DockerCall[] = [
   standIn('HEAD /containers/{id+}/archive', 200, { query: 'path=/etc/hostname' }),
   standIn('PUT /containers/{id+}/archive', 200, { query: 'path=/tmp', ...tar }),
   standIn('POST /containers/{id+}/attach', 101, { query: 'stream=1&stdout=1', upgrade: 'tcp' }),
+  standIn('GET /containers/{id+}/attach/ws', 101, {
+    query: 'stream=1&stdout=1',
+    upgrade: 'websocket',
+  }),
   ...['kill', 'pause', 'unpause', 'stop', 'start', 'restart'].map(action =>
     standIn(`POST /containers/{id+}/${action}`, 204),
   ),

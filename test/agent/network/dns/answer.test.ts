@@ -294,6 +294,7 @@ t.test('a link is a name that only its container has for another', async t => {
   const ask = (name: string, source: string): Answer =>
     answer({ name, type: 'A' }, source, linked, seededRandom(1))
   t.same(ask('Database', '10.1.0.11'), { kind: 'addresses', addresses: ['10.1.0.12'] })
+  t.same(ask('database.net', '10.1.0.11'), { kind: 'addresses', addresses: ['10.1.0.12'] })
   t.same(ask('cache', '10.1.0.11'), { kind: 'addresses', addresses: ['10.1.0.13'] })
   t.equal(ask('database', '10.1.0.12').kind, 'nxdomain')
 })

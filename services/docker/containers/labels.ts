@@ -1,0 +1,54 @@
+// Container labels as the Docker API shows them. In the engine, Skein's labels identify a container.
+// Clients expect Swarm's labels on the containers of services, and only their own on the others.
+import type { Task } from '../../../proto/index.ts'
+import { containerName, isStandalone } from '../../model/task.ts'
+import { Filters } from '../filters.ts'
+
+export type ContainerLabels = Readonly<Record<string, string>>
+
+const SWARM = 'com.docker.swarm.'
+const OURS = 'io.skein.'
+
+/** Converts the labels of an engine's container, or the attributes of its events. */
+export function shownLabels(labels: ContainerLabels): ContainerLabels {
+  const entries = Object.entries(labels)
+  if ((labels[`${OURS}service.id`] ?? '') === '')
+    return Object.fromEntries(entries.filter(([key]) => !key.startsWith(OURS)))
+  const renamed = entries
+    .filter(([key]) => key.startsWith(OURS))
+    .map(([key, value]) => [SWARM + key.slice(OURS.length), value] as const)
+  const [name, id] = [labels[`${OURS}task.name`], labels[`${OURS}task.id`]]
+  return {
+    ...labels,
+    ...Object.fromEntries(renamed),
+    [`${SWARM}task`]: '',
+    // Swarm's task name ends with the task id.
+    ...(name && id && { [`${SWARM}task.name`]: `${name}.${id}` }),
+  }
+}
+
+/** The labels of a task's container whose engine is unreachable. */
+export function labelsOfTask(task: Task): ContainerLabels {
+  const labels = task.spec?.container?.labels ?? {}
+  if (isStandalone(task)) return labels
+  return {
+    ...labels,
+    [`${SWARM}node.id`]: task.nodeId,
+    [`${SWARM}service.id`]: task.serviceId,
+    [`${SWARM}service.name`]: task.serviceName,
+    [`${SWARM}task`]: '',
+    [`${SWARM}task.id`]: task.id,
+    [`${SWARM}task.name`]: containerName(task),
+  }
+}
+
+/** The values of a filter that engines can apply: all except Swarm's labels, which they lack. */
+export function engineFilterValues(filters: Filters, key: string): readonly string[] {
+  return filters.of(key).filter(value => key !== 'label' || !value.startsWith(SWARM))
+}
+
+/** Applies the `label` filters that engineFilterValues() omits to the result of shownLabels(). */
+export function matchesSwarmLabels(filters: Filters, labels: ContainerLabels): boolean {
+  const values = filters.of('label').filter(value => value.startsWith(SWARM))
+  return values.length === 0 || new Filters(new Map([['label', values]])).labels('label', labels)
+}
