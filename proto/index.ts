@@ -28,6 +28,7 @@ export const {
   PlacementStrategy,
   StackChange,
   BackupPhase,
+  SeedAction,
   CredentialKind,
   DependencyCondition,
   RolloutPhase,
@@ -42,6 +43,7 @@ export type CatchUp = skein.v1.CatchUp
 export type JobResult = skein.v1.JobResult
 export type Monitoring = skein.v1.Monitoring
 export type BackupPhase = skein.v1.BackupPhase
+export type SeedAction = skein.v1.SeedAction
 export type TaskState = skein.v1.TaskState
 export type NodeRole = skein.v1.NodeRole
 export type NodeAvailability = skein.v1.NodeAvailability
@@ -153,6 +155,13 @@ export type VolumeOrder = PlainOf<V1['VolumeOrder']>
 export type VolumeOffer = PlainOf<V1['VolumeOffer']>
 export type VolumeSnapshot = PlainOf<V1['VolumeSnapshot']>
 export type VolumeReport = PlainOf<V1['VolumeReport']>
+export type SeedEntry = PlainOf<V1['SeedEntry']>
+export type SeedBatch = PlainOf<V1['SeedBatch']>
+export type SeedChunk = PlainOf<V1['SeedChunk']>
+export type SeedOrder = PlainOf<V1['SeedOrder']>
+export type SeedReport = PlainOf<V1['SeedReport']>
+export type ReadSeedRequest = PlainOf<V1['ReadSeedRequest']>
+export type WriteSeedRequest = PlainOf<V1['WriteSeedRequest']>
 export type OfferVolume = PlainOf<V1['OfferVolume']>
 export type FetchVolume = PlainOf<V1['FetchVolume']>
 export type StandaloneContainer = PlainOf<V1['StandaloneContainer']>

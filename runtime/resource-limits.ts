@@ -116,6 +116,7 @@ export const RESOURCE_LIMITS = {
     per: 'node',
     whenFull: 'rejected',
   },
+  volume_seeds: { limit: 4, what: 'volumes being seeded', per: 'node', whenFull: 'waits' },
   // The agent raises the limit on hosts with more cores.
   container_starts: {
     limit: 2,

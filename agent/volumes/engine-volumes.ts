@@ -1,5 +1,7 @@
+import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { StatusError } from '../../runtime/errors.ts'
+import type { MountBody } from '../executor/docker/body.ts'
 import { SERVICE_ID } from '../executor/docker/labels.ts'
 
 /** A volume in the node's engine. */
@@ -28,6 +30,8 @@ export interface EngineVolumes {
   remove(name: string): Promise<boolean>
   /** The running containers that mount the volume. */
   running(name: string): Promise<readonly VolumeUser[]>
+  /** The files and directories of the volume that running containers mount individually. */
+  mountedSubpaths(name: string): Promise<readonly string[]>
   /**
    * Runs a shell command in a running container that mounts the volume.
    * @throws StatusError FailedPrecondition when none runs, or with the command's last output when
@@ -95,6 +99,15 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
         isOfService: (Labels[SERVICE_ID] ?? '') !== '',
       })),
 
+    async mountedSubpaths(name) {
+      const subpaths: string[] = []
+      for (const { Id } of await running(name)) {
+        const container = await docker.getContainer(Id).inspect().catch(unless(NOT_FOUND))
+        if (container) subpaths.push(...subpathsOf(container, name))
+      }
+      return subpaths
+    },
+
     async runInUser(name, command, signal) {
       const [container] = await running(name)
       if (!container) {
@@ -151,6 +164,13 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
         })
     },
   }
+}
+
+function subpathsOf({ HostConfig }: Dockerode.ContainerInspectInfo, name: string): string[] {
+  return ((HostConfig.Mounts ?? []) as readonly MountBody[])
+    .filter(({ Source }) => Source === name)
+    .flatMap(({ VolumeOptions }) => VolumeOptions?.Subpath || [])
+    .map(subpath => posix.join('/', subpath, '.').slice(1))
 }
 
 /** Reads a command's output and returns the end of it. */

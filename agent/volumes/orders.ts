@@ -1,6 +1,8 @@
 import { make } from '../../proto/codec.ts'
 import {
   type BackupPhase,
+  type SeedOrder,
+  type SeedReport,
   type StreamFrame,
   type StreamRequest,
   v1,
@@ -11,6 +13,8 @@ import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, grpcCode, toStatusError } from '../../runtime/errors.ts'
 import { type BackupDeps, backupVolume, listBackups, restoreVolume } from './backup.ts'
 import { statusOf } from './engine-volumes.ts'
+import { Seeder, type SeederDeps } from './seed/seeder.ts'
+import { isSeedWrite } from './seed/step.ts'
 import { resumeAll } from './standstill.ts'
 import { fetchVolume, offerVolume } from './transfer.ts'
 import { Workspace } from './workspace.ts'
@@ -36,10 +40,12 @@ interface Work {
 export class VolumeOrders {
   readonly #deps: BackupDeps
   readonly #work = new Map<string, Work>()
+  readonly #seeder: Seeder
   #resumed: Promise<void> | undefined
 
-  constructor(deps: BackupDeps) {
+  constructor(deps: BackupDeps & SeederDeps) {
     this.#deps = deps
+    this.#seeder = new Seeder(deps)
   }
 
   /**
@@ -73,6 +79,7 @@ export class VolumeOrders {
     try {
       // Reading the repository disturbs no other work on the volume.
       if (order.kind === 'list') report(await listBackups(this.#deps, order.list))
+      else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })
       else await this.#inTurn(order.volume, abort, () => this.#do(order, abort.signal, report))
       send({ end: true })
     } catch (thrown) {
@@ -83,10 +90,18 @@ export class VolumeOrders {
     stream.end()
   }
 
+  /** Unlike other orders, a seed never cancels earlier work on its volume. */
+  #seed(volume: string, order: SeedOrder): Promise<SeedReport> {
+    return this.#seeder.serve(volume, order, () => {
+      if (isSeedWrite(order) && this.#work.has(volume))
+        throw new StatusError('Unavailable', `volume ${volume} is being backed up or moved`)
+    })
+  }
+
   async #inTurn(volume: string, abort: AbortController, work: () => Promise<void>): Promise<void> {
     const before = this.#work.get(volume)
     before?.abort.abort()
-    const done = (before?.done ?? Promise.resolve()).then(() => {
+    const done = Promise.all([before?.done, this.#seeder.interrupt(volume)]).then(() => {
       if (abort.signal.aborted) throw new StatusError('Cancelled', 'the order was called off')
       return work()
     })

@@ -32,6 +32,7 @@ import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
+import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { systemHostFiles } from '../../runtime/host-files.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -205,7 +206,11 @@ export class Working {
     const { runDir, dataDir } = config
     const dirs = { runDir, stateDir: agentDir(dataDir) }
     const deps = { clock, fs, links, ...dirs, volumes, hostFiles, commands: hostCommands }
-    const orders = new VolumeOrders(deps)
+    const orders = new VolumeOrders({
+      ...deps,
+      registry: this.#options.registry,
+      pinDirectory: systemPinDirectory,
+    })
     // Retried until the engine responds.
     const pass = (): Promise<void> => orders.resume()
     this.#resumeLoop = new Loop({

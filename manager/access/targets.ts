@@ -11,8 +11,10 @@ import {
   type StandaloneContainerSpec,
   type UpdateServiceRequest,
   type VolumeSpec,
+  type WriteSeedRequest,
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
+import { withoutSetId } from '../../services/model/seed.ts'
 import { findContainer } from '../controlapi/container/container.ts'
 import { redactService } from '../controlapi/redact.ts'
 import { resolveTargets } from '../logbroker/targets.ts'
@@ -112,6 +114,15 @@ export const TARGETS = {
     const stack = stackOfObject(asked.tx, 'volume', volume)
     if (settings) asked.confined(['a repository for backups'], stack, `volume ${request.id}`)
     return { ...request, id: volume.id }
+  },
+  /** A set-user-ID program in a volume would also be one for users of the host. */
+  'seeded volume': (asked, request) => {
+    const volume = asked.existing('volume', request.id)
+    const write = { ...(request as unknown as WriteSeedRequest), id: volume.id }
+    const stack = stackOfObject(asked.tx, 'volume', volume)
+    if (write.kind !== 'apply' || asked.person.rights.may('host', stack)) return write
+    const entries = write.apply.entries.map(withoutSetId)
+    return { ...write, apply: { ...write.apply, entries } }
   },
 
   'new container': (asked, request) => {

@@ -68,6 +68,7 @@ import { backupCluster } from './cluster/backup.ts'
 import { backupVolume, restoreVolume } from './volume/backup.ts'
 import { listVolumeBackups } from './volume/backups.ts'
 import { cancelVolumeMove, moveVolume } from './volume/move.ts'
+import { prepareSeed, readSeed, writeSeed } from './volume/seed.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
 import { watch } from './watch/watch.ts'
 
@@ -175,6 +176,9 @@ export function controlHandlers(
     backupVolume: (request, caller) => backupVolume(deps, request, authorOf(caller)),
     listVolumeBackups: request => read(() => listVolumeBackups(deps, request)),
     restoreVolume: (request, caller) => restoreVolume(deps, request, authorOf(caller)),
+    prepareSeed: (request, caller) => prepareSeed(deps, request, authorOf(caller)),
+    readSeed: request => read(() => readSeed(deps, request)),
+    writeSeed: request => read(() => writeSeed(deps, request)),
     cancelVolumeMove: (request, caller) => cancelVolumeMove(deps, request, authorOf(caller)),
     settleVolume: (request, caller) => settleVolume(deps, request, authorOf(caller)),
     removeVolume: (request, caller) => inTurn(() => removeVolume(deps, request, authorOf(caller))),

@@ -3,21 +3,24 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Registry } from 'prom-client'
 import type { Test } from 'tap'
 import type { BackupDeps } from '../../../agent/volumes/backup.ts'
 import type { EngineVolume, EngineVolumes } from '../../../agent/volumes/engine-volumes.ts'
 import { Links } from '../../../agent/volumes/links.ts'
+import type { SeederDeps } from '../../../agent/volumes/seed/seeder.ts'
 import { hostCommands } from '../../../agent/tools/commands.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { systemFs } from '../../../runtime/fs.ts'
 import { systemHostFiles } from '../../../runtime/host-files.ts'
 import { silentLog } from '../../../runtime/log.ts'
+import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { systemRandom } from '../../../runtime/random.ts'
 import { testCluster } from '../../daemon/rpc/fixture.ts'
 
-export interface Side extends BackupDeps {
+export interface Side extends BackupDeps, SeederDeps {
   readonly nodeId: string
-  readonly volumes: EngineVolumes & { readonly users: Set<string> }
+  readonly volumes: EngineVolumes & { readonly users: Set<string>; readonly subpaths: Set<string> }
   /** Directory of a volume's data. */
   path(volume: string): string
 }
@@ -41,6 +44,8 @@ export async function twoNodes(t: Pick<Test, 'teardown'>): Promise<readonly [Sid
       hostFiles: systemHostFiles,
       commands: hostCommands,
       links,
+      registry: new Registry(),
+      pinDirectory: systemPinDirectory,
       runDir: join(root, 'run'),
       stateDir: join(root, 'state'),
       volumes: directoryVolumes(root),
@@ -54,10 +59,11 @@ export async function twoNodes(t: Pick<Test, 'teardown'>): Promise<readonly [Sid
   return [await side(roots[0] ?? ''), await side(roots[1] ?? '')]
 }
 
-function directoryVolumes(root: string): Side['volumes'] {
+export function directoryVolumes(root: string): Side['volumes'] {
   const base = join(root, 'volumes')
   mkdirSync(base, { recursive: true })
   const users = new Set<string>()
+  const subpaths = new Set<string>()
   const labels = new Map<string, EngineVolume['labels']>()
   const volume = (name: string): EngineVolume => ({
     name,
@@ -68,6 +74,7 @@ function directoryVolumes(root: string): Side['volumes'] {
   })
   return {
     users,
+    subpaths,
     inspect: async name => (readdirSync(base).includes(name) ? volume(name) : undefined),
     async create({ name, labels: given }) {
       labels.set(name, given)
@@ -79,6 +86,7 @@ function directoryVolumes(root: string): Side['volumes'] {
       return true
     },
     running: async () => [...users].map(id => ({ id, name: id, isOfService: false })),
+    mountedSubpaths: async () => [...subpaths],
     runInUser: async () => undefined,
     pause: async () => undefined,
     resume: async () => undefined,

@@ -57,6 +57,7 @@ export const METHOD_ACCESS = byEntry({
     Control.createNetwork, Control.addSubnets, Control.removeNetwork
     Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
     Control.cancelVolumeMove, Control.backupVolume, Control.listVolumeBackups
+    Control.prepareSeed, Control.readSeed, Control.writeSeed
     Control.createSecret, Control.updateSecret, Control.removeSecret
     Control.createConfig, Control.updateConfig, Control.removeConfig`,
   host: 'Control.restoreVolume',

@@ -108,6 +108,12 @@ export const RPC_CALLS: readonly Drill[] = [
     .map(name => rejected(`Control.${name}`, 'NotFound', unknown)),
   rejected('Control.connectContainer', 'NotFound', { ...unknown, network: { target: BASE } }),
   rejected('Control.restoreVolume', 'NotFound', { ...unknown, name: 'restored' }),
+  rejected('Control.prepareSeed', 'NotFound', {
+    spec: { annotations: { name: 'seeded' } },
+    nodeId: 'unknown',
+  }),
+  rejected('Control.readSeed', 'NotFound', { ...unknown, stepId: 'drill', list: {} }),
+  rejected('Control.writeSeed', 'NotFound', { ...unknown, stepId: 'drill', apply: {} }),
   rejected('Access.openSession', 'Unauthenticated', { code: 'unknown' }, manager),
 
   rejected('Control.settleVolume', 'NotFound', unknown),

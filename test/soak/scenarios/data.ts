@@ -1,6 +1,11 @@
-// Backups of the cluster and of volumes, volume moves, and logins with a password.
+// Backups of the cluster and of volumes, volume moves and seeds, and logins with a password.
 import assert from 'node:assert'
+import { createHash, randomBytes } from 'node:crypto'
 import { join } from 'node:path'
+import { make } from '../../../proto/codec.ts'
+import { v1 } from '../../../proto/index.ts'
+import { SeedKind } from '../../../services/model/seed.ts'
+import { until } from '../../support/cluster.ts'
 import { logInAndOut } from '../drills/console.ts'
 import { type Turn, dockerOf } from '../drills/drill.ts'
 import { BASE, PASSWORD } from '../fixtures.ts'
@@ -33,6 +38,30 @@ const volume: Scenario = {
     ),
 }
 
+const seed: Scenario = {
+  name: 'seed a volume',
+  uses: { volume_seeds: 1 },
+  run: turn =>
+    withCleanUp(
+      async () => {
+        const { name: id, via, task } = turn
+        const data = randomBytes(100_000)
+        const hash = createHash('sha256').update(data).digest('hex')
+        const file = { path: Buffer.from('file'), kind: SeedKind.FILE, size: data.length, hash }
+        const spec = make(v1.VolumeSpec, { annotations: { name: id } })
+        await via.rpc.control.prepareSeed({ spec, nodeId: task.nodeId })
+        await via.rpc.control.writeSeed({ id, stepId: 'upload', upload: { hash, data } })
+        const apply = { id, stepId: 'apply', apply: { entries: [file], last: true } }
+        const isApplied = async (): Promise<boolean> =>
+          (await via.rpc.control.writeSeed(apply)).report?.running === false
+        await until(isApplied, 30_000, () => 'the batch is still running')
+        const { report } = await via.rpc.control.readSeed({ id, stepId: 'list', list: {} })
+        assert.equal(report?.entries[0]?.hash, hash)
+      },
+      () => removeVolume(turn, turn.name),
+    ),
+}
+
 const cluster: Scenario = {
   name: 'back up the cluster',
   async run(turn) {
@@ -54,4 +83,4 @@ const logins: Scenario = {
   },
 }
 
-export const DATA_SCENARIOS: readonly Scenario[] = [volume, cluster, logins]
+export const DATA_SCENARIOS: readonly Scenario[] = [volume, seed, cluster, logins]

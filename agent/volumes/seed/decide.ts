@@ -1,0 +1,161 @@
+// The three-way comparison of the client's version, the record and the volume. Changes nothing.
+import { createHash } from 'node:crypto'
+import { SeedAction, type SeedEntry } from '../../../proto/index.ts'
+import type { FileAttributes, FileFacts, PinnedFile } from '../../../runtime/pinned-file.ts'
+import { SeedKind, pathKey } from '../../../services/model/seed.ts'
+import type { VolumeTree } from '../volume-tree.ts'
+import type { SeedRecord, SeededVersion } from './record.ts'
+
+const { SEED_NONE, SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
+
+const KINDS = {
+  file: SeedKind.FILE,
+  directory: SeedKind.DIRECTORY,
+  symlink: SeedKind.SYMLINK,
+  other: undefined,
+} as const
+
+export interface SeedView {
+  /** Undefined while the engine does not have the volume. */
+  readonly tree: VolumeTree | undefined
+  readonly record: SeedRecord
+  readonly signal: AbortSignal
+}
+
+export interface SeedDecision {
+  readonly key: string
+  readonly entry: SeedEntry
+  readonly action: SeedAction
+  /** What the volume had at the path. */
+  readonly found?: FileFacts | undefined
+  /** The seeded version that `found` descends from. */
+  readonly base?: SeededVersion | undefined
+}
+
+export async function decide(view: SeedView, entry: SeedEntry): Promise<SeedDecision> {
+  const key = pathKey(entry.path)
+  if (key === '') return decideRoot(view, entry)
+  const { seeded, pending } = view.record.paths.get(key) ?? {}
+  const file = await look(view, key)
+  const found = file.facts
+  const decided = (action: SeedAction, base?: SeededVersion): SeedDecision => ({
+    key,
+    entry,
+    action,
+    found,
+    base,
+  })
+  const isRemoval = entry.kind === SeedKind.REMOVED
+  if (seeded && !pending && seeded.kind === entry.kind && seeded.hash === entry.hash)
+    return decided(SEED_NONE, seeded)
+  if (!found) {
+    if (isRemoval) return decided(SEED_NONE)
+    // An interrupted removal or change of kind leaves the path empty, too.
+    const isDeleted = seeded !== undefined && (pending ?? seeded).kind === seeded.kind
+    const isBlocked = file.blocker !== undefined && !(await isSeeded(view, file.blocker))
+    return decided(isDeleted || isBlocked ? SEED_KEEP : SEED_COPY)
+  }
+  if (isRemoval && !seeded && !pending) return decided(SEED_NONE)
+  const base = await file.firstMatch([seeded, pending])
+  if (await file.firstMatch([entry])) {
+    // A directory that was created just before an interruption lacks its owner.
+    const isUnfinished = found.kind === 'directory' && base !== undefined && base === pending
+    return decided(SEED_NONE, isUnfinished ? { ...entry, ...found, kind: entry.kind } : base)
+  }
+  if (!base) return decided(SEED_KEEP)
+  if (found.kind === 'directory' && !(await hasOnlySeeded(view, key)))
+    return decided(isRemoval ? SEED_NONE : SEED_KEEP)
+  return decided(isRemoval ? SEED_REMOVE : SEED_COPY, base)
+}
+
+/**
+ * The client's mode and owner, except for those that containers changed. Without a base, the file
+ * is the containers' own.
+ */
+export function mergedAttributes({ entry, found, base }: SeedDecision): FileAttributes {
+  if (!found || KINDS[found.kind] !== entry.kind)
+    return { mode: entry.mode, uid: entry.uid, gid: entry.gid }
+  const { uid, gid } = found.uid === base?.uid && found.gid === base.gid ? entry : found
+  return { mode: found.mode === base?.mode ? entry.mode : found.mode, uid, gid }
+}
+
+export function isSameKind({ entry, found }: SeedDecision): boolean {
+  return found !== undefined && KINDS[found.kind] === entry.kind
+}
+
+export async function hashOf(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const chunk of chunks) {
+    signal.throwIfAborted()
+    hash.update(chunk)
+  }
+  return hash.digest('hex')
+}
+
+/** The root always exists. It gets the client's mode and owner only while it is empty. */
+async function decideRoot(view: SeedView, entry: SeedEntry): Promise<SeedDecision> {
+  const found = view.tree?.root.facts
+  const isFresh = found && !view.record.paths.has('') && (await hasOnlySeeded(view, ''))
+  const base = isFresh
+    ? { ...entry, ...found, kind: entry.kind }
+    : view.record.paths.get('')?.seeded
+  return { key: '', entry, action: SEED_NONE, found, base }
+}
+
+interface Looked {
+  readonly facts?: FileFacts | undefined
+  /** An ancestor that is not a directory. */
+  readonly blocker?: string | undefined
+  /** The first version with the file's kind and content. Hashes the file at most once. */
+  firstMatch(versions: readonly (SeededVersion | undefined)[]): Promise<SeededVersion | undefined>
+}
+
+async function look({ tree, signal }: SeedView, key: string): Promise<Looked> {
+  const parent = await tree?.parentOf(key)
+  if (parent?.kind !== 'found') {
+    const blocker = parent?.kind === 'blocked' ? parent.key : undefined
+    return { blocker, firstMatch: async () => undefined }
+  }
+  const { directory, name } = parent
+  const facts = await directory.factsOf(name)
+  const hashFile = async (file: PinnedFile): Promise<string | undefined> => {
+    if (file.facts.version !== facts?.version) return undefined
+    return hashOf(facts.kind === 'file' ? file.read() : [await directory.readLink(name)], signal)
+  }
+  let hashed: Promise<string | undefined> | undefined
+  return {
+    facts,
+    async firstMatch(versions) {
+      for (const version of versions) {
+        if (!facts || !version || KINDS[facts.kind] !== version.kind) continue
+        if (facts.kind === 'directory') return version
+        if (facts.size !== version.size) continue
+        if ((await (hashed ??= directory.withChild(name, hashFile))) === version.hash)
+          return version
+      }
+      return undefined
+    },
+  }
+}
+
+/** Whether the path has a seeded version, which an earlier entry may replace with a directory. */
+async function isSeeded(view: SeedView, key: string): Promise<boolean> {
+  const { seeded, pending } = view.record.paths.get(key) ?? {}
+  return (await (await look(view, key)).firstMatch([seeded, pending])) !== undefined
+}
+
+/** Whether containers added nothing to a directory. Earlier entries remove the seeded files. */
+async function hasOnlySeeded({ tree, record }: SeedView, key: string): Promise<boolean> {
+  const check = async (directory: PinnedFile): Promise<boolean> => {
+    if (directory.facts.kind !== 'directory') return false
+    for await (const name of directory.names())
+      if (!record.paths.has(key === '' ? name : `${key}/${name}`)) return false
+    return true
+  }
+  if (key === '') return !tree || check(tree.root)
+  const parent = await tree?.parentOf(key)
+  return parent?.kind === 'found' && (await parent.directory.withChild(parent.name, check)) === true
+}

@@ -1,0 +1,162 @@
+// The record of what was seeded into a volume. It is stored next to the volume's data directory,
+// where containers cannot see it and the engine removes it with the volume. It is a journal of JSON
+// lines, in which the last line of a path takes precedence.
+import { dirname } from 'node:path'
+import type { SeedEntry } from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import type { PinnedFile } from '../../../runtime/pinned-file.ts'
+import { SEED_LIMITS, isSeedPath } from '../../../services/model/seed.ts'
+
+/** Name of the directory with the record, next to the data and in the root of a backup. */
+export const RECORD_DIRECTORY = '.skein-seed'
+const JOURNAL = 'record'
+const REWRITTEN = 'record.new'
+/** A path of 4 KiB, each byte escaped with six characters, and two versions. */
+const LINE_MAX = 32 * 1024
+const LINES_PER_WRITE = 2_000
+
+export type SeededVersion = Pick<
+  SeedEntry,
+  'kind' | 'mode' | 'uid' | 'gid' | 'size' | 'hash' | 'stamp'
+>
+
+/** Without both fields, the path is not recorded. */
+export interface RecordedPath {
+  /** The client's version when it was last applied. */
+  readonly seeded?: SeededVersion | undefined
+  /** The version of a change that was started. The volume may have either one. */
+  readonly pending?: SeededVersion | undefined
+}
+
+export type RecordUpdate = readonly [key: string, recorded: RecordedPath]
+
+/** @param dataPath the volume's data directory */
+export function recordPath(dataPath: string): string {
+  return `${dirname(dataPath)}/${RECORD_DIRECTORY}`
+}
+
+export function versionOf({
+  kind,
+  mode,
+  uid,
+  gid,
+  size,
+  hash,
+  stamp,
+}: SeededVersion): SeededVersion {
+  return { kind, mode, uid, gid, size, hash, stamp }
+}
+
+export class SeedRecord {
+  readonly #paths = new Map<string, RecordedPath>()
+  #pathBytes = 0
+  #lines = 0
+  /** Version of the journal that is loaded; `''`: none, undefined: unknown. */
+  #loaded: string | undefined = ''
+
+  get paths(): ReadonlyMap<string, RecordedPath> {
+    return this.#paths
+  }
+
+  /** Whether most lines of the journal are outdated. */
+  get isBloated(): boolean {
+    return this.#lines > 4 * this.#paths.size + 10_000
+  }
+
+  /** Reads the journal unless it is unchanged. Damaged lines are skipped. */
+  async load(directory: PinnedFile | undefined): Promise<void> {
+    const facts = await directory?.factsOf(JOURNAL)
+    const version = facts?.kind === 'file' ? facts.version : ''
+    if (version === this.#loaded) return
+    this.#loaded = undefined
+    this.#paths.clear()
+    this.#pathBytes = this.#lines = 0
+    if (version !== '') await directory?.withChild(JOURNAL, file => this.#read(file))
+    this.#loaded = version
+  }
+
+  /** @throws StatusError ResourceExhausted when the record would exceed its limits */
+  requireRoom(keys: readonly string[]): void {
+    const added = keys.filter(key => !this.#paths.has(key))
+    if (this.#fits(added.length, added.join('').length)) return
+    const { entries, totalPathBytes } = SEED_LIMITS
+    const limits = `${entries} files and directories, ${totalPathBytes / 2 ** 20} MiB of paths`
+    throw new StatusError('ResourceExhausted', `too many seeded files (limit ${limits})`)
+  }
+
+  /** Does not sync. */
+  async append(directory: PinnedFile, updates: readonly RecordUpdate[]): Promise<void> {
+    if (updates.length === 0) return
+    this.#loaded = undefined
+    await directory.append(JOURNAL, linesOf(updates))
+    for (const update of updates) this.#set(update)
+    this.#loaded = (await directory.factsOf(JOURNAL))?.version
+  }
+
+  /** Rewrites the journal with one line for each path. */
+  async compact(directory: PinnedFile, sync: () => Promise<void>): Promise<void> {
+    await directory.unlink(REWRITTEN)
+    const all = [...this.#paths]
+    for (let at = 0; at === 0 || at < all.length; at += LINES_PER_WRITE)
+      await directory.append(REWRITTEN, linesOf(all.slice(at, at + LINES_PER_WRITE)))
+    await sync()
+    await directory.rename(REWRITTEN, directory, JOURNAL)
+    this.#lines = all.length
+    this.#loaded = (await directory.factsOf(JOURNAL))?.version
+  }
+
+  async #read(file: PinnedFile): Promise<void> {
+    let rest = ''
+    for await (const chunk of file.read()) {
+      const lines = (rest + chunk.toString('latin1')).split('\n')
+      rest = (lines.pop() ?? '').slice(0, LINE_MAX)
+      for (const line of lines) {
+        const update = line === '' ? undefined : parseLine(line)
+        if (update && (this.#paths.has(update[0]) || this.#fits(1, update[0].length)))
+          this.#set(update)
+      }
+    }
+  }
+
+  #fits(entries: number, pathBytes: number): boolean {
+    return (
+      this.#paths.size + entries <= SEED_LIMITS.entries &&
+      this.#pathBytes + pathBytes <= SEED_LIMITS.totalPathBytes
+    )
+  }
+
+  #set([key, recorded]: RecordUpdate): void {
+    this.#lines++
+    if (!recorded.seeded && !recorded.pending) {
+      if (this.#paths.delete(key)) this.#pathBytes -= key.length
+      return
+    }
+    if (!this.#paths.has(key)) this.#pathBytes += key.length
+    this.#paths.set(key, recorded)
+  }
+}
+
+/** The leading line break ends a line that a crash has cut off. */
+function linesOf(updates: readonly RecordUpdate[]): Buffer {
+  return Buffer.from(`\n${updates.map(update => JSON.stringify(update)).join('\n')}\n`, 'latin1')
+}
+
+/** A restored record may have any content. */
+function parseLine(line: string): RecordUpdate | undefined {
+  try {
+    const [key, { seeded, pending }] = JSON.parse(line) as RecordUpdate
+    const versions = [seeded, pending].map(version => version && versionOf(version))
+    const isKey = isSeedPath(key) && !/[\u0100-\uffff]/.test(key)
+    if (!isKey || !versions.every(each => each === undefined || isVersion(each))) return undefined
+    return [key, { seeded: versions[0], pending: versions[1] }]
+  } catch {
+    return undefined
+  }
+}
+
+function isVersion({ kind, mode, uid, gid, size, hash, stamp }: SeededVersion): boolean {
+  return (
+    [kind, mode, uid, gid, size].every(number => Number.isSafeInteger(number) && number >= 0) &&
+    [hash, stamp].every(text => typeof text === 'string' && text.length <= 100)
+  )
+}

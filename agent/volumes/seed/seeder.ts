@@ -1,0 +1,133 @@
+// A step may take longer than a call can last, for example to hash a large file. It therefore runs
+// in the background, and the client repeats its call until the result is there.
+import type { Registry } from 'prom-client'
+import { make } from '../../../proto/codec.ts'
+import { type SeedOrder, type SeedReport, v1 } from '../../../proto/index.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { type Release, ResourcePool, limitReached } from '../../../runtime/resources.ts'
+import { SeedRecord } from './record.ts'
+import { type SeedDeps, isSeedWrite, runSeedStep } from './step.ts'
+
+/** How long a call waits for its step. Clients give up a read after 10 s. */
+const WAIT_MS = 4_000
+/** A step whose client stopped calling is cancelled, and an unused record is dropped from memory. */
+const IDLE_MS = 30_000
+
+export interface SeederDeps extends SeedDeps {
+  readonly clock: Clock
+  readonly registry: Registry
+}
+
+interface RunningStep {
+  readonly id: string
+  readonly isWrite: boolean
+  readonly abort: AbortController
+  readonly result: Promise<Partial<SeedReport>>
+  /** Never rejects. */
+  readonly settled: Promise<void>
+  isDone: boolean
+}
+
+interface OpenVolume {
+  readonly record: SeedRecord
+  readonly release: Release
+  /** The latest step. */
+  step?: RunningStep
+  cancelTimer(): void
+}
+
+/** Runs the steps of seeds, one at a time for each volume. */
+export class Seeder {
+  readonly #deps: SeederDeps
+  readonly #pool: ResourcePool
+  readonly #open = new Map<string, OpenVolume>()
+
+  constructor(deps: SeederDeps) {
+    this.#deps = deps
+    this.#pool = new ResourcePool(deps.registry, 'volume_seeds')
+  }
+
+  /**
+   * Starts the step unless it is running, and waits for it for a short time.
+   * @param requireFree throws while other work on the volume forbids the step
+   * @throws StatusError the step's own; Unavailable while a step of another client is running
+   */
+  async serve(volume: string, order: SeedOrder, requireFree: () => void): Promise<SeedReport> {
+    requireFree()
+    const open = this.#open.get(volume) ?? this.#add(volume)
+    const busy = open.step
+    if (busy && busy.id !== order.stepId) {
+      if (!busy.isDone) await this.#wait(busy)
+      if (open.step?.isDone === false || this.#open.get(volume) !== open)
+        throw new StatusError('Unavailable', `another deploy is seeding volume ${volume}`)
+      requireFree()
+    }
+    const step = busy?.id === order.stepId ? busy : this.#start(volume, open, order)
+    this.#closeWhenIdle(volume, open)
+    await this.#wait(step)
+    return make(v1.SeedReport, step.isDone ? await step.result : { running: true })
+  }
+
+  /** Cancels a running write and waits until it has stopped. */
+  async interrupt(volume: string): Promise<void> {
+    const { step } = this.#open.get(volume) ?? {}
+    if (!step?.isWrite) return
+    step.abort.abort(new StatusError('Aborted', 'a move or backup has started; deploy again'))
+    await step.settled
+  }
+
+  #add(volume: string): OpenVolume {
+    const idle = [...this.#open].find(([, { step }]) => step?.isDone)
+    if (idle && this.#pool.inUse >= this.#pool.limit) this.#close(...idle)
+    const release = this.#pool.tryAcquire()
+    // The client retries.
+    if (!release)
+      throw new StatusError('Unavailable', limitReached('volume_seeds', this.#pool.limit).message)
+    const open = { record: new SeedRecord(), release, cancelTimer: () => undefined }
+    this.#open.set(volume, open)
+    return open
+  }
+
+  #start(volume: string, open: OpenVolume, order: SeedOrder): RunningStep {
+    const abort = new AbortController()
+    const { signal } = abort
+    const result = runSeedStep(this.#deps, { volume, order, record: open.record, signal })
+    const finish = (): void => {
+      step.isDone = true
+    }
+    const step: RunningStep = {
+      id: order.stepId,
+      isWrite: isSeedWrite(order),
+      abort,
+      result,
+      settled: result.then(finish, finish),
+      isDone: false,
+    }
+    return (open.step = step)
+  }
+
+  async #wait({ settled }: RunningStep): Promise<void> {
+    let cancel = (): void => undefined
+    const elapsed = new Promise<void>(resolve => {
+      cancel = this.#deps.clock.after(WAIT_MS, resolve)
+    })
+    await Promise.race([settled, elapsed])
+    cancel()
+  }
+
+  #closeWhenIdle(volume: string, open: OpenVolume): void {
+    open.cancelTimer()
+    open.cancelTimer = this.#deps.clock.after(IDLE_MS, () => {
+      if (open.step?.isDone !== false) return this.#close(volume, open)
+      open.step.abort.abort(new StatusError('Aborted', 'the client stopped responding'))
+      this.#closeWhenIdle(volume, open)
+    })
+  }
+
+  #close(volume: string, open: OpenVolume): void {
+    open.cancelTimer()
+    open.release()
+    this.#open.delete(volume)
+  }
+}

@@ -1,0 +1,171 @@
+// Runs one step of a seed on the volume's directories.
+import { dirname } from 'node:path'
+import { make } from '../../../proto/codec.ts'
+import {
+  type SeedAction,
+  type SeedBatch,
+  type SeedChunk,
+  type SeedEntry,
+  type SeedOrder,
+  type SeedReport,
+  v1,
+} from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import type { PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
+import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import {
+  SEED_LIMITS,
+  keyBytes,
+  pathKey,
+  validateSeedBatch,
+  validateSeedChunk,
+} from '../../../services/model/seed.ts'
+import type { Commands } from '../../tools/commands.ts'
+import type { EngineVolume, EngineVolumes } from '../engine-volumes.ts'
+import { ownDirectory } from '../transfer.ts'
+import { VolumeTree, openChild } from '../volume-tree.ts'
+import { runTool } from '../workspace.ts'
+import { type SeedTarget, applyBatch, diskError } from './apply.ts'
+import { type SeedView, decide } from './decide.ts'
+import { RECORD_DIRECTORY, type SeedRecord } from './record.ts'
+
+const STAGING_DIRECTORY = '.skein-staging'
+const SYNC_MS = 3_600_000
+const PAGE_ENTRIES = 5_000
+
+export interface SeedDeps {
+  readonly volumes: EngineVolumes
+  readonly commands: Commands
+  readonly pinDirectory: PinDirectory
+}
+
+export interface SeedStep {
+  readonly volume: string
+  readonly order: SeedOrder
+  /** Reused between steps, so that it is not read each time. */
+  readonly record: SeedRecord
+  readonly signal: AbortSignal
+}
+
+export function isSeedWrite({ kind }: SeedOrder): boolean {
+  return kind === 'upload' || kind === 'apply'
+}
+
+/** @throws StatusError */
+export async function runSeedStep(deps: SeedDeps, step: SeedStep): Promise<Partial<SeedReport>> {
+  const { order, record, signal } = step
+  if (order.kind === 'plan') validateSeedBatch(order.plan)
+  else if (order.kind === 'apply') validateSeedBatch(order.apply)
+  else if (order.kind === 'upload') validateSeedChunk(order.upload)
+  else if (order.kind !== 'list') throw new StatusError('Unimplemented', 'unknown seed step')
+  const volume = await volumeOf(deps, step)
+  const opened: { close(): Promise<void> }[] = []
+  const held = <T extends { close(): Promise<void> } | undefined>(file: T): T => {
+    if (file) opened.push(file)
+    return file
+  }
+  try {
+    const tree = volume && held(new VolumeTree(await deps.pinDirectory(volume.path)))
+    const home = volume && held(await deps.pinDirectory(dirname(volume.path)))
+    const own = home && isSeedWrite(order) ? { ...home.facts, mode: 0o700 } : undefined
+    const recordDirectory = home && held(await openChild(home, RECORD_DIRECTORY, own))
+    const staging = home && held(await openChild(home, STAGING_DIRECTORY, own))
+    await record.load(recordDirectory)
+    if (order.kind === 'list')
+      return { ...listPage(record, order.list.offset), unfinished: staging !== undefined }
+    if (order.kind === 'plan')
+      return { actions: Uint8Array.from(await plan({ tree, record, signal }, order.plan)) }
+    if (!volume || !tree || !home || !recordDirectory || !staging)
+      throw new StatusError('Aborted', `volume ${step.volume} was removed during the seed`)
+    if (order.kind === 'upload') return { uploadedBytes: await upload(staging, order.upload) }
+    const target = { tree, record, recordDirectory, staging, signal, ...toolsFor(deps, volume) }
+    return { actions: Uint8Array.from(await apply(target, home, order.apply)) }
+  } catch (error) {
+    throw diskError(error)
+  } finally {
+    await Promise.all(opened.map(file => file.close()))
+  }
+}
+
+/** The engine's volume. A write creates it. */
+async function volumeOf(
+  { volumes }: SeedDeps,
+  { volume: name, order }: SeedStep,
+): Promise<EngineVolume | undefined> {
+  if (!(await volumes.inspect(name))) {
+    if (!isSeedWrite(order)) return undefined
+    await volumes.create({ name, labels: order.labels, options: {} })
+  }
+  const volume = await ownDirectory(volumes, name)
+  // The managers authorized the call for the volume in their store, and may not know this one.
+  const [stack, expected] = [volume.labels[STACK_LABEL], order.labels[STACK_LABEL]]
+  if (stack === undefined || expected === undefined || stack === expected) return volume
+  const message = `this node has a volume ${name} that belongs to another stack`
+  throw new StatusError('FailedPrecondition', message)
+}
+
+function toolsFor(
+  { commands, volumes }: SeedDeps,
+  { name, path }: EngineVolume,
+): Pick<SeedTarget, 'sync' | 'mountedKeys'> {
+  const mountedKeys = async (): Promise<ReadonlySet<string>> =>
+    new Set((await volumes.mountedSubpaths(name)).map(subpath => pathKey(Buffer.from(subpath))))
+  let mounted: Promise<ReadonlySet<string>> | undefined
+  return {
+    async sync() {
+      await runTool(commands, SYNC_MS, ['sync', '-f', path])
+    },
+    mountedKeys: () => (mounted ??= mountedKeys()),
+  }
+}
+
+function listPage(record: SeedRecord, offset: number): Pick<SeedReport, 'entries' | 'more'> {
+  const entries: SeedEntry[] = []
+  let [index, bytes] = [0, 0]
+  for (const [key, { seeded, pending }] of record.paths) {
+    if (index++ < offset) continue
+    if (entries.length === PAGE_ENTRIES || bytes > SEED_LIMITS.batchBytes)
+      return { entries, more: true }
+    const listed = { ...(seeded ?? pending), path: keyBytes(key), pending: pending !== undefined }
+    entries.push(make(v1.SeedEntry, listed))
+    bytes += key.length
+  }
+  return { entries, more: false }
+}
+
+async function plan(view: SeedView, { entries }: SeedBatch): Promise<SeedAction[]> {
+  const actions: SeedAction[] = []
+  for (const entry of entries) {
+    view.signal.throwIfAborted()
+    actions.push((await decide(view, entry)).action)
+  }
+  return actions
+}
+
+async function upload(staging: PinnedFile, { hash, offset, data }: SeedChunk): Promise<number> {
+  const size = (await staging.factsOf(hash))?.size ?? 0
+  if (size !== offset || data.length === 0) return size
+  try {
+    await staging.append(hash, data)
+  } catch (error) {
+    // Frees a full disk.
+    await staging.unlink(hash)
+    throw error
+  }
+  return size + data.length
+}
+
+async function apply(
+  target: SeedTarget,
+  home: PinnedFile,
+  { entries, last }: SeedBatch,
+): Promise<SeedAction[]> {
+  const { record, recordDirectory, staging } = target
+  const actions = await applyBatch(target, entries)
+  if (last || record.isBloated) await record.compact(recordDirectory, () => target.sync())
+  if (!last) return actions
+  for await (const name of staging.names()) await staging.unlink(name)
+  await home.removeDirectory(STAGING_DIRECTORY)
+  await target.sync()
+  return actions
+}

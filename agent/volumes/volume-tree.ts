@@ -1,0 +1,74 @@
+import type { FileAttributes, PinnedFile } from '../../runtime/pinned-file.ts'
+import { parentKey } from '../../services/model/seed.ts'
+
+/** The result of looking for the directory that contains a path. */
+export type ParentLookup =
+  | { readonly kind: 'found'; readonly directory: PinnedFile; readonly name: string }
+  | { readonly kind: 'missing' }
+  /** `key` is an ancestor that is a file or a symbolic link. */
+  | { readonly kind: 'blocked'; readonly key: string }
+
+/** Resolves paths (see pathKey) in a volume that containers control. Never follows a link. */
+export class VolumeTree {
+  readonly root: PinnedFile
+  /** Most paths are in the same directory as the one before. */
+  #last: { readonly key: string; readonly directory: PinnedFile } | undefined
+
+  /** Takes ownership of `root`. */
+  constructor(root: PinnedFile) {
+    this.root = root
+  }
+
+  /**
+   * The directory of a path other than the root. It stays open until the next call.
+   * @param create returns the attributes with which a missing directory is created
+   */
+  async parentOf(key: string, create?: (key: string) => FileAttributes): Promise<ParentLookup> {
+    const [parent, name] = [parentKey(key), key.slice(key.lastIndexOf('/') + 1)]
+    if (this.#last?.key === parent) return { kind: 'found', directory: this.#last.directory, name }
+    await this.reset()
+    let [directory, reached] = [this.root, '']
+    for (const part of parent === '' ? [] : parent.split('/')) {
+      reached = reached === '' ? part : `${reached}/${part}`
+      const child = await openChild(directory, part, create?.(reached))
+      await this.reset()
+      if (!child) return { kind: 'missing' }
+      if (child.facts.kind !== 'directory') {
+        await child.close()
+        return { kind: 'blocked', key: reached }
+      }
+      this.#last = { key: reached, directory: child }
+      directory = child
+    }
+    return { kind: 'found', directory, name }
+  }
+
+  /** Closes the cached directory. */
+  async reset(): Promise<void> {
+    const last = this.#last
+    this.#last = undefined
+    await last?.directory.close()
+  }
+
+  async close(): Promise<void> {
+    await this.reset()
+    await this.root.close()
+  }
+}
+
+/** Opens an entry. With `attributes`, a missing one is created as a directory. */
+export async function openChild(
+  directory: PinnedFile,
+  name: string,
+  attributes?: FileAttributes,
+): Promise<PinnedFile | undefined> {
+  const isNew = attributes && (await directory.makeDirectory(name, attributes.mode))
+  const child = await directory.child(name)
+  try {
+    if (isNew && child?.facts.kind === 'directory') await child.setAttributes(attributes)
+    return child
+  } catch (error) {
+    await child?.close()
+    throw error
+  }
+}

@@ -1,0 +1,65 @@
+import { humanSize } from '../../../services/format/size.ts'
+import { counted } from '../../../services/format/counted.ts'
+import type { Context } from '../../context.ts'
+import { type Display, canRedraw, displayFor } from '../../output/progress.ts'
+
+const REDRAW_MS = 100
+/** Interval between lines in the log of a pipeline. Faster seeds print none. */
+const LINE_MS = 10_000
+
+/** Shows the progress of one seed on stderr. */
+export class SeedProgress {
+  readonly #context: Context
+  readonly #name: string
+  readonly #display: Display
+  readonly #isRedrawn: boolean
+  #dueMs: number
+  #isShown = false
+  #waitsFor = ''
+
+  constructor(context: Context, name: string) {
+    this.#context = context
+    this.#name = name
+    this.#display = displayFor(context, false)
+    const mode = context.progress
+    this.#isRedrawn = mode === 'tty' || (mode === 'auto' && canRedraw(context))
+    this.#dueMs = context.clock.monotonic() + (this.#isRedrawn ? 5 * REDRAW_MS : LINE_MS)
+  }
+
+  reading(entries: number, hashedBytes: number): void {
+    if (!this.#isDue()) return
+    const note = `comparing ${counted(entries, 'file')}, ${humanSize(hashedBytes)} read`
+    this.#show(0, entries, note)
+  }
+
+  copying(done: number, total: number, bytes: number, totalBytes: number): void {
+    if (this.#isDue()) this.#show(done, total, `${humanSize(bytes)} of ${humanSize(totalBytes)}`)
+  }
+
+  waiting(reason: string): void {
+    if (reason !== this.#waitsFor) this.#display.say(`${this.#name}: waiting: ${reason}`)
+    this.#waitsFor = reason
+  }
+
+  /** Completes a bar that is on the terminal. */
+  done(entries: number): void {
+    if (this.#isShown) this.#show(entries, entries, '')
+  }
+
+  end(): void {
+    this.#display.end()
+  }
+
+  #isDue(): boolean {
+    const nowMs = this.#context.clock.monotonic()
+    if (nowMs < this.#dueMs) return false
+    this.#dueMs = nowMs + (this.#isRedrawn ? REDRAW_MS : LINE_MS)
+    return true
+  }
+
+  #show(running: number, wanted: number, note: string): void {
+    this.#isShown = true
+    const progress = { name: this.#name, running, wanted, note, lines: [], stuck: undefined }
+    this.#display.show(this.#name, { ...progress, outcome: { kind: 'waiting' } })
+  }
+}

@@ -1,0 +1,91 @@
+import { make } from '../../../proto/codec.ts'
+import {
+  type SeedAction,
+  type SeedChunk,
+  type SeedEntry,
+  type SeedReport,
+  v1,
+} from '../../../proto/index.ts'
+import { Backoff } from '../../../runtime/backoff.ts'
+import { sleep } from '../../../runtime/clock.ts'
+import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { newId } from '../../../runtime/random.ts'
+import { pathKey } from '../../../services/model/seed.ts'
+import type { Api } from '../../connection.ts'
+import type { Context } from '../../context.ts'
+
+/** How long a step is retried during an election, a backup or another client's step. */
+const RETRY_MS = 120_000
+/** Limit of a step that the node reports as running. */
+const STEP_MS = 3_600_000
+
+export interface RecordedFiles {
+  /** By path key. */
+  readonly entries: Map<string, SeedEntry>
+  readonly isUnfinished: boolean
+}
+
+type StepCall = (step: {
+  readonly id: string
+  readonly stepId: string
+}) => Promise<{ readonly report: SeedReport | null }>
+
+/** The seed calls for one volume. Steps are idempotent, so writes are retried too. */
+export class RemoteVolume {
+  readonly #context: Context
+  readonly #control: Api['control']
+  readonly #id: string
+  readonly #onWait: (reason: string) => void
+
+  constructor(context: Context, api: Api, id: string, onWait: (reason: string) => void) {
+    this.#context = context
+    this.#control = api.control
+    this.#id = id
+    this.#onWait = onWait
+  }
+
+  async list(): Promise<RecordedFiles> {
+    const entries = new Map<string, SeedEntry>()
+    for (let offset = 0; ; ) {
+      const page = await this.#step(step => this.#control.readSeed({ ...step, list: { offset } }))
+      for (const entry of page.entries) entries.set(pathKey(entry.path), entry)
+      offset += page.entries.length
+      if (!page.more) return { entries, isUnfinished: page.unfinished }
+    }
+  }
+
+  async plan(entries: readonly SeedEntry[]): Promise<readonly SeedAction[]> {
+    const plan = make(v1.SeedBatch, { entries: [...entries] })
+    return [...(await this.#step(step => this.#control.readSeed({ ...step, plan }))).actions]
+  }
+
+  /** @returns the offset of the next chunk */
+  async upload(upload: SeedChunk): Promise<number> {
+    return (await this.#step(step => this.#control.writeSeed({ ...step, upload }))).uploadedBytes
+  }
+
+  async apply(entries: readonly SeedEntry[], last: boolean): Promise<readonly SeedAction[]> {
+    const apply = { entries: [...entries], last }
+    return [...(await this.#step(step => this.#control.writeSeed({ ...step, apply }))).actions]
+  }
+
+  async #step(call: StepCall): Promise<SeedReport> {
+    const { clock, random, interrupt } = this.#context
+    const backoff = new Backoff(random, { firstMs: 200, maxMs: 3_000 })
+    const step = { id: this.#id, stepId: newId(random) }
+    const startMs = clock.monotonic()
+    for (let heardMs = startMs; clock.monotonic() - startMs < STEP_MS; ) {
+      try {
+        const { report } = await call(step)
+        if (report && !report.running) return report
+        heardMs = clock.monotonic()
+      } catch (error) {
+        const isTransient = hasCode(error, 'Unavailable', 'DeadlineExceeded')
+        if (!isTransient || clock.monotonic() - heardMs > RETRY_MS) throw error
+        this.#onWait(error.message)
+        await sleep(clock, backoff.nextMs(), interrupt)
+      }
+    }
+    throw new StatusError('DeadlineExceeded', 'the node did not finish a step within an hour')
+  }
+}

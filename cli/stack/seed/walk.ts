@@ -1,0 +1,162 @@
+// Reads the client's files. Paths are keys (see pathKey), because file names need not be UTF-8.
+import { createHash } from 'node:crypto'
+import { type BigIntStats, constants } from 'node:fs'
+import * as fs from 'node:fs/promises'
+import { make } from '../../../proto/codec.ts'
+import { type SeedEntry, v1 } from '../../../proto/index.ts'
+import { SEED_LIMITS, SeedKind, keyBytes, keyText, pathKey } from '../../../services/model/seed.ts'
+import { Failure } from '../../failure.ts'
+
+/** A file that changed this recently may change again without getting a new time. */
+const RECENT_MS = 2_000
+
+export interface SeedSource {
+  /** Absolute path of a directory or a file. */
+  readonly source: string
+  /** `''` for a directory. */
+  readonly fileName: string
+  /** Paths below `source`, relative to it, that belong to other volumes. */
+  readonly excluded: readonly string[]
+}
+
+export interface WalkOptions {
+  readonly nowMs: number
+  onSkipped(path: string): void
+}
+
+/** The files of one seed. Methods throw a Failure that names a file that cannot be read. */
+export class SourceFiles {
+  readonly #root: Buffer
+  readonly #fileKey: string
+  readonly #excluded: ReadonlySet<string>
+
+  private constructor(root: Buffer, { fileName, excluded }: SeedSource) {
+    this.#root = root
+    this.#fileKey = pathKey(Buffer.from(fileName))
+    this.#excluded = new Set(excluded.map(path => pathKey(Buffer.from(path))))
+  }
+
+  /** Undefined when the source does not exist. */
+  static async open(seed: SeedSource): Promise<SourceFiles | undefined> {
+    try {
+      return new SourceFiles(await fs.realpath(seed.source, 'buffer'), seed)
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+      throw unreadable(seed.source, error)
+    }
+  }
+
+  /** Whether the path is, or is below, a path of another volume. */
+  isExcluded(key: string): boolean {
+    return [...this.#excluded].some(other => key === other || key.startsWith(`${other}/`))
+  }
+
+  /**
+   * Yields entries without hashes, parents first. An excluded directory appears empty, because a
+   * read-only mount of its parent needs it as a mount point.
+   */
+  async *walk(options: WalkOptions): AsyncGenerator<SeedEntry> {
+    const keys = [this.#fileKey]
+    for (let key = keys.pop(); key !== undefined; key = keys.pop()) {
+      const stat = await this.#reading(key, path => fs.lstat(path, { bigint: true }))
+      const entry = entryOf(key, stat, options.nowMs)
+      const expected = key === '' ? SeedKind.DIRECTORY : SeedKind.FILE
+      if (key === this.#fileKey && entry?.kind !== expected)
+        throw new Failure(
+          `${this.#shown(key)} is not a ${key === '' ? 'directory' : 'regular file'}`,
+        )
+      if (key.length > SEED_LIMITS.pathBytes)
+        throw new Failure(
+          `${this.#shown(key)}: path is too long (limit ${SEED_LIMITS.pathBytes} bytes)`,
+        )
+      if (this.#excluded.has(key)) {
+        if (entry?.kind === SeedKind.DIRECTORY) yield entry
+        continue
+      }
+      if (entry) yield entry
+      else options.onSkipped(this.#shown(key))
+      if (!stat.isDirectory()) continue
+      const names = await this.#reading(key, path => fs.readdir(path, 'latin1'))
+      for (const name of names.toSorted().toReversed())
+        keys.push(key === '' ? name : `${key}/${name}`)
+    }
+  }
+
+  /** The entry with the hash and size of its current content. */
+  async hashed(entry: SeedEntry, onChunk: (bytes: number) => void): Promise<SeedEntry> {
+    const hash = createHash('sha256')
+    let size = 0
+    for await (const chunk of this.read(entry, 0)) {
+      hash.update(chunk)
+      size += chunk.length
+      onChunk(chunk.length)
+    }
+    return { ...entry, size, hash: hash.digest('hex') }
+  }
+
+  /** The target of a link, or the content of a file from `start` up to the entry's size. */
+  async *read({ path, kind, size }: SeedEntry, start: number): AsyncGenerator<Buffer> {
+    const key = pathKey(path)
+    if (kind === SeedKind.SYMLINK)
+      return yield await this.#reading(key, at => fs.readlink(at, 'buffer'))
+    const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
+    const file = await this.#reading(key, at => fs.open(at, flags))
+    try {
+      for (let position = start; position < size; ) {
+        const buffer = Buffer.allocUnsafe(Math.min(SEED_LIMITS.batchBytes, size - position))
+        const read = await this.#reading(key, () => file.read(buffer, 0, buffer.length, position))
+        if (read.bytesRead === 0) throw this.changed(key)
+        position += read.bytesRead
+        yield buffer.subarray(0, read.bytesRead)
+      }
+    } finally {
+      await file.close()
+    }
+  }
+
+  changed(key: string): Failure {
+    return new Failure(`${this.#shown(key)} changed while it was being copied`, {
+      next: ['stop the program that writes to it, and deploy again'],
+    })
+  }
+
+  async #reading<T>(key: string, work: (path: Buffer) => Promise<T>): Promise<T> {
+    try {
+      return await work(this.#pathOf(key))
+    } catch (error) {
+      throw unreadable(this.#shown(key), error)
+    }
+  }
+
+  #pathOf(key: string): Buffer {
+    return key === this.#fileKey ? this.#root : Buffer.concat([this.#root, keyBytes(`/${key}`)])
+  }
+
+  #shown(key: string): string {
+    return keyText(pathKey(this.#pathOf(key)))
+  }
+}
+
+function entryOf(key: string, stat: BigIntStats, nowMs: number): SeedEntry | undefined {
+  const common = {
+    path: keyBytes(key),
+    mode: Number(stat.mode) & 0o7777,
+    uid: Number(stat.uid),
+    gid: Number(stat.gid),
+    mtimeUs: Number(stat.mtimeNs / 1_000n),
+  }
+  if (stat.isDirectory()) return make(v1.SeedEntry, { ...common, kind: SeedKind.DIRECTORY })
+  if (!stat.isFile() && !stat.isSymbolicLink()) return undefined
+  const isRecent = nowMs - Number(stat.ctimeMs) < RECENT_MS
+  return make(v1.SeedEntry, {
+    ...common,
+    kind: stat.isFile() ? SeedKind.FILE : SeedKind.SYMLINK,
+    size: Number(stat.size),
+    stamp: isRecent ? '' : [stat.ino, stat.ctimeNs].map(number => number.toString(36)).join(':'),
+  })
+}
+
+function unreadable(path: string, cause: unknown): Failure {
+  const reason = /^\w+: ([^,]+),/.exec((cause as Error).message)?.[1] ?? (cause as Error).message
+  return new Failure(`cannot read ${path}: ${reason}`, { cause })
+}

@@ -1,0 +1,232 @@
+// Access to directories that others control, such as volumes. Every operation starts at an open
+// descriptor and resolves a single name without following a symbolic link, so replacing a directory
+// with a link cannot redirect it. Node has no openat(2); /proc/self/fd provides the same on Linux.
+import { type BigIntStats, constants, readlinkSync } from 'node:fs'
+import * as fs from 'node:fs/promises'
+
+/** Opens the inode without opening the file, which could block (FIFO) or have effects (device). */
+const O_PATH = 0o10_000_000
+const READ_BYTES = 256 * 1024
+
+export interface FileFacts {
+  readonly kind: 'file' | 'directory' | 'symlink' | 'other'
+  /** Permission bits. */
+  readonly mode: number
+  readonly uid: number
+  readonly gid: number
+  readonly size: number
+  /** Changes with the file's inode, content, mode and owner. */
+  readonly version: string
+}
+
+export interface FileAttributes {
+  readonly mode: number
+  readonly uid: number
+  readonly gid: number
+  /** Default: unchanged. */
+  readonly mtimeUs?: number
+}
+
+/** Opens a trusted path. Links in it are followed. */
+export type PinDirectory = (path: string) => Promise<PinnedFile>
+
+export const systemPinDirectory: PinDirectory = path =>
+  PinnedFile.open(Buffer.from(path), constants.O_DIRECTORY)
+
+/**
+ * An inode, wherever it is moved. Names are strings with one character per byte (latin1). Methods
+ * reject with Node's errors.
+ */
+export class PinnedFile {
+  readonly #handle: fs.FileHandle
+  /** As they were when the file was opened. */
+  readonly facts: FileFacts
+
+  private constructor(handle: fs.FileHandle, facts: FileFacts) {
+    this.#handle = handle
+    this.facts = facts
+  }
+
+  static async open(path: Buffer, flags: number): Promise<PinnedFile> {
+    const handle = await fs.open(path, O_PATH | flags)
+    try {
+      return new PinnedFile(handle, factsOf(await handle.stat({ bigint: true })))
+    } catch (error) {
+      await handle.close()
+      throw error
+    }
+  }
+
+  /** A path of this inode, also for other programs, until close(). */
+  get path(): string {
+    return `/proc/${readlinkSync('/proc/self')}/fd/${this.#handle.fd}`
+  }
+
+  close(): Promise<void> {
+    return this.#handle.close()
+  }
+
+  /** An entry of this directory; a link itself, not its target. Undefined when there is none. */
+  child(name: string): Promise<PinnedFile | undefined> {
+    return PinnedFile.open(this.#at(name), constants.O_NOFOLLOW).catch(ignoreErrors('ENOENT'))
+  }
+
+  /** Runs `work` with an entry of this directory. Returns undefined when there is none. */
+  async withChild<T>(name: string, work: (file: PinnedFile) => Promise<T>): Promise<T | undefined> {
+    const file = await this.child(name)
+    try {
+      return file && (await work(file))
+    } finally {
+      await file?.close()
+    }
+  }
+
+  factsOf(name: string): Promise<FileFacts | undefined> {
+    return fs.lstat(this.#at(name), { bigint: true }).then(factsOf, ignoreErrors('ENOENT'))
+  }
+
+  async *names(): AsyncGenerator<string> {
+    for await (const { name } of await fs.opendir(this.#self('directory'), { encoding: 'latin1' }))
+      yield name
+  }
+
+  readLink(name: string): Promise<Buffer> {
+    return fs.readlink(this.#at(name), 'buffer')
+  }
+
+  /** The content of this regular file. */
+  async *read(start = 0): AsyncGenerator<Buffer> {
+    const file = await fs.open(this.#self('file'), 'r')
+    try {
+      for (let position = start; ; ) {
+        const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, this.facts.size + 1_024))
+        const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
+        if (bytesRead === 0) return
+        position += bytesRead
+        yield buffer.subarray(0, bytesRead)
+      }
+    } finally {
+      await file.close()
+    }
+  }
+
+  /**
+   * Gives this regular file the content of another one, and keeps its inode. The file grows first,
+   * so that a full disk leaves it as it was.
+   */
+  async overwriteWith(source: PinnedFile): Promise<void> {
+    const file = await fs.open(this.#self('file'), 'r+')
+    const copy = async (start: number, end: number): Promise<void> => {
+      let position = start
+      for await (const chunk of source.read(start)) {
+        for (let at = 0; at < chunk.length; )
+          at += (await file.write(chunk, at, chunk.length - at, position + at)).bytesWritten
+        position += chunk.length
+        if (position >= end) return
+      }
+    }
+    try {
+      await copy(this.facts.size, Infinity).catch(async (error: unknown) => {
+        await file.truncate(this.facts.size)
+        throw error
+      })
+      await copy(0, this.facts.size)
+      await file.truncate(source.facts.size)
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** Changes this regular file or directory. */
+  async setAttributes({ mode, uid, gid, mtimeUs }: FileAttributes): Promise<void> {
+    const self = this.#self(this.facts.kind === 'file' ? 'file' : 'directory')
+    const isChowned = uid !== this.facts.uid || gid !== this.facts.gid
+    if (isChowned) await fs.chown(self, uid, gid)
+    // Changing the owner clears the set-user-ID bit.
+    if (isChowned || mode !== this.facts.mode) await fs.chmod(self, mode)
+    if (mtimeUs !== undefined) await fs.utimes(self, seconds(mtimeUs), seconds(mtimeUs))
+  }
+
+  async setLinkAttributes(name: string, { uid, gid, mtimeUs }: FileAttributes): Promise<void> {
+    await fs.lchown(this.#at(name), uid, gid)
+    if (mtimeUs !== undefined) await fs.lutimes(this.#at(name), seconds(mtimeUs), seconds(mtimeUs))
+  }
+
+  /** Appends to a file of this directory, or creates it for its owner only. */
+  append(name: string, data: Uint8Array): Promise<void> {
+    const { O_WRONLY, O_CREAT, O_APPEND, O_NOFOLLOW, O_NONBLOCK } = constants
+    const flag = O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NONBLOCK
+    return fs.writeFile(this.#at(name), data, { flag, mode: 0o600 })
+  }
+
+  /** @returns false when the name exists */
+  async makeDirectory(name: string, mode: number): Promise<boolean> {
+    return succeeds(fs.mkdir(this.#at(name), mode), 'EEXIST')
+  }
+
+  makeLink(name: string, target: Uint8Array): Promise<void> {
+    return fs.symlink(Buffer.from(target), this.#at(name))
+  }
+
+  /** Moves an entry of this directory, and replaces what has the new name. */
+  rename(name: string, to: PinnedFile, toName: string): Promise<void> {
+    return fs.rename(this.#at(name), to.#at(toName))
+  }
+
+  /** Moves a file or link of this directory. @returns false when the new name exists */
+  async renameNew(name: string, to: PinnedFile, toName: string): Promise<boolean> {
+    const isLinked = await succeeds(fs.link(this.#at(name), to.#at(toName)), 'EEXIST')
+    if (isLinked) await fs.unlink(this.#at(name))
+    return isLinked
+  }
+
+  /** Removes an entry other than a directory. @returns false when there is none */
+  unlink(name: string): Promise<boolean> {
+    return succeeds(fs.unlink(this.#at(name)), 'ENOENT', 'EISDIR')
+  }
+
+  /** @returns false when the entry is not an empty directory */
+  removeDirectory(name: string): Promise<boolean> {
+    return succeeds(fs.rmdir(this.#at(name)), 'ENOENT', 'ENOTEMPTY', 'ENOTDIR', 'EBUSY')
+  }
+
+  #self(kind: FileFacts['kind']): string {
+    if (this.facts.kind !== kind) throw new Error(`expected a ${kind}, found: ${this.facts.kind}`)
+    return `/proc/self/fd/${this.#handle.fd}`
+  }
+
+  #at(name: string): Buffer {
+    // Wider characters would be truncated to a byte, which may be a slash.
+    if (['', '.', '..'].includes(name) || /[/\u0100-\uffff]/.test(name))
+      throw new Error(`invalid file name ${JSON.stringify(name)}`)
+    return Buffer.from(`${this.#self('directory')}/${name}`, 'latin1')
+  }
+}
+
+function factsOf(stat: BigIntStats): FileFacts {
+  const other = stat.isSymbolicLink() ? 'symlink' : 'other'
+  return {
+    kind: stat.isFile() ? 'file' : stat.isDirectory() ? 'directory' : other,
+    mode: Number(stat.mode) & 0o7777,
+    uid: Number(stat.uid),
+    gid: Number(stat.gid),
+    size: Number(stat.size),
+    version: `${stat.ino}:${stat.size}:${stat.mtimeNs}:${stat.ctimeNs}`,
+  }
+}
+
+/** A string, because Node reads a negative number as the current time. libuv truncates to µs. */
+function seconds(us: number): string {
+  return String((us + (us < 0 ? -0.5 : 0.5)) / 1e6)
+}
+
+async function succeeds(work: Promise<unknown>, ...expected: readonly string[]): Promise<boolean> {
+  return (await work.then(() => true, ignoreErrors(...expected))) ?? false
+}
+
+function ignoreErrors(...codes: readonly string[]): (error: NodeJS.ErrnoException) => undefined {
+  return error => {
+    if (!codes.includes(error.code ?? '')) throw error
+    return undefined
+  }
+}

@@ -1,0 +1,96 @@
+// Limits and validation of seeding, shared by the client, the managers and the agent.
+import { type SeedBatch, type SeedChunk, type SeedEntry, v1 } from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
+
+export const SeedKind = v1.SeedEntry.Kind
+
+export const SEED_LIMITS = {
+  /** Files, directories and links of one volume. */
+  entries: 250_000,
+  /** Sum of the lengths of their paths. */
+  totalPathBytes: 32 * 2 ** 20,
+  pathBytes: 4_095,
+  nameBytes: 255,
+  batchEntries: 1_000,
+  /** Paths and contents of one batch, or the data of one chunk. */
+  batchBytes: 2 ** 20,
+} as const
+
+const HASH = /^[0-9a-f]{64}$/
+const STAMP = /^[\w.:-]{0,100}$/
+/** chown(2) reads the largest id as "unchanged". */
+const ID_MAX = 2 ** 32 - 2
+
+/** A path as a string with one character per byte, because file names need not be UTF-8. */
+export function pathKey(path: Uint8Array): string {
+  return Buffer.from(path.buffer, path.byteOffset, path.length).toString('latin1')
+}
+
+export function keyBytes(key: string): Buffer {
+  return Buffer.from(key, 'latin1')
+}
+
+/** A path key for messages. */
+export function keyText(key: string): string {
+  return keyBytes(key).toString('utf8') || '.'
+}
+
+/** The key of the directory that contains a path; `''` is the root. */
+export function parentKey(key: string): string {
+  return key.slice(0, Math.max(0, key.lastIndexOf('/')))
+}
+
+/** Whether the path consists of plain names, so that it cannot leave the volume. */
+export function isSeedPath(key: string): boolean {
+  if (key === '') return true
+  const isName = (name: string): boolean =>
+    !['', '.', '..'].includes(name) && name.length <= SEED_LIMITS.nameBytes
+  return key.length <= SEED_LIMITS.pathBytes && !key.includes('\0') && key.split('/').every(isName)
+}
+
+/** Clears the set-user-ID and set-group-ID bits of a regular file. */
+export function withoutSetId(entry: SeedEntry): SeedEntry {
+  return entry.kind === SeedKind.FILE ? { ...entry, mode: entry.mode & ~0o6000 } : entry
+}
+
+/** @throws StatusError InvalidArgument */
+export function validateSeedBatch({ entries }: SeedBatch): void {
+  const { batchEntries, batchBytes } = SEED_LIMITS
+  if (entries.length > batchEntries)
+    throw invalid(`a batch has ${entries.length} entries (limit ${batchEntries})`)
+  const bytes = entries.reduce((sum, { path, data }) => sum + path.length + data.length, 0)
+  if (bytes > batchBytes) throw invalid(`a batch has ${bytes} bytes (limit ${batchBytes})`)
+  const seen = new Set<string>()
+  for (const entry of entries) {
+    const key = pathKey(entry.path)
+    const problem = seen.has(key) ? 'appears twice in a batch' : problemOf(key, entry)
+    if (problem) throw invalid(`${JSON.stringify(keyText(key).slice(0, 200))} ${problem}`)
+    seen.add(key)
+  }
+}
+
+/** @throws StatusError InvalidArgument */
+export function validateSeedChunk({ hash, data }: SeedChunk): void {
+  if (!HASH.test(hash)) throw invalid('the hash of a chunk is not a SHA-256 digest')
+  if (data.length > SEED_LIMITS.batchBytes)
+    throw invalid(`a chunk has ${data.length} bytes (limit ${SEED_LIMITS.batchBytes})`)
+}
+
+function problemOf(key: string, entry: SeedEntry): string | undefined {
+  const { kind, mode, uid, gid, hash, size, data } = entry
+  if (!isSeedPath(key)) return 'is not a valid path inside the volume'
+  if (!Object.values(SeedKind).includes(kind)) return 'is not a file, directory or symbolic link'
+  if (key === '' && kind !== SeedKind.DIRECTORY) return 'must be a directory'
+  if (mode > 0o7777 || uid > ID_MAX || gid > ID_MAX) return 'has an invalid mode or owner'
+  if (!STAMP.test(entry.stamp)) return 'has an invalid stamp'
+  const hasContent = kind === SeedKind.FILE || kind === SeedKind.SYMLINK
+  if (hasContent ? !HASH.test(hash) : hash !== '' || size !== 0) return 'has an invalid hash'
+  if (data.length > 0 && data.length !== size) return 'has content of another size than stated'
+  if (kind === SeedKind.SYMLINK && (size === 0 || size > SEED_LIMITS.pathBytes || data.includes(0)))
+    return 'has an invalid link target'
+  return undefined
+}
+
+function invalid(problem: string): StatusError {
+  return new StatusError('InvalidArgument', `seed: ${problem}`)
+}

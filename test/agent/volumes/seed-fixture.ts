@@ -1,0 +1,140 @@
+// The client, a manager and an agent in one process. The engine's volumes are directories.
+import assert from 'node:assert'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { Registry } from 'prom-client'
+import type { Test } from 'tap'
+import { VolumeOrders } from '../../../agent/volumes/orders.ts'
+import type { Api } from '../../../cli/connection.ts'
+import type { Context } from '../../../cli/context.ts'
+import { type Seed, type SeedResult, seedVolumes } from '../../../cli/stack/seed/seed-volumes.ts'
+import { make } from '../../../proto/codec.ts'
+import { type SeedOrder, type StreamFrame, v1 } from '../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../proto/log-format.ts'
+import { SimClock, systemClock } from '../../../runtime/clock.ts'
+import { duplexPair } from '../../../runtime/duplex.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
+import { systemRandom } from '../../../runtime/random.ts'
+import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { type Bench, aNode, bench, caller } from '../../manager/controlapi/fixture.ts'
+import { type Side, directoryVolumes } from './two-nodes.ts'
+
+export const VOLUME = 'shop_data'
+
+export interface SeedBench {
+  /** A directory for the test's other files. */
+  readonly root: string
+  /** The client's directory. */
+  readonly source: string
+  /** The volume's data. */
+  readonly data: string
+  readonly manager: Bench
+  readonly volumes: Side['volumes']
+  readonly agentClock: SimClock
+  /** What the agent received. */
+  readonly orders: SeedOrder[]
+  readonly stderr: string[]
+  /** Called in place of the agent's `sync`, and when the client waits before a retry. */
+  readonly hooks: { sync(): unknown; retry(): unknown; order(order: SeedOrder): void }
+  readonly restartAgent: () => void
+  readonly seed: (seed?: Partial<Seed>, dryRun?: boolean) => Promise<SeedResult>
+}
+
+export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
+  const root = fs.mkdtempSync(join(tmpdir(), 'skein-seed-'))
+  t.teardown(() => fs.rmSync(root, { recursive: true, force: true }))
+  const source = join(root, 'source')
+  fs.mkdirSync(source)
+  const volumes = directoryVolumes(root)
+  const hooks: SeedBench['hooks'] = { sync() {}, retry() {}, order() {} }
+  const agentClock = new SimClock(0)
+  const run = async (): Promise<object> => (await hooks.sync(), { code: 0, stdout: '', stderr: '' })
+  const deps = { clock: agentClock, volumes, commands: { run }, pinDirectory: systemPinDirectory }
+  const newAgent = (): VolumeOrders =>
+    new VolumeOrders({ ...deps, registry: new Registry() } as unknown as Side)
+  let agent = newAgent()
+  const orders: SeedOrder[] = []
+  const manager = await bench({
+    async openStream(_nodeId, request) {
+      if (request.kind !== 'volume') throw new StatusError('Unavailable', 'no engine')
+      assert(request.volume.kind === 'seed')
+      hooks.order(request.volume.seed)
+      orders.push(request.volume.seed)
+      const [near, far] = duplexPair<StreamFrame, StreamFrame>()
+      void agent.serve(request, request.volume, far)
+      return near
+    },
+  })
+  const description = make(v1.NodeDescription, { hostname: 'h2', logFormat: LOG_FORMAT })
+  await manager.store.update(tx => tx.create('node', { ...aNode('n2'), description }))
+
+  const { control } = manager
+  const api = {
+    control: {
+      prepareSeed: (request: never) => control.prepareSeed(request, caller),
+      readSeed: (request: never) => control.readSeed(make(v1.ReadSeedRequest, request), caller),
+      writeSeed: (request: never) => control.writeSeed(make(v1.WriteSeedRequest, request), caller),
+    },
+  } as unknown as Api
+  const stderr: string[] = []
+  const after = (_ms: number, act: () => void): (() => void) => {
+    void Promise.resolve(hooks.retry()).then(act)
+    return () => undefined
+  }
+  const context = {
+    stderr: { write: (text: string) => stderr.push(text), isTty: false },
+    env: {},
+    progress: 'auto',
+    clock: { ...systemClock, after },
+    random: systemRandom,
+    interrupt: new AbortController().signal,
+  } as unknown as Context
+  const annotations = { name: VOLUME, labels: { [STACK_LABEL]: 'shop' } }
+  const volume = make(v1.VolumeSpec, { annotations })
+  return {
+    root,
+    source,
+    manager,
+    volumes,
+    agentClock,
+    orders,
+    stderr,
+    hooks,
+    data: join(root, 'volumes', VOLUME, '_data'),
+    restartAgent: () => void (agent = newAgent()),
+    async seed(given = {}, dryRun = false) {
+      const seed = { name: './data', source, fileName: '', excluded: [], volume, nodeId: 'n2' }
+      const result = (await seedVolumes(context, api, [{ ...seed, ...given }], { dryRun })).get(
+        './data',
+      )
+      assert(result)
+      return result
+    },
+  }
+}
+
+/** Writes files. A name that ends with `/` is a directory, content after `->` a link's target. */
+export function writeTree(root: string, files: Readonly<Record<string, string>>): void {
+  for (const [name, content] of Object.entries(files)) {
+    const path = join(root, name)
+    fs.mkdirSync(name.endsWith('/') ? path : dirname(path), { recursive: true })
+    if (content.startsWith('->')) fs.symlinkSync(content.slice(2), path)
+    else if (!name.endsWith('/')) fs.writeFileSync(path, content)
+  }
+}
+
+/** The inverse of writeTree. Lists only empty directories. */
+export function readTree(root: string, prefix = ''): Record<string, string> {
+  const entries = fs.readdirSync(join(root, prefix), { withFileTypes: true })
+  if (entries.length === 0 && prefix !== '') return { [prefix]: '' }
+  const tree: Record<string, string> = {}
+  for (const entry of entries) {
+    const name = prefix + entry.name
+    if (entry.isDirectory()) Object.assign(tree, readTree(root, `${name}/`))
+    else if (entry.isSymbolicLink()) tree[name] = `->${fs.readlinkSync(join(root, name))}`
+    else tree[name] = fs.readFileSync(join(root, name), 'utf8')
+  }
+  return tree
+}
