@@ -1,5 +1,6 @@
 import { basename, dirname, resolve } from 'node:path'
 import { messageOf } from '../../runtime/errors.ts'
+import { withExistingNames } from '../../services/compose/existing-names.ts'
 import type { Variables } from '../../services/compose/file/interpolate.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
 import { composeTree, parseComposeFiles } from '../../services/compose/parse.ts'
@@ -7,6 +8,7 @@ import { derivedName } from '../../services/compose/file/project-name.ts'
 import type { ComposeOptions, ComposeText, Stack } from '../../services/compose/stack.ts'
 import type { Tree } from '../../services/compose/file/tree.ts'
 import { decodeText } from '../../services/format/text-file.ts'
+import type { Api } from '../connection.ts'
 import type { Context } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 
@@ -14,6 +16,8 @@ import { Failure, usage } from '../failure.ts'
 export interface ComposeFiles {
   readonly files: readonly ComposeText[]
   readonly options: ComposeOptions
+  /** The variables for ComposeOptions.legacy, in which env files do not see each other. */
+  readonly legacyEnv: Variables
 }
 
 /** Flags that determine how compose files are read. */
@@ -63,11 +67,11 @@ export async function composeFiles(
   }
   const fileName = files[0]?.fileName ?? ''
   const directory = fileName === '-' ? resolve('.') : dirname(fileName)
-  const { env, warnings } = await variables(context, directory, flags.envFile)
+  const { env, legacyEnv, warnings } = await variables(context, directory, flags.envFile)
   for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
   const profiles = flags.profile ?? (env['COMPOSE_PROFILES'] ?? '').split(',').filter(Boolean)
   const { readFileSync: readFile, findPath } = context
-  return { files, options: { fileName, env, directory, profiles, readFile, findPath } }
+  return { files, legacyEnv, options: { fileName, env, directory, profiles, readFile, findPath } }
 }
 
 /**
@@ -78,23 +82,44 @@ async function variables(
   context: Context,
   directory: string,
   named: readonly string[] | undefined,
-): Promise<{ readonly env: Variables; readonly warnings: readonly string[] }> {
+): Promise<{
+  readonly env: Variables
+  readonly legacyEnv: Variables
+  readonly warnings: readonly string[]
+}> {
   const beside = resolve(directory, '.env')
   const isBeside = named === undefined && context.findPath(beside)?.kind === 'file'
-  let env: Variables = context.env
+  const loaded = new Map<string, string>()
+  const texts: string[] = []
   const warnings: string[] = []
   for (const name of isBeside ? [beside] : (named ?? [])) {
     const text = await textOf(context, name)
+    texts.push(text)
     try {
-      const { values, unset } = parseDotEnv(text, context.env)
-      for (const variable of new Set(unset))
+      const { values, unset } = parseDotEnv(text, context.env, loaded)
+      for (const variable of unset)
         warnings.push(`${name}: the "${variable}" variable is not set, it becomes an empty text`)
-      env = { ...env, ...Object.fromEntries(values), ...context.env }
+      for (const [key, value] of values) loaded.set(key, value)
     } catch (error) {
       throw new Failure(`${name}: ${messageOf(error)}`, { cause: error })
     }
   }
-  return { env, warnings }
+  const env = { ...Object.fromEntries(loaded), ...context.env }
+  return {
+    env,
+    legacyEnv: texts.length > 1 ? (readApart(texts, context.env) ?? env) : env,
+    warnings,
+  }
+}
+
+/** @returns undefined when a file is invalid without the variables of the others */
+function readApart(texts: readonly string[], outer: Variables): Variables | undefined {
+  try {
+    const values = texts.flatMap(text => [...parseDotEnv(text, outer).values])
+    return { ...Object.fromEntries(values), ...outer }
+  } catch {
+    return undefined
+  }
 }
 
 /**
@@ -103,21 +128,47 @@ async function variables(
  * @throws StatusError with the position of each mistake; Failure when a file from standard input
  *   has no name
  */
-export function readStack({ files, options }: ComposeFiles, name: string | undefined): Stack {
-  const projectName = name ?? (options.env['COMPOSE_PROJECT_NAME'] || undefined)
-  if (projectName !== undefined) return parseComposeFiles(files, { ...options, projectName })
-  if (options.fileName !== '-') {
-    const defaultName = derivedName(basename(options.directory ?? '')) || 'stack'
-    return parseComposeFiles(files, { ...options, defaultName })
+export function readStack(files: ComposeFiles, name: string | undefined): Stack {
+  const options = namedOptions(files, name)
+  if (options.projectName === undefined && options.fileName === '-') {
+    const { tree } = composeTree(files.files, options)
+    if (tree.kind !== 'map' || !tree.entries.has('name'))
+      throw usage('a file from standard input needs --name')
   }
-  const { tree } = composeTree(files, options)
-  if (tree.kind === 'map' && tree.entries.has('name')) return parseComposeFiles(files, options)
-  throw usage('a file from standard input needs --name')
+  return parseComposeFiles(files.files, options)
+}
+
+/** Keeps the names under which earlier releases deployed the stack and stored its data. */
+export async function withDeployedNames(
+  { control }: Api,
+  read: Stack,
+  files: ComposeFiles,
+  name: string | undefined,
+): Promise<Stack> {
+  const [{ services }, { volumes }] = await Promise.all([
+    control.listServices({}),
+    control.listVolumes({}),
+  ])
+  const options = namedOptions(files, name)
+  return withExistingNames(read, { services, volumes }, changes =>
+    parseComposeFiles(files.files, {
+      ...options,
+      ...(changes.legacy === true && { env: files.legacyEnv }),
+      ...changes,
+    }),
+  )
 }
 
 /** The merged files as one tree. */
-export function wholeTree({ files, options }: ComposeFiles): Tree {
-  return composeTree(files, options).tree
+export function wholeTree(files: ComposeFiles): Tree {
+  return composeTree(files.files, namedOptions(files, undefined)).tree
+}
+
+function namedOptions({ options }: ComposeFiles, name: string | undefined): ComposeOptions {
+  const projectName = name ?? (options.env['COMPOSE_PROJECT_NAME'] || undefined)
+  if (projectName !== undefined) return { ...options, projectName }
+  if (options.fileName === '-') return options
+  return { ...options, defaultName: derivedName(basename(options.directory ?? '')) || 'stack' }
 }
 
 async function textOf(context: Context, path: string): Promise<string> {

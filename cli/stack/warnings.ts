@@ -8,7 +8,9 @@ export function printWarnings(context: Context, warnings: readonly string[]): vo
   const groups = new Map<string, string[]>()
   for (const warning of warnings) {
     const key = warning.replace(/^\S+:\d+:\d+: (?:\S*?([^.\s[\]]+)(?:\[\d+\])*: )?/, '$1: ')
-    groups.set(key, [...(groups.get(key) ?? []), warning])
+    const group = groups.get(key)
+    if (group === undefined) groups.set(key, [warning])
+    else group.push(warning)
   }
   for (const [first = '', ...others] of groups.values()) {
     const more = others.length === 0 ? '' : ` (and ${others.length} more of this kind)`

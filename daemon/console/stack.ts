@@ -8,6 +8,7 @@ import {
 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { type ClusterObjects, withExistingNames } from '../../services/compose/existing-names.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
 import { asMistakes } from '../../services/compose/request/mistakes.ts'
 import { parseCompose } from '../../services/compose/parse.ts'
@@ -40,19 +41,24 @@ export async function deployText(
 ): Promise<DeployStackResponse> {
   const { name, text, variables, prune, dryRun } = checked(asked)
   const env = Object.fromEntries(parseDotEnv(variables, {}).values)
-  const read = parseCompose(text, {
+  const options = {
     fileName: FILE_NAME,
     env,
     readFile: noFile,
     ...(name !== '' && { projectName: name }),
-  })
+  }
+  const written = parseCompose(text, options)
+  const cluster = await clusterObjects(calls, caller)
+  const read = withExistingNames(written, cluster, changes =>
+    parseCompose(text, { ...options, ...changes }),
+  )
   const [build] = read.builds
   if (build)
     throw new StatusError(
       'InvalidArgument',
       `${build.place}: the console builds no images; build it with skein deploy, or name an image`,
     )
-  const stack = await withPinnedImages(calls, read, caller)
+  const stack = withPinnedImages(read, cluster.services)
   try {
     const request = deployRequest(stack, { prune, dryRun })
     const answer = await calls.unary('Control', 'deployStack', request, caller)
@@ -82,9 +88,15 @@ function noFile(): never {
   )
 }
 
-async function withPinnedImages(calls: PersonCalls, stack: Stack, caller: Caller): Promise<Stack> {
-  const answer = await calls.unary('Control', 'listServices', {}, caller)
-  const { services } = answer as { readonly services: readonly Service[] }
+async function clusterObjects(calls: PersonCalls, caller: Caller): Promise<ClusterObjects> {
+  const [{ services }, { volumes }] = (await Promise.all([
+    calls.unary('Control', 'listServices', {}, caller),
+    calls.unary('Control', 'listVolumes', {}, caller),
+  ])) as [Pick<ClusterObjects, 'services'>, Pick<ClusterObjects, 'volumes'>]
+  return { services, volumes }
+}
+
+function withPinnedImages(stack: Stack, services: readonly Service[]): Stack {
   const present = new Map(services.map(each => [each.spec?.annotations?.name, each]))
   const specs = [...stack.services].map(([key, init]): [string, ServiceSpecInit] => {
     const spec = make(v1.ServiceSpec, init)

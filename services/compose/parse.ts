@@ -1,6 +1,6 @@
 import { StatusError } from '../../runtime/errors.ts'
 import type { ServiceSpecInit } from '../../proto/index.ts'
-import { checkObjectName } from '../model/names.ts'
+import { checkObjectName, isObjectName } from '../model/names.ts'
 import { readConfigs, readSecrets, secretSources } from './objects/secrets-and-configs.ts'
 import { readBuilds } from './service/build.ts'
 import { CarriedFiles } from './objects/carried-files.ts'
@@ -20,7 +20,7 @@ import { type ComposeOptions, type ComposeText, serviceName, type Stack } from '
 import type { Tree } from './file/tree.ts'
 import { usedKeys } from './objects/used-keys.ts'
 import { readVolumes } from './objects/volumes.ts'
-import { wholeTree } from './merge/whole-tree.ts'
+import { type Project, readProject } from './merge/whole-tree.ts'
 
 /** As parseComposeFiles(), for one file. */
 export function parseCompose(text: string, options: ComposeOptions): Stack {
@@ -37,7 +37,7 @@ export function composeTree(
   options: ComposeOptions,
 ): { readonly tree: Tree; readonly warnings: readonly string[] } {
   const findings = new Findings()
-  const tree = activeTree(files, options, findings)
+  const { tree } = activeProject(files, options, findings)
   findings.refuseMistakes()
   return { tree, warnings: findings.warnings }
 }
@@ -50,27 +50,29 @@ export function composeTree(
  */
 export function parseComposeFiles(files: readonly ComposeText[], options: ComposeOptions): Stack {
   const findings = new Findings()
-  const root = new Reader(activeTree(files, options, findings), '')
-  const read = findings.attempt(() => readStack(root, options, findings))
+  const { name, tree } = activeProject(files, options, findings)
+  const read = findings.attempt(() => readStack(new Reader(tree, ''), name, options, findings))
   findings.refuseMistakes()
   if (read === undefined) throw new StatusError('Internal', 'a mistake was not recorded')
   return { ...read, warnings: findings.warnings }
 }
 
-function activeTree(
+function activeProject(
   files: readonly ComposeText[],
   options: ComposeOptions,
   findings: Findings,
-): Tree {
+): Project {
   if (files.length === 0) throw new StatusError('InvalidArgument', 'there is no compose file')
-  const tree = wholeTree(files, options, findings)
-  if (tree !== undefined) return withProfiles(tree, options.profiles ?? [])
+  const project = readProject(files, options, findings)
+  if (project !== undefined)
+    return { ...project, tree: withProfiles(project.tree, options.profiles ?? []) }
   findings.refuseMistakes()
   throw new StatusError('Internal', 'a mistake was not recorded')
 }
 
 function readStack(
   root: Reader,
+  projectName: string | undefined,
   options: ComposeOptions,
   findings: Findings,
 ): Omit<Stack, 'warnings'> {
@@ -79,7 +81,7 @@ function readStack(
   const version = root.get('version')
   if (version !== undefined && !/^3(\.\d+)?$/.test(version.written()))
     version.warn(`${version.written()} is read as 3`)
-  const stack = stackName(root, options)
+  const stack = stackName(root, projectName ?? '', options)
   const declared = root.get('services')
   const context: Context = {
     stack,
@@ -115,6 +117,7 @@ function readStack(
   )
   return {
     name: stack,
+    ...writtenName(root, stack, options),
     services,
     networks: new Map([...context.networks].filter(([, { name }]) => used.has(name))),
     secrets: context.secrets,
@@ -138,14 +141,24 @@ function placesOf(root: Reader, context: Context): ReadonlyMap<string, string> {
   return places
 }
 
-function stackName(root: Reader, options: ComposeOptions): string {
-  const own = root.get('name')
-  const name = options.projectName ?? (own && givenName(own.text())) ?? options.defaultName ?? ''
+function stackName(root: Reader, name: string, options: ComposeOptions): string {
+  const own = root.given('name')
   if (name === '') return root.fail('the stack has no name: give one, or write name: in the file')
-  if (options.projectName === undefined && own !== undefined && name !== own.text())
-    own.warn(`the stack is called ${name}: names have letters, digits, "-" and "_"`)
+  if (givenName(options) === undefined && own !== undefined && name !== own.written())
+    own.warn(`the stack is called ${name}: names have lowercase letters, digits, "-" and "_"`)
   checkObjectName(name, 'stack')
   return name
+}
+
+function writtenName(
+  root: Reader,
+  stack: string,
+  options: ComposeOptions,
+): Pick<Stack, 'writtenName'> {
+  const written = givenName(options) === undefined ? root.given('name')?.text() : undefined
+  return written !== undefined && written !== stack && isObjectName(written)
+    ? { writtenName: written }
+    : {}
 }
 
 /** Refuses files of version 1, which have services at the top level. */

@@ -1,9 +1,11 @@
+import { createHash } from 'node:crypto'
 import type {
   ConfigSpecInit,
   NetworkSpecInit,
   SecretSpecInit,
   ServiceSpecInit,
 } from '../../proto/index.ts'
+import { OBJECT_NAME_MAX } from '../model/names.ts'
 import type { Variables } from './file/interpolate.ts'
 
 /** Swarm's label with the name of an object's stack (row ST-02). */
@@ -12,11 +14,22 @@ export const STACK_LABEL = 'com.docker.stack.namespace'
 export const IMAGE_LABEL = 'com.docker.stack.image'
 
 /**
- * A service's name in the cluster, which must be a valid host name. Compose allows dots, and marks
- * at the end, so the service keeps its original name as an alias.
+ * A service's name in the cluster, which must be a valid host name. Compose allows dots, trailing
+ * separators and any length, so the service keeps its original name as an alias.
  */
 export function serviceName(stack: string, key: string): string {
-  return withoutEndMarks(`${stack}_${key.replaceAll('.', '-')}`)
+  return shortened(withoutEndMarks(`${stack}_${key.replaceAll('.', '-')}`), OBJECT_NAME_MAX)
+}
+
+const DIGEST_LENGTH = 8
+/** Leaves room for the suffixes of hook jobs and secret versions, which would cut the digest. */
+const KEPT_LENGTH = 45
+
+/** Replaces the end of a name that is too long with a digest, which keeps such names distinct. */
+export function shortened(name: string, lengthMax: number): string {
+  if (name.length <= lengthMax) return name
+  const digest = createHash('sha256').update(name).digest('hex').slice(0, DIGEST_LENGTH)
+  return `${name.slice(0, KEPT_LENGTH)}-${digest}`
 }
 
 /** The cluster's names end with a letter or digit. */
@@ -65,6 +78,8 @@ export interface Build {
 /** The stack that a compose file describes. Maps are keyed by the names within the file. */
 export interface Stack {
   readonly name: string
+  /** The files' `name:`, if it is a valid stack name that normalizing changed: `MyApp`. */
+  readonly writtenName?: string
   readonly services: ReadonlyMap<string, ServiceSpecInit>
   /** Networks that services use, including `default`. */
   readonly networks: ReadonlyMap<string, Declared<NetworkSpecInit>>
@@ -111,6 +126,13 @@ export interface ComposeOptions {
   readonly projectName?: string
   /** The stack's name when neither `projectName` nor the file gives one. */
   readonly defaultName?: string
+  /**
+   * Reads names as releases up to log format 4 did, to find the data of stacks that they deployed
+   * (see `existing-names.ts`). The result is never deployed.
+   */
+  readonly legacy?: boolean
+  /** Volume names and host paths that replace those of the files, because they hold the data. */
+  readonly keptSources?: ReadonlyMap<string, string>
   /** Active profiles; `*` activates all. Default: none. */
   readonly profiles?: readonly string[]
   /**

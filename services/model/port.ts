@@ -38,9 +38,20 @@ export function addressesOf(port: Pick<Port, 'hostIp'>): Cidr {
   return parseCidr(isOfNetwork(port) ? port.hostIp : `${port.hostIp}/32`)
 }
 
+/** Published ports with the same number and protocol. */
+interface PortGroup {
+  readonly byAddress: Map<string, Port>
+  /** Ports on all addresses or on a network. */
+  readonly wide: Port[]
+}
+
+function isWide(port: Port): boolean {
+  return isEverywhere(port) || isOfNetwork(port)
+}
+
 /** The published ports that are in use. */
 export class PortSet {
-  readonly #byKey = new Map<string, Port[]>()
+  readonly #byKey = new Map<string, PortGroup>()
 
   constructor(ports: Iterable<Port> = []) {
     for (const port of ports) this.add(port)
@@ -48,14 +59,21 @@ export class PortSet {
 
   add(port: Port): void {
     if (port.published === 0) return
-    const others = this.#byKey.get(portKey(port))
-    if (others === undefined) this.#byKey.set(portKey(port), [port])
-    else others.push(port)
+    const group: PortGroup = this.#byKey.get(portKey(port)) ?? { byAddress: new Map(), wide: [] }
+    this.#byKey.set(portKey(port), group)
+    if (isWide(port)) group.wide.push(port)
+    else if (!group.byAddress.has(port.hostIp)) group.byAddress.set(port.hostIp, port)
   }
 
   /** A port that conflicts with `port`. */
   find(port: Port): Port | undefined {
-    return this.#byKey.get(portKey(port))?.find(other => clash(other, port))
+    const group = this.#byKey.get(portKey(port))
+    if (group === undefined) return undefined
+    const meets = (other: Port): boolean => meet(other, port)
+    return (
+      group.wide.find(meets) ??
+      (isWide(port) ? [...group.byAddress.values()].find(meets) : group.byAddress.get(port.hostIp))
+    )
   }
 
   has(port: Port): boolean {

@@ -7,7 +7,7 @@ import {
   PublishMode,
 } from '../../proto/index.ts'
 import { portText } from '../format/ports.ts'
-import { addressesOf, clash, isOfNetwork } from '../model/port.ts'
+import { addressesOf, clash, isOfNetwork, PortSet } from '../model/port.ts'
 import type { Fail } from './check.ts'
 
 const PORT_MAX = 65535
@@ -23,6 +23,7 @@ export function validateEndpoint(endpoint: EndpointSpec, path: string, fail: Fai
 }
 
 export function validatePorts(ports: readonly Port[], path: string, fail: Fail): void {
+  const earlier = new PortSet()
   for (const [i, port] of ports.entries()) {
     const place = `${path}[${i}]`
     if (port.target < 1 || port.target > PORT_MAX)
@@ -32,9 +33,11 @@ export function validatePorts(ports: readonly Port[], path: string, fail: Fail):
     checkHostIp(port, `${place}.hostIp`, fail)
     const refusal = clientIpRefusal(port)
     if (refusal !== undefined) fail(`${place}.clientIp`, refusal)
-    const twin = ports.slice(0, i).findIndex(other => clash(other, port))
-    if (twin !== -1)
+    if (earlier.has(port)) {
+      const twin = ports.findIndex(other => clash(other, port))
       fail(place, `duplicate published port: ${portText(port)} and ${path}[${twin}] share it`)
+    }
+    earlier.add(port)
   }
 }
 

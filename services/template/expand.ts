@@ -9,6 +9,7 @@ import type {
 } from '../../proto/index.ts'
 import { taskName } from '../model/task.ts'
 import { execute } from './evaluate.ts'
+import { type Shape, usesOnly } from './fields.ts'
 import { isTemplate, parseTemplate } from './parser.ts'
 import { HOSTNAME_MAX } from '../model/hostname.ts'
 import type { TemplateFunction } from './value.ts'
@@ -35,6 +36,13 @@ const PAYLOAD_FUNCTION_NAMES = [...TASK_FUNCTION_NAMES, 'env', 'secret', 'config
 export interface PayloadSources {
   secret(target: string): string | undefined
   config(target: string): string | undefined
+}
+
+/** The fields of templateData(). */
+const DATA_SHAPE: Shape = {
+  Service: { ID: {}, Name: {}, Labels: 'any' },
+  Node: { ID: {}, Hostname: {}, Platform: { Architecture: {}, OS: {} } },
+  Task: { ID: {}, Name: {}, Slot: {} },
 }
 
 /** The data of a template: Service, Node and Task with Swarm's fields. */
@@ -68,6 +76,16 @@ export function checkTemplate(text: string, kind: 'spec' | 'payload' = 'spec'): 
       name: 'expansion',
       functions: kind === 'spec' ? TASK_FUNCTION_NAMES : PAYLOAD_FUNCTION_NAMES,
     })
+}
+
+/** Whether the text is a valid template of a spec that uses only fields of templateData(). */
+export function isExpandable(text: string): boolean {
+  if (!isTemplate(text)) return true
+  try {
+    return usesOnly(parseTemplate(text, { functions: TASK_FUNCTION_NAMES }), DATA_SHAPE)
+  } catch {
+    return false
+  }
 }
 
 /**

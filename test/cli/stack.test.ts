@@ -44,6 +44,61 @@ t.test('deploy tells what it changes, and a second time changes nothing', async 
   t.match(await skein('stack', 'ps', 'none'), { code: 1, stderr: /nothing found in stack: none/ })
 })
 
+t.test('names under which an earlier release stored data are kept', async t => {
+  const { skein, files, store } = await realControl(t)
+  const mounted = () =>
+    store
+      .view(tx => tx.list('service'))
+      .map(({ spec }) => [
+        spec?.annotations?.name,
+        ...(spec?.task?.container?.mounts ?? []).map(({ source }) => source),
+      ])
+  const file = (name: string): string =>
+    `name: ${name}\nservices: {a: {image: img:1, volumes: ["data:/data"]}}\nvolumes: {data: }`
+
+  // With --name, the stack gets the name that earlier releases took from the file.
+  files.set('/app/compose.yml', file('MyApp'))
+  t.match(await skein('deploy', '--dry-run', '/app/compose.yml'), { stdout: /myapp_a/ })
+  await skein('deploy', '-d', '--name', 'MyApp', '/app/compose.yml')
+  t.match(await skein('deploy', '-d', '/app/compose.yml'), {
+    code: 0,
+    stdout: /= service +MyApp_a/,
+    stderr:
+      /stack MyApp already exists and keeps its name and volumes; Compose would name it myapp/,
+  })
+  t.same(mounted(), [['MyApp_a', 'MyApp_data']])
+
+  // In an override, earlier releases replaced COMPOSE_PROJECT_NAME with the directory's name.
+  const deployWith = async (project: string) => {
+    files.set(
+      '/app/over.yml',
+      `services: {a: {volumes: ["more:/more"]}}\nvolumes: {data: {name: "${project}_db"}, more: }`,
+    )
+    const { stderr } = await skein('deploy', '-d', '/app/compose.yml', '/app/over.yml')
+    return { stderr, sources: mounted().find(([name]) => name === 'shop_a') }
+  }
+  files.set('/app/compose.yml', file('shop'))
+  await deployWith('app')
+  t.match(await deployWith('${COMPOSE_PROJECT_NAME}'), {
+    stderr:
+      /app_db is still used because it holds the stack's data; Compose reads the files as shop_db/,
+    sources: ['shop_a', 'app_db', 'shop_more'],
+  })
+  t.same((await deployWith('shop')).sources, ['shop_a', 'shop_db', 'shop_more'], 'edits apply')
+})
+
+t.test('a later --env-file sees the variables of an earlier one', async t => {
+  const { skein, files } = await realControl(t)
+  files.set(
+    '/c.yml',
+    'name: shop\nservices: {a: {image: "img:${TAG}", user: $COMPOSE_PROJECT_NAME}}',
+  )
+  files.set('/1.env', 'MAJOR=1\n')
+  files.set('/2.env', 'TAG=${MAJOR}.2\n')
+  const flags = ['-c', '/c.yml', '--env-file', '/1.env', '--env-file', '/2.env']
+  t.match(await skein('stack', 'config', ...flags), { stdout: /image: img:1.2\n +user: shop\n/ })
+})
+
 t.test('without a file, deploy takes those of COMPOSE_FILE, or the first known name', async t => {
   const { skein, files } = await realControl(t)
   const stack = (name: string): string => `name: shop\nservices: { ${name}: { image: img:1 } }\n`

@@ -78,6 +78,41 @@ Tasks run on any node, and a path such as \`./conf\` is on one machine.
 | others, where the service can run on one node only | the node's own path; missing folders are made |
 | others | a warning: use a volume, or a constraint such as \`node.hostname == h1\` |
 
+## Values and overrides
+Files are read as Docker Compose 2.40 reads them. They may be UTF-8 or UTF-16, with any line ends. [Limits](limits.md#compose-files) bound
+how far aliases, variables, \`extends\` and \`include\` can expand them.
+
+| subject | rule |
+|---|---|
+| environment | \`environment:\` takes precedence over \`env_file:\`, and a later env file over an earlier one |
+| \`\${VAR}\` in an env file | the shell or \`.env\`, else the service's \`environment:\`, else the last value above it in the service's env files |
+| braces in a default | \`\${OPTS:-{}}\` works. Double braces, as in \`\${FORMAT:-{{.x}}}\`, leave a \`}\` after a variable that is set |
+| unquoted numbers | \`1.10\` becomes \`1.1\` and \`010\` becomes \`8\`, with a warning. \`12e03456\` is out of range and remains a string |
+| file modes | \`0400\`, \`"400"\` and \`256\` are the same. \`440\` is decimal too, and causes a warning |
+| anchors | an alias refers to the last anchor of its name above it |
+| \`null\` in an override | removes \`command\` and \`entrypoint\`. In \`environment\` and \`build.args\` it takes the variable's value, and in \`labels\` it is empty. Elsewhere it changes nothing |
+| \`!reset\`, \`!override\` | remove or replace the earlier value. One key of \`environment\` or \`labels\` can be reset only if a single earlier file has them, as a mapping; otherwise there is a warning |
+| further documents (\`---\`) | are overrides. Empty files and documents are ignored |
+| unused secrets and configs | need no file, variable or external object |
+
+Skein differs from Compose in two cases. \`!reset\` also works in an anchor and on a key that \`<<\` supplies. An unquoted mode above 511 that makes
+no sense as a decimal number, such as \`644\` or \`1777\`, is read as octal, with a warning.
+
+## Templates
+Nodes expand Go templates such as \`{{.Task.Slot}}\` in environment values, host names and mounts. An environment value is such a template only
+if it uses \`.Service\`, \`.Node\` or \`.Task\`, and no field or function that Skein lacks. Any other text in braces, such as \`{{ .Status }}\`, reaches
+the program as written. To pass on one of Skein's own fields unexpanded, quote it: \`{{ "{{.Task.Slot}}" }}\`.
+
+## Stack and service names
+The stack's name is \`--name\`, else \`COMPOSE_PROJECT_NAME\`, else the last \`name:\` of the files, else the directory's name. The last two are
+converted to lowercase. Every file sees the result as \`\${COMPOSE_PROJECT_NAME}\`.
+
+Earlier releases kept the capitals of \`name: MyApp\`, and gave override files another \`\${COMPOSE_PROJECT_NAME}\`. A stack, volume or host path that
+exists under such a name remains in use, and each deploy reports it.
+
+A service is named \`STACK_SERVICE\` in the cluster. If that has more than 63 characters, its end is replaced with a digest, and the deploy prints
+the result. Other services use the name from the file.
+
 ## Ports
 Every node opens each published port and has rules for it, so a range may have 1,000 ports. A service with
 \`network_mode: host\` has all ports of its node.

@@ -1,5 +1,6 @@
 // docs/limits.md: what managers take, from the table by which they judge.
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
+import { COMPOSE_LIMITS } from '../../services/compose/limits.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
 import { table } from './table.ts'
 
@@ -7,6 +8,10 @@ export function limitsPage(): string {
   const rows = Object.entries(LIMITS).map(([name, { most, what }]) => [
     what,
     name.endsWith('Bytes') ? `${Math.round(most / 1024)} KiB` : most.toLocaleString('en-US'),
+  ])
+  const compose = Object.entries(COMPOSE_LIMITS).map(([name, { most, what }]) => [
+    what,
+    name.endsWith('Bytes') ? `${most / 1024 / 1024} MiB` : most.toLocaleString('en-US'),
   ])
   const resources = Object.entries(RESOURCE_LIMITS).map(
     ([name, { what, limit, per, whenFull }]) => [
@@ -30,6 +35,11 @@ Deploy a larger stack in steps: first a file with some of its parts, without \`-
 
 Large requests that come together are read one after another, because each takes several times its size in a manager's memory. One that
 finds no room for 5 seconds is refused with \`Unavailable\`, and nothing of it was done: send it again.
+
+## Compose files
+These limits apply to all files of one deploy together, unless they name one file.
+
+${table(['what', 'at most'], compose)}
 
 ## Open connections, streams and queues
 Each daemon reports these resources as \`skein_resource_in_use{resource}\` and \`skein_resource_limit{resource}\`. Where a limit applies

@@ -6,7 +6,13 @@ import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
 import { type BuildFlags, buildImages } from '../../stack/builds.ts'
-import { composeFiles, defaultFiles, type ReadFlags, readStack } from '../../stack/file.ts'
+import {
+  composeFiles,
+  defaultFiles,
+  type ReadFlags,
+  readStack,
+  withDeployedNames,
+} from '../../stack/file.ts'
 import { asMistakes } from '../../../services/compose/request/mistakes.ts'
 import { deployRequest } from '../../../services/compose/request/request.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
@@ -66,8 +72,9 @@ export async function deploy(
     paths.length === 0 ? await defaultFiles(context) : paths,
     flags,
   )
-  const read = await withPositions(new Map(), () => readStack(files, name))
+  const written = await withPositions(new Map(), () => readStack(files, name))
   const api = await context.connect()
+  const read = await withDeployedNames(api, written, files, name)
   const { nodes } = await api.control.listNodes({})
   const settled = settledHostPaths(read, nodes.length, context.findPath)
   printWarnings(context, [...read.warnings, ...settled.warnings])

@@ -1,16 +1,19 @@
 import {
   Composer,
   type Document,
+  isCollection,
   isScalar,
   Lexer,
   LineCounter,
   Parser,
   type ParsedNode,
   visit,
+  type YAMLError,
 } from 'yaml'
+import { COMPOSE_LIMITS, overLimit } from '../limits.ts'
 import { Findings, type Position } from './findings.ts'
+import { lenientLexer } from './lenient-lexer.ts'
 
-const SIZE_MAX = 4 * 1024 * 1024
 /**
  * Limit of the parser's open tokens; each level of a file takes two or three. It protects the
  * composer, which is recursive.
@@ -25,13 +28,17 @@ const PLAIN_SPACE = 'a no-break space stands here; write a plain space'
 
 export type YamlDocument = Document.Parsed<ParsedNode>
 
-/** A file's single document, and the function that turns offsets into lines and columns. */
+/** Compose accepts `"a"#comment`. */
+const TOLERATED = 'Comments must be separated from other tokens by white space characters'
+
+/** A file's documents, and the function that turns offsets into lines and columns. */
 export interface ParsedFile {
-  readonly document: YamlDocument
+  /** Excludes empty documents, so a file with only comments has none. */
+  readonly documents: readonly YamlDocument[]
   readonly position: (offset: number) => Position
 }
 
-/** @returns undefined when the file is not a single YAML document; the mistake is recorded */
+/** @returns undefined when the file is not valid YAML; the mistake is recorded */
 export function parseYaml(
   text: string,
   fileName: string,
@@ -46,40 +53,65 @@ export function parseYaml(
   const wrong = (offset: number, message: string): undefined =>
     findings.mistake(position(offset), message) as undefined
   lineCounter.addNewLine(0)
-  if (text.length > SIZE_MAX) return wrong(0, `the file is larger than ${SIZE_MAX} bytes`)
+  if (text.length > COMPOSE_LIMITS.fileBytes.most) return wrong(0, overLimit('fileBytes'))
+  findings.spend('files', 1, () => position(0))
+  findings.spend('textBytes', text.length, () => position(0))
   const fence = /^\s*(```|~~~)/.exec(text)
   if (fence !== null)
     return wrong(fence[0].length - 3, `${fence[1]} is Markdown; remove it, also at the end`)
 
-  const lexer = new Lexer()
-  const parser = new Parser(lineCounter.addNewLine)
-  // Duplicate keys are found by the tree's builder in linear time; the parser's own check takes
-  // quadratic time.
-  const composer = new Composer<ParsedNode>({ lineCounter, prettyErrors: false, uniqueKeys })
-  const documents: YamlDocument[] = []
-  for (const lexeme of lexer.lex(text)) {
-    for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
-    if (parser.stack.length > OPEN_TOKENS_MAX)
-      return wrong(parser.offset, 'the file is nested too deeply')
+  const parse = (lexer: Lexer, parser: Parser): readonly YamlDocument[] | undefined => {
+    // Duplicate keys are found by the tree's builder in linear time; the parser's own check takes
+    // quadratic time.
+    const composer = new Composer<ParsedNode>({ prettyErrors: false, uniqueKeys })
+    const documents: YamlDocument[] = []
+    const here = (): Position => position(parser.offset)
+    for (const lexeme of lexer.lex(text)) {
+      findings.spend('tokens', 1, here)
+      for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
+      if (parser.stack.length > OPEN_TOKENS_MAX)
+        return wrong(parser.offset, 'the file is nested too deeply')
+    }
+    for (const token of parser.end()) documents.push(...composer.next(token))
+    return [...documents, ...composer.end()]
   }
-  for (const token of parser.end()) documents.push(...composer.next(token))
-  documents.push(...composer.end())
+  const documents = parse(lenientLexer(), new Parser(lineCounter.addNewLine))
+  if (documents === undefined) return undefined
+  const error = firstError(documents)
+  if (error === undefined)
+    return { documents: documents.filter(({ contents }) => !isNothing(contents)), position }
 
   const odd = INDENTED_ODDLY.exec(text)
-  const [first, second] = documents.filter(
-    ({ contents, errors }) => !isNothing(contents) || errors.length > 0,
-  )
-  for (const { errors } of documents)
-    for (const error of errors.slice(0, 1))
-      return odd === null
-        ? wrong(error.pos[0], error.message)
-        : wrong(odd.index + odd[0].length - 1, PLAIN_SPACE)
-  if (first === undefined) return wrong(0, 'the file is empty')
-  if (second !== undefined) {
-    const start = second.contents?.range[0] ?? 0
-    return wrong(start, 'one document a file; give the second (behind ---) as a file of its own')
-  }
-  return { document: first, position }
+  if (odd !== null) return wrong(odd.index + odd[0].length - 1, PLAIN_SPACE)
+  // An unclosed quote or bracket fails far below its line, unless indentation is checked.
+  const strict = firstError(parse(new Lexer(), new Parser()) ?? []) ?? error
+  const { pos, message } = closesBefore(documents, strict, error, text) ? error : strict
+  return wrong(pos[0], message)
+}
+
+function firstError(documents: readonly YamlDocument[]): YAMLError | undefined {
+  return documents.flatMap(({ errors }) => errors).find(({ message }) => message !== TOLERATED)
+}
+
+/** Whether the quotes or brackets around `strict` are closed on a line before `error`. */
+function closesBefore(
+  documents: readonly YamlDocument[],
+  { pos: [strict] }: YAMLError,
+  { pos: [error] }: YAMLError,
+  text: string,
+): boolean {
+  let end = error
+  for (const document of documents)
+    visit(document, {
+      Value: (_, node) => {
+        const [from = 0, to = 0] = node.range ?? []
+        if (strict < from || strict > to) return visit.SKIP
+        if (isCollection(node) && node.flow !== true) return undefined
+        end = to
+        return visit.SKIP
+      },
+    })
+  return text.slice(end, error).includes('\n')
 }
 
 /**
@@ -88,18 +120,23 @@ export function parseYaml(
  * @throws StatusError InvalidArgument with the line of each mistake
  */
 export function parseSettings(text: string, fileName: string): unknown {
-  if (text.split('\n').every(line => /^\s*(?:#|$)/.test(line))) return null
   const findings = new Findings()
   const file = parseYaml(text, fileName, findings, { uniqueKeys: true })
-  if (file !== undefined)
-    visit(file.document, {
+  const [document, second] = file?.documents ?? []
+  if (file !== undefined && second !== undefined)
+    findings.mistake(
+      file.position(second.contents?.range[0] ?? 0),
+      'the file must contain a single YAML document',
+    )
+  if (file !== undefined && document !== undefined)
+    visit(document, {
       Scalar: (_, { value, range, type }) => {
         const odd = typeof value === 'string' && type === 'PLAIN' ? oddSpaceIn(value) : undefined
         if (odd !== undefined) findings.mistake(file.position(range?.[0] ?? 0), odd)
       },
     })
   findings.refuseMistakes()
-  return file?.document.toJS()
+  return document?.toJS() ?? null
 }
 
 /** Whether a document is empty, e.g. after a trailing `---`. */

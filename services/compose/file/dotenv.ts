@@ -2,10 +2,12 @@
 // comments, `export`, spaces around `=`, `${VAR:-x}`, escapes, multi-line values. `docker run
 // --env-file` has different rules.
 import { messageOf } from '../../../runtime/errors.ts'
-import { interpolate, type Variables } from './interpolate.ts'
+import { COMPOSE_LIMITS, overLimit } from '../limits.ts'
+import { interpolate, type Lookup, lookupIn, type Variables } from './interpolate.ts'
 
+const BLANK = /\s+|#.*/y
 const KEY =
-  /^(?:export[ \t\u00a0]+)?([\p{L}\p{N}_.[\]-]+)[ \t\u00a0]*(?:[=:][ \t\u00a0]*|(?=\n|$))/u
+  /(?:export[ \t\u00a0]+)?([\p{L}\p{N}_.[\]-]+)[ \t\u00a0]*(?:[=:][ \t\u00a0]*|(?=\n|$))/uy
 const ESCAPE = /\\(?:([abcfnrtv$"\\])|0(\d{1,3}))/g
 const ESCAPED: Readonly<Record<string, string>> = {
   a: '\u0007',
@@ -28,26 +30,37 @@ export interface DotEnv {
 }
 
 /**
- * @param outer variables that take precedence over the file's own in `${VAR}`, and that give keys
- *   without a value theirs
+ * @param outer variables that take precedence over the file's own in `${VAR}`, and that supply the
+ *   values of keys without one
+ * @param earlier values of earlier files, which `${VAR}` uses last
  * @throws Error naming the line
  */
-export function parseDotEnv(text: string, outer: Variables): DotEnv {
+export function parseDotEnv(
+  text: string,
+  outer: Variables | Lookup,
+  earlier: ReadonlyMap<string, string> = new Map(),
+): DotEnv {
+  if (text.length > COMPOSE_LIMITS.fileBytes.most) throw new Error(overLimit('fileBytes'))
+  const lookup = lookupIn(outer)
   const values = new Map<string, string>()
-  const unset: string[] = []
+  const unset = new Set<string>()
+  const visible: Lookup = name => lookup(name) ?? values.get(name) ?? earlier.get(name)
+  let [count, expandedLength] = [0, 0]
   const expand = (value: string): string => {
-    if (!value.includes('$')) return value
-    const env = { ...Object.fromEntries(values), ...outer }
-    const expanded = interpolate(value, env)
-    unset.push(...expanded.unset)
+    const expanded = interpolate(value, visible)
+    for (const name of expanded.unset) unset.add(name)
+    expandedLength += expanded.text.length
+    if (expandedLength > COMPOSE_LIMITS.textBytes.most) throw new Error(overLimit('textBytes'))
     return expanded.text
   }
   let at = 0
   const lineAt = (): number => text.slice(0, at).split('\n').length
   for (;;) {
-    at += /^(?:\s+|#.*)*/.exec(text.slice(at))?.[0].length ?? 0
-    if (at >= text.length) return { values, unset }
-    const key = KEY.exec(text.slice(at))
+    for (BLANK.lastIndex = at; BLANK.test(text); ) at = BLANK.lastIndex
+    if (at >= text.length) return { values, unset: [...unset] }
+    if (++count > COMPOSE_LIMITS.variables.most) throw new Error(overLimit('variables'))
+    KEY.lastIndex = at
+    const key = KEY.exec(text)
     if (key === null) {
       const [line = ''] = text.slice(at).split('\n')
       throw new Error(`line ${lineAt()}: must be KEY=value, is "${line.slice(0, 60)}"`)
@@ -56,13 +69,27 @@ export function parseDotEnv(text: string, outer: Variables): DotEnv {
     try {
       const isBare = !/[=:]/.test(head.slice(head.indexOf(name) + name.length))
       const value = isBare ? { raw: '', end: at + head.length } : valueAt(text, at + head.length)
-      const given = isBare ? outer[name] : value.isLiteral ? value.raw : expand(value.raw)
+      const given = isBare ? lookup(name) : value.isLiteral ? value.raw : expand(value.raw)
       if (given !== undefined) values.set(name, given)
       at = value.end
     } catch (error) {
       throw new Error(`line ${lineAt()}: ${name}: ${messageOf(error)}`, { cause: error })
     }
   }
+}
+
+/** `format: raw`: everything after the first `=` is the value. */
+export function parseRawEnv(text: string, outer: Lookup): DotEnv {
+  if (text.length > COMPOSE_LIMITS.fileBytes.most) throw new Error(overLimit('fileBytes'))
+  const values = new Map<string, string>()
+  let count = 0
+  for (const [line] of text.matchAll(/[^\n]+/g)) {
+    if (++count > COMPOSE_LIMITS.variables.most) throw new Error(overLimit('variables'))
+    const [, key, given] = /^([^#=]+)(?:=(.*))?$/s.exec(line.trimStart()) ?? []
+    const value = key === undefined ? undefined : (given ?? outer(key.trim()))
+    if (key !== undefined && value !== undefined) values.set(key.trim(), value)
+  }
+  return { values, unset: [] }
 }
 
 interface Value {
@@ -80,16 +107,15 @@ function valueAt(text: string, start: number): Value {
     const [value = ''] = text.slice(start, end).split(' #')
     return { raw: value.trimEnd(), end }
   }
-  let raw = ''
   for (let at = start + 1; at < text.length; at++) {
-    const char = text[at] ?? ''
-    if (char === quote) {
+    if (text[at] === '\\') at++
+    else if (text[at] === quote) {
       const isLiteral = quote === "'"
+      const raw = text
+        .slice(start + 1, at)
+        .replace(/\\(.)/gs, (escape, char: string) => (char === quote ? char : escape))
       return { raw: isLiteral ? raw : unescaped(raw), end: at + 1, isLiteral }
     }
-    const next = text[at + 1] ?? ''
-    if (char === '\\') at++
-    raw += char === '\\' && next !== quote ? char + next : char === '\\' ? next : char
   }
   throw new Error(`the quote ${quote} is not closed`)
 }

@@ -1,7 +1,11 @@
 import { StatusError } from '../../../runtime/errors.ts'
+import { COMPOSE_LIMITS, type ComposeLimit, overLimit } from '../limits.ts'
 
 /** Limit of mistakes in one error: more than a user corrects at once. */
 const SHOWN_MAX = 50
+
+/** Reading stops at this number of mistakes. */
+const MISTAKES_MAX = 1000
 
 /** Limit of a message's characters, since messages repeat texts of the file. */
 const MESSAGE_MAX = 500
@@ -16,13 +20,14 @@ export interface Position {
 class Unreadable extends Error {}
 
 /**
- * Mistakes and warnings of all files. Reading continues after a mistake, so that one run reports
- * them all.
+ * Mistakes and warnings of all files, and their use of the limits. Reading continues after a
+ * mistake, so that one run reports them all.
  */
 export class Findings {
   readonly #warnings = new Set<string>()
   readonly #files: string[] = []
   readonly #mistakes = new Map<string, Position>()
+  readonly #spent = new Map<ComposeLimit, number>()
 
   get warnings(): readonly string[] {
     return [...this.#warnings]
@@ -35,6 +40,19 @@ export class Findings {
   mistake(position: Position, message: string): void {
     if (!this.#files.includes(position.fileName)) this.#files.push(position.fileName)
     this.#mistakes.set(at(position, message), position)
+    if (this.#mistakes.size >= MISTAKES_MAX) this.refuseMistakes()
+  }
+
+  /**
+   * Counts work towards a limit that applies to all files together.
+   *
+   * @throws StatusError InvalidArgument when the limit is exceeded
+   */
+  spend(limit: ComposeLimit, amount: number, where: () => Position): void {
+    const spent = (this.#spent.get(limit) ?? 0) + amount
+    this.#spent.set(limit, spent)
+    if (spent > COMPOSE_LIMITS[limit].most)
+      throw new StatusError('InvalidArgument', at(where(), overLimit(limit)))
   }
 
   warn(position: Position, message: string): void {

@@ -4,6 +4,17 @@
 /** Values for `${VAR}` and for keys without a value. */
 export type Variables = Readonly<Record<string, string | undefined>>
 
+/** Returns the value of a variable, or undefined when it is not set. */
+export type Lookup = (name: string) => string | undefined
+
+export function variableOf(env: Variables, name: string): string | undefined {
+  return Object.hasOwn(env, name) ? env[name] : undefined
+}
+
+export function lookupIn(env: Variables | Lookup): Lookup {
+  return typeof env === 'function' ? env : name => variableOf(env, name)
+}
+
 export interface Interpolation {
   readonly text: string
   /** Variables without value and default, which became empty. */
@@ -14,10 +25,12 @@ const NAME = /[_a-zA-Z][_a-zA-Z0-9]*/y
 const DEPTH_MAX = 10
 
 /** @throws Error for an unclosed brace, an invalid name, or a required variable without a value */
-export function interpolate(text: string, env: Variables, depth = 0): Interpolation {
+export function interpolate(text: string, env: Variables | Lookup, depth = 0): Interpolation {
   if (!text.includes('$')) return { text, unset: [] }
+  const lookup = lookupIn(env)
   if (depth > DEPTH_MAX) throw new Error('variables are nested too deeply')
   const unset: string[] = []
+  const closingBrace = braceFinder(text)
   let out = ''
   let at = 0
   for (;;) {
@@ -30,7 +43,7 @@ export function interpolate(text: string, env: Variables, depth = 0): Interpolat
       continue
     }
     const braced = text[dollar + 1] === '{'
-    const end = braced ? closingBrace(text, dollar + 2) : dollar + 1
+    const end = braced ? closingBrace(dollar + 2) : dollar + 1
     const name = nameAt(text, braced ? dollar + 2 : dollar + 1)
     if (name === '' && !braced) {
       // Like Compose, keep `$1`, `$(…)` and a trailing `$`.
@@ -41,12 +54,12 @@ export function interpolate(text: string, env: Variables, depth = 0): Interpolat
     if (name === '')
       throw new Error(`invalid interpolation format "${text}"; write $$ for a dollar sign`)
     if (!braced) {
-      out += valueOf(name, env, unset)
+      out += valueOf(name, lookup, unset)
       at = dollar + 1 + name.length
       continue
     }
     const expression = text.slice(dollar + 2, end)
-    const inner = substitute(name, expression.slice(name.length), env, unset, depth)
+    const inner = substitute(name, expression.slice(name.length), lookup, unset, depth)
     out += inner
     at = end + 1
   }
@@ -55,18 +68,18 @@ export function interpolate(text: string, env: Variables, depth = 0): Interpolat
 function substitute(
   name: string,
   operation: string,
-  env: Readonly<Record<string, string | undefined>>,
+  lookup: Lookup,
   unset: string[],
   depth: number,
 ): string {
-  if (operation === '') return valueOf(name, env, unset)
+  if (operation === '') return valueOf(name, lookup, unset)
   const match = /^(:?[-?+])(.*)$/s.exec(operation)
   const [operator, argument] = [match?.[1] ?? '', match?.[2] ?? '']
-  const value = Object.hasOwn(env, name) ? env[name] : undefined
+  const value = lookup(name)
   const present = value !== undefined && !(operator.startsWith(':') && value === '')
   const other = (): string => {
-    const nested = interpolate(argument, env, depth + 1)
-    unset.push(...nested.unset)
+    const nested = interpolate(argument, lookup, depth + 1)
+    for (const each of nested.unset) unset.push(each)
     return nested.text
   }
   const kind = operator.at(-1)
@@ -78,12 +91,8 @@ function substitute(
   throw new Error(`required variable ${name} is missing a value${why === '' ? '' : `: ${why}`}`)
 }
 
-function valueOf(
-  name: string,
-  env: Readonly<Record<string, string | undefined>>,
-  unset: string[],
-): string {
-  const value = Object.hasOwn(env, name) ? env[name] : undefined
+function valueOf(name: string, lookup: Lookup, unset: string[]): string {
+  const value = lookup(name)
   if (value === undefined) unset.push(name)
   return value ?? ''
 }
@@ -93,12 +102,33 @@ function nameAt(text: string, at: number): string {
   return NAME.exec(text)?.[0] ?? ''
 }
 
-/** Counts braces, because defaults may contain variables. */
-function closingBrace(text: string, from: number): number {
-  let depth = 1
-  for (let at = from; at < text.length; at++) {
-    if (text.startsWith('${', at)) depth++
-    else if (text[at] === '}' && --depth === 0) return at
+/**
+ * Returns a function that finds the brace that closes the `${` before an offset. A default may
+ * contain braces, as in `${OPTIONS:-{}}`.
+ *
+ * The first rule is Compose's: it counts braces within the line, but skips the character after each
+ * `{`. Where that finds no end, all braces of the line are counted, and then only those of
+ * variables. A rule that has failed is not tried again in the same line, which keeps the time
+ * linear.
+ */
+function braceFinder(text: string): (from: number) => number {
+  const rules = [
+    { braces: /\{[^\n]?|[}\n]/g, failedUntil: -1 },
+    { braces: /[{}\n]/g, failedUntil: -1 },
+    { braces: /\$\{|\}/g, failedUntil: -1 },
+  ]
+  return from => {
+    for (const rule of rules) {
+      if (from <= rule.failedUntil) continue
+      rule.braces.lastIndex = from
+      let depth = 1
+      let found = rule.braces.exec(text)
+      for (; found !== null && found[0] !== '\n'; found = rule.braces.exec(text)) {
+        depth += found[0] === '}' ? -1 : 1
+        if (depth === 0) return found.index
+      }
+      rule.failedUntil = found?.index ?? text.length
+    }
+    throw new Error(`invalid interpolation format "${text}": missing "}"`)
   }
-  throw new Error(`invalid interpolation format "${text}": missing "}"`)
 }

@@ -1,42 +1,55 @@
-// Converts scalars to text by the rules of compose-go: YAML parses numbers and booleans first, so
-// `1.10` becomes 1.1.
+// Resolves unquoted scalars by the rules of Compose's YAML parser (go-yaml), which differ from
+// YAML 1.2: `010` is octal, `1_000` is a number, and a number out of range is a string.
 
 export type Scalar = string | number | boolean | null
 
-/** Go writes fractions below the first and from the second value on with an exponent. */
-const [LEAST_PLAIN, LEAST_GREAT] = [1e-4, 1e6]
-const INTEGER = /^[-+]?(?:0x[\da-f]+|0o[0-7]+|0b[01]+|\d+)$/i
+export interface PlainValue {
+  readonly value: Scalar
+  /** The value where a string is expected, formatted as Go does: `1.10` becomes `1.1`. */
+  readonly text: string
+}
+
+const WORDS = new Map<string, PlainValue>(
+  (
+    [
+      [' ~ null Null NULL', null, ''],
+      ['true True TRUE', true, 'true'],
+      ['false False FALSE', false, 'false'],
+      ['.inf .Inf .INF +.inf +.Inf +.INF', Infinity, '+Inf'],
+      ['-.inf -.Inf -.INF', -Infinity, '-Inf'],
+      ['.nan .NaN .NAN', NaN, 'NaN'],
+    ] as const
+  ).flatMap(([words, value, text]) => words.split(' ').map(word => [word, { value, text }])),
+)
+
+/** Go uses an exponent for fractions below the first value and from the second on. */
+const [PLAIN_FROM, EXPONENT_FROM] = [1e-4, 1e6]
+/** Longer integers do not fit 64 bits, and BigInt would need quadratic time for them. */
+const INTEGER = /^([-+]?)(0x[\da-f]{1,99}|0o?[0-7]{1,99}|0b[01]{1,99}|0|[1-9]\d{0,99})$/i
 const FLOAT = /^[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?$/i
-const INT_END = 2n ** 64n
+const [INTEGER_MIN, INTEGER_END] = [-(2n ** 63n), 2n ** 64n]
 
-/**
- * The text of a plain scalar as in Compose: `010` is 8, `0x1F` is 31, `1_000` is 1000, `True` is
- * true. Other texts stay unchanged.
- */
-export function plainValue(source: string): string {
-  if (!/^[-+.\dtf]/i.test(source)) return source
-  if (/^[-+]?\.inf$/i.test(source)) return source.startsWith('-') ? '-Inf' : '+Inf'
-  if (/^\.nan$/i.test(source)) return 'NaN'
-  if (/^true$/i.test(source)) return 'true'
-  if (/^false$/i.test(source)) return 'false'
-  const digits = /^[-+]?\d[\d_]*$/.test(source) ? source.replaceAll('_', '') : source
-  if (INTEGER.test(digits)) {
-    const sign = digits.startsWith('-') ? '-' : ''
-    const amount = digits.replace(/^[-+]/, '')
-    const whole = integer(amount)
-    if (whole !== undefined && whole < INT_END) return whole === 0n ? '0' : `${sign}${whole}`
+export function plainValue(source: string): PlainValue {
+  const resolved = WORDS.get(source) ?? (/^(?:[-+\d]|\.\d)/.test(source) && numberOf(source))
+  return resolved || { value: source, text: source }
+}
+
+function numberOf(source: string): PlainValue | undefined {
+  const digits = source.replaceAll('_', '')
+  const [, sign, amount] = INTEGER.exec(digits) ?? []
+  if (amount !== undefined) {
+    const size = BigInt(amount.replace(/^0(?=\d)/, '0o'))
+    const whole = sign === '-' ? -size : size
+    if (whole >= INTEGER_MIN && whole < INTEGER_END)
+      return { value: Number(whole), text: String(whole) }
   }
-  return FLOAT.test(digits) ? floating(Number(digits)) : source
+  const value = FLOAT.test(digits) ? Number(digits) : NaN
+  return Number.isFinite(value) ? { value, text: floatText(value) } : undefined
 }
 
-/** Parses an integer. A leading zero means octal, unless the number has other digits. */
-function integer(amount: string): bigint | undefined {
-  if (/^0[0-7]+$/.test(amount)) return BigInt(`0o${amount}`)
-  return /^0\d/.test(amount) ? undefined : BigInt(amount.toLowerCase())
-}
-
-function floating(value: number): string {
+function floatText(value: number): string {
+  if (Object.is(value, -0)) return '-0'
   const size = Math.abs(value)
-  if (size === 0 || (size >= LEAST_PLAIN && size < LEAST_GREAT)) return String(value)
+  if (size === 0 || (size >= PLAIN_FROM && size < EXPONENT_FROM)) return String(value)
   return value.toExponential().replace(/e([-+])(\d)$/, 'e$10$2')
 }

@@ -1,46 +1,60 @@
 // The name of a Compose project, which becomes the stack's name.
-import { checkObjectName } from '../../model/names.ts'
+import { isScalar } from 'yaml'
+import { isObjectName } from '../../model/names.ts'
+import type { ComposeOptions } from '../stack.ts'
 import type { YamlDocument } from './document.ts'
 import { interpolate, type Variables } from './interpolate.ts'
-import type { ComposeOptions } from '../stack.ts'
 
 const VARIABLE = 'COMPOSE_PROJECT_NAME'
 
 /**
- * Derives a name from any text as Compose does, without marks at its end, which the cluster does
- * not take. Empty when nothing of the text can be in a name.
+ * Normalizes a name as Compose does. Trailing separators are removed too, because the cluster
+ * rejects them. Empty when the text has no valid character.
  */
 export function derivedName(text: string): string {
-  return text
-    .toLowerCase()
-    .replace(/[^a-z0-9_-]/g, '')
-    .replace(/^[_-]+|[_-]+$/g, '')
+  const name = text.toLowerCase().replace(/[^a-z0-9_-]/g, '')
+  return /[a-z0-9](?:.*[a-z0-9])?/.exec(name)?.[0] ?? ''
 }
 
-/** The name that a file gives: as written if the cluster takes it, else the derived one. */
-export function givenName(text: string): string {
-  try {
-    checkObjectName(text, 'stack')
-    return text
-  } catch {
-    return derivedName(text)
-  }
+/** The name from the caller or the environment, which takes precedence over the files. */
+export function givenName({ projectName, env }: ComposeOptions): string | undefined {
+  return projectName ?? (env[VARIABLE] || undefined)
 }
 
-/** Adds the variable with the project's name, which Compose sets while it reads a file. */
+/**
+ * The project's name: the given one, else the last `name:` of the files, else the default. It is
+ * determined before the files are interpolated, because all of them see it as a variable.
+ */
+export function projectName(
+  documents: readonly YamlDocument[],
+  options: ComposeOptions,
+): string | undefined {
+  const given = givenName(options)
+  if (given !== undefined) return given
+  const written = documents.map(writtenName).findLast(name => name !== '')
+  if (written === undefined) return options.defaultName
+  const name = interpolated(written, options.env)
+  return options.legacy === true && isObjectName(name) ? name : derivedName(name)
+}
+
+/** The variables of a file, including the one with the project's name. */
 export function withProjectName(document: YamlDocument, options: ComposeOptions): Variables {
-  const { env, projectName, defaultName } = options
-  if (projectName !== undefined) return { ...env, [VARIABLE]: projectName }
-  const own: unknown = document.has('name') ? document.get('name') : undefined
-  const name = typeof own === 'string' ? nameWith(own, env) : defaultName
-  return name === undefined ? env : { [VARIABLE]: name, ...env }
+  const { env } = options
+  const name = projectName([document], options)
+  return name === undefined || env[VARIABLE] === name ? env : { ...env, [VARIABLE]: name }
 }
 
-/** @returns undefined when the text cannot be interpolated; the reader reports it */
-function nameWith(text: string, env: Variables): string | undefined {
+function writtenName(document: YamlDocument): string {
+  const node: unknown = document.has('name') ? document.get('name', true) : undefined
+  if (!isScalar(node) || node.value === null || node.tag === '!reset') return ''
+  return node.source ?? ''
+}
+
+/** @returns '' when the text is invalid, which is reported when the file's tree is built */
+function interpolated(text: string, env: Variables): string {
   try {
-    return givenName(interpolate(text, env).text)
+    return interpolate(text, env).text
   } catch {
-    return undefined
+    return ''
   }
 }

@@ -1,11 +1,12 @@
 import { isAlias, isMap, isScalar, isSeq, type Node, Scalar as YamlScalar } from 'yaml'
 import { messageOf } from '../../../runtime/errors.ts'
-import { oddSpaceIn, parseYaml } from './document.ts'
+import type { ComposeLimit } from '../limits.ts'
+import { oddSpaceIn, type ParsedFile, parseYaml } from './document.ts'
 import type { Findings } from './findings.ts'
 import { interpolate, type Variables } from './interpolate.ts'
 import { plainValue, type Scalar } from './plain-value.ts'
 import { withProjectName } from './project-name.ts'
-import type { ComposeOptions } from '../stack.ts'
+import type { ComposeOptions, ComposeText } from '../stack.ts'
 
 // A compose file as a tree with the position of each value; aliases, merge keys and variables are
 // resolved.
@@ -53,55 +54,90 @@ export interface Source {
   readonly findings: Findings
   readonly mistake: (pos: number, message: string) => void
   readonly warn: (pos: number, message: string) => void
+  /** As Findings.spend(). */
+  readonly spend: (pos: number, limit: ComposeLimit, amount: number) => void
   /** `file:line:column`. */
   readonly show: (pos: number) => string
 }
 
-const NODES_MAX = 100_000
 const DEPTH_MAX = 64
+/** `!!int` and its like. With any other tag, including `!override`, a scalar is a string. */
+const TYPED_TAG = /^tag:yaml\.org,2002:(?:int|float|bool|null)$/
 
 /**
  * @param directory as Source.directory
- * @returns undefined when the file has no tree; its mistakes are recorded
+ * @returns a tree for each document; undefined when the file is invalid. Mistakes are recorded.
  */
-export function readTree(
-  text: string,
-  fileName: string,
+export function readTrees(
+  { text, fileName }: ComposeText,
   options: ComposeOptions,
   findings: Findings,
   directory?: string,
-): Tree | undefined {
+): readonly Tree[] | undefined {
   const file = parseYaml(text, fileName, findings)
-  if (file === undefined) return undefined
-  const { position } = file
-  const env = withProjectName(file.document, options)
+  return file && treesOf(file, options, findings, directory)
+}
+
+/** As readTrees(), for a parsed file. */
+export function treesOf(
+  { documents, position }: ParsedFile,
+  options: ComposeOptions,
+  findings: Findings,
+  directory?: string,
+): readonly Tree[] | undefined {
+  const [first] = documents
+  if (first === undefined) return []
   const source: Source = {
     directory,
-    env,
+    env: withProjectName(first, options),
     findings,
     mistake: (pos, message) => findings.mistake(position(pos), message),
     warn: (pos, message) => findings.warn(position(pos), message),
+    spend: (pos, limit, amount) => findings.spend(limit, amount, () => position(pos)),
     show: pos => {
-      const { line, column } = position(pos)
+      const { fileName, line, column } = position(pos)
       return `${fileName}:${line}:${column}`
     },
   }
-  return findings.attempt(() => new Builder(source).build(file.document.contents, 0))
+  const builder = new Builder(source, options.legacy === true)
+  return findings.attempt(() => documents.map(({ contents }) => builder.build(contents, 0)))
+}
+
+/**
+ * Counts a copy of the tree, made for the value at a position, towards the limits.
+ * @returns the number of levels below the tree's root
+ */
+export function spendOn(tree: Tree, { source, pos }: Place): number {
+  let [values, length, height] = [0, 0, 0]
+  const count = (each: Tree, level: number): void => {
+    values++
+    height = Math.max(height, level)
+    if (each.kind === 'scalar') length += each.text.length
+    else if (each.kind === 'list') for (const item of each.items) count(item, level + 1)
+    else
+      each.entries.forEach(({ value }, key) => {
+        length += key.length
+        count(value, level + 1)
+      })
+  }
+  count(tree, 0)
+  source.spend(pos, 'values', values)
+  source.spend(pos, 'textBytes', length)
+  return height
 }
 
 /** A text derived from another value, with that value's position. */
-export function textTree(at: Place, text: string): Tree {
-  return { at, kind: 'scalar', value: text, text, written: text }
-}
-
-/** A key as text. With the tag `!!merge` the parser gives `<<` as a symbol. */
-function nameOf({ value }: YamlScalar): string {
-  return typeof value === 'symbol' ? (value.description ?? '') : String(value)
+export function textTree(at: Place, text: string, written = text): Tree {
+  return { at, kind: 'scalar', value: text, text, written }
 }
 
 /** Stands in for a value whose mistake is recorded. */
 export function brokenTree(at: Place): Extract<Tree, { kind: 'scalar' }> {
   return { at, kind: 'scalar', value: '', text: '', written: '', isBroken: true }
+}
+
+function anchorOf(node: unknown): string | undefined {
+  return (node as { readonly anchor?: string } | null)?.anchor
 }
 
 class Builder {
@@ -110,25 +146,35 @@ class Builder {
   readonly #anchors = new Map<string, Node>()
   /** The node of each alias at its first use. */
   readonly #targets = new Map<Node, Node | undefined>()
-  #nodes = 0
+  readonly #isLegacy: boolean
+  /** The trees of anchored nodes, which their aliases share. */
+  readonly #built = new Map<unknown, Tree>()
 
-  constructor(source: Source) {
+  constructor(source: Source, isLegacy: boolean) {
     this.#source = source
+    this.#isLegacy = isLegacy
   }
 
   build(node: unknown, depth: number, from = 0): Tree {
     const pos = (node as Node | null)?.range?.[0] ?? from
-    // Aliases can make a small file huge or endless.
-    if (++this.#nodes > NODES_MAX) return this.#abandon(pos, 'the file has too many values')
     if (depth > DEPTH_MAX) return this.#abandon(pos, 'the file is nested too deeply')
-    if (isAlias(node)) {
-      if (!this.#targets.has(node)) this.#targets.set(node, this.#anchors.get(node.source))
-      const target = this.#targets.get(node)
-      if (target === undefined) return this.#broken(pos, `unknown anchor "${node.source}"`)
-      return this.build(target, depth + 1, pos)
+    const target = this.#resolve(node)
+    if (!isAlias(node)) {
+      this.#source.spend(pos, 'values', 1)
+      const tree = this.#value(node, depth, pos)
+      if (anchorOf(node) !== undefined && !this.#isLegacy) this.#built.set(node, tree)
+      return tree
     }
-    const anchor = (node as { readonly anchor?: string } | null)?.anchor
-    if (anchor !== undefined) this.#anchors.set(anchor, node as Node)
+    if (target === undefined) return this.#broken(pos, `unknown anchor "${node.source}"`)
+    // Building the target again would register its anchors again, over later ones of their names.
+    const tree = this.#built.get(target)
+    if (tree === undefined) return this.build(target, depth + 1, pos)
+    // Aliases can make a small file huge.
+    const height = spendOn(tree, { source: this.#source, pos })
+    return depth + height > DEPTH_MAX ? this.#abandon(pos, 'the file is nested too deeply') : tree
+  }
+
+  #value(node: unknown, depth: number, pos: number): Tree {
     const over = this.#over(node as Node | null, pos)
     if (isScalar(node) && over === undefined) return this.#scalar(node, pos)
     const located = { at: { source: this.#source, pos }, ...(over && { over }) }
@@ -144,24 +190,36 @@ class Builder {
       : this.#broken(pos, 'a value of this kind cannot be used here')
   }
 
+  /** Returns the target of an alias, which is the last anchor of its name, or registers an anchor. */
+  #resolve(node: unknown): unknown {
+    if (isAlias(node)) {
+      if (!this.#targets.has(node)) this.#targets.set(node, this.#anchors.get(node.source))
+      return this.#targets.get(node)
+    }
+    const anchor = anchorOf(node)
+    if (anchor !== undefined) this.#anchors.set(anchor, node as Node)
+    return node
+  }
+
   #scalar(node: YamlScalar, pos: number): Extract<Tree, { kind: 'scalar' }> {
     const at = { source: this.#source, pos }
-    const { value, source = '', type } = node
+    const { source = '', type, tag } = node
+    if (node.value instanceof Uint8Array)
+      return this.#broken(pos, 'a value of this kind cannot be used here')
+    this.#source.spend(pos, 'textBytes', source.length)
     const isPlain = type === YamlScalar.PLAIN
-    if (typeof value === 'string') {
-      const odd = isPlain ? oddSpaceIn(value) : undefined
-      if (odd !== undefined) return this.#broken(pos, odd)
-      const text = this.#interpolate(value, pos)
-      if (text === undefined) return this.#broken(pos)
-      const plain = isPlain && text === value ? plainValue(text) : text
-      return { at, kind: 'scalar', value: text, text: plain, written: text }
+    if (this.#isLegacy && node.value === Infinity)
+      return { at, kind: 'scalar', value: 'Infinity', text: 'Infinity', written: source }
+    if (tag === undefined ? isPlain : TYPED_TAG.test(tag)) {
+      const { value, text } = plainValue(source)
+      if (typeof value !== 'string') return { at, kind: 'scalar', value, text, written: source }
     }
-    if (value === null) return { at, kind: 'scalar', value, text: '', written: source }
-    if (typeof value === 'number' || typeof value === 'boolean')
-      return { at, kind: 'scalar', value, text: plainValue(source), written: source }
-    if (typeof value === 'bigint')
-      return { at, kind: 'scalar', value: Number(value), text: plainValue(source), written: source }
-    return this.#broken(pos, 'a value of this kind cannot be used here')
+    const odd = isPlain ? oddSpaceIn(source) : undefined
+    if (odd !== undefined) return this.#broken(pos, odd)
+    const text = this.#interpolate(source, pos)
+    if (text === undefined) return this.#broken(pos)
+    if (text !== source) this.#source.spend(pos, 'textBytes', text.length)
+    return { at, kind: 'scalar', value: text, text, written: text }
   }
 
   #over(node: Node | null, pos: number): Over | undefined {
@@ -182,12 +240,14 @@ class Builder {
     const merged: ReadonlyMap<string, Entry>[] = []
     for (const { key: written, value } of items) {
       const keyPos = (written as Node | null)?.range?.[0] ?? pos
-      const key = isAlias(written) ? this.#anchors.get(written.source) : written
+      const key = this.#resolve(written)
       if (!isScalar(key)) {
         this.#source.mistake(keyPos, 'a key must be a plain word')
         continue
       }
-      const name = nameOf(key)
+      const name =
+        this.#isLegacy && typeof key.value === 'number' ? `${key.value}` : (key.source ?? '')
+      this.#source.spend(keyPos, 'textBytes', name.length)
       const odd = oddSpaceIn(name)
       if (odd !== undefined) this.#source.mistake(keyPos, odd)
       const tree = this.build(value, depth + 1, keyPos)
@@ -197,7 +257,7 @@ class Builder {
           keyPos,
           `"${name}" is given twice, first at ${this.#source.show(before.keyAt.pos)}`,
         )
-      if (name === '<<') merged.push(...this.#merge(tree))
+      if (name === '<<') for (const entries of this.#merge(tree)) merged.push(entries)
       else own.set(name, { keyAt: { source: this.#source, pos: keyPos }, value: tree })
     }
     // A map's own keys take precedence, then those of the first merged map.

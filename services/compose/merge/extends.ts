@@ -1,14 +1,23 @@
 // `extends:` of services (compose-spec "Extend"): merges a service over another one of the same or
 // another file.
 import type { Findings } from '../file/findings.ts'
+import { brokenTree, type Entry, readTrees, spendOn, type Tree } from '../file/tree.ts'
 import { EXTENDS } from '../keys.ts'
-import { merged } from './merge.ts'
 import { readNamedText, resolvePath } from '../reader/path.ts'
 import { Reader } from '../reader/reader.ts'
 import type { ComposeOptions } from '../stack.ts'
-import { brokenTree, type Entry, readTree, type Tree } from '../file/tree.ts'
+import { withoutMarked, withoutMarks } from './marks.ts'
+import { merged } from './merge.ts'
 
 type Services = ReadonlyMap<string, Entry>
+
+/** A service as it is written in its file. */
+interface Link {
+  readonly name: string
+  readonly entry: Entry
+  /** The services of the same file. */
+  readonly among: Services
+}
 
 /**
  * Resolves `extends:` of all services. Mistakes are recorded; a service that cannot be resolved
@@ -18,53 +27,63 @@ export function extended(tree: Tree, options: ComposeOptions, findings: Findings
   if (tree.kind !== 'map') return tree
   const services = tree.entries.get('services')
   if (services?.value.kind !== 'map') return tree
-  const own = services.value.entries
-  const follow = new Following(options, findings)
-  const entries = new Map(
-    [...own].map(([name, entry]) => {
-      const followed = findings.attempt(() => follow.service(name, entry.value, own, []))
-      return [name, { ...entry, value: followed ?? brokenTree(entry.value.at) }]
-    }),
-  )
+  const among = services.value.entries
+  const resolver = new ExtendsResolver(options, findings)
+  const entries = new Map<string, Entry>()
+  for (const [name, entry] of among)
+    if (entry.value.over !== 'reset')
+      entries.set(name, { ...entry, value: resolver.resolve({ name, entry, among }) })
   const value: Tree = { ...services.value, entries }
   return { ...tree, entries: new Map(tree.entries).set('services', { ...services, value }) }
 }
 
-class Following {
+/** Resolves each service and reads each file once. */
+class ExtendsResolver {
   readonly #options: ComposeOptions
   readonly #findings: Findings
   readonly #files = new Map<string, Services>()
+  readonly #resolved = new Map<Entry, Tree>()
 
   constructor(options: ComposeOptions, findings: Findings) {
     this.#options = options
     this.#findings = findings
   }
 
-  /**
-   * @param among the services of the same file
-   * @param way the services that led to this one, by file and name
-   */
-  service(name: string, service: Tree, among: Services, way: readonly string[]): Tree {
-    if (service.kind !== 'map') return service
-    const reader = new Reader(service, `services.${name}`)
-    const link = reader.get('extends')
-    if (link === undefined) return service
+  /** Follows the chain to its end or to a resolved service, then merges on the way back. */
+  resolve(start: Link): Tree {
+    const chain = new Map<Entry, Link>()
+    let base: Tree | undefined
+    const isComplete = this.#findings.attempt(() => {
+      for (let link: Link | undefined = start; link; link = this.#baseOf(link, chain)) {
+        base = this.#resolved.get(link.entry)
+        if (base !== undefined) break
+        chain.set(link.entry, link)
+      }
+      return true
+    })
+    if (isComplete !== true) base = brokenTree(start.entry.value.at)
+    for (const { name, entry } of [...chain.values()].toReversed()) {
+      base = base === undefined ? withoutMarks(entry.value) : over(base, entry.value, name)
+      this.#resolved.set(entry, base)
+    }
+    return base ?? start.entry.value
+  }
+
+  #baseOf({ name, entry, among }: Link, chain: ReadonlyMap<Entry, Link>): Link | undefined {
+    if (entry.value.kind !== 'map' || entry.value.entries.get('extends')?.value.over === 'reset')
+      return undefined
+    const link = new Reader(entry.value, `services.${name}`).get('extends')
+    if (link === undefined) return undefined
     if (link.isMap) link.only(EXTENDS)
     const base = link.isMap ? (link.get('service') ?? link.fail('service must be given')) : link
     const file = link.isMap ? link.get('file') : undefined
     const baseName = base.text()
     const services = file === undefined ? among : this.#servicesOf(file)
-    const place = `${file === undefined ? '' : file.text()}#${baseName}`
-    if (way.includes(place)) return base.fail(`service "${baseName}" extends itself in the end`)
     const found = services.get(baseName)
-    if (found === undefined) {
-      const where = file === undefined ? 'this file' : file.text()
-      return base.fail(`service "${baseName}" is not in ${where}`)
-    }
-    const whole = this.service(baseName, found.value, services, [...way, place])
-    const own = new Map(service.entries)
-    own.delete('extends')
-    return merged(whole, { ...service, entries: own }, ['services', name])
+    if (found === undefined)
+      return base.fail(`service "${baseName}" is not in ${file?.text() ?? 'this file'}`)
+    if (chain.has(found)) return base.fail(`service "${baseName}" extends itself in the end`)
+    return { name: baseName, entry: found, among: services }
   }
 
   #servicesOf(file: Reader): Services {
@@ -73,16 +92,31 @@ class Following {
     if (known !== undefined) return known
     const text = readNamedText(file.text(), this.#options, file)
     const directory = path.slice(0, path.lastIndexOf('/')) || '/'
-    const tree = readTree(
-      text,
-      path,
-      { ...this.#options, env: file.env },
-      this.#findings,
-      directory,
+    const options = { ...this.#options, env: file.env }
+    const trees = readTrees({ text, fileName: path }, options, this.#findings, directory)
+    const found = new Map(
+      (trees ?? this.#findings.abandon()).flatMap(tree => {
+        const services = tree.kind === 'map' ? tree.entries.get('services')?.value : undefined
+        return services?.kind === 'map' ? [...services.entries] : []
+      }),
     )
-    const services = tree?.kind === 'map' ? tree.entries.get('services')?.value : undefined
-    const found: Services = services?.kind === 'map' ? services.entries : new Map<string, Entry>()
     this.#files.set(path, found)
     return found
   }
+}
+
+/** Merges a service over the resolved service that it extends. */
+function over(base: Tree, service: Tree, name: string): Tree {
+  if (base.kind === 'scalar' && base.isBroken === true) return base
+  spendOn(base, service.at)
+  const path = ['services', name]
+  const whole = merged(withoutMarked(base, service, path), withoutMarks(service), path)
+  if (whole.kind !== 'map') return whole
+  const entries = new Map(whole.entries)
+  entries.delete('extends')
+  // A build without a context uses the directory of the extending file.
+  const build = entries.get('build')
+  if (build?.value.kind === 'map' && build.value.at.source !== service.at.source)
+    entries.set('build', { ...build, value: { ...build.value, at: service.at } })
+  return { ...whole, entries }
 }

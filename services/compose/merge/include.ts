@@ -2,11 +2,13 @@
 // directories and variables.
 import { parseDotEnv } from '../file/dotenv.ts'
 import { INCLUDE } from '../keys.ts'
+import { COMPOSE_LIMITS, overLimit } from '../limits.ts'
 import { readNamedText, resolvePath } from '../reader/path.ts'
 import { Reader } from '../reader/reader.ts'
 import type { ComposeOptions, ComposeText } from '../stack.ts'
 import type { Variables } from '../file/interpolate.ts'
-import type { Entry, Tree } from '../file/tree.ts'
+import { type Entry, spendOn, type Tree } from '../file/tree.ts'
+import { withoutMarks } from './marks.ts'
 
 const PARTS = ['services', 'networks', 'volumes', 'configs', 'secrets'] as const
 
@@ -17,96 +19,143 @@ export type Load = (
   way: readonly string[],
 ) => Tree | undefined
 
-/** @param way the files that led to this one */
-export function included(
-  tree: Tree,
-  options: ComposeOptions,
-  way: readonly string[],
-  load: Load,
-): Tree {
-  const include = tree.kind === 'map' ? tree.entries.get('include') : undefined
-  if (tree.kind !== 'map' || include === undefined) return tree
-  const entries = new Map(tree.entries)
-  entries.delete('include')
-  const reader = new Reader(include.value, 'include')
-  reader.each(item => {
-    const other = includedTree(item, options, way, load)
-    if (other?.kind !== 'map') return
-    for (const part of PARTS) {
-      const added = other.entries.get(part)
-      if (added !== undefined) entries.set(part, joined(part, entries.get(part), added))
-    }
-  })
-  return { ...tree, entries }
-}
+/** Resolves `include:`. Files that are included repeatedly with the same variables are read once. */
+export class Includes {
+  readonly #load: Load
+  /** Trees by the variables of the including file, then by the paths of the `include` item. */
+  readonly #loaded = new Map<Variables, Map<string, Tree | undefined>>()
 
-function includedTree(
-  item: Reader,
-  options: ComposeOptions,
-  way: readonly string[],
-  load: Load,
-): Tree | undefined {
-  if (item.isMap) item.only(INCLUDE)
-  const path = item.isMap ? (item.get('path') ?? item.fail('path must be given')) : item
-  const files = listOf(path).map((each): ComposeText => {
-    const name = each.text()
-    const fileName = resolvePath(name, options, each)
-    if (way.includes(fileName)) return each.fail(`${name} includes itself in the end`)
-    return { fileName, text: readNamedText(name, options, each) }
-  })
-  const [first] = files
-  if (first === undefined) return path.fail('must name a file')
-  const own = item.isMap ? item.get('project_directory') : undefined
-  const directory =
-    own === undefined
-      ? first.fileName.slice(0, first.fileName.lastIndexOf('/')) || '/'
-      : resolvePath(own.text(), options, own)
-  const env = variablesOf(item, directory, options)
-  const inner = { ...options, fileName: first.fileName, env, directory }
-  return load(files, inner, [...way, ...files.map(({ fileName }) => fileName)])
+  constructor(load: Load) {
+    this.#load = load
+  }
+
+  /** @param way the files that led to this one */
+  resolve(tree: Tree, options: ComposeOptions, way: readonly string[]): Tree {
+    const include = tree.kind === 'map' ? tree.entries.get('include') : undefined
+    if (tree.kind !== 'map' || include === undefined) return tree
+    const entries = new Map(tree.entries)
+    entries.delete('include')
+    const others = new Set<Tree>()
+    if (include.value.over !== 'reset')
+      new Reader(withoutMarks(include.value), 'include').each(item => {
+        const other = this.#treeOf(item, options, way)
+        if (other === undefined || others.has(other)) return
+        spendOn(other, item.at)
+        others.add(other)
+      })
+    for (const part of PARTS) {
+      const parts = [tree, ...others].flatMap(each =>
+        each.kind === 'map' ? (each.entries.get(part) ?? []) : [],
+      )
+      const whole = joined(part, parts)
+      if (whole !== undefined) entries.set(part, whole)
+    }
+    return { ...tree, entries }
+  }
+
+  #treeOf(item: Reader, options: ComposeOptions, way: readonly string[]): Tree | undefined {
+    if (item.isMap) item.only(INCLUDE)
+    if (way.length > COMPOSE_LIMITS.includeDepth.most) return item.fail(overLimit('includeDepth'))
+    const path = item.isMap ? (item.get('path') ?? item.fail('path must be given')) : item
+    const files = listOf(path).map(at => {
+      const fileName = resolvePath(at.text(), options, at)
+      if (way.includes(fileName)) return at.fail(`${at.text()} includes itself in the end`)
+      return { fileName, at }
+    })
+    const fileNames = files.map(({ fileName }) => fileName)
+    const [fileName] = fileNames
+    if (fileName === undefined) return path.fail('must name a file')
+    const own = item.isMap ? item.get('project_directory') : undefined
+    const directory =
+      own === undefined
+        ? fileName.slice(0, fileName.lastIndexOf('/')) || '/'
+        : resolvePath(own.text(), options, own)
+    const envFiles = envFilesOf(item, directory, options)
+
+    const envPaths = envFiles.map(({ name, at }) => resolvePath(name, options, at))
+    const key = JSON.stringify([fileNames, directory, envPaths])
+    const loaded = this.#loaded.get(item.env) ?? new Map<string, Tree | undefined>()
+    this.#loaded.set(item.env, loaded)
+    if (loaded.has(key)) return loaded.get(key)
+    const texts = files.map(
+      ({ fileName, at }): ComposeText => ({
+        fileName,
+        text: readNamedText(at.text(), options, at),
+      }),
+    )
+    const env = variablesOf(envFiles, item.env, options)
+    const tree = this.#load(texts, { ...options, fileName, env, directory }, [...way, ...fileNames])
+    loaded.set(key, tree)
+    return tree
+  }
 }
 
 function listOf(reader: Reader): readonly Reader[] {
   return reader.isList ? reader.items() : [reader]
 }
 
-/**
- * Variables for an included file. Those of the including file take precedence over the `.env`
- * beside the included one.
- */
-function variablesOf(item: Reader, directory: string, options: ComposeOptions): Variables {
-  const named = item.isMap ? item.get('env_file') : undefined
-  const beside = `${directory}/.env`
-  const isBeside = named === undefined && options.findPath?.(beside)?.kind === 'file'
-  const files = named === undefined ? [] : listOf(named).map(at => ({ name: at.text(), at }))
-  let env = item.env
-  for (const { name, at } of isBeside ? [{ name: beside, at: item }] : files) {
-    const text = readNamedText(name, options, at)
-    const { values } = at.tried(() => parseDotEnv(text, env))
-    env = { ...Object.fromEntries(values), ...env }
-  }
-  return env
+interface EnvFile {
+  readonly name: string
+  readonly at: Reader
 }
 
-/** Joins the parts of both files. A part that is in both must be the same. */
-function joined(part: string, own: Entry | undefined, added: Entry): Entry {
-  if (own?.value.kind !== 'map' || added.value.kind !== 'map') return own ?? added
-  const entries = new Map(added.value.entries)
-  for (const [name, entry] of own.value.entries) {
-    const other = entries.get(name)
-    if (other !== undefined && !isSame(other.value, entry.value)) {
-      const { source, pos } = other.keyAt
-      entry.keyAt.source.mistake(
-        entry.keyAt.pos,
-        `${part}.${name}: stands in an included file too (${source.show(pos)}); lay a file over it with -f instead`,
-      )
-    }
-    entries.set(name, entry)
+/** The item's `env_file`, or the `.env` in the included project's directory. */
+function envFilesOf(item: Reader, directory: string, options: ComposeOptions): readonly EnvFile[] {
+  const named = item.isMap ? item.get('env_file') : undefined
+  if (named !== undefined) return listOf(named).map(at => ({ name: at.text(), at }))
+  const name = `${directory}/.env`
+  return options.findPath?.(name)?.kind === 'file' ? [{ name, at: item }] : []
+}
+
+/**
+ * Variables for an included file. Those of the including file take precedence, then those of the
+ * last env file.
+ */
+function variablesOf(
+  files: readonly EnvFile[],
+  outer: Variables,
+  options: ComposeOptions,
+): Variables {
+  const added = new Map<string, string>()
+  for (const { name, at } of files) {
+    const text = readNamedText(name, options, at)
+    const { values } = at.tried(() => parseDotEnv(text, outer, added))
+    at.spendOnFile(text, values)
+    for (const [key, value] of values)
+      if (!Object.hasOwn(outer, key) && !(options.legacy === true && added.has(key)))
+        added.set(key, value)
   }
-  return { ...own, value: { ...own.value, entries } }
+  if (added.size === 0) return outer
+  files[0]?.at.spend('values', Object.keys(outer).length)
+  return { ...Object.fromEntries(added), ...outer }
+}
+
+/**
+ * Joins a part, such as `services`, of several files. An object that is in more than one must be
+ * the same in each.
+ */
+function joined(part: string, parts: readonly Entry[]): Entry | undefined {
+  const given = parts.filter(({ value }) => value.kind !== 'scalar' || value.value !== null)
+  const [first = parts[0]] = given
+  if (first?.value.kind !== 'map') return first
+  const entries = new Map<string, Entry>()
+  for (const { value } of given.toReversed())
+    for (const [name, entry] of value.kind === 'map' ? value.entries : []) {
+      const other = entries.get(name)
+      if (other !== undefined && !isSame(other.value, entry.value)) {
+        const { source, pos } = other.keyAt
+        entry.keyAt.source.mistake(
+          entry.keyAt.pos,
+          `${part}.${name}: stands in an included file too (${source.show(pos)}); lay a file over it with -f instead`,
+        )
+      }
+      entries.set(name, entry)
+    }
+  return { ...first, value: { kind: 'map', at: first.value.at, entries } }
 }
 
 function isSame(a: Tree, b: Tree): boolean {
+  if (a === b) return true
   if (a.kind === 'scalar') return b.kind === 'scalar' && a.value === b.value
   if (a.kind === 'list')
     return (

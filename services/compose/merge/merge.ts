@@ -2,7 +2,7 @@
 // compose-go (override/merge.go, override/uncity.go): maps are merged, lists appended, and list
 // items with the same key replaced.
 import { containerPath } from '../reader/path.ts'
-import { type Entry, textTree, type Tree } from '../file/tree.ts'
+import { type Entry, type Place, textTree, type Tree } from '../file/tree.ts'
 
 type List = Extract<Tree, { kind: 'list' }>
 type Mapping = Extract<Tree, { kind: 'map' }>
@@ -15,13 +15,19 @@ interface Rule {
   readonly replaces?: boolean
   /** Maps, lists of `k=v` and single texts are treated alike. */
   readonly texts?: boolean
-  /** A list of names is treated as a map with empty values. */
-  readonly named?: boolean
+  /** `null` removes the earlier value; by default it changes nothing. */
+  readonly nullable?: boolean
+  /** Converts a short form to the mapping that it stands for. */
+  readonly expand?: (tree: Tree) => Tree
   readonly keyOf?: KeyOf
+  /** Only the items of the later list remain, each merged over the earlier one with its key. */
+  readonly selects?: boolean
 }
 
 const REPLACED: Rule = { replaces: true }
-const PAIRS: Rule = { texts: true, keyOf: item => textOf(item).split('=')[0] ?? '' }
+const COMMAND: Rule = { replaces: true, nullable: true }
+const PAIRS: Rule = { texts: true, keyOf: item => textOf(item).split('=', 1)[0] ?? '' }
+const HOSTS: Rule = { texts: true, keyOf: item => textOf(item).replace('=', ':') }
 const VALUES: Rule = { texts: true, keyOf: item => textOf(item) }
 
 /**
@@ -29,12 +35,21 @@ const VALUES: Rule = { texts: true, keyOf: item => textOf(item) }
  * other values replaced.
  */
 const RULES: readonly (readonly [string, Rule])[] = [
-  ['services.*.command', REPLACED],
-  ['services.*.entrypoint', REPLACED],
+  ['services.*.command', COMMAND],
+  ['services.*.entrypoint', COMMAND],
   ['services.*.healthcheck.test', REPLACED],
   ['services.*.x-skein.addresses.*', REPLACED],
   ['services.*.environment', PAIRS],
   ['services.*.labels', PAIRS],
+  ['services.*.annotations', PAIRS],
+  ['services.*.build', { expand: buildSection }],
+  ['services.*.build.args', PAIRS],
+  ['services.*.build.labels', PAIRS],
+  ['services.*.build.additional_contexts', PAIRS],
+  ['services.*.build.ssh', PAIRS],
+  ['services.*.build.extra_hosts', HOSTS],
+  ['services.*.build.tags', VALUES],
+  ['services.*.label_file', VALUES],
   ['services.*.sysctls', PAIRS],
   ['services.*.deploy.labels', PAIRS],
   ['networks.*.labels', PAIRS],
@@ -50,7 +65,7 @@ const RULES: readonly (readonly [string, Rule])[] = [
   ['services.*.expose', VALUES],
   ['services.*.links', VALUES],
   ['services.*.group_add', VALUES],
-  ['services.*.extra_hosts', { texts: true, keyOf: item => textOf(item).replace('=', ':') }],
+  ['services.*.extra_hosts', HOSTS],
   ['services.*.networks.*.aliases', VALUES],
   ['services.*.env_file', { texts: true, keyOf: item => field(item, 'path') ?? textOf(item) }],
   ['services.*.tmpfs', { texts: true, keyOf: item => textOf(item).split(':')[0] ?? '' }],
@@ -59,27 +74,33 @@ const RULES: readonly (readonly [string, Rule])[] = [
   ['services.*.devices', { keyOf: mountKey }],
   ['services.*.secrets', { keyOf: item => fileKey(item, '/run/secrets') }],
   ['services.*.configs', { keyOf: item => fileKey(item, '') }],
-  ['services.*.networks', { named: true }],
-  ['services.*.depends_on', { named: true }],
-  ['networks.*.ipam.config', { keyOf: item => field(item, 'subnet') ?? '' }],
+  ['services.*.networks', { expand: tree => byName(tree, nullTree) }],
+  ['services.*.depends_on', { expand: tree => byName(tree, dependency) }],
+  ['networks.*.ipam.config', { keyOf: item => field(item, 'subnet') ?? '', selects: true }],
 ]
 const SPLIT = RULES.map(([path, rule]) => [path.split('.'), rule] as const)
+/** Rules by the last part of their path. */
+const BY_KEY = new Map<string | undefined, typeof SPLIT>()
+for (const each of SPLIT) BY_KEY.set(each[0].at(-1), [...(BY_KEY.get(each[0].at(-1)) ?? []), each])
 
 /**
- * Merges a value over another. Every part keeps its position in its file.
+ * Merges a value over another; neither has tags (see marks.ts). Every part keeps its position in its file.
  *
  * When the kinds differ, the mistake is recorded and the later value is used.
  */
 export function merged(base: Tree, over: Tree, path: readonly string[] = []): Tree {
-  if (over.over !== undefined || isNull(base)) return over
-  if (isNull(over)) return base
+  if (isNull(base)) return over
   const rule = ruleOf(path)
+  if (isNull(over) && rule.nullable !== true) return base
   if (rule.replaces === true || isOtherLogging(path, base, over)) return over
   const [one, other] = [unified(base, rule), unified(over, rule)]
   if (one.kind === 'map' && other.kind === 'map') return mergedMaps(one, other, path)
-  if (one.kind === 'list' && other.kind === 'list') return appended(one, other, rule.keyOf)
+  if (one.kind === 'list' && other.kind === 'list')
+    return rule.selects === true && rule.keyOf
+      ? selected(one, other, rule.keyOf, path)
+      : appended(one, other, rule.keyOf)
   const isUlimit = path.length === 4 && path[2] === 'ulimits'
-  if (one.kind === other.kind || isUlimit) return over
+  if (one.kind === 'scalar' || isUlimit) return over
   over.at.source.mistake(
     over.at.pos,
     `${path.join('.')}: is a ${WORD[other.kind]} here and a ${WORD[one.kind]} in an earlier file; write both alike`,
@@ -87,27 +108,28 @@ export function merged(base: Tree, over: Tree, path: readonly string[] = []): Tr
   return over
 }
 
-/**
- * Removes what a merged file replaces: values marked `!reset`, and items of a list before a later
- * one with the same key, also when both are in one file.
- */
-export function withoutReplaced(tree: Tree, path: readonly string[] = []): Tree {
+/** Removes list items that a later item with the same key replaces, even within one file. */
+export function withoutDuplicates(tree: Tree, path: readonly string[] = []): Tree {
   if (tree.kind === 'list') return appended({ ...tree, items: [] }, tree, ruleOf(path).keyOf)
   if (tree.kind !== 'map' || isPlain(tree)) return tree
   const entries = new Map<string, Entry>()
   for (const [key, entry] of tree.entries) {
     const { value } = entry
-    if (value.over === 'reset') continue
-    const kept = value.kind === 'scalar' ? value : withoutReplaced(value, [...path, key])
+    const kept = value.kind === 'scalar' ? value : withoutDuplicates(value, [...path, key])
     entries.set(key, kept === value ? entry : { ...entry, value: kept })
   }
   return { ...tree, entries }
 }
 
-/** Whether a map has only single values, and none of them is marked. */
+/** The value as a mapping, if it is one or the short form of one. */
+export function asMapping(tree: Tree, path: readonly string[]): Mapping | undefined {
+  const expanded = ruleOf(path).expand?.(tree) ?? tree
+  return expanded.kind === 'map' ? expanded : undefined
+}
+
+/** Whether a map has only single values. */
 function isPlain({ entries }: Mapping): boolean {
-  for (const { value } of entries.values())
-    if (value.kind !== 'scalar' || value.over !== undefined) return false
+  for (const { value } of entries.values()) if (value.kind !== 'scalar') return false
   return true
 }
 
@@ -122,7 +144,17 @@ function mergedMaps(base: Mapping, over: Mapping, path: readonly string[]): Tree
       before ? { ...entry, value: merged(before.value, entry.value, [...path, key]) } : entry,
     )
   }
-  return { at: over.at, kind: 'map', entries }
+  // A build without a context uses the directory of the file that declares it.
+  return { at: path.length === 3 && path[2] === 'build' ? base.at : over.at, kind: 'map', entries }
+}
+
+function selected(base: List, over: List, keyOf: KeyOf, path: readonly string[]): Tree {
+  const earlier = new Map(base.items.map(item => [keyOf(item), item]))
+  const items = over.items.map(item => {
+    const before = earlier.get(keyOf(item))
+    return before === undefined ? item : merged(before, item, [...path, '[]'])
+  })
+  return { ...over, items }
 }
 
 function appended(base: List, over: List, keyOf: KeyOf | undefined): Tree {
@@ -140,23 +172,41 @@ function isOtherLogging(path: readonly string[], base: Tree, over: Tree): boolea
 }
 
 function unified(tree: Tree, rule: Rule): Tree {
-  if (rule.named === true && tree.kind === 'list') {
-    const empty = ({ at }: Tree): Tree => ({
-      at,
-      kind: 'scalar',
-      value: null,
-      text: '',
-      written: '',
-    })
-    const entries = tree.items.map(
-      item => [textOf(item), { keyAt: item.at, value: empty(item) }] as const,
-    )
-    return { at: tree.at, kind: 'map', entries: new Map(entries) }
-  }
+  if (rule.expand !== undefined) return rule.expand(tree)
   if (rule.texts !== true || tree.kind === 'list') return tree
   const { at } = tree
   if (tree.kind === 'scalar') return { at, kind: 'list', items: [tree] }
   return { at, kind: 'list', items: [...tree.entries].flatMap(pairItems) }
+}
+
+/** `build: PATH` is short for `build: {context: PATH}`. */
+function buildSection(tree: Tree): Tree {
+  return tree.kind === 'scalar' && !isNull(tree) ? mapping(tree.at, [['context', tree]]) : tree
+}
+
+/** Converts a list of names to a mapping with the settings that a name alone implies. */
+function byName(tree: Tree, settings: (at: Place) => Tree): Tree {
+  if (tree.kind !== 'list') return tree
+  return mapping(
+    tree.at,
+    tree.items.map(item => [textOf(item), settings(item.at)]),
+  )
+}
+
+function dependency(at: Place): Tree {
+  return mapping(at, [
+    ['condition', textTree(at, 'service_started')],
+    ['required', { at, kind: 'scalar', value: true, text: 'true', written: 'true' }],
+  ])
+}
+
+function nullTree(at: Place): Tree {
+  return { at, kind: 'scalar', value: null, text: '', written: '' }
+}
+
+function mapping(at: Place, values: readonly (readonly [string, Tree])[]): Tree {
+  const entries = new Map(values.map(([key, value]) => [key, { keyAt: value.at, value }]))
+  return { at, kind: 'map', entries }
 }
 
 /** Turns `k: v` into the item `k=v`, and `k:` into `k`. */
@@ -164,12 +214,14 @@ function pairItems([key, { keyAt, value }]: readonly [string, Entry]): readonly 
   const values = value.kind === 'list' ? value.items : [value]
   return values.map(each => {
     if (each.kind !== 'scalar') each.at.source.mistake(each.at.pos, `${key}: must be a text`)
-    return textTree(keyAt, isNull(each) ? key : `${key}=${textOf(each)}`)
+    if (each.kind !== 'scalar' || isNull(each)) return textTree(keyAt, key)
+    const text = `${key}=${each.text}`
+    return textTree(keyAt, text, each.written === each.text ? text : `${key}=${each.written}`)
   })
 }
 
 function ruleOf(path: readonly string[]): Rule {
-  const found = SPLIT.find(
+  const found = (BY_KEY.get(path.at(-1)) ?? BY_KEY.get('*'))?.find(
     ([pattern]) =>
       pattern.length === path.length &&
       pattern.every((part, i) => part === '*' || part === path[i]),
@@ -212,5 +264,5 @@ function textOf(tree: Tree): string {
 }
 
 function isNull(tree: Tree): boolean {
-  return tree.over === 'reset' || (tree.kind === 'scalar' && tree.value === null)
+  return tree.kind === 'scalar' && tree.value === null
 }

@@ -7,11 +7,10 @@ import {
 } from '../../model/names.ts'
 import { EXTERNAL } from '../keys.ts'
 import type { Reader } from '../reader/reader.ts'
-import { withoutEndMarks } from '../stack.ts'
+import { serviceName, shortened, withoutEndMarks } from '../stack.ts'
 
 /** Largest number of characters in a name. */
 const LONGEST = {
-  service: OBJECT_NAME_MAX,
   network: BRIDGE_NAME_MAX,
   volume: VOLUME_NAME_MAX,
   /** A secret or config. */
@@ -34,13 +33,25 @@ export function readIdentity(
   }
   const isExternal = external?.boolean() ?? false
   const derived = isExternal ? key : `${stack}_${key}`
-  const name = ownName ?? (kind === 'payload' ? withoutEndMarks(derived) : derived)
+  const name = ownName ?? (kind === 'payload' && !isExternal ? payloadName(derived) : derived)
   checkLength(kind, name, reader)
   return { name, external: isExternal }
 }
 
+function payloadName(derived: string): string {
+  return shortened(withoutEndMarks(derived), PAYLOAD_NAME_MAX)
+}
+
+/** Reports the name of a service that had to be shortened, which commands need. */
+export function warnOfShortName(stack: string, key: string, service: Reader): void {
+  if (withoutEndMarks(`${stack}_${key}`).length > OBJECT_NAME_MAX)
+    service.warn(
+      `is named ${serviceName(stack, key)} in the cluster, where names have at most ${OBJECT_NAME_MAX} characters; other services reach it as ${key}`,
+    )
+}
+
 /** Checked here, where the line is known; the managers check it too. */
-export function checkLength(kind: Kind, name: string, reader: Reader): void {
+function checkLength(kind: Kind, name: string, reader: Reader): void {
   if (name.length > LONGEST[kind])
     reader.mistake(
       `is ${name} in the cluster, which has ${name.length} characters and may have ${LONGEST[kind]}: shorten it, or the stack's name with --name`,

@@ -1,5 +1,6 @@
 import type { ConfigSpecInit, SecretSpecInit } from '../../../proto/index.ts'
 import type { Keys } from '../fate.ts'
+import { variableOf } from '../file/interpolate.ts'
 import { CONFIG, SECRET } from '../keys.ts'
 import { onlyIdentity, readIdentity } from './identity.ts'
 import { readNamedFile, resolvePath } from '../reader/path.ts'
@@ -74,12 +75,13 @@ function readPayloads(
     const { name, external } = readIdentity('payload', key, value, stack)
     if (external) {
       onlyIdentity(value)
-      out.set(key, { name, external })
+      // The managers require every external object of a request to exist.
+      if (used.has(key)) out.set(key, { name, external })
       continue
     }
-    const file = value.get('file')
-    if (file !== undefined && !used.has(key) && isMissing(file, options)) {
-      file.warn(`is left out: no service uses it, and there is no ${file.text()}`)
+    const missing = used.has(key) ? undefined : missingSource(value, options)
+    if (missing !== undefined) {
+      missing.at.warn(`is left out: no service uses it, and ${missing.reason}`)
       continue
     }
     const driver = value.get('template_driver')
@@ -110,9 +112,19 @@ export function content(
   return { data: new TextEncoder().encode('{{""}}'), templating: { name: 'golang' } }
 }
 
-function isMissing(file: Reader, options: ComposeOptions): boolean {
-  const { findPath } = options
-  return findPath !== undefined && findPath(resolvePath(file.text(), options, file)) === undefined
+/** The file or variable of a secret or config, if it cannot be read. */
+function missingSource(
+  reader: Reader,
+  options: ComposeOptions,
+): { readonly at: Reader; readonly reason: string } | undefined {
+  const variable = reader.get('environment')
+  if (variable !== undefined && variableOf(variable.env, variable.text()) === undefined)
+    return { at: variable, reason: `the "${variable.text()}" variable is not set` }
+  const file = reader.get('file')
+  if (file === undefined || options.findPath === undefined) return undefined
+  const found = options.findPath(resolvePath(file.text(), options, file))
+  if (found === undefined) return { at: file, reason: `there is no ${file.text()}` }
+  return found.kind === 'folder' ? { at: file, reason: `"${file.text()}" is a folder` } : undefined
 }
 
 function readData(reader: Reader, options: ComposeOptions): Uint8Array {
@@ -127,7 +139,7 @@ function readData(reader: Reader, options: ComposeOptions): Uint8Array {
   if (file !== undefined) return readNamedFile(file.text(), options, file)
   if (content !== undefined) return new TextEncoder().encode(content.text())
   const name = variable?.text() ?? ''
-  const value = variable && Object.hasOwn(variable.env, name) ? variable.env[name] : undefined
+  const value = variable && variableOf(variable.env, name)
   if (value === undefined) return reader.fail(`environment variable "${name}" is not set`)
   return new TextEncoder().encode(value)
 }

@@ -1,6 +1,7 @@
 import { VOLUME } from '../keys.ts'
 import { resolvePath } from '../reader/path.ts'
 import type { Reader } from '../reader/reader.ts'
+import { mountValues } from '../reader/templates.ts'
 import {
   type ComposeOptions,
   type Declared,
@@ -18,7 +19,8 @@ export function readVolumes(
   const out = new Map<string, Declared<VolumeDeclaration>>()
   for (const [key, value] of reader?.entries() ?? []) {
     value.only(VOLUME)
-    const { name, external } = readIdentity('volume', key, value, stack)
+    const { name: given, external } = readIdentity('volume', key, value, stack)
+    const name = options.keptSources?.get(given) ?? given
     if (external) {
       onlyIdentity(value)
       out.set(key, { name, external })
@@ -26,8 +28,8 @@ export function readVolumes(
     }
     const spec = {
       driver: value.get('driver')?.text() ?? '',
-      options: driverOptions(value.get('driver_opts'), options),
-      labels: { ...value.get('labels')?.record(), [STACK_LABEL]: stack },
+      options: mountValues(driverOptions(value.get('driver_opts'), options)),
+      labels: { ...mountValues(value.get('labels')?.record() ?? {}), [STACK_LABEL]: stack },
     }
     out.set(key, { name, external, spec })
   }

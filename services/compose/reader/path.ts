@@ -7,6 +7,11 @@ import type { ComposeOptions } from '../stack.ts'
  * Resolves a path from the file: `./x` and `x` are relative to the file's directory, `~` is $HOME.
  */
 export function resolvePath(path: string, options: ComposeOptions, reader: Reader): string {
+  const absolute = absolutePath(path, options, reader)
+  return options.keptSources?.get(absolute) ?? absolute
+}
+
+function absolutePath(path: string, options: ComposeOptions, reader: Reader): string {
   if (path.startsWith('/')) return normalPath(path)
   if (path === '~' || path.startsWith('~/')) {
     const home = options.env['HOME']

@@ -5,6 +5,8 @@ import { fateOf, type Keys } from '../fate.ts'
 import { nearest } from '../../format/suggest.ts'
 import type { Variables } from '../file/interpolate.ts'
 import type { Place, Tree } from '../file/tree.ts'
+import type { ComposeLimit } from '../limits.ts'
+import { readFileMode } from './file-mode.ts'
 
 /** Limit of characters shown of an invalid value. */
 const SHOWN_MAX = 60
@@ -86,6 +88,24 @@ export class Reader {
   warn(message: string): void {
     const { source, pos } = this.#tree.at
     source.warn(pos, `${this.#path}: ${message}`)
+  }
+
+  /** Counts work for this value towards a limit, as Findings.spend(). */
+  spend(limit: ComposeLimit, amount: number): void {
+    const { source, pos } = this.#tree.at
+    source.spend(pos, limit, amount)
+  }
+
+  /** Counts an env file that this value refers to towards the limits. */
+  spendOnFile(text: string, values: ReadonlyMap<string, string>): void {
+    let [lines, length] = [1, text.length]
+    for (let at = text.indexOf('='); at !== -1; lines++) {
+      const end = text.indexOf('\n', at)
+      at = end === -1 ? -1 : text.indexOf('=', end)
+    }
+    for (const value of values.values()) length += value.length
+    this.spend('values', Math.max(lines, values.size))
+    this.spend('textBytes', length)
   }
 
   /** Returns the result of `read`, or `otherwise` when a mistake ended it. */
@@ -243,12 +263,12 @@ export class Reader {
     return this.fail(`must be ${Object.keys(choices).join(', ')}, is "${word}"`)
   }
 
-  /** A file mode: both 0444 and "0444" are octal. */
   fileMode(): number {
-    const text = this.written().replace(/^0o/i, '')
-    if (/^[0-7]{1,5}$/.test(text)) return Number.parseInt(text, 8)
-    this.mistake(`must be a file mode such as 0440, is "${this.written()}"`)
-    return 0
+    const value = this.#tree.kind === 'scalar' ? this.#tree.value : null
+    const { mode, warning } = readFileMode(this.written(), value) ?? {}
+    if (warning !== undefined) this.warn(warning)
+    if (mode === undefined) this.mistake(`must be a file mode such as 0440, is "${this.written()}"`)
+    return mode ?? 0
   }
 
   /**
@@ -263,7 +283,7 @@ export class Reader {
     }
     if (this.isList)
       for (const item of this.items()) {
-        const [, key = '', value] = /^([^=]*)(?:=(.*))?$/s.exec(item.text()) ?? []
+        const [, key = '', value] = /^([^=]*)(?:=(.*))?$/s.exec(item.#valueText()) ?? []
         if (key === '') item.mistake('must be KEY=value')
         else add(key, value ?? fallback(key))
       }
@@ -280,7 +300,7 @@ export class Reader {
 
   #valueText(): string {
     const text = this.text()
-    if (this.#tree.kind === 'scalar' && /\d/.test(text) && text !== this.#tree.written)
+    if (this.#tree.kind === 'scalar' && text !== this.#tree.written && isNumber(text))
       this.warn(`${this.#tree.written} is a number to YAML and becomes ${text}; quotes keep it`)
     return text
   }
@@ -297,6 +317,11 @@ export class Reader {
     const text = JSON.stringify(this.#tree.value)
     return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text
   }
+}
+
+/** Whether a converted value, or the value of a converted `KEY=value`, is a number. */
+function isNumber(text: string): boolean {
+  return /(?:^|=)[-+]?(?:\d[\d.e+-]*|Inf|NaN)$/.test(text)
 }
 
 /** Compose has days and weeks too: `1d12h` → `24h12h`. */

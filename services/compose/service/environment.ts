@@ -1,8 +1,10 @@
 import { messageOf } from '../../../runtime/errors.ts'
-import { type DotEnv, parseDotEnv } from '../file/dotenv.ts'
+import { type DotEnv, parseDotEnv, parseRawEnv } from '../file/dotenv.ts'
+import { type Lookup, variableOf } from '../file/interpolate.ts'
 import { ENV_FILE } from '../keys.ts'
 import { readNamedText, resolvePath } from '../reader/path.ts'
 import type { Reader } from '../reader/reader.ts'
+import { envValue } from '../reader/templates.ts'
 import type { Context } from '../context.ts'
 
 /**
@@ -10,39 +12,60 @@ import type { Context } from '../context.ts'
  * without a value takes it from the client's environment, or is omitted.
  */
 export function readEnv(service: Reader, context: Context): readonly string[] {
-  const env = readFiles(service.get('env_file'), context)
   const environment = service.get('environment')
-  const own = (key: string): string | undefined => {
-    // The key unsets a value from an env_file too.
-    env.delete(key)
-    return environment && Object.hasOwn(environment.env, key) ? environment.env[key] : undefined
-  }
-  for (const [key, value] of environment?.mapping(own) ?? [])
+  const inherit: Lookup = key => environment && variableOf(environment.env, key)
+  const bare = new Set<string>()
+  const own =
+    environment?.mapping(key => {
+      bare.add(key)
+      return inherit(key)
+    }) ?? new Map<string, string>()
+  // In an env file, `${VAR}` is the project's variable, else the service's, else that of a file.
+  const env = readFiles(
+    service.get('env_file'),
+    context,
+    file => key => variableOf(file.env, key) ?? own.get(key),
+  )
+  // A key without a value unsets the value of an env file too.
+  for (const key of bare) env.delete(key)
+  for (const [key, value] of own)
     if (/\s$/.test(key)) environment?.mistake(`"${key}" ends with a space; write ${key.trim()}=…`)
     else env.set(key, value)
-  return [...env].map(([key, value]) => `${key}=${untemplated(value)}`).toSorted()
+  const at = environment ?? service.get('env_file') ?? service
+  return Array.from(env, ([key, value]) => `${key}=${envValue(key, value, at)}`).toSorted()
 }
 
 /** Reads label_file, then labels, which take precedence. */
 export function readLabels(service: Reader, context: Context): Readonly<Record<string, string>> {
-  const labels = readFiles(service.get('label_file'), context)
+  // In a label file, `${VAR}` is a label of an earlier file or of its own, not a variable.
+  const labels = readFiles(
+    service.get('label_file'),
+    context,
+    (_, earlier) => key => earlier.get(key),
+  )
   return { ...Object.fromEntries(labels), ...service.get('labels')?.record() }
 }
 
-function readFiles(reader: Reader | undefined, context: Context): Map<string, string> {
+/** @param outerOf the variables that take precedence over a file's own values */
+function readFiles(
+  reader: Reader | undefined,
+  context: Context,
+  outerOf: (file: Reader, earlier: ReadonlyMap<string, string>) => Lookup,
+): Map<string, string> {
   const files = reader === undefined ? [] : reader.isList ? reader.items() : [reader]
   const values = new Map<string, string>()
   for (const file of files)
     file.attempt(undefined, () => {
-      for (const [key, value] of readFile(file, context, values)) values.set(key, value)
+      for (const [key, value] of readFile(file, context, outerOf(file, values), values))
+        values.set(key, value)
     })
   return values
 }
 
-/** @param earlier values of the files before this one, which its variables may name */
 function readFile(
   reader: Reader,
   context: Context,
+  outer: Lookup,
   earlier: ReadonlyMap<string, string>,
 ): DotEnv['values'] {
   if (reader.isMap) reader.only(ENV_FILE)
@@ -55,33 +78,16 @@ function readFile(
     return new Map()
   }
   const text = readNamedText(path, context.options, name)
-  if (reader.isMap && reader.get('format')?.text() === 'raw') return rawValues(text)
-  try {
-    const { values, unset } = parseDotEnv(text, { ...Object.fromEntries(earlier), ...reader.env })
-    for (const variable of unset)
-      name.warn(`${path}: the "${variable}" variable is not set, it becomes an empty text`)
-    return values
-  } catch (error) {
-    return name.fail(`${path}: ${messageOf(error)}`)
-  }
-}
-
-/** `format: raw`: everything after the first `=` is the value. */
-function rawValues(text: string): DotEnv['values'] {
-  const lines = text.split('\n').filter(line => /^[^#=]+=/.test(line.trimStart()))
-  return new Map(
-    lines.map(line => {
-      const [key = ''] = line.split('=')
-      return [key.trim(), line.slice(key.length + 1)]
-    }),
-  )
-}
-
-/**
- * Escapes templates of programs in containers, which look like the cluster's own. Only templates
- * with the cluster's fields are kept.
- */
-function untemplated(value: string): string {
-  const isOurs = /\{\{[^}]*\.(?:Service|Node|Task)\b/.test(value)
-  return isOurs ? value : value.replaceAll('{{', '{{"{{"}}')
+  const isRaw = reader.isMap && reader.get('format')?.text() === 'raw'
+  const { values, unset } = name.tried(() => {
+    try {
+      return isRaw ? parseRawEnv(text, outer) : parseDotEnv(text, outer, earlier)
+    } catch (error) {
+      throw new Error(`${path}: ${messageOf(error)}`, { cause: error })
+    }
+  })
+  name.spendOnFile(text, values)
+  for (const variable of unset)
+    name.warn(`${path}: the "${variable}" variable is not set, it becomes an empty text`)
+  return values
 }

@@ -25,9 +25,11 @@ export function readPorts(reader: Reader): readonly Port[] {
     .each(item => (item.isMap ? longForm(item) : shortForm(item.text(), item)))
     .flat()
     .flatMap(port => onIpv4(port, reader))
-  return ports
-    .filter((port, i) => !ports.slice(0, i).some(other => isSame(other, port)))
-    .toSorted((a, b) => a.target - b.target || a.published - b.published || a.protocol - b.protocol)
+  const distinct = new Map<string, Port>()
+  for (const port of ports) if (!distinct.has(keyOf(port))) distinct.set(keyOf(port), port)
+  return [...distinct.values()].toSorted(
+    (a, b) => a.target - b.target || a.published - b.published || a.protocol - b.protocol,
+  )
 }
 
 /**
@@ -43,12 +45,9 @@ function onIpv4(port: Port, reader: Reader): readonly Port[] {
   return []
 }
 
-function isSame(a: Port, b: Port): boolean {
-  const keys = ['published', 'target', 'protocol', 'mode'] as const
-  return keys.every(key => a[key] === b[key]) && address(a) === address(b)
+function keyOf({ published, target, protocol, mode, hostIp }: Port): string {
+  return `${hostIp === '0.0.0.0' ? '' : hostIp}:${published}:${target}/${protocol} ${mode}`
 }
-
-const address = ({ hostIp }: Port): string => (hostIp === '0.0.0.0' ? '' : hostIp)
 
 /**
  * `8080:80/tcp`, `80`, `127.0.0.1:8080:80`, `8000-8002:80-82`. Without a host address all addresses
@@ -63,6 +62,7 @@ export function shortForm(text: string, reader: Reader): readonly Port[] {
   if (protocol === undefined)
     return reader.fail(`invalid port "${text}": unknown protocol "${protocolText}"`)
   const targets = range(target, reader)
+  reader.spend('ports', targets.length)
   const asked = published === '' ? targets.map(() => 0) : range(published, reader)
   const isOneOf = targets.length === 1 && asked.length > 1
   if (isOneOf) reader.warn(`one of ${published} is asked for: ${asked[0]} is taken`)
@@ -87,6 +87,7 @@ function protocolOf(reader: Reader): PortProtocol {
 
 function longForm(reader: Reader): readonly Port[] {
   reader.only(PORT)
+  reader.spend('ports', 1)
   const target = reader.get('target')
   if (target === undefined) return reader.fail('target must be given')
   const extra = reader.get('x-skein')?.only(PORT_EXTRA)

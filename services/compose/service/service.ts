@@ -8,7 +8,7 @@ import {
 import { serviceOfMode } from '../../model/joined.ts'
 import type { Context } from '../context.ts'
 import { LOGGING, SERVICE } from '../keys.ts'
-import { checkLength } from '../objects/identity.ts'
+import { warnOfShortName } from '../objects/identity.ts'
 import type { Reader } from '../reader/reader.ts'
 import { IMAGE_LABEL, serviceName, STACK_LABEL } from '../stack.ts'
 import { withExtensions } from '../x-skein/extensions.ts'
@@ -24,7 +24,7 @@ import { readReferences } from './references.ts'
 /** Reads one entry of `services:` as a spec without Skein's defaults. */
 export function readService(name: string, service: Reader, context: Context): ServiceSpecInit {
   service.only(SERVICE)
-  checkLength('service', serviceName(context.stack, name), service)
+  warnOfShortName(context.stack, name, service)
   const deploy = service.attempt(undefined, () =>
     readDeploy(service.get('deploy'), service, context.oneOffs.has(name)),
   )

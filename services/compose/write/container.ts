@@ -6,6 +6,7 @@ import { visitFields } from '../../container/walk.ts'
 import { MOUNT_TYPES } from '../../model/words.ts'
 import { formatDuration } from '../../resource/parse.ts'
 import { FILE_MODE, STOP_GRACE_MS } from '../../spec/defaults.ts'
+import { unescaped } from '../reader/templates.ts'
 import { volumeName } from '../x-skein/volumes.ts'
 import type { Names } from './names.ts'
 import { octal, type Values } from './values.ts'
@@ -16,7 +17,7 @@ export function containerKeys(container: ContainerSpec, names: Names): Values {
   return {
     entrypoint: container.command,
     command: container.args,
-    environment: container.env,
+    environment: container.env.map(unescaped),
     ...fieldKeys(container),
     user: container.user,
     network_mode: container.networkMode,

@@ -31,8 +31,8 @@ t.test(
   async t => {
     const { name, warnings } = parse('name: My.Shop\nservices: { w: { image: x } }')
     t.equal(name, 'myshop')
-    t.match(warnings, ['/srv/c.yml:1:7: name: the stack is called myshop: names have letters'])
-    t.equal(parse('name: My-Shop\nservices: { w: { image: x } }').name, 'My-Shop')
+    t.match(warnings, ['/srv/c.yml:1:7: name: the stack is called myshop: names have lowercase'])
+    t.equal(parse('name: My-Shop\nservices: { w: { image: x } }').name, 'my-shop')
   },
 )
 

@@ -33,10 +33,6 @@ t.test('what else comes with a file', async t => {
   const cases: readonly (readonly [string, string])[] = [
     ['```yaml\n' + TEXT + '```\n', 'c.yml:1:1: ``` is Markdown; remove it, also at the end'],
     [
-      `${TEXT}---\n${TEXT}`,
-      'c.yml:7:1: one document a file; give the second (behind ---) as a file of its own',
-    ],
-    [
       TEXT.replace('image: x', 'image:\u00a0x'),
       'c.yml:3:11: a no-break space stands here; write a plain space',
     ],
@@ -57,7 +53,7 @@ t.test('many keys, deep nesting and floods of aliases', async t => {
     t.throws(() => read(`a: 1\nb:\n  ${deep}`), /c\.yml:3:\d+: the file is nested too deeply/)
   let bomb = 'x0: &x0 [a, a, a, a, a, a, a, a, a, a]\n'
   for (let i = 1; i < 12; i++) bomb += `x${i}: &x${i} [${`*x${i - 1}, `.repeat(10)}]\n`
-  t.throws(() => read(bomb), /the file has too many values/)
+  t.throws(() => read(bomb), /limit exceeded: values after expanding aliases/)
 })
 
 t.test('every mistake is told in one run, in the order of the file', async t => {
@@ -90,5 +86,6 @@ t.test('settings are read with the same care', async t => {
   t.same(settings('hostname: h\n'), { hostname: 'h' })
   t.equal(settings('# nothing yet\n'), null)
   t.throws(() => settings('a: h\u00a0\n'), { message: /^s.yml:1:4: a no-break space stands here/ })
+  t.throws(() => settings('a: 1\n---\nb: 2\n'), { message: /^s.yml:3:1: .* single YAML document/ })
   t.throws(() => settings('a: 1\na: 2\n'), { message: /^s.yml:2:1: Map keys must be unique/ })
 })

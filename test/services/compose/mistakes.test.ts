@@ -129,7 +129,7 @@ t.test('a file of aliases cannot grow without end', async t => {
     text += `x-${i}: &x${i} [${Array(10)
       .fill(`*x${i - 1}`)
       .join(',')}]\n`
-  t.throws(() => parse(text), { message: 'the file has too many values' })
+  t.throws(() => parse(text), { message: 'limit exceeded: values after expanding aliases' })
 })
 
 t.test('a provider, which a cluster lacks, is refused with one reason', async t => {

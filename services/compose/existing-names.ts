@@ -1,0 +1,109 @@
+// Releases up to log format 4 read some names differently from Compose: `name: MyApp` kept its
+// capitals, and COMPOSE_PROJECT_NAME differed between files. A deploy of the same files must not
+// start a second stack or mount empty volumes, so names that already hold data are kept.
+import {
+  type MountInit,
+  MountType,
+  type Service,
+  type ServiceSpecInit,
+  type Volume,
+} from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import { type ComposeOptions, type Stack, STACK_LABEL } from './stack.ts'
+import { volumeName } from './x-skein/volumes.ts'
+
+/** What exists in the cluster. */
+export interface ClusterObjects {
+  readonly services: readonly Service[]
+  readonly volumes: readonly Volume[]
+}
+
+/** Reads the stack's files again with changed options. */
+export type Reread = (changes: Partial<ComposeOptions>) => Stack
+
+/** Returns the stack with the names under which its data exists, and a warning for each. */
+export function withExistingNames(read: Stack, cluster: ClusterObjects, reread: Reread): Stack {
+  const name = existingStackName(read, cluster)
+  const named = name === read.name ? {} : { projectName: name }
+  const stack = name === read.name ? read : reread(named)
+  const keptSources = existingSources(stack, cluster, reread)
+  const kept = keptSources.size === 0 ? stack : reread({ ...named, keptSources })
+  const warnings = [...keptSources].map(
+    ([source, existing]) =>
+      `${existing} is still used because it holds the stack's data; Compose reads the files as ${source}`,
+  )
+  if (name !== read.name)
+    warnings.unshift(
+      `stack ${name} already exists and keeps its name and volumes; Compose would name it ${read.name}`,
+    )
+  return { ...kept, warnings: [...warnings, ...kept.warnings] }
+}
+
+/** The name as written, if it has services, or has volumes while the normalized name has nothing. */
+function existingStackName({ name, writtenName }: Stack, cluster: ClusterObjects): string {
+  if (writtenName === undefined) return name
+  if (servicesOf(writtenName, cluster).length > 0) return writtenName
+  if (servicesOf(name, cluster).length > 0) return name
+  return hasVolumes(writtenName, cluster) ? writtenName : name
+}
+
+/** The volumes and host paths that hold data, by the sources that the files now give instead. */
+function existingSources(
+  stack: Stack,
+  cluster: ClusterObjects,
+  reread: Reread,
+): ReadonlyMap<string, string> {
+  const kept = new Map<string, string>()
+  const deployed = servicesOf(stack.name, cluster).flatMap(({ spec }) => mountsOf(spec))
+  if (deployed.length === 0 && !hasVolumes(stack.name, cluster)) return kept
+  const mounted = new Set(deployed.map(sourceOf))
+  const sources = [...stack.services.values()].flatMap(mountsOf).map(sourceOf)
+  if (sources.every(source => mounted.has(source))) return kept
+
+  const legacy = legacyStack(reread, stack)
+  const legacySources = new Set([...legacy.values()].flatMap(mountsOf).map(sourceOf))
+  const stored = new Set(cluster.volumes.map(({ spec }) => spec?.annotations?.name))
+  const exists = (source: string): boolean => stored.has(source) || stored.has(`${source}-1`)
+  for (const [key, spec] of stack.services) {
+    const before = new Map(mountsOf(legacy.get(key)).map(mount => [mount.target, mount]))
+    for (const mount of mountsOf(spec)) {
+      const earlier = before.get(mount.target)
+      const source = sourceOf(mount)
+      if (earlier === undefined || earlier.type !== mount.type) continue
+      if (mounted.has(source) || legacySources.has(source)) continue
+      const existing = sourceOf(earlier)
+      if (mounted.has(existing) || (exists(existing) && !exists(source))) kept.set(source, existing)
+    }
+  }
+  return kept
+}
+
+/** @returns no services when earlier releases rejected the files */
+function legacyStack(reread: Reread, { name }: Stack): Stack['services'] {
+  try {
+    const legacy = reread({ legacy: true })
+    return legacy.name === name ? legacy.services : new Map()
+  } catch (error) {
+    if (error instanceof StatusError) return new Map()
+    throw error
+  }
+}
+
+function servicesOf(stack: string, { services }: ClusterObjects): readonly Service[] {
+  return services.filter(({ spec }) => spec?.annotations?.labels[STACK_LABEL] === stack)
+}
+
+function hasVolumes(stack: string, { volumes }: ClusterObjects): boolean {
+  return volumes.some(({ spec }) => spec?.annotations?.labels[STACK_LABEL] === stack)
+}
+
+/** Named volumes and host paths. */
+function mountsOf(spec: ServiceSpecInit | null | undefined): readonly MountInit[] {
+  return (spec?.task?.container?.mounts ?? []).filter(
+    ({ type, source }) => Boolean(source) && type !== MountType.IMAGE,
+  )
+}
+
+function sourceOf({ source }: MountInit): string {
+  return volumeName({ source: source ?? '' })
+}

@@ -1,0 +1,53 @@
+// Checks the fields of a template against the shape of its data, without running it.
+import type { Operand, Pipeline, Statement, Template } from './ast.ts'
+
+/** The fields of an object. `any` allows all fields, and `{}` is a value without fields. */
+export type Shape = 'any' | { readonly [field: string]: Shape }
+
+/** Whether the data has every field that the template uses, as far as that is known statically. */
+export function usesOnly({ body, definitions }: Template, root: Shape): boolean {
+  /** @returns undefined when a field does not exist */
+  const shapeOf = (operand: Operand, dot: Shape): Shape | undefined => {
+    switch (operand.kind) {
+      case 'dot':
+        return dot
+      case 'field':
+        return below(dot, operand.path)
+      case 'variable':
+        return operand.name === '$' ? below(root, operand.path) : 'any'
+      case 'chain':
+        return below(shapeOf(operand.of, dot), operand.path)
+      case 'pipeline':
+        return resultOf(operand.pipeline, dot)
+      case 'nil':
+      case 'literal':
+      case 'function':
+        return 'any'
+    }
+  }
+  const resultOf = ({ commands }: Pipeline, dot: Shape): Shape | undefined => {
+    const shapes = commands.flatMap(({ operands }) => operands.map(each => shapeOf(each, dot)))
+    if (shapes.includes(undefined)) return undefined
+    return shapes.length === 1 ? shapes[0] : 'any'
+  }
+  const isValid = (statements: readonly Statement[], dot: Shape): boolean =>
+    statements.every(statement => {
+      if (statement.kind === 'template' && !definitions.has(statement.name)) return false
+      if (!('pipeline' in statement) || statement.pipeline === undefined) return true
+      const result = resultOf(statement.pipeline, dot)
+      if (result === undefined) return false
+      if (!('body' in statement)) return true
+      const inner = { if: dot, with: result, range: 'any' as const }[statement.kind]
+      return isValid(statement.body, inner) && isValid(statement.otherwise, dot)
+    })
+  return isValid(body, root)
+}
+
+function below(from: Shape | undefined, path: readonly string[]): Shape | undefined {
+  let shape = from
+  for (const field of path) {
+    if (shape === undefined || shape === 'any') break
+    shape = Object.hasOwn(shape, field) ? shape[field] : undefined
+  }
+  return shape
+}
