@@ -53,6 +53,7 @@ export const OPTIONS = {
   /** Open only while a volume moves. */
   volumeListen: address('0.0.0.0:2378', 'where other nodes read volumes that move'),
   engineSocket: text('/var/run/docker.sock', 'path', "the engine's socket"),
+  hostRoot: text('/', 'path', "where a daemon in a container sees the host's root directory"),
   hostname: text(hostname(), 'name', "name of the node (default: the host's)"),
   logLevel,
   /** Raft adds a random time to it. */

@@ -9,6 +9,7 @@ import { nodeEnforcer } from './orchestrator/enforcer.ts'
 import { orchestrator } from './orchestrator/orchestrator.ts'
 import { reaper } from './orchestrator/reaper.ts'
 import { withdrawal } from './orchestrator/withdrawal.ts'
+import { pathSurveyor } from './paths/loop.ts'
 import { rebalancer } from './rebalance/loop.ts'
 import { stackKeeper } from './stack/keeper.ts'
 import { rollouts } from './rollout/loop.ts'
@@ -52,6 +53,7 @@ export function leaderLoops(given: LeaderDeps): {
       historian(deps),
       stackKeeper(deps),
       volumeInventory(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
+      pathSurveyor(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
       rootRotation(deps),
       volumeMover(deps, dispatcher, remake),
       volumeTidier(deps, dispatcher),

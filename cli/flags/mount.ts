@@ -19,6 +19,7 @@ const OWNER: Readonly<Record<string, MountType>> = {
   'bind-nonrecursive': MountType.BIND,
   'bind-recursive': MountType.BIND,
   'bind-create-src': MountType.BIND,
+  'bind-locality': MountType.BIND,
   'volume-nocopy': MountType.VOLUME,
   'volume-label': MountType.VOLUME,
   'volume-driver': MountType.VOLUME,
@@ -33,8 +34,9 @@ const OWNER: Readonly<Record<string, MountType>> = {
 
 /**
  * Parses `--mount type=volume,source=data-{{.Task.Slot}},target=/data` (swarm row SF-31). Skein's
- * own options: `volume-locality=preferred` lets a task start with an empty volume when the node
- * with its data is lost; `volume-exclusive` gives the volume to one task at a time.
+ * own options: `volume-locality=preferred` and `bind-locality=preferred` let a task start without
+ * its data when the node with it is lost; `volume-exclusive` gives the volume to one task at a
+ * time.
  * @throws Failure (usage)
  */
 export function parseMount(text: string, flag = '--mount'): Mount {
@@ -113,6 +115,7 @@ function apply(
       return true
     case 'bind-create-src':
       mount.bindCreateSource = truth(flag, key, value)
+      mount.bindMustExist = !mount.bindCreateSource
       return true
     case 'volume-nocopy':
       mount.volumeNoCopy = truth(flag, key, value)
@@ -132,6 +135,7 @@ function apply(
     case 'image-subpath':
       mount.imageSubpath = text
       return true
+    case 'bind-locality':
     case 'volume-locality':
       mount.volumeLocality = choice(flag, text, ['required', 'preferred']) as VolumeLocality
       return true

@@ -8,7 +8,7 @@ const SIGN: Readonly<Record<StackChange, string>> = {
   [StackChange.TAKE_OUT]: '-',
   [StackChange.LEFT_OVER]: '!',
 }
-const ORDER = ['network', 'secret', 'config', 'service']
+const ORDER = ['network', 'secret', 'config', 'path', 'service']
 
 /**
  * Formats the steps for users: `+` new, `~` changed, `=` unchanged, `-` removed, `!` no longer
@@ -33,6 +33,7 @@ export function isChange({ change }: StackStep): boolean {
 }
 
 function remark(step: StackStep): string {
+  if (step.kind === 'path') return step.location
   switch (step.change) {
     case StackChange.NEW_VERSION:
       return `new content as ${step.versionName}`

@@ -4,12 +4,14 @@ import {
   type DeployStackResponse,
   type Service,
   type ServiceSpecInit,
+  StackChange,
   v1,
 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { type ClusterObjects, withExistingNames } from '../../services/compose/existing-names.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
+import { locate, type Located } from '../../services/compose/request/locate.ts'
 import { asMistakes } from '../../services/compose/request/mistakes.ts'
 import { parseCompose } from '../../services/compose/parse.ts'
 import { pinned } from '../../services/compose/request/pinned.ts'
@@ -29,6 +31,8 @@ interface Deploy {
 }
 
 const FILE_NAME = 'compose.yaml'
+/** Stands for the project's directory, which the console does not have. */
+const DIRECTORY = '/console/projects/project'
 
 /**
  * @returns the managers' answer, with the warnings of the file before theirs
@@ -43,6 +47,7 @@ export async function deployText(
   const env = Object.fromEntries(parseDotEnv(variables, {}).values)
   const options = {
     fileName: FILE_NAME,
+    directory: DIRECTORY,
     env,
     readFile: noFile,
     ...(name !== '' && { projectName: name }),
@@ -58,15 +63,38 @@ export async function deployText(
       'InvalidArgument',
       `${build.place}: the console builds no images; build it with skein deploy, or name an image`,
     )
-  const stack = withPinnedImages(read, cluster.services)
   try {
-    const request = deployRequest(stack, { prune, dryRun })
+    const { stack, locations } = await locate(withPinnedImages(read, cluster.services), {
+      nodeId: async () => '',
+      locatePaths: async request =>
+        (await calls.unary('Control', 'locatePaths', request, caller)) as Pick<
+          Located,
+          'locations'
+        >,
+    })
+    const request = deployRequest(stack, { prune, dryRun, locations })
     const answer = await calls.unary('Control', 'deployStack', request, caller)
     const complete = answer as DeployStackResponse
-    return { ...complete, warnings: [...read.warnings, ...complete.warnings] }
+    return {
+      ...complete,
+      warnings: [...read.warnings, ...emptyPaths(complete), ...complete.warnings],
+    }
   } catch (error) {
-    throw asMistakes(error, stack.places)
+    throw asMistakes(error, read.places)
   }
+}
+
+/** Warns about relative paths that get a new volume. */
+function emptyPaths({ steps }: DeployStackResponse): readonly string[] {
+  return steps
+    .filter(
+      ({ kind, name, change }) =>
+        kind === 'path' && name.startsWith('.') && change === StackChange.ADD,
+    )
+    .map(
+      ({ name }) =>
+        `${name} starts as an empty directory, because the console has no files beside the compose file; skein deploy copies them`,
+    )
 }
 
 function checked(asked: unknown): Deploy {

@@ -29,6 +29,8 @@ export interface Backend {
   readonly hostFiles: HostFiles
   /** Whether the sockets' files stay the same while the daemon restarts. */
   readonly keepsSockets: boolean
+  /** The node on which the client runs; empty for a client on another machine. */
+  readonly clientNodeId: () => string
   readonly knownImages: KnownImages
   readonly clock: Clock
   readonly random: Random
@@ -79,6 +81,7 @@ export function backend(deps: BackendDeps): Backend {
     engines,
     hostFiles,
     keepsSockets: deps.keepsSockets ?? false,
+    clientNodeId: () => (caller().role === 'local' ? deps.nodeId() : ''),
     knownImages: new KnownImages(),
     clock,
     random,

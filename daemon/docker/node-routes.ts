@@ -3,6 +3,7 @@
 import Dockerode from 'dockerode'
 import type { Clock } from '../../runtime/clock.ts'
 import { systemHostFiles } from '../../runtime/host-files.ts'
+import { systemHostPaths } from '../../runtime/host-paths.ts'
 import type { Random } from '../../runtime/random.ts'
 import { type Audit, auditedRoutes } from '../audit/audit.ts'
 import type { DaemonConfig } from '../options.ts'
@@ -48,7 +49,7 @@ export function dockerBackend(node: SkeinNode, deps: NodeRoutesDeps): BackendDep
       clock,
       nodeId,
       socketPath: config.engineSocket,
-      hostFiles: systemHostFiles,
+      hostPaths: systemHostPaths(config.hostRoot),
       open: () => engineFramesOf(node),
     }),
     hostFiles: systemHostFiles,

@@ -6,10 +6,11 @@ import { v1 } from '../../proto/index.ts'
 import { onAbort } from '../../runtime/abort.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import type { HostFiles } from '../../runtime/host-files.ts'
+import type { HostPaths } from '../../runtime/host-paths.ts'
+import { PATHS_ROUTE } from '../../services/model/paths-request.ts'
 import { FrameStream, type Frames } from './frames.ts'
 import { askEngine, type EngineAnswer, type EngineRequest } from './http.ts'
-import { PATHS_ROUTE, pathsAnswer } from './paths.ts'
+import { pathsAnswer } from './paths.ts'
 
 export interface EngineCalls {
   /**
@@ -30,7 +31,7 @@ export interface EngineCallsDeps {
   readonly nodeId: () => string
   /** Socket of the engine on this host. */
   readonly socketPath: string
-  readonly hostFiles: HostFiles
+  readonly hostPaths: HostPaths
   /** Opens a call of the leader's service Engines. */
   readonly open: () => Promise<Frames>
 }
@@ -45,13 +46,13 @@ export function engineCalls(deps: EngineCallsDeps): EngineCalls {
 }
 
 async function askHere(
-  { socketPath, hostFiles }: EngineCallsDeps,
+  { socketPath, hostPaths }: EngineCallsDeps,
   request: EngineRequest,
   signal: AbortSignal,
   body: Readable | undefined,
 ): Promise<EngineAnswer> {
   if (!request.path.startsWith(PATHS_ROUTE)) return askEngine(socketPath, request, signal, body)
-  const answer = await pathsAnswer(request.path, hostFiles)
+  const answer = await pathsAnswer(request.path, hostPaths)
   return { status: 200, headers: {}, output: Readable.from([Buffer.from(answer)]) }
 }
 

@@ -1,28 +1,18 @@
-import type { HostFiles, PathKind } from '../../runtime/host-files.ts'
+import type { PathKind } from '../../runtime/host-files.ts'
+import type { HostPaths, PathFacts } from '../../runtime/host-paths.ts'
+import { PATHS_PER_REQUEST, PATHS_ROUTE } from '../../services/model/paths-request.ts'
 
 /**
- * Requests that the node answers itself: the kinds of some paths on its host, which decide where
- * containers with binds can run.
+ * The response as JSON, without paths that do not exist: `{"/srv/data": "directory"}`, or PathFacts
+ * for each path if the request asks for states.
  */
-export const PATHS_ROUTE = '/_skein/paths?'
-
-const MAX_PATHS = 64
-
-/** The path of a request for the kinds of `paths`. */
-export function pathsRequest(paths: readonly string[]): string {
-  const query = new URLSearchParams()
-  for (const path of paths.slice(0, MAX_PATHS)) query.append('path', path)
-  return `${PATHS_ROUTE}${query.toString()}`
-}
-
-/** The answer as JSON: `{"/srv/data": "directory"}`, without paths that do not exist. */
-export async function pathsAnswer(request: string, files: HostFiles): Promise<string> {
-  const asked = new URLSearchParams(request.slice(PATHS_ROUTE.length)).getAll('path')
-  const found: Record<string, PathKind> = {}
-  for (const path of asked.slice(0, MAX_PATHS)) {
+export async function pathsAnswer(request: string, host: HostPaths): Promise<string> {
+  const query = new URLSearchParams(request.slice(PATHS_ROUTE.length))
+  const found: Record<string, PathFacts | PathKind> = {}
+  for (const path of query.getAll('path').slice(0, PATHS_PER_REQUEST)) {
     if (!path.startsWith('/')) continue
-    const kind = await files.kind(path)
-    if (kind !== '') found[path] = kind
+    const seen = await (query.has('state') ? host.facts(path) : host.kind(path))
+    if ((typeof seen === 'string' ? seen : seen.state) !== '') found[path] = seen
   }
   return JSON.stringify(found)
 }

@@ -4,15 +4,16 @@ import { pipeline } from 'node:stream/promises'
 import type { EngineCall } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import type { HostFiles } from '../../runtime/host-files.ts'
+import type { HostPaths } from '../../runtime/host-paths.ts'
+import { PATHS_ROUTE } from '../../services/model/paths-request.ts'
 import { FrameStream, type Frames } from './frames.ts'
 import { askEngine } from './http.ts'
-import { PATHS_ROUTE, pathsAnswer } from './paths.ts'
+import { pathsAnswer } from './paths.ts'
 
 export interface EngineServing {
   readonly socketPath: string
   readonly clock: Clock
-  readonly hostFiles: HostFiles
+  readonly hostPaths: HostPaths
 }
 
 /**
@@ -36,7 +37,7 @@ export async function serveEngineCall(
   try {
     if (call.path.startsWith(PATHS_ROUTE)) {
       stream.answer({ status: 200, headers: { 'content-type': 'application/json' } })
-      await pipeline([await pathsAnswer(call.path, serving.hostFiles)], stream)
+      await pipeline([await pathsAnswer(call.path, serving.hostPaths)], stream)
       return
     }
     if (!SERVED.test(call.path)) {

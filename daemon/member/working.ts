@@ -34,6 +34,7 @@ import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { systemHostFiles } from '../../runtime/host-files.ts'
+import { systemHostPaths } from '../../runtime/host-paths.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import type { Log } from '../../runtime/log.ts'
 import { Loop } from '../../runtime/loop.ts'
@@ -125,6 +126,7 @@ export class Working {
       networks: this.#networks,
       privateFiles: systemPrivateFiles,
       hostFiles: systemHostFiles,
+      hostPaths: systemHostPaths(config.hostRoot),
       kernelFiles: systemKernelFiles,
       fs,
       bringImage: order => this.#bringImage(order),
@@ -153,7 +155,7 @@ export class Working {
         serveEngineCall(call, stream, {
           socketPath: config.engineSocket,
           clock,
-          hostFiles: systemHostFiles,
+          hostPaths: systemHostPaths(config.hostRoot),
         }),
       volumeOrder: this.#volumeOrder(),
       measure: {

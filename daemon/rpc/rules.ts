@@ -90,6 +90,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.updateConfig': rule(OPERATORS, ['deploy', 'changed config']),
   'Control.removeConfig': rule(OPERATORS, ['deploy', 'config']),
   'Control.deployStack': rule(OPERATORS, ['deploy', 'deployed stack']),
+  'Control.locatePaths': rule(OPERATORS, ['deploy', 'located stack']),
   'Control.listStackRevisions': rule(OPERATORS, ['view', 'stack']),
   'Control.pinStackRevision': rule(OPERATORS, ['deploy', 'stack']),
   'Control.rollBackStack': rule(OPERATORS, ['deploy', 'stack revision']),

@@ -79,7 +79,11 @@ export async function image(program: Program, stage: string, out: string): Promi
     architecture: architecture(),
     os: 'linux',
     created,
-    config: { Env: [`PATH=${PATH}`], Entrypoint: ['skein'], Cmd: ['daemon'] },
+    config: {
+      Env: [`PATH=${PATH}`, 'SKEIN_HOST_ROOT=/proc/1/root'],
+      Entrypoint: ['skein'],
+      Cmd: ['daemon'],
+    },
     rootfs: { type: 'layers', diff_ids: layers.map(({ content }) => content) },
     history: ['tools of Debian', `Skein ${version}`].map(created_by => ({ created, created_by })),
   })

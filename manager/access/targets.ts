@@ -1,8 +1,10 @@
 // What a call concerns, and so for which stacks its right must hold. The table of all calls
 // (daemon/rpc/rules.ts) names a target for each.
+import { make } from '../../proto/codec.ts'
 import {
   type Annotations,
   type DeployStackRequest,
+  type LocatePathsRequest,
   type NetworkSpec,
   NodeRole,
   type NodeSpec,
@@ -10,6 +12,7 @@ import {
   type ServiceSpec,
   type StandaloneContainerSpec,
   type UpdateServiceRequest,
+  v1,
   type VolumeSpec,
   type WriteSeedRequest,
 } from '../../proto/index.ts'
@@ -160,6 +163,14 @@ export const TARGETS = {
   },
 
   'deployed stack': deployedStack,
+  /** Where a path lives depends on what nodes have, which only the right `host` may learn. */
+  'located stack': (asked, request) => {
+    const { stack, paths, clientNodeId } = request as unknown as LocatePathsRequest
+    deployedStack(asked, (stack ?? make(v1.DeployStackRequest, {})) as unknown as Request)
+    const ofHosts = paths.filter(({ isAbsolute }) => isAbsolute || clientNodeId !== '')
+    const access = ofHosts.map(({ source }) => `host path ${source}`)
+    asked.confined(access, stack?.name ?? '', `stack ${stack?.name}`)
+  },
   'stack revision': (asked, request) => {
     const { name, revision } = request as unknown as RollBackStackRequest
     asked.require(asked.right, name, `stack ${name}`)

@@ -18,14 +18,8 @@ import { runsWith } from '../schedules/runs.ts'
 import { requireFormat } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { checkVolumes } from '../volumes/admission.ts'
-import { literalVolumes } from '../volumes/mounted.ts'
 import { type BuiltImages, withImageId } from './image-id.ts'
 import { resolveReferences } from './references.ts'
-
-/** Names of the volumes that all tasks of the service mount. */
-export function volumesOf({ task }: ServiceSpec): readonly string[] {
-  return literalVolumes(task?.container?.mounts ?? [])
-}
 
 /** Adds defaults and validates. @throws StatusError InvalidArgument, or Unimplemented */
 export function completedService(asked: ServiceSpec): ServiceSpec {

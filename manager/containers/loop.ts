@@ -4,6 +4,7 @@ import { isStandalone } from '../../services/model/task.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
 import { nodesById } from '../nodes-by-id.ts'
+import { hasPathOn } from '../paths/record.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Change, ReadTx, Tx } from '../state/store/types.ts'
 import { hasDataOn } from '../volumes/users.ts'
@@ -23,7 +24,10 @@ export function containerKeeper(deps: LoopDeps): LeaderLoop {
   ): Situation => {
     const task = tx.get('task', container.taskId)
     const state = nodes.get(task?.nodeId ?? '')?.status?.state ?? NodeState.DOWN
-    const hasData = state === NodeState.DOWN && !!task && hasDataOn(tx, task, task.nodeId)
+    const hasData =
+      state === NodeState.DOWN &&
+      !!task &&
+      (hasDataOn(tx, task, task.nodeId) || hasPathOn(tx, task, task.nodeId))
     const successor = task && successorOf(tx, task)
     return { container, task, successor, nodes, hasData, nowMs: clock.now() }
   }

@@ -29,7 +29,7 @@ export interface Situation {
   /** The task that is prepared on the node to which the container's volume moves. */
   readonly successor?: Task | undefined
   readonly nodes: ReadonlyMap<string, Node>
-  /** Whether the task's lost node holds data of a volume that the task mounts. Default: false. */
+  /** Whether the task's lost node holds data of a volume or path that the task mounts. Default: false. */
   readonly hasData?: boolean
   /** Wall time of the leading manager, Unix ms. */
   readonly nowMs: number

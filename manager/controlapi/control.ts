@@ -20,6 +20,7 @@ import {
   updateContainer,
 } from './container/container.ts'
 import { connectContainer, disconnectContainer } from './container/networks.ts'
+import { locatePaths } from './stack/paths.ts'
 import { listEvents } from './watch/events.ts'
 import { finishUpgrade } from '../role/finish-upgrade.ts'
 import { Lanes } from '../state/store/lanes.ts'
@@ -162,6 +163,7 @@ export function controlHandlers(
     updateConfig: (request, caller) => updateConfig(deps, request, authorOf(caller)),
     removeConfig: (request, caller) => inTurn(() => removeConfig(deps, request, authorOf(caller))),
 
+    locatePaths: request => locatePaths(deps, request),
     deployStack: (request, caller) => inTurn(() => deployStack(deps, request, authorOf(caller))),
     listStackRevisions: request => read(() => listStackRevisions(deps, request)),
     pinStackRevision: (request, caller) => pinStackRevision(deps, request, authorOf(caller)),

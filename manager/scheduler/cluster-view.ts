@@ -3,6 +3,7 @@ import { referenceTo } from '../../services/model/node.ts'
 import { holdsResources, isActive, isTerminal, observedState } from '../../services/model/task.ts'
 import { AddressHolders } from '../allocator/address-holders.ts'
 import { holderOf } from '../allocator/addresses.ts'
+import { PathIndex } from '../paths/path-index.ts'
 import type { Change, ReadTx } from '../state/store/types.ts'
 import { ExclusiveVolumes } from '../volumes/exclusive.ts'
 import { VolumeIndex } from '../volumes/volume-index.ts'
@@ -21,6 +22,7 @@ export class ClusterView {
   readonly nodes = new Map<string, NodeInfo>()
   readonly networks = new Map<string, Network>()
   readonly volumes = new VolumeIndex()
+  readonly paths = new PathIndex()
   readonly exclusiveVolumes = new ExclusiveVolumes()
   readonly links = new DataLinks()
   readonly #log = new NodeLog(this.nodes)
@@ -51,6 +53,7 @@ export class ClusterView {
     this.#strays.clear()
     this.networks.clear()
     this.volumes.clear()
+    this.paths.reset(tx)
     this.exclusiveVolumes.clear()
     this.links.clear()
     this.#addresses.clear()
@@ -75,6 +78,10 @@ export class ClusterView {
       else this.networks.delete(id)
     } else if (change.kind === 'volume') {
       this.volumes.putVolume(id, change.after)
+    } else if (change.kind === 'path') {
+      this.paths.put(id, change.after)
+    } else if (change.kind === 'cluster') {
+      this.paths.putCluster(change.after)
     } else if (change.kind === 'service') {
       this.#putService(id, change.before, change.after)
     }
@@ -121,6 +128,7 @@ export class ClusterView {
     const occupant = this.#vacated(task)
     occupant.placement = placement
     this.volumes.plan(task, info.node.id)
+    this.paths.plan(task, info.node.id)
     this.exclusiveVolumes.put(task)
     this.#enter(occupant, info)
     if (task.networks.length > 0) this.#addresses.add(task)
@@ -158,6 +166,7 @@ export class ClusterView {
     if (info) this.#exit(occupant, info)
     else if (task.nodeId !== '') leave(this.#strays, task.nodeId, task.id)
     this.volumes.settled(task)
+    this.paths.settled(task)
     this.exclusiveVolumes.remove(task)
     occupant.placement = undefined
     if (task.networks.length > 0) this.#addresses.remove(task)

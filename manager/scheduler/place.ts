@@ -5,6 +5,7 @@ import type { Addresses } from '../allocator/addresses.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { Filter } from './filters/filter.ts'
 import { filtersFor } from './filters.ts'
+import { preferredForPaths } from './filters/host-paths.ts'
 import type { NodeInfo, Placement } from './node-info.ts'
 import { capacityFilters } from './filters/capacity-filters.ts'
 import { preferredNodes } from './filters/volumes.ts'
@@ -55,7 +56,7 @@ export function placeGroup(
 
 /** Places a task with requirements of its own. Nodes with data of its volumes come first. */
 export function placeOne(task: Task, view: ClusterView, options: PlaceOptions): Placed {
-  for (const nodeId of preferredNodes(task, view)) {
+  for (const nodeId of [...preferredNodes(task, view), ...preferredForPaths(task)]) {
     const info = view.nodes.get(nodeId)
     if (!info || !passes(filtersFor(task, view, options.addresses), info, options)) continue
     return { assigned: [assign(task, info, view)], unplaced: [] }

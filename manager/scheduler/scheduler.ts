@@ -5,6 +5,7 @@ import type { Addresses, Taking } from '../allocator/addresses.ts'
 import type { LoopDeps, LeaderLoop } from '../loop.ts'
 import type { LoopWriter, Work } from '../loop-writer.ts'
 import { duration, FAST, outcome, PHASE_SECONDS, SIZE } from '../metrics.ts'
+import { recordPaths } from '../paths/record.ts'
 import { Reconciler } from '../reconciler.ts'
 import type { Written } from '../state/store/batch.ts'
 import type { Change, Tx } from '../state/store/types.ts'
@@ -182,7 +183,8 @@ export function scheduler(
         const networks = settled(tx, taking, current, nodeId)
         if (networks === undefined) return false
         const volumesOfTask = createdVolumes(tx, current)
-        const known = { ...current, networks, volumes: volumesOfTask, joinedTaskId }
+        const newPaths = recordPaths(tx, current, nodeId)
+        const known = { ...current, networks, volumes: volumesOfTask, joinedTaskId, newPaths }
         const written = placed(known, placement, clock.now())
         tx.update('task', written)
         recordVolumes(tx, written, { volumes, newId: () => newId(random), nowMs: clock.now() })

@@ -120,7 +120,8 @@ export class Waiting {
     if (change.kind === 'task') return this.#task(change.before, change.after)
     if (this.parked === 0) return false
     if (change.kind === 'node') return this.freed(change.before?.id ?? change.after?.id ?? '')
-    if (change.kind !== 'network' && change.kind !== 'volume') return false
+    if (change.kind !== 'network' && change.kind !== 'volume' && change.kind !== 'path')
+      return false
     this.isOutdated = true
     const id = change.before?.id ?? change.after?.id ?? ''
     if (change.kind === 'network') this.#wakeOnNetworks([id])

@@ -2,6 +2,7 @@ import type {
   ConfigSpec,
   DeployStackRequest,
   NetworkSpec,
+  PathLocation,
   SecretSpec,
   ServiceSpec,
 } from '../../proto/index.ts'
@@ -16,7 +17,7 @@ import { checkedMessage } from '../revisions/restore.ts'
 import { labelled, type PartKind } from './labels.ts'
 
 /** Limit of parts per stack. */
-const PARTS_MAX = 1_000
+export const PARTS_MAX = 1_000
 
 /** A declared part with its name in the cluster. It is external when it has no spec. */
 export interface DeclaredPart<S> {
@@ -38,6 +39,8 @@ export interface DeclaredStack {
   readonly secrets: readonly DeclaredPart<SecretSpec>[]
   readonly configs: readonly DeclaredPart<ConfigSpec>[]
   readonly services: readonly DeclaredService[]
+  /** Where its relative paths live, each with an id for a new volume. Default: as recorded. */
+  readonly locations?: readonly { readonly location: PathLocation; readonly newId: string }[]
   readonly prune: boolean
   /** Unix ms; start time of jobs. */
   readonly nowMs: number
@@ -64,6 +67,8 @@ export function declaredStack(
   checkObjectName(name, 'stack')
   const parts = networks.length + secrets.length + configs.length + services.length
   if (parts > PARTS_MAX) throw invalid(name, `${parts} parts are more than ${PARTS_MAX}`)
+  if (request.locations.length > 2 * PARTS_MAX)
+    throw invalid(name, `has more than ${PARTS_MAX} relative paths`)
   checkDistinct(name, 'network', networks)
   checkDistinct(name, 'secret', secrets)
   checkDistinct(name, 'config', configs)
@@ -95,6 +100,7 @@ export function declaredStack(
       const spec = refused.run(() => completedService({ ...given, annotations }))
       return spec === undefined ? [] : [{ spec, newId: newId() }]
     }),
+    locations: request.locations.map(location => ({ location, newId: newId() })),
     prune,
     nowMs,
     message: checkedMessage(request.message),

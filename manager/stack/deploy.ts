@@ -23,6 +23,7 @@ import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
 import { resolveReferences } from '../admission/references.ts'
 import { checkFormat, checkPorts, newService, updated } from '../admission/service.ts'
+import { deployPaths, withCreatedSources } from './paths/deploy.ts'
 import type { Tables, Tx } from '../state/store/types.ts'
 import { checkVolumes } from '../volumes/admission.ts'
 import type { DeclaredPart, DeclaredService, DeclaredStack } from './declared.ts'
@@ -114,7 +115,10 @@ class Deploy {
     )
     const stack = this.#stack()
     const unkept = isChanged && stack ? keepRevision(this.#tx, stack, this.#declared) : ''
-    return { steps, services: this.#services, unkept }
+    const specs = this.#services.flatMap(id => this.#tx.get('service', id)?.spec ?? [])
+    const { name, locations = [] } = this.#declared
+    const paths = deployPaths(this.#tx, { stack: name, specs, locations, nowMs })
+    return { steps: [...steps, ...paths], services: this.#services, unkept }
   }
 
   #network({ name, spec, newId }: DeclaredPart<NetworkSpec>): void {
@@ -208,8 +212,8 @@ class Deploy {
     const tx = this.#tx
     const images = isPinned ? pinnedImages(spec) : this.#images
     const name = spec.annotations?.name ?? ''
-    const asked = this.#withVersions(spec)
     const found = this.#named('service', name)
+    const asked = withCreatedSources(tx, this.#withVersions(spec), found?.spec)
     if (!found) {
       checkFormat(tx, asked)
       const resolved = withImageId(resolveReferences(tx, asked), null, images)
@@ -362,7 +366,6 @@ class Deploy {
     name: string,
     more: Partial<Pick<StackStep, 'versionName' | 'details' | 'replacesTasks'>> = {},
   ): void {
-    const step = { kind, change, name, versionName: '', details: [], replacesTasks: false }
-    this.#steps.push({ ...step, ...more })
+    this.#steps.push(make(v1.StackStep, { kind, change, name, ...more }))
   }
 }

@@ -48,10 +48,12 @@ export interface VolumeDeclaration {
   readonly labels: Readonly<Record<string, string>>
 }
 
-/** A bind mount of a path beside the compose file that is not sent to the nodes. */
+/** A bind mount of a path in or beside the project's directory that is not sent as configs. */
 export interface HostPath {
-  /** `file:line:column: path`. */
-  readonly place: string
+  /** Relative to that directory: `./data`. */
+  readonly name: string
+  /** Whether the file writes it as an absolute path. */
+  readonly isAbsolute: boolean
   /** The service's name in the cluster. */
   readonly service: string
   readonly source: string

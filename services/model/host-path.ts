@@ -1,5 +1,5 @@
 // The paths of a host that bind mounts name, and which of them hold data.
-import { type Mount, MountType } from '../../proto/index.ts'
+import { type Mount, MountType, VolumeLocality } from '../../proto/index.ts'
 
 /** The source of a bind mount. */
 export interface BoundPath {
@@ -9,7 +9,14 @@ export interface BoundPath {
   readonly writes: boolean
   /** Whether a missing path is created as a directory. */
   readonly mayCreate: boolean
+  /** Whether the task starts without the data when no node with it is available. */
+  readonly isOptional: boolean
 }
+
+export type BindMount = Pick<
+  Mount,
+  'type' | 'source' | 'readOnly' | 'bindCreateSource' | 'bindMustExist' | 'volumeLocality'
+>
 
 /** Paths that every host with an engine has. */
 const ON_EVERY_HOST =
@@ -41,24 +48,25 @@ export function pathsOverlap(a: string, b: string): boolean {
  * @param createsReadOnly whether missing sources of read-only mounts are created, as Compose does
  */
 export function boundPaths(
-  mounts: readonly Pick<
-    Mount,
-    'type' | 'source' | 'readOnly' | 'bindCreateSource' | 'bindMustExist'
-  >[],
+  mounts: readonly BindMount[],
   createsReadOnly = false,
 ): readonly BoundPath[] {
   const paths = new Map<string, BoundPath>()
-  for (const { type, source, readOnly, bindCreateSource, bindMustExist } of mounts) {
+  for (const mount of mounts) {
+    const { type, source, readOnly, bindCreateSource, bindMustExist } = mount
     if (type !== MountType.BIND || !source.startsWith('/') || source.includes('{{')) continue
     const path = normalPath(source)
     if (ON_EVERY_HOST.test(path)) continue
     const other = paths.get(path)
-    const writes = !readOnly && !isSystemPath(path)
-    const mayCreate = !bindMustExist && (writes || bindCreateSource || createsReadOnly)
+    const isOptional = mount.volumeLocality === VolumeLocality.PREFERRED
+    const isData = !readOnly && !isSystemPath(path)
+    const writes = isData && !isOptional
+    const mayCreate = !bindMustExist && (isData || bindCreateSource || createsReadOnly)
     paths.set(path, {
       path,
       writes: writes || other?.writes === true,
       mayCreate: mayCreate || other?.mayCreate === true,
+      isOptional: isOptional && other?.isOptional !== false,
     })
   }
   return [...paths.values()]

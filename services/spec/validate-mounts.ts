@@ -91,12 +91,16 @@ function validateForeignOptions(mount: Mount, place: string, fail: Fail): void {
     fail(`${place}.bindPropagation`, `unknown value "${mount.bindPropagation}"`)
   const readOnlyWay = mount.bindReadOnlyNonRecursive || mount.bindReadOnlyForceRecursive
   const bind =
-    mount.bindPropagation !== '' || mount.bindCreateSource || mount.bindNonRecursive || readOnlyWay
+    mount.bindPropagation !== '' ||
+    mount.bindCreateSource ||
+    mount.bindMustExist ||
+    mount.bindNonRecursive ||
+    readOnlyWay
   const volume =
     mount.volumeNoCopy ||
     mount.volumeDriver !== '' ||
     mount.volumeSubpath !== '' ||
-    mount.volumeLocality !== 0 ||
+    (mount.volumeLocality !== 0 && mount.type !== MountType.BIND) ||
     mount.volumeExclusive ||
     Object.keys(mount.volumeLabels).length + Object.keys(mount.volumeOptions).length > 0
   const tmpfs = mount.tmpfsSizeBytes !== 0 || mount.tmpfsMode !== 0 || mount.tmpfsOptions.length > 0

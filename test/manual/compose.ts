@@ -70,13 +70,9 @@ export function composePage(): string {
 \`--dry-run\` shows what would change.
 
 ## Files of your machine
-Tasks run on any node, and a path such as \`./conf\` is on one machine.
-
-| what is mounted | what happens |
-|---|---|
-| files and folders with \`:ro\`, up to 1 MiB a stack, that no service writes to | they travel to the nodes as configs; deploy again after a change |
-| others, where the service can run on one node only | the node's own path; missing folders are made |
-| others | a warning: use a volume, or a constraint such as \`node.hostname == h1\` |
+Small files and directories with \`:ro\` travel to the nodes. Any other relative path is the directory of the node on which you
+deploy, or becomes a volume that is filled with your files. With an absolute path a service runs where the path exists. See
+[host paths](guides/host-paths.md).
 
 ## Values and overrides
 Files are read as Docker Compose 2.40 reads them. They may be UTF-8 or UTF-16, with any line ends. [Limits](limits.md#compose-files) bound

@@ -40,6 +40,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   access: '10.80.41',
   schedule: '10.80.44',
   streams: '10.80.73',
+  paths: '10.80.74',
 }
 
 /** The subnet of a file's lab. */

@@ -21,6 +21,7 @@ import { systemClock } from '../../runtime/clock.ts'
 import { duplexPair } from '../../runtime/duplex.ts'
 import { systemFs } from '../../runtime/fs.ts'
 import { systemHostFiles } from '../../runtime/host-files.ts'
+import { systemHostPaths } from '../../runtime/host-paths.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import { MemoryLog } from '../../runtime/log.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
@@ -135,6 +136,7 @@ export class RealAgent {
       docker,
       privateFiles: systemPrivateFiles,
       hostFiles: systemHostFiles,
+      hostPaths: systemHostPaths(),
       kernelFiles: systemKernelFiles,
       clusterId,
       runDir,

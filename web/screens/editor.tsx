@@ -171,8 +171,9 @@ const SIGNS = new Map<number, readonly [sign: string, word: string]>([
 ])
 
 function Plan({ plan: { steps, warnings } }: { readonly plan: DeployStackResponse }) {
-  const changes = steps.filter(({ change }) => change !== is.KEEP)
-  const kept = steps.length - changes.length
+  const paths = steps.filter(({ kind }) => kind === 'path')
+  const changes = steps.filter(({ kind, change }) => kind !== 'path' && change !== is.KEEP)
+  const kept = steps.length - paths.length - changes.length
   return (
     <section aria-label="Plan" class="steps">
       <h2>{changes.length === 0 ? 'Nothing would change' : 'What would change'}</h2>
@@ -182,6 +183,11 @@ function Plan({ plan: { steps, warnings } }: { readonly plan: DeployStackRespons
         ))}
       </ul>
       {kept > 0 && changes.length > 0 && <p class="soft">{kept} unchanged</p>}
+      {paths.map(({ name, location }) => (
+        <p key={name}>
+          <code>{name}</code> <span class="soft">{location}</span>
+        </p>
+      ))}
       {warnings.length > 0 && (
         <ul class="warnings" aria-label="Warnings">
           {warnings.map(warning => (

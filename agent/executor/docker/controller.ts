@@ -10,6 +10,7 @@ import { type Clock, sleep } from '../../../runtime/clock.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { StatusError, hasCode, messageOf, toStatusError } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
+import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
 import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
@@ -33,7 +34,7 @@ import {
 import { LifeHooks } from './life-hooks.ts'
 import type { LocalNetworks } from './local-networks.ts'
 import { chosenMacs } from './macs.ts'
-import { createdVolumeBody, mountedImages, volumeBodies } from './mounts.ts'
+import { createdSources, createdVolumeBody, mountedImages, volumeBodies } from './mounts.ts'
 import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
 import { boundPorts } from './ports.ts'
 import type { Processes } from './processes.ts'
@@ -72,12 +73,14 @@ export interface ControllerDeps {
   changed(): void
 }
 
+export type TaskDeps = ControllerDeps & { readonly hostPaths: Pick<HostPaths, 'create'> }
+
 /**
  * Controls one task's container on a Docker Engine. The container's name is unique to the task, so
  * an agent that finds a container of that name adopts it.
  */
 export class DockerController implements Controller {
-  readonly #deps: ControllerDeps
+  readonly #deps: TaskDeps
   #task: Task
   /** The spec whose live files the container has, while they are older than the task's. */
   #olderSpec: TaskSpec | null = null
@@ -105,7 +108,7 @@ export class DockerController implements Controller {
    */
   #isNew: boolean
 
-  constructor(task: Task, objects: TaskObjects, deps: ControllerDeps) {
+  constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
     this.#task = task
     this.#objects = objects
     this.#deps = deps
@@ -218,6 +221,7 @@ export class DockerController implements Controller {
       const created = task.volumes.map(createdVolumeBody)
       for (const volume of [...created, ...volumeBodies(spec.mounts)])
         await adapter.createVolume(volume)
+      for (const path of createdSources(task, spec.mounts)) await this.#deps.hostPaths.create(path)
     }
     signal.throwIfAborted()
     const body = createBody(task, { clusterId, networking, files, apiVersion, image })

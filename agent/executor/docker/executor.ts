@@ -10,6 +10,7 @@ import {
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
+import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
@@ -52,6 +53,7 @@ export interface DockerExecutorDeps {
   readonly networks: Networks
   readonly privateFiles: PrivateFiles
   readonly hostFiles: HostFiles
+  readonly hostPaths: HostPaths
   readonly kernelFiles: KernelFiles
   /** Reads the host's devices and connection tables. */
   readonly fs: Fs
@@ -94,7 +96,7 @@ export class DockerExecutor implements Executor {
   }
 
   controller(task: Task, objects: TaskObjects): Controller {
-    const { networks, clusterId, clock, fs, log, hostFiles } = this.#deps
+    const { networks, clusterId, clock, fs, log, hostFiles, hostPaths } = this.#deps
     const deps = {
       clock,
       fs,
@@ -113,7 +115,7 @@ export class DockerExecutor implements Executor {
       },
     }
     if (task.engine) return new ContainerController(task, { ...deps, hostFiles })
-    return new DockerController(task, objects, deps)
+    return new DockerController(task, objects, { ...deps, hostPaths })
   }
 
   list(): Promise<readonly ContainerSummary[]> {

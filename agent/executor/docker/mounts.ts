@@ -1,4 +1,4 @@
-import { type Mount, MountType, type VolumeSpec } from '../../../proto/index.ts'
+import { type Mount, MountType, type Task, type VolumeSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { MountBody, VolumeBody } from './body.ts'
 import { withTag } from '../../../services/spec/image.ts'
@@ -54,6 +54,15 @@ export function mountBody(mount: Mount): MountBody {
 /** Images that the container mounts, which must be on the node before its creation. */
 export function mountedImages(mounts: readonly Mount[]): readonly string[] {
   return mounts.filter(mount => mount.type === MountType.IMAGE).map(mount => mount.source)
+}
+
+/**
+ * Sources of bind mounts that are created if they are missing. Engines before API 1.42 ignore
+ * `CreateMountpoint`.
+ */
+export function createdSources({ newPaths }: Task, mounts: readonly Mount[]): readonly string[] {
+  const asked = mounts.filter(mount => mount.type === MountType.BIND && mount.bindCreateSource)
+  return [...new Set([...newPaths, ...asked.map(absoluteSource)])]
 }
 
 /** Named volumes that must exist before the container's creation. */

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { make } from '../../../proto/codec.ts'
-import { v1 } from '../../../proto/index.ts'
+import { type DeployStackResponse, v1 } from '../../../proto/index.ts'
 import type { Context } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
@@ -16,8 +16,8 @@ import {
 import { asMistakes } from '../../../services/compose/request/mistakes.ts'
 import { deployRequest } from '../../../services/compose/request/request.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
+import { locatePaths } from '../../stack/paths.ts'
 import { printWarnings } from '../../stack/warnings.ts'
-import { settledHostPaths } from '../../../services/compose/request/host-paths.ts'
 import type { Stack } from '../../../services/compose/stack.ts'
 import { withStoredAuth } from '../image.ts'
 import { RESOLVE_IMAGE, resolvedImages } from './images.ts'
@@ -75,23 +75,19 @@ export async function deploy(
   const written = await withPositions(new Map(), () => readStack(files, name))
   const api = await context.connect()
   const read = await withDeployedNames(api, written, files, name)
-  const { nodes } = await api.control.listNodes({})
-  const settled = settledHostPaths(read, nodes.length, context.findPath)
-  printWarnings(context, [...read.warnings, ...settled.warnings])
+  printWarnings(context, read.warnings)
+  const located = await withPositions(read.places, () => locatePaths(context, api, read))
   await buildImages(context, api, read.builds, flags)
   const authorised =
-    flags.withRegistryAuth === true ? await withAuth(context, settled.stack) : settled.stack
+    flags.withRegistryAuth === true ? await withAuth(context, located.stack) : located.stack
   const stack = await resolvedImages(context, api, authorised, flags.resolveImage)
-  const answer = await withPositions(stack.places, () =>
-    api.control.deployStack(
-      deployRequest(stack, {
-        prune: flags.prune === true,
-        dryRun: isRehearsal,
-        message: flags.message ?? '',
-      }),
-    ),
-  )
-  await showDeploy(context, api, stack.name, answer, flags)
+  const { locations } = located
+  const options = { prune: flags.prune === true, message: flags.message ?? '', locations }
+  const send = (dryRun: boolean): Promise<DeployStackResponse> =>
+    withPositions(stack.places, () =>
+      api.control.deployStack(deployRequest(stack, { ...options, dryRun })),
+    )
+  await showDeploy(context, api, stack.name, await send(isRehearsal), flags)
 }
 
 /** Runs a step and adds positions in the files to its errors. */

@@ -11,10 +11,11 @@ import {
 } from '../../../services/docker/containers/read-run.ts'
 import { changedFields } from '../../../services/docker/containers/users-body.ts'
 import { type Answer, created } from '../answer.ts'
-import { askNode, hostnameOf, isUp } from '../engines/ask.ts'
+import { askNode, isUp } from '../engines/ask.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
 import { settleName } from '../images/name.ts'
+import { bindWarnings } from './binds.ts'
 import { follow } from './follow.ts'
 import { knownOwner } from './owner.ts'
 import { linked, type Links, withLinks } from './links.ts'
@@ -28,12 +29,6 @@ const PLACE_LIMIT_MS = 3_000
 const CREATE_LIMIT_MS = 600_000
 /** An engine's words when the node's image is not of the platform that was asked for. */
 const OTHER_PLATFORM = /^image with reference \S+ was found but .*\bplatform\b/
-/**
- * A mounted file stays the former socket, which nothing answers. The hosts of a cluster are assumed
- * to be installed alike.
- */
-const SOCKET_WARNING =
-  'the socket skein.sock is created anew when the daemon starts; mount its directory, so that the container finds the new one'
 
 /**
  * @throws StatusError NotFound "No such image: x", on which clients pull the image; AlreadyExists
@@ -48,7 +43,8 @@ export async function createContainer(backend: Backend, call: Call): Promise<Ans
   const name = call.text('name').replace(/^\//, '') || randomName(random)
   const { place, links } = await linked(backend, call, run)
   const bodies = withLinks(run, links, name, image.Config?.Env ?? [])
-  const spec = specOf(call, { run: { ...run, ...bodies }, name, place, links })
+  const clientNodeId = backend.clientNodeId()
+  const spec = specOf(call, { run: { ...run, ...bodies }, name, place, links, clientNodeId })
   const { portRanges } = run
   const { container } = await control
     .createContainer({ spec, portRanges })
@@ -62,9 +58,10 @@ export async function createContainer(backend: Backend, call: Call): Promise<Ans
   try {
     const task = await untilCreated(backend, call, id)
     // Its new directories exist only on this node. On another one it would start without its data.
-    if (place.newPaths.length > 0) await control.updateContainer({ id, pinToNode: true })
+    if (place.newPaths.length > 0 && !place.isRecorded)
+      await control.updateContainer({ id, pinToNode: true })
     const { containerId = '', warnings = [] } = task.status?.container ?? {}
-    const ofBinds = await bindWarnings(backend, run.binds, place, task)
+    const ofBinds = await bindWarnings(backend, run, place, task)
     return created({ Id: containerId, Warnings: [...warnings, ...ofBinds] })
   } catch (error) {
     await control.removeContainer({ id, force: true }).catch(() => undefined)
@@ -88,6 +85,7 @@ function specOf(
     readonly name: string
     readonly place: Placement
     readonly links: Links
+    readonly clientNodeId: string
   },
 ): StandaloneContainerSpec {
   const { run, name, place, links } = asked
@@ -117,6 +115,7 @@ function specOf(
     engineConfig: Buffer.from(JSON.stringify(config)),
     asked: Buffer.from(JSON.stringify(changedFields(body, config))),
     files: place.files,
+    clientNodeId: asked.clientNodeId,
   }
 }
 
@@ -128,22 +127,6 @@ async function isGone(backend: Backend, call: Call, name: string): Promise<boole
   const { version, signal } = call
   const { status } = await askNode(backend, owner.node, { path, version, signal })
   return status === 404
-}
-
-/** Warnings about mounts that work otherwise than on one engine. */
-async function bindWarnings(
-  { control, local, keepsSockets }: Backend,
-  binds: readonly string[],
-  { newPaths }: Placement,
-  { nodeId }: Task,
-): Promise<readonly string[]> {
-  const isLost = !keepsSockets && binds.some(path => path.endsWith('/skein.sock'))
-  const warnings = isLost ? [SOCKET_WARNING] : []
-  // On this host the user finds new directories where they are on one engine.
-  if (newPaths.length === 0 || nodeId === (await local.info({})).nodeId) return warnings
-  const { node } = await control.getNode({ id: nodeId })
-  const host = node ? hostnameOf(node) : nodeId
-  return [...warnings, `no node had ${newPaths.join(', ')}: created on ${host}, with the container`]
 }
 
 /** Waits until the node has created the container. */

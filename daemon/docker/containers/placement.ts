@@ -3,25 +3,16 @@ import type { Node } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { constraintsFor, type Need } from '../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../services/docker/containers/read-run.ts'
-import { pathsRequest } from '../../engine/paths.ts'
 import { askAll, hostnameOf } from '../engines/ask.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
 import { hasBothStores, isImageId } from '../images/ids.ts'
 import { knownVolumes } from '../volumes/known.ts'
+import { type Binds, bindsFor } from './binds.ts'
 import { ownerOf } from './owner.ts'
 
-/**
- * Limit for a bound file that is stored with the container. Larger files are data, not
- * configuration.
- */
-const FILE_MAX_BYTES = 128 * 1024
-
-export interface Placement {
+export interface Placement extends Omit<Binds, 'needs'> {
   readonly constraints: readonly string[]
-  readonly files: readonly { path: string; data: Uint8Array; mode: number }[]
-  /** Bound paths that no node has. The engine of the container's node makes them. */
-  readonly newPaths: readonly string[]
 }
 
 /**
@@ -38,18 +29,18 @@ export async function placementFor(
 ): Promise<Placement> {
   const { nodes } = await backend.control.listNodes({})
   const names = new Map(nodes.map(node => [node.id, hostnameOf(node)]))
-  const [image, volumes, beside, paths] = await Promise.all([
+  const [image, volumes, beside] = await Promise.all([
     imageNeed(backend, call, run.image, nodes),
     volumeNeeds(backend, run.volumes, nodes),
     Promise.all(run.beside.map(name => besideNeed(backend, call, name))),
-    pathNeeds(backend, call, run.binds, nodes),
   ])
-  const needs = [...image, ...beside, ...paths.needs]
-  // Volumes are included only to refuse an impossible container at once. They become no constraint,
-  // because their data may move.
-  constraintsFor([...needs, ...volumes], names)
-  const { files, newPaths } = paths
-  return { constraints: constraintsFor(needs, names), files, newPaths }
+  const others = [...image, ...beside, ...volumes]
+  const { needs: paths, ...binds } = await bindsFor(backend, call, run, { nodes, others })
+  // Data is included only to reject an impossible container at once. It becomes no constraint,
+  // because the scheduler follows it when it moves.
+  constraintsFor([...others, ...paths], names)
+  const needs = [...image, ...beside, ...(binds.isRecorded ? [] : paths)]
+  return { constraints: constraintsFor(needs, names), ...binds }
 }
 
 /**
@@ -97,35 +88,6 @@ async function besideNeed(backend: Backend, call: Call, name: string): Promise<N
     nodeIds: new Set([node.id]),
     remedy: host => `create container ${name} there, with -e constraint:node==${host}`,
   }
-}
-
-async function pathNeeds(
-  backend: Backend,
-  call: Call,
-  binds: readonly string[],
-  nodes: readonly Node[],
-): Promise<Omit<Placement, 'constraints'> & { readonly needs: readonly Need[] }> {
-  if (binds.length === 0) return { needs: [], files: [], newPaths: [] }
-  const asked = await askAll(backend, questionOf(call, pathsRequest(binds)))
-  const answers = asked.answers.filter(({ status }) => status === 200)
-  const needs: Need[] = []
-  const files: { path: string; data: Uint8Array; mode: number }[] = []
-  const newPaths: string[] = []
-  for (const path of new Set(binds)) {
-    const having = answers.filter(({ json }) => kindAt(json, path) !== '')
-    if (having.length === 0 && answers.length > 0) newPaths.push(path)
-    if (having.length === 0 || having.length === nodes.length) continue
-    const file = having.every(({ json }) => kindAt(json, path) === 'file')
-      ? await backend.hostFiles.read(path, FILE_MAX_BYTES)
-      : undefined
-    if (file) files.push({ path, data: file.data, mode: file.mode })
-    else needs.push({ what: path, nodeIds: idsOf(having) })
-  }
-  return { needs, files, newPaths }
-}
-
-function kindAt(json: unknown, path: string): string {
-  return (json as Record<string, string> | undefined)?.[path] ?? ''
 }
 
 function idsOf(answers: readonly { readonly node: Node }[]): ReadonlySet<string> {

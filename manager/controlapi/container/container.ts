@@ -17,6 +17,8 @@ import { resolveTaskReferences } from '../../admission/references.ts'
 import { portsOfNew } from '../../allocator/container-ports.ts'
 import { taskOf } from '../../containers/reconcile.ts'
 import { removeTasks } from '../../containers/remake.ts'
+import { learnPaths } from '../../paths/survey.ts'
+import { pathsOfContainer } from '../../paths/task-paths.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { createdOrder } from '../../task-order.ts'
 import { checkExclusiveLabel } from '../../volumes/exclusive.ts'
@@ -51,6 +53,10 @@ export async function createContainer(
   await learnVolumes(
     deps,
     containerVolumes(asked.engineConfig).map(volume => volume.name),
+  )
+  await learnPaths(
+    deps,
+    pathsOfContainer(asked.engineConfig).map(({ path }) => path),
   )
   await deps.store.update(
     tx => {

@@ -1,5 +1,6 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
+import { learnData } from '../../admission/data.ts'
 import { type BuiltImages, leavesTasks, withImageId } from '../../admission/image-id.ts'
 import { checkJoined } from '../../admission/joined.ts'
 import { checkOrder } from '../../admission/order.ts'
@@ -12,12 +13,10 @@ import {
   newService,
   rolledBack,
   updated,
-  volumesOf,
 } from '../../admission/service.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { checkVolumes } from '../../volumes/admission.ts'
 import { atRevision, checkedMessage } from '../../revisions/restore.ts'
-import { learnVolumes } from '../../volumes/found.ts'
 import { builtImages } from './built-images.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
@@ -44,7 +43,7 @@ export async function createService(
   const id = newId(deps.random)
   const nowMs = deps.clock.now()
   const images = await builtImages(deps, [asked])
-  await learnVolumes(deps, volumesOf(asked))
+  await learnData(deps, [asked])
   await commit(tx => {
     checkFormat(tx, asked)
     const spec = withImageId(resolveReferences(tx, asked), null, images)
@@ -90,7 +89,12 @@ export async function updateService(
     : completedService(requireSpec(request.spec, `service ${request.id}`))
   const nowMs = deps.clock.now()
   const images = asked ? await imagesFor(deps, request.id, asked) : new Map()
-  if (asked) await learnVolumes(deps, addedVolumes(deps, request.id, asked))
+  if (asked)
+    await learnData(
+      deps,
+      [asked],
+      deps.store.view(tx => tx.resolve('service', request.id).spec),
+    )
   const id = await deps.store.update(
     tx => {
       const service = tx.resolve('service', request.id)
@@ -117,13 +121,6 @@ async function imagesFor(deps: ControlDeps, id: string, asked: ServiceSpec): Pro
     return before && leavesTasks(keepCredentials(resolveReferences(tx, asked), before), before)
   })
   return isLeft ? new Map() : builtImages(deps, [asked])
-}
-
-/** Volumes that the service did not mount before. */
-function addedVolumes(deps: ControlDeps, id: string, asked: ServiceSpec): readonly string[] {
-  const before = deps.store.view(tx => tx.resolve('service', id).spec)
-  const known = before ? volumesOf(before) : []
-  return volumesOf(asked).filter(name => !known.includes(name))
 }
 
 /** Removes a service; the orchestrator then ends its tasks. */

@@ -13,6 +13,7 @@ import { portText } from '../../../services/format/ports.ts'
 import { addressesOf, isEverywhere } from '../../../services/model/port.ts'
 import { overlaps, parseCidr } from '../../../services/net/ip.ts'
 import { takenByRoute } from '../../allocator/subnet.ts'
+import { pathAdvice } from '../../paths/advice.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { volumeAdvice } from '../../volumes/advice.ts'
 
@@ -53,7 +54,7 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
       warnings.push(
         `no node is on a network with ${port.hostIp}: port ${portText(port)} answers nowhere`,
       )
-  warnings.push(...volumeAdvice(tx, service))
+  warnings.push(...volumeAdvice(tx, service), ...pathAdvice(tx, spec))
   return warnings
 }
 

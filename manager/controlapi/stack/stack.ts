@@ -12,6 +12,7 @@ import {
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
+import { learnData } from '../../admission/data.ts'
 import type { BuiltImages } from '../../admission/image-id.ts'
 import { orderWarnings } from '../../admission/order.ts'
 import { checkedMessage } from '../../revisions/restore.ts'
@@ -22,11 +23,9 @@ import { PART_KINDS, stackOf, type PartKind } from '../../stack/labels.ts'
 import { referredBy } from '../../stack/leaving.ts'
 import { checkSize } from '../../stack/size.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
-import { learnVolumes } from '../../volumes/found.ts'
 import { builtImages } from '../service/built-images.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
-import { volumesOf } from '../../admission/service.ts'
 import { serviceWarnings } from '../service/warnings.ts'
 
 /** Carries the result of a dry run out of its transaction, which must not be committed. */
@@ -52,7 +51,7 @@ export async function deployStack(
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
   const images = await builtImages(deps, specs)
-  await learnVolumes(deps, specs.flatMap(volumesOf))
+  await learnData(deps, specs)
   return carryOut(deps, () => declared, { images, author, isRehearsal: request.dryRun })
 }
 
@@ -68,7 +67,7 @@ export async function rollBackStack(
   const { name, revision: number, dryRun: isRehearsal } = request
   const about = { nowMs: deps.clock.now(), author, message: checkedMessage(request.message) }
   const { stack } = deps.store.view(tx => revisionAt(tx, name, number))
-  await learnVolumes(deps, (stack?.services ?? []).flatMap(volumesOf))
+  await learnData(deps, stack?.services ?? [])
   // The store may repeat the transaction, which gives the new objects the same ids.
   const ids: string[] = []
   const idsInOrder = (): (() => string) => {

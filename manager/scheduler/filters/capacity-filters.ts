@@ -8,6 +8,7 @@ import type { ClusterView } from '../cluster-view.ts'
 import { boundPorts } from '../host-ports.ts'
 import { exclusiveVolumeFilter } from './exclusive-volumes.ts'
 import type { Filter } from './filter.ts'
+import { hasHostPaths, hostPathFilter } from './host-paths.ts'
 import { joinedServiceFilter, joinsService } from './joined-service.ts'
 import { networkInputs, type Networks, networks, subnetInputs } from './networks.ts'
 import { resourceInputs, resources } from './resources.ts'
@@ -41,6 +42,7 @@ const KINDS: readonly Kind[] = [
   { create: maxReplicas, inputs: maxReplicasInputs },
   { create: fixedAddress, isAlone: task => task.spec?.networks.some(namesAddresses) ?? false },
   { create: volumeFilter, isAlone: task => mountedVolumes(task).length > 0 },
+  { create: hostPathFilter, isAlone: hasHostPaths },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]

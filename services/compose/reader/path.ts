@@ -29,6 +29,11 @@ export function directoryFor(options: ComposeOptions, reader: Reader): string | 
   return reader.directory ?? options.directory ?? directoryOf(options.fileName)
 }
 
+/** The directory of the first file. */
+export function projectDirectory(options: ComposeOptions): string {
+  return options.directory ?? directoryOf(options.fileName) ?? '/'
+}
+
 /** Reads a file that the compose file names. */
 export function readNamedFile(path: string, options: ComposeOptions, reader: Reader): Uint8Array {
   if (options.readFile === undefined) return reader.fail(`file "${path}" cannot be read from here`)

@@ -1,5 +1,5 @@
 import { codec, make } from '../../../proto/codec.ts'
-import { type DeployStackRequest, v1 } from '../../../proto/index.ts'
+import { type DeployStackRequest, type PathLocation, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Declared, Stack } from '../stack.ts'
 import { LIMITS } from '../../spec/limits.ts'
@@ -12,7 +12,12 @@ const requests = codec(v1.DeployStackRequest)
  */
 export function deployRequest(
   stack: Stack,
-  options: { readonly prune: boolean; readonly dryRun: boolean; readonly message?: string },
+  options: {
+    readonly prune: boolean
+    readonly dryRun: boolean
+    readonly message?: string
+    readonly locations?: readonly PathLocation[]
+  },
 ): DeployStackRequest {
   const request = make(v1.DeployStackRequest, {
     name: stack.name,

@@ -1,10 +1,12 @@
 import { type MountInit, MountType, VolumeLocality } from '../../../proto/index.ts'
+import { isSystemPath, isWithin } from '../../model/host-path.ts'
+import { projectPathName } from '../../model/project-path.ts'
 import { parseBytes } from '../../resource/parse.ts'
 import type { Mounts } from '../objects/carried-files.ts'
 import { serviceOf } from './container-name.ts'
 import type { Keys } from '../fate.ts'
 import { MOUNT, MOUNT_BIND, MOUNT_IMAGE, MOUNT_TMPFS, MOUNT_VOLUME } from '../keys.ts'
-import { containerPath, directoryFor, resolvePath } from '../reader/path.ts'
+import { containerPath, directoryFor, projectDirectory, resolvePath } from '../reader/path.ts'
 import type { Reader } from '../reader/reader.ts'
 import type { Context } from '../context.ts'
 import { type ComposeOptions, serviceName } from '../stack.ts'
@@ -38,7 +40,8 @@ export function readMounts(name: string, service: Reader, context: Context): Mou
         const carried = context.carried.insteadOf(mount, item)
         if (carried !== undefined) return [carried]
         context.hostPaths.push({
-          place: item.place,
+          name: projectPathName(projectDirectory(context.options), mount.source ?? ''),
+          isAbsolute: /^[/~]/.test(writtenSource(item)),
           service: serviceName(context.stack, name),
           source: mount.source ?? '',
           target: mount.target ?? '',
@@ -107,9 +110,13 @@ export function writtenPaths(root: Reader, options: ComposeOptions): readonly st
 /** Whether the mount's source is on the machine with the compose file rather than on every node. */
 function isBeside({ type, source }: MountInit, reader: Reader, { options }: Context): boolean {
   if (type !== MountType.BIND) return false
-  const written = reader.isMap ? (reader.get('source')?.text() ?? '') : reader.text()
-  const directory = directoryFor(options, reader) ?? ''
-  return written.startsWith('.') || `${source}/`.startsWith(`${directory}/`)
+  if (!/^[/~]/.test(writtenSource(reader))) return true
+  const directory = directoryFor(options, reader) ?? '/'
+  return directory !== '/' && isWithin(source ?? '', directory) && !isSystemPath(source ?? '')
+}
+
+function writtenSource(mount: Reader): string {
+  return mount.isMap ? (mount.get('source')?.text() ?? '') : mount.text()
 }
 
 /** `[SOURCE:]TARGET[:OPTIONS]`. */
@@ -190,6 +197,7 @@ function longForm(reader: Reader, context: Context): MountInit {
     bindPropagation: bind?.get('propagation')?.text() ?? '',
     ...(bind?.has('create_host_path') === true && {
       bindCreateSource: bind.get('create_host_path')?.boolean() ?? false,
+      bindMustExist: bind.get('create_host_path')?.boolean() === false,
     }),
     ...bind?.get('recursive')?.choice({
       enabled: {},

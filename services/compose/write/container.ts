@@ -76,7 +76,10 @@ function mountOf(mount: Mount, names: Names): Values {
     source: type === MountType.VOLUME ? names.key(volumeName(mount)) : source,
     target,
     read_only: mount.readOnly,
-    bind: { propagation: mount.bindPropagation, create_host_path: mount.bindCreateSource },
+    bind: {
+      propagation: mount.bindPropagation,
+      create_host_path: mount.bindMustExist ? 'false' : mount.bindCreateSource,
+    },
     volume: { nocopy: mount.volumeNoCopy, subpath: mount.volumeSubpath },
     tmpfs: { size: mount.tmpfsSizeBytes || undefined, mode: octal(mount.tmpfsMode) },
     image: { subpath: mount.imageSubpath },

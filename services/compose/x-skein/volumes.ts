@@ -1,4 +1,5 @@
 import { type Mount, type MountInit, MountType, VolumeLocality } from '../../../proto/index.ts'
+import { normalPath } from '../../model/host-path.ts'
 import { isTemplate } from '../../template/parser.ts'
 import { keys } from '../fate.ts'
 import type { Reader } from '../reader/reader.ts'
@@ -6,22 +7,29 @@ import { pruned } from '../write/values.ts'
 import { type Extension, withTask } from './extension.ts'
 
 const KEYS = keys('per_slot locality exclusive')
+const PATH_KEYS = keys('locality')
 const LOCALITIES = { required: VolumeLocality.REQUIRED, preferred: VolumeLocality.PREFERRED }
+const HAS_DATA: ReadonlySet<MountInit['type']> = new Set([MountType.VOLUME, MountType.BIND])
 const SLOT = '-{{.Task.Slot}}'
 
 /**
  * Settings of named volumes: whether each slot has its own, how strictly tasks follow the data, and
- * whether one task at a time has the volume.
+ * whether one task at a time has the volume. A host path has only `locality`.
  */
 export const volumes: Extension = {
   keys: { 'volumes.NAME': KEYS },
   read(value, spec, context) {
     const own = new Map(
-      value.entries().map(([key, settings]) => [context.volumes.get(key)?.name, { key, settings }]),
+      value
+        .entries()
+        .map(([key, settings]) => [
+          key.startsWith('/') ? normalPath(key) : context.volumes.get(key)?.name,
+          { key, settings },
+        ]),
     )
     const mounted = new Set<string | undefined>()
     const mounts = (spec.task?.container?.mounts ?? []).map((mount): MountInit => {
-      const found = mount.type === MountType.VOLUME ? own.get(mount.source ?? '') : undefined
+      const found = HAS_DATA.has(mount.type) ? own.get(mount.source ?? '') : undefined
       if (found === undefined) return mount
       mounted.add(found.key)
       return { ...mount, ...changesOf(mount, found.settings) }
@@ -33,14 +41,16 @@ export const volumes: Extension = {
   write({ task }, names) {
     const entries = (task?.container?.mounts ?? []).flatMap(mount => {
       const settings = pruned(settingsOf(mount))
-      return settings === undefined ? [] : [[names.key(volumeName(mount)), settings]]
+      return settings === undefined
+        ? []
+        : [[mount.type === MountType.BIND ? mount.source : names.key(volumeName(mount)), settings]]
     })
     return Object.fromEntries(entries)
   },
 }
 
-function changesOf({ source }: MountInit, settings: Reader): MountInit {
-  settings.only(KEYS)
+function changesOf({ type, source }: MountInit, settings: Reader): MountInit {
+  settings.only(type === MountType.BIND ? PATH_KEYS : KEYS)
   const locality = settings.get('locality')
   const isPerSlot = settings.get('per_slot')?.boolean() === true && !isTemplate(source ?? '')
   return {
@@ -52,9 +62,9 @@ function changesOf({ source }: MountInit, settings: Reader): MountInit {
 }
 
 function settingsOf({ type, source, volumeLocality, volumeExclusive }: Mount): object {
-  if (type !== MountType.VOLUME || source === '') return {}
+  if (!HAS_DATA.has(type) || source === '') return {}
   return {
-    per_slot: source.endsWith(SLOT),
+    per_slot: type === MountType.VOLUME && source.endsWith(SLOT),
     locality: volumeLocality === VolumeLocality.PREFERRED ? 'preferred' : undefined,
     exclusive: volumeExclusive,
   }

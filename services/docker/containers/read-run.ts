@@ -8,13 +8,14 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
+import type { BindMount } from '../../model/host-path.ts'
 import { wrong } from '../fields.ts'
 import { readRestartPolicy } from './restart-policy.ts'
+import { runBinds } from './run-binds.ts'
 import {
   countOf,
   integerOf,
   type JsonObject,
-  listOf,
   objectOf,
   textMap,
   textOf,
@@ -38,7 +39,7 @@ export interface RunRequest {
   /** Names of its volumes. */
   readonly volumes: readonly string[]
   /** Paths of the host that the container mounts. */
-  readonly binds: readonly string[]
+  readonly binds: readonly BindMount[]
   /** Containers on whose node this one must run. */
   readonly beside: readonly string[]
   /** Ranges from which the cluster chooses ports of the spec: `-p 8000-8010:80`. */
@@ -96,7 +97,7 @@ export function readRun(given: unknown): RunRequest {
     },
     constraints: constraintsOf(body).map(constraintOf),
     volumes: runVolumes(host).map(({ name }) => name),
-    binds: bindsOf(host),
+    binds: runBinds(host),
     beside: [
       ...textsOf(host, 'VolumesFrom').map(each => each.split(':')[0] ?? ''),
       ...['NetworkMode', 'PidMode', 'IpcMode'].flatMap(key => besideOf(textOf(host, key))),
@@ -179,15 +180,6 @@ export function constraintsOf(body: JsonObject): readonly string[] {
 
 const endpointsOf = (body: JsonObject): JsonObject =>
   objectOf(objectOf(body, 'NetworkingConfig'), 'EndpointsConfig')
-
-/** Paths of the host in `Binds` (`/a:/b:ro`) and `Mounts`. */
-function bindsOf(host: JsonObject): readonly string[] {
-  const binds = textsOf(host, 'Binds').map(bind => bind.split(':')[0] ?? '')
-  const mounts = (listOf(host, 'Mounts') as readonly JsonObject[])
-    .filter(mount => textOf(mount, 'Type') === 'bind')
-    .map(mount => textOf(mount, 'Source'))
-  return [...binds.filter(source => source.startsWith('/')), ...mounts].filter(Boolean)
-}
 
 const isConstraint = (env: string): boolean => env.startsWith('constraint:')
 

@@ -3,7 +3,7 @@
 // Method: tables of the kernel for a server that had no CPU time, in virtual time.
 import t from 'tap'
 import { unaccepted, untilAccepted } from '../../../agent/executor/backlog.ts'
-import { type ControllerDeps, DockerController } from '../../../agent/executor/docker/controller.ts'
+import { DockerController, type TaskDeps } from '../../../agent/executor/docker/controller.ts'
 import { Processes } from '../../../agent/executor/docker/processes.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { MemoryFs } from '../../../runtime/fs.ts'
@@ -71,7 +71,7 @@ t.test(
       }
       const adapter = { inspect: async () => inspect, stop: async () => void stopped.push(id) }
       const processes = new Processes({ read: none, link: none })
-      const deps = { clock, fs, adapter, processes } as unknown as ControllerDeps
+      const deps = { clock, fs, adapter, processes } as unknown as TaskDeps
       const task = aTask({
         id,
         status: { state: TaskState.RUNNING },

@@ -1,7 +1,7 @@
 // Goal: a container whose process has ended does not count as running because its engine is busy.
 // Method: an engine that notices the exit late, the kernel's files in memory, virtual time.
 import t from 'tap'
-import { type ControllerDeps, DockerController } from '../../../agent/executor/docker/controller.ts'
+import { DockerController, type TaskDeps } from '../../../agent/executor/docker/controller.ts'
 import { Processes } from '../../../agent/executor/docker/processes.ts'
 import { TaskState } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
@@ -50,7 +50,7 @@ t.test(
     const controller = new DockerController(
       aTask({ status: { state: TaskState.RUNNING } }),
       { secret: none, config: none, node: none as never },
-      { clock, adapter, processes, outOfMemory: new Set() } as unknown as ControllerDeps,
+      { clock, adapter, processes, outOfMemory: new Set() } as unknown as TaskDeps,
     )
     const phases: string[] = []
     const observe = (): void => void controller.observe().then(({ phase }) => phases.push(phase))

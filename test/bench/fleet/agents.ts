@@ -13,7 +13,7 @@ import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { MemoryFs } from '../../../runtime/fs.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import { type Log, silentLog } from '../../../runtime/log.ts'
-import { systemHostFiles } from '../../../runtime/host-files.ts'
+import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { systemRandom } from '../../../runtime/random.ts'
 import { serveParent } from '../child.ts'
 import { serveEmptyEngine } from './engine-socket.ts'
@@ -159,7 +159,7 @@ async function start(
       serveEngineCall(call, stream, {
         socketPath: await engineSocket,
         clock: systemClock,
-        hostFiles: systemHostFiles,
+        hostPaths: systemHostPaths(),
       }),
     host: async () => ({ hostname, logFormat: LOG_FORMAT }),
     ...(isMeasured && { measure: { files: NO_FILES, device: () => '' } }),

@@ -14,7 +14,7 @@ import t, { type Test } from 'tap'
 import { Registry } from 'prom-client'
 import { type EngineCalls, engineCalls } from '../../../daemon/engine/calls.ts'
 import { passedOn } from '../../../daemon/engine/http.ts'
-import { pathsRequest } from '../../../daemon/engine/paths.ts'
+import { pathsRequest } from '../../../services/model/paths-request.ts'
 import { serveEngineCall } from '../../../daemon/engine/serve.ts'
 import { engineHandlers } from '../../../manager/engines/relay.ts'
 import { make } from '../../../proto/codec.ts'
@@ -23,17 +23,16 @@ import type { Caller } from '../../../proto/service.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import type { HostFiles } from '../../../runtime/host-files.ts'
+import type { HostPaths } from '../../../runtime/host-paths.ts'
 import { seededRandom } from '../../../runtime/random.ts'
 import { until } from '../node-fixture.ts'
 
 const clock = systemClock
 const caller: Caller = { nodeId: 'm1', role: 'manager', address: '127.0.0.1:1' }
-const hostFiles: HostFiles = {
+const hostPaths: HostPaths = {
   kind: async path => (path === '/srv/data' ? 'directory' : path === '/etc/conf' ? 'file' : ''),
-  read: async () => undefined,
-  writeNew: async () => undefined,
-  overwrite: async () => undefined,
+  facts: async () => ({ state: '', identity: '' }),
+  create: async () => undefined,
 }
 const never = new AbortController().signal
 
@@ -61,7 +60,7 @@ async function rig(t: Test, engine: RequestListener): Promise<Rig> {
       if (nodeId !== 'n2') throw new StatusError('Unavailable', `node ${nodeId} is not connected`)
       const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
       if (request.kind === 'engine')
-        void serveEngineCall(request.engine, node, { socketPath, clock, hostFiles })
+        void serveEngineCall(request.engine, node, { socketPath, clock, hostPaths })
       return manager
     },
   })
@@ -69,7 +68,7 @@ async function rig(t: Test, engine: RequestListener): Promise<Rig> {
     clock,
     nodeId: () => 'n1',
     socketPath: '/nonexistent',
-    hostFiles,
+    hostPaths,
     open: async () => {
       const [near, far] = duplexPair<StreamFrame, StreamFrame>()
       call(far as Parameters<typeof call>[0], caller)
@@ -172,7 +171,7 @@ t.test('a stream ends without an error when the engine closes it before the clie
   manager.onMessage(({ data }) => output.push(data))
   const ended = new Promise(resolve => manager.onEnd(resolve))
   const call = make(v1.EngineCall, { ...post('/exec/abc/start'), upgrade: true })
-  await serveEngineCall(call, node, { socketPath: server.address() as string, clock, hostFiles })
+  await serveEngineCall(call, node, { socketPath: server.address() as string, clock, hostPaths })
   t.equal(await ended, undefined)
   t.equal(Buffer.concat(output).toString(), 'last words')
 })

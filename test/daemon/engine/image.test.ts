@@ -16,7 +16,7 @@ import { make } from '../../../proto/codec.ts'
 import { type StreamFrame, v1 } from '../../../proto/index.ts'
 import { systemClock as clock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
-import { systemHostFiles as hostFiles } from '../../../runtime/host-files.ts'
+import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { seededRandom } from '../../../runtime/random.ts'
 import { aNode, aTask, bench } from '../../manager/controlapi/fixture.ts'
 
@@ -86,7 +86,11 @@ async function rig(t: Test) {
       const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
       const socketPath = sockets.get(nodeId) ?? ''
       if (request.kind === 'engine')
-        void serveEngineCall(request.engine, node, { socketPath, clock, hostFiles })
+        void serveEngineCall(request.engine, node, {
+          socketPath,
+          clock,
+          hostPaths: systemHostPaths(),
+        })
       return manager
     },
   })

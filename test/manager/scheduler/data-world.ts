@@ -19,6 +19,7 @@ export function mounting(name: string, sources: readonly string[], needs: Needs 
     source: text.replace(/:ro$/, ''),
     target: `/${at}`,
     readOnly: text.endsWith(':ro'),
+    bindCreateSource: text.startsWith('/'),
   }))
   return aService(name, {
     ...(needs.spec?.global ? {} : { replicated: { replicas } }),

@@ -4,7 +4,6 @@
 import t from 'tap'
 import { MountType } from '../../../proto/index.ts'
 import { parseComposeFiles } from '../../../services/compose/parse.ts'
-import { settledHostPaths } from '../../../services/compose/request/host-paths.ts'
 import type { ComposeOptions, FoundPath, Stack } from '../../../services/compose/stack.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { validateService } from '../../../services/spec/validate.ts'
@@ -176,16 +175,10 @@ t.test('small files that are only read travel as configs', async t => {
     'too large, written to by another service, or written to: they stay',
   )
   t.equal(stack.configs.size, 3)
-
-  const three = settledHostPaths(stack, 3, files.findPath)
-  t.equal(three.warnings.length, 4)
-  t.match(
-    three.warnings[2],
-    /^\/srv\/c.yml:2:\d+: services.w.volumes\[4\]: \/srv\/data is another folder on each node: use a volume/,
+  t.same(
+    stack.hostPaths.map(({ name }) => name),
+    ['./big', './certs', './data', './certs'],
   )
-  const one = settledHostPaths(stack, 1, files.findPath)
-  t.same(one.warnings, [])
-  t.match(one.stack.services.get('w')?.task?.container?.mounts?.[3], { bindCreateSource: true })
 })
 
 t.test('included files have directories and variables of their own', async t => {

@@ -93,5 +93,5 @@ t.test('deploying the written file changes nothing', async t => {
     text,
   )
   t.same(warnings, [])
-  t.equal(steps.length, 10)
+  t.equal(steps.length, 11)
 })

@@ -75,9 +75,12 @@ export const RPC_CYCLES: readonly Drill[] = [
   ),
   cycle(
     'Control',
-    'deployStack pinStackRevision rollBackStack removeStack',
+    'locatePaths deployStack pinStackRevision rollBackStack removeStack',
     async ({ control }, { name }) => {
-      await control.deployStack({ name, services: [idleService(`${name}_a`)] })
+      const stack = { name, services: [idleService(`${name}_a`)] }
+      const mounts = [{ service: `${name}_a`, target: '/data' }]
+      await control.locatePaths({ stack, paths: [{ name: './data', source: '/app/data', mounts }] })
+      await control.deployStack(stack)
       await control.deployStack({ name, services: [idleService(`${name}_a`, ['UPDATED=yes'])] })
       await control.pinStackRevision({ name, number: 1, pinned: true })
       await control.rollBackStack({ name, revision: 1 })

@@ -1,0 +1,27 @@
+import type { ServiceSpec } from '../../proto/index.ts'
+import { learnPaths } from '../paths/survey.ts'
+import { pathsOfService } from '../paths/task-paths.ts'
+import { type FindDeps, learnVolumes } from '../volumes/found.ts'
+import { literalVolumes } from '../volumes/mounted.ts'
+
+/**
+ * Runs before specs are accepted: asks the nodes for the volumes and host paths that they mount.
+ * @param before a service's stored spec. What it mounts is not asked for again, so that a silent
+ *   node does not delay scaling.
+ */
+export async function learnData(
+  deps: FindDeps,
+  specs: readonly ServiceSpec[],
+  before: ServiceSpec | null = null,
+): Promise<void> {
+  const added = (namesOf: (spec: ServiceSpec) => readonly string[]): readonly string[] => {
+    const known = before ? namesOf(before) : []
+    return specs.flatMap(namesOf).filter(name => !known.includes(name))
+  }
+  await Promise.all([learnVolumes(deps, added(volumesOf)), learnPaths(deps, added(pathsOf))])
+}
+
+const volumesOf = ({ task }: ServiceSpec): readonly string[] =>
+  literalVolumes(task?.container?.mounts ?? [])
+const pathsOf = (spec: ServiceSpec): readonly string[] =>
+  pathsOfService(spec).map(({ path }) => path)

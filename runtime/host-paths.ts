@@ -1,0 +1,107 @@
+// What a host has at the paths that bind mounts name.
+import * as fs from 'node:fs/promises'
+import { posix } from 'node:path'
+import { type PathKind, systemHostFiles } from './host-files.ts'
+
+/** `empty`: a directory without entries. `network`: on a file system that other hosts share. */
+export type PathState = PathKind | 'empty' | 'network'
+
+export interface PathFacts {
+  readonly state: PathState
+  /** Equal on two hosts only if they share a kernel and see the same file. Empty if unknown. */
+  readonly identity: string
+}
+
+export interface HostPaths {
+  /** Follows symbolic links. */
+  kind(path: string): Promise<PathKind>
+  /** Follows symbolic links. */
+  facts(path: string): Promise<PathFacts>
+  /** Creates a directory and its parents, as an engine does. An existing object stays. */
+  create(path: string): Promise<void>
+}
+
+const NETWORK_TYPE =
+  /^(?:nfs4?|cifs|smb3|ceph|glusterfs|lustre|gfs2|ocfs2|gpfs|beegfs|afs|fuse\.(?:glusterfs|ceph(?:-fuse)?|sshfs|rclone|s3fs|gcsfuse|juicefs|mfs|seaweedfs))$/
+/** As the kernel's limit for one lookup. */
+const LINKS_MAX = 40
+
+/** @param root where this process sees the host's root directory: `/`, or `/proc/1/root` */
+export function systemHostPaths(root = '/'): HostPaths {
+  const mountTable = root === '/' ? '/proc/self/mountinfo' : posix.join(root, 'proc/1/mountinfo')
+  return {
+    kind: async path => systemHostFiles.kind(posix.join(root, await resolved(root, path))),
+
+    async facts(path) {
+      const real = await resolved(root, path)
+      const here = posix.join(root, real)
+      const kind = await systemHostFiles.kind(here)
+      if (kind === '' || kind === 'other') return { state: kind, identity: '' }
+      const table = await fs.readFile(mountTable, 'utf8').catch(() => '')
+      if (isOnNetwork(table, real)) return { state: 'network', identity: '' }
+      const state = kind === 'directory' && (await isEmpty(here)) ? 'empty' : kind
+      return { state, identity: await identityOf(here).catch(() => '') }
+    },
+
+    async create(path) {
+      const real = posix.join(root, await resolved(root, path))
+      if ((await systemHostFiles.kind(real)) !== '') return
+      const first = await fs.mkdir(real, { recursive: true, mode: 0o755 })
+      // The daemon's umask must not keep the users of containers out.
+      for (let at = real; first && at.length >= first.length; at = posix.dirname(at))
+        await fs.chmod(at, 0o755)
+    },
+  }
+}
+
+/**
+ * Whether the innermost mount around a path is a network file system.
+ * @param table in the format of /proc/self/mountinfo, where later mounts cover earlier ones
+ */
+export function isOnNetwork(table: string, path: string): boolean {
+  let innermost = { length: -1, type: '' }
+  for (const line of table.split('\n')) {
+    const [own = '', type = ''] = line.split(' - ')
+    const point = (own.split(' ')[4] ?? '').replaceAll(/\\([0-7]{3})/g, (_, octal: string) =>
+      String.fromCodePoint(Number.parseInt(octal, 8)),
+    )
+    const isAround =
+      point === '/' || point === path || (point !== '' && path.startsWith(`${point}/`))
+    if (isAround && point.length >= innermost.length)
+      innermost = { length: point.length, type: type.split(' ')[0] ?? '' }
+  }
+  return NETWORK_TYPE.test(innermost.type)
+}
+
+/** The path without symbolic links. Absolute links start at `root`, as they do on the host. */
+async function resolved(root: string, path: string): Promise<string> {
+  const rest = path.split('/')
+  let done = '/'
+  for (let links = 0; rest.length > 0; ) {
+    const next = posix.join(done, rest.shift() ?? '')
+    const isLink = next !== '/' && links < LINKS_MAX
+    const target = isLink ? await fs.readlink(posix.join(root, next)).catch(() => '') : ''
+    if (target === '') done = next
+    else {
+      links += 1
+      rest.unshift(...target.split('/'))
+      if (target.startsWith('/')) done = '/'
+    }
+  }
+  return done
+}
+
+async function identityOf(path: string): Promise<string> {
+  const boot = await fs.readFile('/proc/sys/kernel/random/boot_id', 'utf8')
+  const { dev, ino, birthtimeNs } = await fs.stat(path, { bigint: true })
+  return `${boot.trim()}:${dev}:${ino}:${birthtimeNs}`
+}
+
+async function isEmpty(directory: string): Promise<boolean> {
+  const entries = await fs.opendir(directory, { bufferSize: 1 }).catch(() => undefined)
+  try {
+    return (await entries?.read()) === null
+  } finally {
+    await entries?.close()
+  }
+}

@@ -1,0 +1,89 @@
+// Relative paths of a compose file name files of the machine that reads it. The managers decide
+// where each lives in the cluster (manager/stack/paths); here the mounts follow that decision.
+import { make } from '../../../proto/codec.ts'
+import {
+  type MountInit,
+  MountType,
+  type PathLocation,
+  type ProjectPath,
+  type ServiceSpecInit,
+  v1,
+} from '../../../proto/index.ts'
+import { locationOf, projectMounts } from '../../model/project-path.ts'
+import type { ComposeOptions, HostPath, Stack } from '../stack.ts'
+
+/** The stack's relative paths, with what this machine has there. */
+export function projectPaths(
+  { hostPaths, services }: Stack,
+  findPath: ComposeOptions['findPath'],
+): readonly ProjectPath[] {
+  const mounts = new Map(
+    [...services.values()].map(spec => [spec.annotations?.name, mountsOf(spec)]),
+  )
+  const byName = new Map<string, HostPath[]>()
+  for (const each of hostPaths) byName.set(each.name, [...(byName.get(each.name) ?? []), each])
+  return [...byName].map(([name, uses]) => {
+    const source = uses[0]?.source ?? ''
+    const found = findPath?.(source)
+    return make(v1.ProjectPath, {
+      name,
+      source,
+      isFile: found?.kind === 'file',
+      hasContent: found !== undefined && (found.kind !== 'folder' || found.names.length > 0),
+      isAbsolute: uses.every(({ isAbsolute }) => isAbsolute),
+      mounts: uses.map(({ service, target }) => ({
+        service,
+        target,
+        readOnly: mounts.get(service)?.find(mount => mount.target === target)?.readOnly === true,
+      })),
+    })
+  })
+}
+
+/** The stack without the mounts of its relative paths, which need no access to hosts. */
+export function withoutProjectPaths(stack: Stack): Stack {
+  return withMounts(stack, () => [])
+}
+
+/** The stack with its relative paths mounted from their locations. Those without one stay. */
+export function withLocations(stack: Stack, locations: readonly PathLocation[]): Stack {
+  return withMounts(stack, (mount, { name }, others) =>
+    projectMounts({ stack: stack.name, name, mount }, locations).filter(
+      ({ target }) => target === mount.target || !others.some(other => other.target === target),
+    ),
+  )
+}
+
+/** What the deploy records: a location for each volume and for each path that is mounted. */
+export function usedLocations(
+  paths: readonly ProjectPath[],
+  locations: readonly PathLocation[],
+): readonly PathLocation[] {
+  const nested = paths.flatMap(({ name }) => {
+    const found = locationOf(name, locations)
+    if (!found || found.below === '' || found.location.path === '') return []
+    return { ...found.location, name, path: `${found.location.path}/${found.below}` }
+  })
+  return [...locations, ...nested]
+}
+
+function withMounts(
+  stack: Stack,
+  replace: (mount: MountInit, path: HostPath, all: readonly MountInit[]) => readonly MountInit[],
+): Stack {
+  const paths = new Map(stack.hostPaths.map(path => [`${path.service} ${path.target}`, path]))
+  const services = [...stack.services].map(([key, spec]): [string, ServiceSpecInit] => {
+    const container = spec.task?.container
+    if (!container) return [key, spec]
+    const mounts = mountsOf(spec).flatMap((mount, _, all) => {
+      const path = paths.get(`${spec.annotations?.name} ${mount.target}`)
+      return path && mount.type === MountType.BIND ? replace(mount, path, all) : mount
+    })
+    return [key, { ...spec, task: { ...spec.task, container: { ...container, mounts } } }]
+  })
+  return { ...stack, services: new Map(services) }
+}
+
+function mountsOf(spec: ServiceSpecInit): readonly MountInit[] {
+  return spec.task?.container?.mounts ?? []
+}

@@ -1,0 +1,33 @@
+// The host paths of a container's create body: in `Binds` (`/srv/a:/a:ro`) and in `Mounts`.
+import { MountType, VolumeLocality } from '../../../proto/index.ts'
+import type { BindMount } from '../../model/host-path.ts'
+import { type JsonObject, listOf, objectOf, textOf, textsOf } from './run-body.ts'
+
+/**
+ * As on one engine, a missing source is created for `Binds`, and for `Mounts` only on request.
+ * @param host `HostConfig`, as writtenBody() leaves it
+ */
+export function runBinds(host: JsonObject): readonly BindMount[] {
+  const binds = textsOf(host, 'Binds').map(bind => {
+    const [source = '', , options = ''] = bind.split(':')
+    return bindMount(source, options.split(',').includes('ro'), true)
+  })
+  const mounts = (listOf(host, 'Mounts') as readonly JsonObject[])
+    .filter(mount => textOf(mount, 'Type') === 'bind')
+    .map(mount => {
+      const creates = objectOf(mount, 'BindOptions')['CreateMountpoint'] === true
+      return bindMount(textOf(mount, 'Source'), mount['ReadOnly'] === true, creates)
+    })
+  return [...binds, ...mounts].filter(({ source }) => source.startsWith('/'))
+}
+
+function bindMount(source: string, readOnly: boolean, creates: boolean): BindMount {
+  return {
+    type: MountType.BIND,
+    source,
+    readOnly,
+    bindCreateSource: creates,
+    bindMustExist: !creates,
+    volumeLocality: VolumeLocality.REQUIRED,
+  }
+}
