@@ -1,8 +1,16 @@
-// The relative paths of a deploy: where they live.
+// The relative paths of a deploy: where they live, and the copy of this machine's files.
+import { posix } from 'node:path'
+import { StackChange, type StackStep } from '../../proto/index.ts'
 import { type Located, locate } from '../../services/compose/request/locate.ts'
 import type { Stack } from '../../services/compose/stack.ts'
+import { counted } from '../../services/format/counted.ts'
+import { locationOf, pathBelow, projectVolume } from '../../services/model/project-path.ts'
 import type { Api } from '../connection.ts'
 import type { Context } from '../context.ts'
+import type { Seed, SeedResult } from './seed/seed-volumes.ts'
+
+/** Files that a warning names. */
+const NAMED_MAX = 3
 
 export function locatePaths(context: Context, api: Api, stack: Stack): Promise<Located> {
   return locate(stack, {
@@ -13,3 +21,62 @@ export function locatePaths(context: Context, api: Api, stack: Stack): Promise<L
 }
 
 const isLocal = ({ dockerHost }: Api): boolean => dockerHost.startsWith('unix:')
+
+/** The volumes that stand for paths of this machine. Paths below one may live elsewhere. */
+export function seedsOf({ stack, locations }: Located, directory: string): readonly Seed[] {
+  return locations
+    .filter(({ volume, nodeId }) => volume !== '' && nodeId !== '')
+    .map(location => ({
+      name: location.name,
+      source: posix.resolve(directory, location.name),
+      fileName: location.fileName,
+      excluded: locations.flatMap(other => pathBelow(other.name, location.name) || []),
+      volume: projectVolume(stack.name, location),
+      nodeId: location.nodeId,
+    }))
+}
+
+/** The plan's steps with what was copied, or would be. */
+export function withSeeded(
+  steps: readonly StackStep[],
+  results: ReadonlyMap<string, SeedResult>,
+): readonly StackStep[] {
+  return steps.map(step => {
+    const { copied = 0, removed = 0 } = (step.kind === 'path' && results.get(step.name)) || {}
+    if (copied + removed === 0) return step
+    const details = [
+      ...(copied > 0 ? [`${counted(copied, 'file')} from this machine`] : []),
+      ...(removed > 0 ? [`${counted(removed, 'file')} removed`] : []),
+    ]
+    const change = step.change === StackChange.KEEP ? StackChange.CHANGE : step.change
+    return { ...step, change, details }
+  })
+}
+
+/** Warnings about files of this machine that the services do not get. */
+export async function pathWarnings(
+  api: Api,
+  { paths, locations }: Located,
+  results: ReadonlyMap<string, SeedResult>,
+): Promise<readonly string[]> {
+  const kept = [...results].flatMap(([name, { kept }]) => {
+    if (kept.length === 0) return []
+    const more = kept.length > NAMED_MAX ? ` and ${kept.length - NAMED_MAX} more` : ''
+    return `${name}: not updated, because containers have changed them too: ${kept.slice(0, NAMED_MAX).join(', ')}${more}`
+  })
+  const onNodes = paths.flatMap(path => {
+    const location = locationOf(path.name, locations)?.location
+    return path.hasContent && location?.path ? { path, location } : []
+  })
+  const nodeId = onNodes.length > 0 && isLocal(api) ? (await api.local.info({})).nodeId : ''
+  const ignored = onNodes
+    .filter(
+      ({ path, location }) =>
+        location.path !== path.source || nodeId === '' || ![nodeId, ''].includes(location.nodeId),
+    )
+    .map(
+      ({ path, location }) =>
+        `${path.name} stays where an earlier deploy put it, in ${location.path} of its node; the files in ${path.source} of this machine are not copied there`,
+    )
+  return [...kept, ...ignored]
+}

@@ -16,8 +16,10 @@ import {
 import { asMistakes } from '../../../services/compose/request/mistakes.ts'
 import { deployRequest } from '../../../services/compose/request/request.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
-import { locatePaths } from '../../stack/paths.ts'
+import { locatePaths, pathWarnings, seedsOf, withSeeded } from '../../stack/paths.ts'
+import { seedVolumes } from '../../stack/seed/seed-volumes.ts'
 import { printWarnings } from '../../stack/warnings.ts'
+import { projectDirectory } from '../../../services/compose/reader/path.ts'
 import type { Stack } from '../../../services/compose/stack.ts'
 import { withStoredAuth } from '../image.ts'
 import { RESOLVE_IMAGE, resolvedImages } from './images.ts'
@@ -87,7 +89,19 @@ export async function deploy(
     withPositions(stack.places, () =>
       api.control.deployStack(deployRequest(stack, { ...options, dryRun })),
     )
-  await showDeploy(context, api, stack.name, await send(isRehearsal), flags)
+  const seeds = seedsOf(located, projectDirectory(files.options))
+  // No file is copied for a deploy that the managers would reject.
+  const plan = isRehearsal || seeds.length > 0 ? await send(true) : undefined
+  const seeded = await seedVolumes(context, api, seeds, { dryRun: isRehearsal })
+  const answer = plan && isRehearsal ? plan : await send(false)
+  // The copy has created the volumes, which were new when the deploy began.
+  const ofPaths = (plan ?? answer).steps.filter(({ kind }) => kind === 'path')
+  const steps = [
+    ...answer.steps.filter(({ kind }) => kind !== 'path'),
+    ...withSeeded(ofPaths, seeded),
+  ]
+  const warnings = [...answer.warnings, ...(await pathWarnings(api, located, seeded))]
+  await showDeploy(context, api, stack.name, { ...answer, steps, warnings }, flags)
 }
 
 /** Runs a step and adds positions in the files to its errors. */

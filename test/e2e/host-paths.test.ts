@@ -1,0 +1,151 @@
+// Goal: compose files, services and containers with host paths run on three hosts as on one, and
+// find their data again.
+// Method: real engines on hosts that each have their own /opt, /srv and /home.
+import t from 'tap'
+import type { Host } from '../lab/lab.ts'
+import { until } from '../support/cluster.ts'
+import { clusterFor } from '../support/e2e.ts'
+
+const cluster = await clusterFor(t, 'paths')
+const { hosts, client: outside } = cluster.lab
+const [h1, h2, h3] = hosts as readonly [Host, Host, Host]
+const IMAGE = 'skein/tools:1'
+const token = await cluster.run(h1, 'token', 'create', '--role', 'admin', 'laptop')
+
+/** A service that runs a shell command and then waits. */
+function service(name: string, script: string, volumes: readonly string[], more = ''): string {
+  const command = JSON.stringify(['sh', '-c', `${script}; exec sleep 100000`])
+  return `  ${name}: { image: "${IMAGE}", stop_signal: SIGKILL, command: ${command}, volumes: ${JSON.stringify(volumes)}, ${more} }\n`
+}
+
+/** Runs `skein deploy` in a directory of the host. @returns what it printed */
+async function deploy(
+  host: Host,
+  directory: string,
+  services: string,
+  ...flags: string[]
+): Promise<string> {
+  host.disk.write(`${directory}/compose.yml`, `services:\n${services}`)
+  const remote = host === outside ? ['-H', `https://${h1.address}:2443`] : []
+  const { code, stdout, stderr } = await host.exec(cluster.command(...remote, 'deploy', ...flags), {
+    cwd: directory,
+    env: { SKEIN_TOKEN: token, NO_COLOR: '1', CI: '1' },
+    timeoutMs: 180_000,
+  })
+  if (code !== 0) throw new Error(`deploy exited with ${code}:\n${stdout}${stderr}`)
+  return stdout + stderr
+}
+
+async function nodesOf(name: string): Promise<readonly string[]> {
+  return (await cluster.running(h1, name)).map(({ node }) => node).toSorted()
+}
+
+/** Reads a file in the container of a service's first task. */
+async function inside(name: string, path: string): Promise<string> {
+  const host = cluster.lab.host((await nodesOf(name))[0] ?? '')
+  const id = await host.docker('ps', '-ql', '--filter', `label=io.skein.service.name=${name}`)
+  return host.docker('exec', id, 'cat', path)
+}
+
+const having = (path: string): readonly string[] =>
+  hosts.filter(host => host.disk.exists(path)).map(({ name }) => name)
+
+function docker(host: Host, ...args: string[]): ReturnType<Host['exec']> {
+  return host.exec(['docker', '-H', 'unix:///run/skein/skein.sock', ...args])
+}
+
+await t.test('on a node, relative paths are that node’s files', async t => {
+  h2.disk.write('/srv/blog/app.conf', 'given\n')
+  const text =
+    service('db', 'echo start >> /data/log; echo written >> /app.conf', [
+      './data:/data',
+      './app.conf:/app.conf',
+    ]) + service('dump', 'true', ['./data:/data:ro'], 'deploy: { replicas: 2 }')
+  t.match(
+    await deploy(h2, '/srv/blog', text, '--dry-run'),
+    /\+ path +\.\/data +\/srv\/blog\/data on h2 \(to be created\)/,
+  )
+  t.same(having('/srv/blog/data'), [])
+  await deploy(h2, '/srv/blog', text)
+  t.same([await nodesOf('blog_db'), await nodesOf('blog_dump')], [['h2'], ['h2', 'h2']])
+  t.equal(h2.disk.read('/srv/blog/app.conf'), 'given\nwritten\n')
+  t.same(having('/srv/blog/data'), ['h2'])
+
+  await cluster.run(h1, 'stack', 'rm', 'blog')
+  outside.disk.write('/home/ann/blog/app.conf', 'of the laptop\n')
+  t.match(
+    await deploy(outside, '/home/ann/blog', text),
+    './app.conf stays where an earlier deploy put it',
+  )
+  t.equal(await inside('blog_dump', '/data/log'), 'start\nstart')
+  await cluster.run(h1, 'stack', 'rm', 'blog')
+})
+
+await t.test('constrained to another node, the files are copied there', async t => {
+  h1.disk.write('/srv/shop/app.conf', 'one\n')
+  h1.disk.write('/srv/shop/data/db/rows', 'rows\n')
+  const onH3 = 'deploy: { placement: { constraints: [node.hostname == h3] } }'
+  const text =
+    service('db', 'echo more >> /db/rows', ['./app.conf:/etc/app.conf', './data/db:/db'], onH3) +
+    service('dump', 'true', ['./data:/all:ro'])
+  t.match(await deploy(h1, '/srv/shop', text), /\+ path +\.\/data +volume shop_path-data on h3/)
+  t.equal(await inside('shop_db', '/etc/app.conf'), 'one')
+  t.equal(await inside('shop_dump', '/all/db/rows'), 'rows\nmore')
+  await deploy(h1, '/srv/shop', text, '--dry-run', '--exit-code')
+
+  h1.disk.write('/srv/shop/app.conf', 'two\n')
+  h1.disk.write('/srv/shop/data/db/rows', 'other rows\n')
+  t.match(
+    await deploy(h1, '/srv/shop', text),
+    './data: not updated, because containers have changed them too: db/rows',
+  )
+  t.equal(await inside('shop_db', '/etc/app.conf'), 'two')
+  t.equal(await inside('shop_db', '/db/rows'), 'rows\nmore')
+  t.same(having('/srv/shop'), ['h1'])
+  await cluster.run(h1, 'stack', 'rm', 'shop')
+})
+
+await t.test('containers find the paths of their client’s host, and of each other', async t => {
+  const write = await docker(
+    h3,
+    'run',
+    '--name',
+    'w',
+    '-v',
+    '/opt/new:/d',
+    IMAGE,
+    'sh',
+    '-c',
+    'echo a > /d/f',
+  )
+  t.same([write.stderr, having('/opt/new')], ['', ['h3']])
+  h1.disk.mkdir('/opt/new')
+  const read = await docker(h1, 'run', '--rm', '-v', '/opt/new:/d:ro', IMAGE, 'cat', '/d/f')
+  t.equal(read.stdout, 'a\n', read.stderr)
+  h2.disk.write('/opt/state.json', '')
+  await docker(h2, 'run', '--rm', '-v', '/opt/state.json:/s', IMAGE, 'sh', '-c', 'echo b > /s')
+  t.same([h2.disk.read('/opt/state.json'), having('/opt/state.json')], ['b\n', ['h2']])
+})
+
+await t.test('a service stays with an absolute path while its host is off', async t => {
+  for (const host of hosts) host.disk.mkdir('/opt/db')
+  h3.disk.write('/opt/db/log', 'before\n')
+  const mounts = ['db', 'logs'].flatMap(name => [
+    '--mount',
+    `type=bind,source=/opt/${name},target=/${name}`,
+  ])
+  const script = 'echo start >> /db/log; exec sleep 100000'
+  await cluster.run(h1, 'service', 'create', '--name', 'db', ...mounts, IMAGE, 'sh', '-c', script)
+  t.same([await nodesOf('db'), having('/opt/logs')], [['h3'], ['h3']])
+  await h3.kill()
+  const why = (): Promise<string> => cluster.skein(h1, 'why', 'db').then(({ stdout }) => stdout)
+  await until(
+    async () => (await why()).includes('path /opt/db is on node h3, which is down'),
+    120_000,
+    why,
+  )
+  await h3.start()
+  await cluster.startDaemon(h3)
+  await until(async () => h3.disk.read('/opt/db/log') === 'before\nstart\nstart\n', 120_000, why)
+  t.same([h1.disk.list('/opt/db'), h2.disk.list('/opt/db')], [[], []])
+})
