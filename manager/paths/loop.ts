@@ -2,6 +2,7 @@
 import { type HostPath, type Node, NodeState, type Task, TaskState } from '../../proto/index.ts'
 import { abortable } from '../../runtime/abort.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import type { BoundPath } from '../../services/model/host-path.ts'
 import { createdAtMs, isWanted, observedState } from '../../services/model/task.ts'
 import type { OpenStream } from '../dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../loop.ts'
@@ -12,7 +13,7 @@ import { SURVEY_AGE_MS } from './placement.ts'
 import { recordsPaths } from './record.ts'
 import { surveyPaths } from './survey.ts'
 import { applySurvey, isIdle } from './surveyed.ts'
-import { pathsOfTask } from './task-paths.ts'
+import { pathsOfContainer, pathsOfService, pathsOfTask } from './task-paths.ts'
 
 /** Interval between two surveys of all paths in use. */
 const PERIOD_MS = 600_000
@@ -53,6 +54,9 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
 
   const notice = (change: Change): boolean => {
     if (change.kind === 'task') return noticeTask(change.before, change.after)
+    const released = releasedBy(change)
+    for (const { path } of released) due.add(path)
+    if (released.length > 0) return true
     if (change.kind === 'cluster' && change.before?.logFormat !== change.after?.logFormat) {
       allDueAtMs = 0
       return true
@@ -150,6 +154,14 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
       return loop.stop()
     },
   }
+}
+
+/** The paths of a service or container that is removed, whose records still name it as a user. */
+function releasedBy({ kind, before, after }: Change): readonly BoundPath[] {
+  if (after || !before) return []
+  if (kind === 'service') return pathsOfService(before.spec)
+  if (kind !== 'container' || !before.spec) return []
+  return pathsOfContainer(before.spec.engineConfig).filter(({ writes }) => writes)
 }
 
 /** The task's paths whose last survey is too old for it. */

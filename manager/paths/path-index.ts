@@ -1,4 +1,4 @@
-import type { Cluster, HostPath, PathCopy, Task } from '../../proto/index.ts'
+import { type Cluster, type HostPath, type PathCopy, type Task, v1 } from '../../proto/index.ts'
 import { HOST_PATHS_FORMAT } from '../../proto/log-format.ts'
 import { isSystemPath, pathsOverlap } from '../../services/model/host-path.ts'
 import { mayWrite } from '../state/store/log-format.ts'
@@ -6,6 +6,8 @@ import type { ReadTx } from '../state/store/types.ts'
 import { isPortable } from './home.ts'
 import { claimedPaths, withUser } from './record.ts'
 import { userOf } from './task-paths.ts'
+
+const { CONTENT } = v1.PathCopy.State
 
 /** A placement that the store has not confirmed yet. The path's next user follows it. */
 interface Planned {
@@ -60,13 +62,21 @@ export class PathIndex {
     return this.isEnabled && !isSystemPath(path) && !this.copies(path).some(isPortable)
   }
 
-  /** The nodes on which directories above the path, or paths below it, have users. */
-  usedAround(path: string): readonly string[] {
+  /**
+   * The nodes on which directories above the path, or paths below it, have users.
+   * @param clientNodeId where this node has files of its own in the outer of two paths, its
+   *   client means those, and other nodes' users do not count
+   */
+  usedAround(path: string, clientNodeId = ''): readonly string[] {
+    const isOfClient = (outer: string): boolean =>
+      this.copies(outer).some(({ nodeId, state }) => nodeId === clientNodeId && state === CONTENT)
     const nodeIds = new Set<string>()
-    for (const other of this.#records.keys())
-      if (other !== path && pathsOverlap(other, path))
-        for (const copy of this.copies(other))
-          if (copy.users.length > 0 && !isPortable(copy)) nodeIds.add(copy.nodeId)
+    for (const other of this.#records.keys()) {
+      if (other === path || !pathsOverlap(other, path)) continue
+      if (isOfClient(other.length < path.length ? other : path)) continue
+      for (const copy of this.copies(other))
+        if (copy.users.length > 0 && !isPortable(copy)) nodeIds.add(copy.nodeId)
+    }
     return [...nodeIds]
   }
 

@@ -11,6 +11,9 @@ import { isPerNode, pathsOfTask, userOf } from './task-paths.ts'
 /** A survey may be this much older than a task and still decide where the task's data is. */
 export const SURVEY_AGE_MS = 10_000
 
+/** Nodes that a message names. */
+const NAMED_MAX = 5
+
 export interface Surroundings {
   readonly paths: PathIndex
   node(id: string): Node | undefined
@@ -53,7 +56,7 @@ export function pathLimits(
   }
   const free = homes.filter(({ bound }) => !isSystemPath(bound.path))
   for (const { bound } of free.filter(({ bound }) => !bound.isOptional))
-    narrow(bound.path, around.paths.usedAround(bound.path), false)
+    narrow(bound.path, around.paths.usedAround(bound.path, task.engine?.clientNodeId), false)
   for (const { bound, home } of free)
     if (home.is === 'open')
       narrow(
@@ -140,8 +143,6 @@ export function hostnames(nodeIds: readonly string[], around: Pick<Surroundings,
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : ''
   return names.slice(0, NAMED_MAX).join(', ') + more
 }
-
-const NAMED_MAX = 5
 
 function isAvailable(node: Node | undefined): boolean {
   const availability = node?.spec?.availability ?? NodeAvailability.ACTIVE

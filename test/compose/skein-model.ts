@@ -14,13 +14,13 @@ import { labelsOf, mapOf, serviceOf } from './skein-service.ts'
 const EMPTY = '{{""}}'
 
 /** Reads the files with the command line's own code. @throws with every mistake, one per line */
-export async function skeinStack({ files, env }: Project): Promise<Stack> {
+export async function skeinStack({ files, env }: Project, find = withoutContent): Promise<Stack> {
   const context: Partial<Context> = {
     env,
     stderr: { write() {}, copy() {}, draw() {}, isTty: false, columns: 80 },
     readFile: path => Promise.resolve(readFileSync(path)),
     readFileSync,
-    findPath: withoutContent,
+    findPath: find,
   }
   return readStack(await composeFiles(context as Context, files, {}), undefined)
 }

@@ -110,7 +110,7 @@ await t.test('containers find the paths of their client’s host, and of each ot
     h3,
     'run',
     '--name',
-    'w',
+    'writer',
     '-v',
     '/opt/new:/d',
     IMAGE,

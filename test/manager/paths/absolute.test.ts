@@ -2,7 +2,10 @@
 // directory in its place.
 // Method: the leader's loops under virtual time, with three nodes that each have their own disk.
 import t from 'tap'
-import { createContainer } from '../../../manager/controlapi/container/container.ts'
+import {
+  createContainer,
+  removeContainer,
+} from '../../../manager/controlapi/container/container.ts'
 import { make } from '../../../proto/codec.ts'
 import { StackChange, v1 } from '../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../proto/log-format.ts'
@@ -217,6 +220,19 @@ t.test('containers follow the same rule, and new paths are on the client’s nod
   await p.lose('n2')
   t.same(p.where('writer'), ['n2'], 'is not created again on another node')
 })
+
+t.test(
+  'a path follows the user of a directory around it, unless the client has its own',
+  async t => {
+    const p = await aPathWorld(t, { 'n1 /home': 'directory', 'n2 /home': 'directory' })
+    t.equal(await run(p, 'files', '/home:/d', 'n1'), 'n1')
+    t.equal(await run(p, 'own', '/home/a/data:/d', 'n2'), 'n2')
+    t.equal(await run(p, 'shared', '/home/b/data:/d', 'n3'), 'n1')
+    await removeContainer(p.deps, { id: 'files', force: true }, 'test')
+    await p.world.run(SECOND / 2)
+    t.equal(await run(p, 'later', '/home/c/data:/d', 'n3'), 'n3')
+  },
+)
 
 t.test('records without users are bounded', async t => {
   const p = await aPathWorld(t)

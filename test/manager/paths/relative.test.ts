@@ -5,6 +5,8 @@ import t from 'tap'
 import { volumeName } from '../../../manager/stack/paths/known-locations.ts'
 import { MountType, StackChange } from '../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../proto/log-format.ts'
+import { parseCompose } from '../../../services/compose/parse.ts'
+import { pendingTasks } from '../../compose/placement.ts'
 import { SECOND } from '../world.ts'
 import { aPathWorld, constrained, type PathWorld, planOf, service } from './path-world.ts'
 
@@ -179,4 +181,20 @@ t.test('different paths never share a volume name', async t => {
   const volumes = names.map(name => volumeName('shop', name))
   t.equal(new Set(volumes).size, names.length)
   for (const volume of volumes) t.match(volume, /^shop_path(?:-[a-z0-9]+){0,4}$/)
+})
+
+t.test('the placement check passes shared data, and reports a task that waits', async t => {
+  const options = { fileName: '/app/compose.yml', env: {}, projectName: 'shop' }
+  const check = (services: string) => pendingTasks(parseCompose(`services:\n${services}`, options))
+  t.same(
+    await check(
+      DB + service('web', ['/opt/web:/w']) + service('dump', ['./data:/d:ro', '/opt/web:/w:ro']),
+    ),
+    [],
+  )
+  const vpn = service('vpn', [], 'deploy: { replicas: 0 }')
+  t.equal(
+    (await check(vpn + service('web', ['./data:/d'], 'network_mode: "service:vpn"'))).length,
+    2,
+  )
 })
