@@ -84,10 +84,15 @@ export interface ConnectDeps {
  * @throws Failure with the reason why none answers there, and how to start it
  */
 export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
-  const { target, credentials, ask, dockerHost } = /^(?:https|tcp):/.test(host)
+  const daemon = /^(?:https|tcp):/.test(host)
     ? await import('./remote.ts').then(({ remote }) => remote(host, deps.token ?? ''))
     : await beside(host)
-  const options = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 }
+  const { target, credentials, ask, dockerHost } = daemon
+  const options = {
+    'grpc.max_receive_message_length': -1,
+    'grpc.max_send_message_length': -1,
+    ...daemon.options,
+  }
   const local = clientFor(v1.Local, v1, target, credentials, options)
   const control = clientFor(v1.Control, v1, target, credentials, options)
   const access = clientFor(v1.Access, v1, target, credentials, options)

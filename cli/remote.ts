@@ -2,9 +2,10 @@
 // cluster's root certificate, so the manager proves itself before it gets the token.
 import type { IncomingMessage } from 'node:http'
 import { request } from 'node:https'
+import { isIP } from 'node:net'
 import { type DetailedPeerCertificate, connect, createSecureContext } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
-import { PORTAL_UNIT } from '../proto/certificate.ts'
+import { MANAGER_NAME, PORTAL_UNIT } from '../proto/certificate.ts'
 import { rootDigest } from '../proto/join-token.ts'
 import { parsePersonToken } from '../proto/person-token.ts'
 import { splitAddress, withPort } from '../runtime/address.ts'
@@ -19,6 +20,8 @@ export interface Remote {
   /** For gRPC. */
   readonly target: string
   readonly credentials: grpc.ChannelCredentials
+  /** Further options of the gRPC channel. */
+  readonly options?: grpc.ChannelOptions
   /** Asks the Docker API. */
   readonly ask: (
     method: 'DELETE' | 'GET' | 'POST',
@@ -59,6 +62,10 @@ export async function remote(host: string, token: string): Promise<Remote> {
   return {
     target: address,
     credentials: channel.compose(call),
+    // TLS does not allow an IP address as the server's name; the certificate is checked without it.
+    options: isIP(splitAddress(address).host)
+      ? { 'grpc.ssl_target_name_override': MANAGER_NAME }
+      : {},
     ask: (method, path, signal) => {
       const headers = { ...NO_BODY, authorization }
       const options = { ...splitAddress(address), method, path, signal, headers }

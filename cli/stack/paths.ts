@@ -1,10 +1,12 @@
 // The relative paths of a deploy: where they live, and the copy of this machine's files.
 import { posix } from 'node:path'
-import { StackChange, type StackStep } from '../../proto/index.ts'
+import { make } from '../../proto/codec.ts'
+import { type ProjectPath, StackChange, type StackStep, v1 } from '../../proto/index.ts'
 import { type Located, locate } from '../../services/compose/request/locate.ts'
 import type { Stack } from '../../services/compose/stack.ts'
 import { counted } from '../../services/format/counted.ts'
 import { locationOf, pathBelow, projectVolume } from '../../services/model/project-path.ts'
+import { wantedReplicas } from '../../services/model/service.ts'
 import type { Api } from '../connection.ts'
 import type { Context } from '../context.ts'
 import type { Seed, SeedResult } from './seed/seed-volumes.ts'
@@ -56,7 +58,7 @@ export function withSeeded(
 /** Warnings about files of this machine that the services do not get. */
 export async function pathWarnings(
   api: Api,
-  { paths, locations }: Located,
+  { stack, paths, locations }: Located,
   results: ReadonlyMap<string, SeedResult>,
 ): Promise<readonly string[]> {
   const kept = [...results].flatMap(([name, { kept }]) => {
@@ -78,5 +80,24 @@ export async function pathWarnings(
       ({ path, location }) =>
         `${path.name} stays where an earlier deploy put it, in ${location.path} of its node; the files in ${path.source} of this machine are not copied there`,
     )
-  return [...kept, ...ignored]
+  return [...kept, ...ignored, ...unspread(stack, paths)]
+}
+
+/** A file that lacks `:ro` is the usual reason why the replicas of a service share a node. */
+function unspread({ services }: Stack, paths: readonly ProjectPath[]): readonly string[] {
+  const hasReplicas = (name: string): boolean =>
+    [...services.values()].some(
+      spec =>
+        spec.annotations?.name === name && (wantedReplicas(make(v1.ServiceSpec, spec)) ?? 1) > 1,
+    )
+  return paths
+    .filter(({ isFile }) => isFile)
+    .flatMap(({ name, mounts }) =>
+      mounts
+        .filter(({ service, readOnly }) => !readOnly && hasReplicas(service))
+        .map(
+          ({ service }) =>
+            `service ${service}: all replicas run on one node, because they may write to ${name}; mount it with :ro to let them spread`,
+        ),
+    )
 }

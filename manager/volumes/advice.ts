@@ -1,6 +1,7 @@
 // Advice about the volumes a service mounts: sentences for the answer to a deploy.
 import type { Service, ServiceSpec, Volume } from '../../proto/index.ts'
 import { referenceTo } from '../../services/model/node.ts'
+import { PATH_LABEL } from '../../services/model/project-path.ts'
 import { isGlobal, wantedReplicas } from '../../services/model/service.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { isRemote } from './drivers.ts'
@@ -30,6 +31,8 @@ function adviceOn(
   }: { readonly id: string; readonly spec: ServiceSpec; readonly source: string },
 ): string | undefined {
   if (isRemote(volume.spec?.driver ?? '', volume.spec?.options ?? {})) return undefined
+  // The plan says where a relative path lives.
+  if (PATH_LABEL in (volume.spec?.annotations?.labels ?? {})) return undefined
   const slots = wantedReplicas(spec) ?? 1
   const isAlone = tx
     .list('service')
@@ -57,5 +60,5 @@ function adviceOn(
 }
 
 function namesIn({ task }: ServiceSpec): readonly string[] {
-  return literalVolumes(task?.container?.mounts ?? [])
+  return [...new Set(literalVolumes(task?.container?.mounts ?? []))]
 }

@@ -71,6 +71,12 @@ export function projectVolume(stack: string, { name, volume, fileName }: PathLoc
   return { annotations: { name: volume, labels }, driver: '', options: {} }
 }
 
+/** Whether a mount shows a directory inside a project path's volume, which is created if missing. */
+export function createsSubpath({ volumeLabels, volumeSubpath }: MountInit): boolean {
+  const labels = volumeLabels ?? {}
+  return Boolean(volumeSubpath) && PATH_LABEL in labels && !(FILE_LABEL in labels)
+}
+
 function mountOf(
   stack: string,
   location: PathLocation,
@@ -78,7 +84,7 @@ function mountOf(
   mount: MountInit,
 ): MountInit {
   if (location.volume === '') return { ...mount, source: posix.join(location.path, below) }
-  return {
+  const inVolume: MountInit = {
     type: MountType.VOLUME,
     source: location.volume,
     target: mount.target ?? '',
@@ -87,6 +93,6 @@ function mountOf(
     volumeNoCopy: true,
     volumeLabels: projectVolume(stack, location).annotations?.labels ?? {},
     volumeSubpath: location.fileName || below,
-    volumeCreateSubpath: location.fileName === '' && below !== '',
   }
+  return { ...inVolume, volumeCreateSubpath: createsSubpath(inVolume) }
 }

@@ -352,3 +352,16 @@ t.test('the .env beside the file is read, and that of --env-file instead', async
   await skein('deploy', '-d', '-c', '/p/c.yml', '--env-file', '/other')
   t.equal(image(), 'x:2')
 })
+
+t.test('a file without :ro that keeps replicas together is named', async t => {
+  const { skein, files, store } = await realControl(t, { info: async () => ({ nodeId: 'm1' }) })
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
+  files.set('/app/a.conf', 'text')
+  const web = (mode: string): string =>
+    `services: {web: {image: img:1, scale: 2, volumes: ["./a.conf:/a.conf${mode}"]}}`
+  files.set('/app/compose.yml', web(''))
+  const deploy = () => skein('deploy', '--dry-run', '/app/compose.yml')
+  t.match((await deploy()).stderr, 'they may write to ./a.conf; mount it with :ro')
+  files.set('/app/compose.yml', web(':ro'))
+  t.equal((await deploy()).stderr, '')
+})

@@ -10,7 +10,22 @@ const cluster = await clusterFor(t, 'paths')
 const { hosts, client: outside } = cluster.lab
 const [h1, h2, h3] = hosts as readonly [Host, Host, Host]
 const IMAGE = 'skein/tools:1'
-const token = await cluster.run(h1, 'token', 'create', '--role', 'admin', 'laptop')
+await cluster.run(
+  h1,
+  'role',
+  'create',
+  '--right',
+  'view',
+  '--right',
+  'deploy',
+  '--stack',
+  'wiki',
+  'wiki',
+)
+const tokens = {
+  admin: await cluster.run(h1, 'token', 'create', '--role', 'admin', 'laptop'),
+  wiki: await cluster.run(h1, 'token', 'create', '--role', 'wiki', 'ci'),
+}
 
 /** A service that runs a shell command and then waits. */
 function service(name: string, script: string, volumes: readonly string[], more = ''): string {
@@ -29,10 +44,15 @@ async function deploy(
   const remote = host === outside ? ['-H', `https://${h1.address}:2443`] : []
   const { code, stdout, stderr } = await host.exec(cluster.command(...remote, 'deploy', ...flags), {
     cwd: directory,
-    env: { SKEIN_TOKEN: token, NO_COLOR: '1', CI: '1' },
+    env: {
+      SKEIN_TOKEN: directory.endsWith('/wiki') ? tokens.wiki : tokens.admin,
+      NO_COLOR: '1',
+      CI: '1',
+    },
     timeoutMs: 180_000,
   })
-  if (code !== 0) throw new Error(`deploy exited with ${code}:\n${stdout}${stderr}`)
+  if (code !== 0 || stderr.includes('(node:'))
+    throw new Error(`deploy exited with ${code}:\n${stdout}${stderr}`)
   return stdout + stderr
 }
 
@@ -103,6 +123,25 @@ await t.test('constrained to another node, the files are copied there', async t 
   t.equal(await inside('shop_db', '/db/rows'), 'rows\nmore')
   t.same(having('/srv/shop'), ['h1'])
   await cluster.run(h1, 'stack', 'rm', 'shop')
+})
+
+await t.test('a role without access to hosts deploys relative paths, which can move', async t => {
+  outside.disk.write('/home/ci/wiki/pages/start', 'hello\n')
+  const text = service('app', 'echo edit >> /pages/log', ['./pages:/pages', './pages/new:/new'])
+  await deploy(outside, '/home/ci/wiki', text)
+  const to = (await nodesOf('wiki_app'))[0] === 'h2' ? 'h3' : 'h2'
+  await cluster.run(h1, 'volume', 'move', 'wiki_path-pages', '--to', to)
+  outside.disk.write('/home/ci/wiki/pages/start', 'again\n')
+  t.match(await deploy(outside, '/home/ci/wiki', text), `volume wiki_path-pages on ${to}`)
+  t.same(
+    [await inside('wiki_app', '/pages/start'), await inside('wiki_app', '/pages/log')],
+    ['again', 'edit\nedit'],
+  )
+  await t.rejects(
+    deploy(outside, '/home/ci/wiki', service('app', 'true', ['/opt:/o'])),
+    /host path \/opt/,
+  )
+  await cluster.run(h1, 'stack', 'rm', 'wiki')
 })
 
 await t.test('containers find the paths of their client’s host, and of each other', async t => {

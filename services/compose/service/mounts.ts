@@ -1,6 +1,6 @@
 import { type MountInit, MountType, VolumeLocality } from '../../../proto/index.ts'
 import { isSystemPath, isWithin } from '../../model/host-path.ts'
-import { projectPathName } from '../../model/project-path.ts'
+import { createsSubpath, projectPathName } from '../../model/project-path.ts'
 import { parseBytes } from '../../resource/parse.ts'
 import type { Mounts } from '../objects/carried-files.ts'
 import { serviceOf } from './container-name.ts'
@@ -216,7 +216,8 @@ function longForm(reader: Reader, context: Context): MountInit {
     return { ...common, ...options, source: resolvePath(source.text(), context.options, source) }
   if (type === MountType.IMAGE) return { ...common, ...options, source: source.text() }
   if (type === MountType.TMPFS) return source.fail('a tmpfs mount has no source')
-  return { ...common, ...options, ...namedVolume(source.text(), source, context) }
+  const named = { ...common, ...options, ...namedVolume(source.text(), source, context) }
+  return createsSubpath(named) ? { ...named, volumeCreateSubpath: true } : named
 }
 
 /** `/run`, `/run:size=64m,mode=1770,exec`. */

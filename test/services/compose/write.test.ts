@@ -31,6 +31,9 @@ services:
     volumes:
       - data:/data
       - /srv/www:/www:ro
+      - ./files:/files
+      - ./files/new:/new
+      - { type: bind, source: /srv/a, target: /a, bind: { create_host_path: false } }
       - { type: tmpfs, target: /tmp, tmpfs: { size: 1000000 } }
     deploy:
       replicas: 5
@@ -39,7 +42,7 @@ services:
       resources: { limits: { cpus: '0.5', memory: 64M, pids: 100 }, reservations: { memory: 32M } }
       restart_policy: { condition: on-failure, max_attempts: 3 }
       update_config: { parallelism: 2, delay: 10s, order: start-first, failure_action: rollback }
-    x-skein: { drain_wait: 5s, volumes: { data: { per_slot: true } } }
+    x-skein: { drain_wait: 5s, volumes: { data: { per_slot: true }, /srv/a: { locality: preferred } } }
     depends_on: { agent: { condition: service_healthy, restart: true } }
   api:
     image: api:1
@@ -82,7 +85,8 @@ t.test('deploying the written file changes nothing', async t => {
     unary: async (_service: string, method: string, request: unknown) =>
       handlers[method]?.(request, caller),
   } as unknown as PersonCalls
-  await deployText(calls, { text: FILE, dryRun: false }, caller)
+  const first = await deployText(calls, { text: FILE, dryRun: false }, caller)
+  t.match(first.warnings.join(), './files starts as an empty directory')
   const { text } = await exportStack(calls, 'shop', caller)
   t.match(text, /- 8080:80\n/, 'in the short form where that says all')
   t.notMatch(text, /(?:logging|rebalance|before|after): (?:null|\{\})/, 'without what is not set')
@@ -93,5 +97,5 @@ t.test('deploying the written file changes nothing', async t => {
     text,
   )
   t.same(warnings, [])
-  t.equal(steps.length, 11)
+  t.equal(steps.length, 12)
 })
