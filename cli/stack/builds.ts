@@ -1,10 +1,12 @@
 // Builds images for `build:` sections with the BuildKit of one node's engine, through the cluster's
 // Docker API. Every node has the images afterwards.
-import type { Build } from '../../services/compose/stack.ts'
+import { type DeployStackResponse, StackChange } from '../../proto/index.ts'
+import type { Build, Stack } from '../../services/compose/stack.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import type { Api } from '../connection.ts'
 import type { Context } from '../context.ts'
 import { usage } from '../failure.ts'
+import { inBuildOrder } from './build-order.ts'
 
 export interface BuildFlags {
   readonly build?: boolean
@@ -14,26 +16,27 @@ export interface BuildFlags {
 
 /**
  * Builds all images with `--build`, otherwise those that no node and no registry has.
- * @throws Failure (usage) when an image without a registry is to be pushed; StatusError when a
- *   build fails
+ * @returns the images that were built, or would be in a dry run
+ * @throws Failure (usage) when an image without a registry is to be pushed, or builds form a cycle;
+ *   StatusError when a build fails
  */
 export async function buildImages(
   context: Context,
   api: Api,
   builds: readonly Build[],
   flags: BuildFlags,
-): Promise<void> {
+): Promise<ReadonlySet<string>> {
   if (flags.push === true) refuseNameless(builds)
   // Services may share an image, which is then built once.
   const images = [...new Map(builds.map(build => [build.image, build])).values()]
-  for (const build of ordered(images)) {
-    const isWanted = flags.build === true || !(await isThere(api, build))
-    if (!isWanted) {
+  const wanted: Build[] = []
+  for (const build of images)
+    if (flags.build === true || !(await isThere(api, build))) wanted.push(build)
+    else
       context.stderr.write(
         `Warning: ${build.place}: is left out: image ${build.image} is there; --build builds it anew\n`,
       )
-      continue
-    }
+  for (const build of inBuildOrder(wanted, context.readFileSync)) {
     context.stdout.write(
       `${flags.dryRun === true ? 'Would build' : 'Building'} ${build.image} from ${build.context}\n`,
     )
@@ -41,6 +44,28 @@ export async function buildImages(
     await docker(context, api, wordsOf(context, build), build.dockerfile)
     if (flags.push === true) await docker(context, api, ['push', build.image])
   }
+  return new Set(wanted.map(({ image }) => image))
+}
+
+/**
+ * Adds the builds that a dry run skipped to its plan. Only a build shows whether an image changes,
+ * so no service with such an image is reported as unchanged.
+ */
+export function withSkippedBuilds(
+  plan: DeployStackResponse,
+  stack: Stack,
+  images: ReadonlySet<string>,
+): DeployStackResponse {
+  const imageOf = new Map(
+    [...stack.services.values()].map(spec => [spec.annotations?.name, spec.task?.container?.image]),
+  )
+  const steps = plan.steps.map(step => {
+    const image = (step.kind === 'service' && imageOf.get(step.name)) || ''
+    if (!images.has(image) || step.change === StackChange.ADD) return step
+    const detail = `image ${image} would be built; a different result replaces the tasks`
+    return { ...step, change: StackChange.CHANGE, details: [...step.details, detail] }
+  })
+  return { ...plan, steps }
 }
 
 /**
@@ -54,13 +79,6 @@ function refuseNameless(builds: readonly Build[]): void {
       `--push: image ${nameless.image} names no registry`,
       `write image: registry.example/${nameless.image} beside build: of service ${nameless.service}`,
     )
-}
-
-/** Sorts builds so that base images are built first. */
-function ordered(builds: readonly Build[]): readonly Build[] {
-  const isBase = ({ image }: Build): boolean =>
-    builds.some(({ flags }) => flags.some(flag => flag.endsWith(`docker-image://${image}`)))
-  return builds.toSorted((a, b) => Number(isBase(b)) - Number(isBase(a)))
 }
 
 /**

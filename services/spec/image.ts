@@ -31,3 +31,14 @@ export function withTag(image: string): string {
   const last = image.slice(image.lastIndexOf('/') + 1)
   return last.includes(':') || last.includes('@') ? image : `${image}:latest`
 }
+
+/** The form that engines show: with a tag, and without the prefixes of Docker Hub. */
+export function shortName(image: string): string {
+  return withTag(image).replace(/^(?:(?:index\.)?docker\.io\/)?(?:library\/(?=[^/]+$))?/, '')
+}
+
+/** The short name without tag and digest. */
+export function repositoryOf(image: string): string {
+  const [name = ''] = image.split('@')
+  return shortName(name).replace(/:[^:/]*$/, '')
+}

@@ -4,6 +4,7 @@ import t from 'tap'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { resolve } from 'node:path'
+import { imagesUsedBy } from '../../cli/stack/dockerfile.ts'
 import { deployRequest } from '../../services/compose/request/request.ts'
 import { loopDeps } from '../../manager/loop.ts'
 import { stackKeeper } from '../../manager/stack/keeper.ts'
@@ -312,6 +313,61 @@ t.test('images that are nowhere are built, others when it is said', async t => {
     code: 125,
     stderr: /--push: image p-web names no registry/,
   })
+})
+
+t.test('a dry run does not call a service unchanged whose image would be built', async t => {
+  const { skein, files } = await realControl(t)
+  files.set('/p/compose.yml', 'services: { web: { build: . }, db: { image: db:1 } }')
+  await skein('deploy', '-d', '--build', '/p/compose.yml')
+  t.match(await skein('deploy', '--dry-run', '--exit-code', '--build', '/p/compose.yml'), {
+    code: 2,
+    stdout:
+      /~ service {2}p_web\n +image p-web would be built.*\n {2}= service {2}p_db {3}unchanged/,
+  })
+})
+
+t.test('images are built after those that they use', async t => {
+  const { skein, files, shown } = await realControl(t)
+  const deploy = async (services: string) => {
+    files.set('/p/compose.yml', `services:\n${services}`)
+    const { code, stderr } = await skein('deploy', '-d', '--build', '/p/compose.yml')
+    return code !== 0 ? stderr : shown.splice(0).map(line => /--tag (\S+)/.exec(line)?.[1])
+  }
+  files.set('/p/a/Dockerfile', 'ARG BASE=none\nFROM ${BASE}\n')
+  files.set('/p/b/other', 'FROM scratch\nCOPY --from=docker.io/library/p-c:latest /x /x\n')
+  files.set('/p/c/Dockerfile', 'FROM p-a\n')
+  const chain = `
+  a: { build: { context: a, args: { BASE: p-b } } }
+  b: { build: { context: b, dockerfile: other } }
+  c: { build: { context: c, additional_contexts: { p-a: "service:d" } } }
+  d: { build: { dockerfile_inline: "FROM alias:1" } }
+  e: { image: "own:1", build: { dockerfile_inline: "FROM own:1", tags: ["alias:1"] } }`
+  t.same(await deploy(chain), ['own:1', 'p-d', 'p-c', 'p-b', 'p-a'])
+  t.match(
+    await deploy(chain.replace('p-a: "service:d"', 'x: "service:d"')),
+    /compose.yml:3:\d+: services.a.build: builds depend on each other: a -> b -> c -> a/,
+  )
+  t.same(shown, [], 'nothing is built before a cycle is reported')
+})
+
+t.test('the images that a Dockerfile uses', async t => {
+  const stages = 'FROM a AS Base\nFROM b AS tools\nFROM c\nFROM base\nCOPY --link --from=1 /x /x'
+  const cases: readonly (readonly [text: string, images: string, target?: string])[] = [
+    ['from --platform=$BUILDPLATFORM a:1 as x', 'a:1'],
+    [stages, 'a b'],
+    [stages, 'b', 'tools'],
+    ['FROM node AS node', 'node'],
+    ['FROM a\nRUN --mount=type=bind,from=b,target=/b cp --from=c', 'a b'],
+    ['FROM \\\n# comment\n  a\r\nCOPY \\ \r\n --from="b" x y', 'a b'],
+    ['# escape=`\nFROM `\n a\nRUN dir c:\\\nCOPY --from=b x y', 'a b'],
+    ['FROM a\nRUN python <<-"END"\nfrom b import c\n\tEND\nCOPY --from=d x y', 'a d'],
+    ['FROM a\nRUN echo "<<END"\nCOPY --from=b x y', 'a b'],
+    ['ARG R="r/" GIVEN=1\nARG I=${R}a\nFROM $I:$GIVEN', 'r/a:2'],
+    ['ARG E=\nARG R\nFROM ${R:+$R/}${E:-${R:-a}}${E-b}${GIVEN}', 'a'],
+    ['FROM a\nARG I=b\nONBUILD COPY --from=c x y', 'a'],
+  ]
+  for (const [text, images, target] of cases)
+    t.equal(imagesUsedBy(text, { args: new Map([['GIVEN', '2']]), target }).join(' '), images, text)
 })
 
 t.test('mistakes that only managers find have their place, all in one run', async t => {

@@ -5,7 +5,7 @@ import type { Context } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
-import { type BuildFlags, buildImages } from '../../stack/builds.ts'
+import { type BuildFlags, buildImages, withSkippedBuilds } from '../../stack/builds.ts'
 import {
   composeFiles,
   defaultFiles,
@@ -79,10 +79,10 @@ export async function deploy(
   const read = await withDeployedNames(api, written, files, name)
   printWarnings(context, read.warnings)
   const located = await withPositions(read.places, () => locatePaths(context, api, read))
-  await buildImages(context, api, read.builds, flags)
+  const built = await buildImages(context, api, read.builds, flags)
   const authorised =
     flags.withRegistryAuth === true ? await withAuth(context, located.stack) : located.stack
-  const stack = await resolvedImages(context, api, authorised, flags.resolveImage)
+  const stack = await resolvedImages(context, api, authorised, flags.resolveImage, built)
   const { locations } = located
   const options = { prune: flags.prune === true, message: flags.message ?? '', locations }
   const send = (dryRun: boolean): Promise<DeployStackResponse> =>
@@ -93,7 +93,7 @@ export async function deploy(
   // No file is copied for a deploy that the managers would reject.
   const plan = isRehearsal || seeds.length > 0 ? await send(true) : undefined
   const seeded = await seedVolumes(context, api, seeds, { dryRun: isRehearsal })
-  const answer = plan && isRehearsal ? plan : await send(false)
+  const answer = plan && isRehearsal ? withSkippedBuilds(plan, stack, built) : await send(false)
   // The copy has created the volumes, which were new when the deploy began.
   const ofPaths = (plan ?? answer).steps.filter(({ kind }) => kind === 'path')
   const steps = [

@@ -18,6 +18,7 @@ export const RESOLVE_IMAGE =
  * file names the same image as the service's present spec, the service keeps its pinned image, so
  * that a repeated deploy restarts nothing.
  *
+ * @param built images that this deploy builds; they replace a pinned one
  * @throws Failure for an unknown value, or when the registry does not answer
  */
 export async function resolvedImages(
@@ -25,6 +26,7 @@ export async function resolvedImages(
   api: Api,
   stack: Stack,
   when: string | undefined,
+  built: ReadonlySet<string>,
 ): Promise<Stack> {
   const wish = WHEN[choice('--resolve-image', when ?? 'never', WHEN)]
   const { services } = await api.control.listServices({})
@@ -32,7 +34,8 @@ export async function resolvedImages(
   const resolved: (readonly [string, ServiceSpecInit])[] = []
   for (const [key, init] of stack.services) {
     const spec = make(v1.ServiceSpec, init)
-    const kept = wish === 'always' ? undefined : pinned(spec, present.get(spec.annotations?.name))
+    const isNew = wish === 'always' || built.has(spec.task?.container?.image ?? '')
+    const kept = isNew ? undefined : pinned(spec, present.get(spec.annotations?.name))
     if (kept !== undefined) resolved.push([key, kept])
     else resolved.push([key, wish === 'never' ? init : await pinnedImage(context, spec)])
   }

@@ -1,0 +1,83 @@
+import type { Build } from '../../services/compose/stack.ts'
+import { shortName } from '../../services/spec/image.ts'
+import { usage } from '../failure.ts'
+import { imagesUsedBy } from './dockerfile.ts'
+
+const IMAGE_CONTEXT = 'docker-image://'
+
+/**
+ * Sorts builds so that each follows the builds whose images it uses, and otherwise keeps their
+ * order. A build that uses its own image extends the existing one, which is not a cycle.
+ * @param readFile may throw; the builder then reports the missing Dockerfile
+ * @throws Failure (usage) that lists a cycle
+ */
+export function inBuildOrder(
+  builds: readonly Build[],
+  readFile: (path: string) => Uint8Array,
+): readonly Build[] {
+  const producers = new Map(
+    builds.flatMap(build =>
+      [build.image, ...valuesOf(build, '--tag')].map(name => [shortName(name), build] as const),
+    ),
+  )
+  const sorted = new Set<Build>()
+  const visit = (build: Build, path: readonly Build[]): void => {
+    if (sorted.has(build)) return
+    if (path.includes(build)) {
+      const cycle = [...path.slice(path.indexOf(build)), build].map(({ service }) => service)
+      throw usage(
+        `${build.place}: builds depend on each other: ${cycle.join(' -> ')}`,
+        'remove a FROM, COPY --from or additional_contexts entry that refers to one of these images',
+      )
+    }
+    for (const image of inputsOf(build, dockerfileOf(build, readFile))) {
+      const producer = producers.get(shortName(image))
+      if (producer && producer !== build) visit(producer, [...path, build])
+    }
+    sorted.add(build)
+  }
+  for (const build of builds) visit(build, [])
+  return [...sorted]
+}
+
+/** The images that a build reads. An additional context replaces the image of the same name. */
+function inputsOf(build: Build, dockerfile: string): readonly string[] {
+  const contexts = pairsOf(build, '--build-context')
+  const replaced = new Set([...contexts.keys()].map(shortName))
+  const options = { args: pairsOf(build, '--build-arg'), target: valuesOf(build, '--target')[0] }
+  return [
+    ...imagesUsedBy(dockerfile, options).filter(image => !replaced.has(shortName(image))),
+    ...[...contexts.values()]
+      .filter(source => source.startsWith(IMAGE_CONTEXT))
+      .map(source => source.slice(IMAGE_CONTEXT.length)),
+  ]
+}
+
+/** Empty when the Dockerfile is missing or in a remote context. */
+function dockerfileOf(build: Build, readFile: (path: string) => Uint8Array): string {
+  if (build.dockerfile !== undefined) return build.dockerfile
+  const given = valuesOf(build, '--file')
+  const paths = given.length > 0 ? given : ['Dockerfile', 'dockerfile'].map(inContext(build))
+  for (const path of paths.filter(each => each.startsWith('/')))
+    try {
+      return Buffer.from(readFile(path)).toString('utf8')
+    } catch {
+      continue
+    }
+  return ''
+}
+
+const inContext = (build: Build) => (name: string) => `${build.context}/${name}`
+
+function valuesOf({ flags }: Build, flag: string): readonly string[] {
+  return flags.filter((_, index) => flags[index - 1] === flag)
+}
+
+function pairsOf(build: Build, flag: string): ReadonlyMap<string, string> {
+  return new Map(
+    valuesOf(build, flag).map(pair => {
+      const [name = '', ...value] = pair.split('=')
+      return [name, value.join('=')]
+    }),
+  )
+}
