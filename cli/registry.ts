@@ -70,7 +70,7 @@ export async function resolveImage(
   } catch (error) {
     throw new Failure(`image ${bare} could not be accessed on a registry to record its digest`, {
       why: [`${place.origin}: ${messageOf(error)}`],
-      next: ['leave --resolve-image out: each node then pulls by the tag'],
+      next: ['leave --resolve-image out: the cluster then resolves the tag'],
       cause: error,
     })
   }

@@ -52,3 +52,6 @@ export const HOST_PATHS_FORMAT = 5
 
 /** The format since which a service records that its restart window of 0 was explicit. */
 export const ZERO_WINDOW_FORMAT = 5
+
+/** The format since which specs have the digest of their image, and services record images. */
+export const IMAGE_VERSIONS_FORMAT = 5

@@ -31,7 +31,7 @@ export async function withStoredAuth(context: Context, spec: ServiceSpec): Promi
 /**
  * Pins the image to the current digest of its tag, and adds its platforms, when `--resolve-image`
  * is given (swarm row SF-51). Swarm does this without a flag. Here a service can be created while
- * the registry is unreachable; the flag is for services whose nodes must all run the same image.
+ * the registry is unreachable; without the flag the managers resolve the tag.
  * @throws Failure when the registry does not answer
  */
 export async function withResolvedImage(

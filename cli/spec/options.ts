@@ -158,7 +158,10 @@ export function addServiceOptions(command: Command, kind: 'create' | 'update'): 
     .option('--log-opt <k=v>', 'option of the log driver (repeatable)', collect)
     .option('--no-healthcheck', "ignore the image's health check")
     .option('--with-registry-auth', "give the nodes your registry's credentials for the pull")
-    .option('--resolve-image', 'pin the image to the current digest of its tag in the registry')
+    .option(
+      '--resolve-image',
+      "add the tag's current digest to the image name; fail if the registry is unreachable",
+    )
     .addOption(new Option('--no-resolve-image', 'the default here').hideHelp())
 }
 

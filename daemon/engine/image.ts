@@ -1,16 +1,18 @@
-// Loads an image from another node into this node's engine as a stream, without storing it in
-// between.
+// The client of Dispatcher.Image. An image from another node is streamed into this node's engine,
+// without being stored in between.
 import { Readable } from 'node:stream'
 import { make } from '../../proto/codec.ts'
-import { type ImageOrder, v1 } from '../../proto/index.ts'
+import { type ImageClaim, type ImageOrder, type ImageVersion, v1 } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { withTimeout } from '../../runtime/deadline.ts'
+import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { errorIn } from '../../services/docker/images/progress.ts'
 import { FrameStream, type Frames } from './frames.ts'
 import { askEngine } from './http.ts'
 
 /** A transfer without data for this long is aborted. The limit includes the wait for its turn. */
 const STALL_MS = 120_000
+const CLAIM_LIMIT_MS = 20_000
 const MAX_ANSWER_BYTES = 64 * 1024
 
 export interface ImageDeps {
@@ -25,12 +27,13 @@ export interface ImageDeps {
 
 /**
  * Loads an image from a node that has it.
+ * @returns its id on this node; empty when it arrived with a name
  * @throws StatusError NotFound when no node has it, Unavailable when the transfer fails
  */
 export async function bringImage(
   { socketPath, clock, open }: ImageDeps,
   order: ImageOrder,
-): Promise<void> {
+): Promise<string> {
   const frames = open()
   frames.send(make(v1.StreamFrame, { image: order }))
   const stream = new FrameStream(frames, clock, 'asks')
@@ -60,11 +63,41 @@ export async function bringImage(
     const error = errorIn(said)
     if (taken !== 200 || error !== undefined)
       throw new StatusError('Unavailable', `this node’s engine did not load it: ${error ?? taken}`)
+    return /Loaded image ID: (sha256:[0-9a-f]{64})/.exec(said)?.[1] ?? ''
   } catch (error) {
     throw stream.errored ?? error
   } finally {
     cancel()
     stream.destroy()
+  }
+}
+
+/**
+ * Requests the version of the image that a task must run.
+ * @throws StatusError Unimplemented when the leader records no images
+ */
+export async function claimImage(
+  { clock, open }: Pick<ImageDeps, 'clock' | 'open'>,
+  imageClaim: ImageClaim,
+): Promise<ImageVersion> {
+  const frames = open()
+  const response = new Promise<ImageVersion>((resolve, reject) => {
+    frames.onMessage(frame => resolve(frame.imageVersion ?? make(v1.ImageVersion, {})))
+    frames.onEnd(error =>
+      reject(error ?? new StatusError('Unavailable', 'the leader did not respond')),
+    )
+  })
+  try {
+    frames.send(make(v1.StreamFrame, { imageClaim }))
+    return await withTimeout(clock, CLAIM_LIMIT_MS, 'the request for the image version', response)
+  } catch (thrown) {
+    const { code, message } = toStatusError(thrown)
+    // An earlier release rejects a first frame without an image. A former leader rejects all.
+    const mapped = { InvalidArgument: 'Unimplemented', FailedPrecondition: 'Unavailable' } as const
+    if (code !== 'InvalidArgument' && code !== 'FailedPrecondition') throw thrown
+    throw new StatusError(mapped[code], message, { cause: thrown })
+  } finally {
+    frames.end()
   }
 }
 

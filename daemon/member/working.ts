@@ -27,7 +27,7 @@ import { Tunnel } from '../../agent/network/wireguard/tunnel.ts'
 import { dockerVolumes } from '../../agent/volumes/engine-volumes.ts'
 import { Links } from '../../agent/volumes/links.ts'
 import { VolumeOrders } from '../../agent/volumes/orders.ts'
-import type { ImageOrder, Node, NodeDescription, RootCertificates } from '../../proto/index.ts'
+import type { Node, NodeDescription, RootCertificates } from '../../proto/index.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
@@ -47,7 +47,7 @@ import { parseNodeGeneric } from '../../services/resource/generic.ts'
 import type { DaemonConfig } from '../options.ts'
 import type { Dialer } from './dialer.ts'
 import type { Frames } from '../engine/frames.ts'
-import { bringImage } from '../engine/image.ts'
+import { type ImageDeps, bringImage, claimImage } from '../engine/image.ts'
 import { serveEngineCall } from '../engine/serve.ts'
 import type { Interfaces } from '../host/choose-addresses.ts'
 import { deviceOf } from '../host/follow-addresses.ts'
@@ -129,7 +129,8 @@ export class Working {
       hostPaths: systemHostPaths(config.hostRoot),
       kernelFiles: systemKernelFiles,
       fs,
-      bringImage: order => this.#bringImage(order),
+      bringImage: async order => bringImage(this.#imageDeps(), order),
+      claimImage: async claim => claimImage(this.#imageDeps(), claim),
       genericResources: parseNodeGeneric(config.nodeGenericResources),
       nodeId: identity.nodeId,
       clusterId: identity.clusterId,
@@ -183,12 +184,12 @@ export class Working {
     await Promise.all(containers.map(container => this.#executor.discard(container.containerId)))
   }
 
-  async #bringImage(order: ImageOrder): Promise<void> {
+  #imageDeps(): ImageDeps {
     const { config, clock, dialer } = this.#options
     const { connected, address } = this.agent.status()
     if (!connected) throw new StatusError('Unavailable', 'no manager is connected')
     const open = (): Frames => dialer.image(address)
-    await bringImage({ socketPath: config.engineSocket, clock, open }, order)
+    return { socketPath: config.engineSocket, clock, open }
   }
 
   #volumeOrder(): AgentDeps['volumeOrder'] {

@@ -18,7 +18,7 @@ import { runsWith } from '../schedules/runs.ts'
 import { requireFormat } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { checkVolumes } from '../volumes/admission.ts'
-import { type BuiltImages, withImageId } from './image-id.ts'
+import { type ResolvedImages, withImageId, withRunningImages } from './image-id.ts'
 import { resolveReferences } from './references.ts'
 
 /** Adds defaults and validates. @throws StatusError InvalidArgument, or Unimplemented */
@@ -40,7 +40,7 @@ export function updated(
     nowMs,
     images,
     message = '',
-  }: { readonly nowMs: number; readonly images: BuiltImages; readonly message?: string },
+  }: { readonly nowMs: number; readonly images: ResolvedImages; readonly message?: string },
 ): Service | undefined {
   const before = service.spec
   const name = before?.annotations?.name ?? ''
@@ -58,7 +58,12 @@ export function updated(
     )
   }
   checkFormat(tx, asked)
-  const spec = withImageId(keepCredentials(resolveReferences(tx, asked), before), before, images)
+  const spec = withImageId(
+    tx,
+    keepCredentials(resolveReferences(tx, asked), before),
+    service,
+    images,
+  )
   if (!equal(spec.endpoint, before?.endpoint)) checkPorts(tx, spec, service.id)
   const isStopped = service.rollout?.phase === RolloutPhase.ROLLOUT_STOPPED
   if (equal(spec, before) && !isStopped)
@@ -66,7 +71,7 @@ export function updated(
   checkVolumes(tx, spec, before)
   const hasRoom = checkSize(spec, before)
   const next = {
-    ...service,
+    ...withRunningImages(tx, service, images),
     spec,
     previousSpec: hasRoom ? before : null,
     previousSpecVersion: hasRoom ? (service.meta?.specVersion ?? 0) : 0,

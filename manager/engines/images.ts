@@ -1,6 +1,6 @@
-// Distributes images that exist only on nodes: built, committed, loaded or imported there. A node
-// that must run such an image receives it from a node that has it, through the leader, which stores
-// nothing of it. No registry is involved.
+// Copies images between nodes: those that were built, committed, loaded or imported on one, and
+// those that their registry does not deliver. The data passes through the leader, which stores
+// nothing of it.
 import type { Registry } from 'prom-client'
 import { make } from '../../proto/codec.ts'
 import { type ImageOrder, type StreamFrame, v1 } from '../../proto/index.ts'
@@ -10,14 +10,15 @@ import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { onFirstMessage } from '../../runtime/first-message.ts'
 import { newId } from '../../runtime/random.ts'
 import { ResourcePool, limitReached } from '../../runtime/resources.ts'
-import { type InspectedImage, isImage } from '../../services/docker/images/content.ts'
+import type { InspectedImage } from '../../services/docker/images/content.ts'
 import { type ImageHolder, newestImage } from '../../services/docker/images/holders.ts'
-import { imageArchitecture } from '../../services/model/platform.ts'
-import { withTag } from '../../services/spec/image.ts'
 import { isLive } from '../dispatcher/assignments.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
-import { type Found, askAllFor } from './question.ts'
+import { claimImage } from './image-claims.ts'
+import { locateVersion } from './locate-image.ts'
+import { askAllFor } from './question.ts'
 import { type RelayDeps, join } from './relay.ts'
+import { architectureOf } from './running-images.ts'
 
 /**
  * Time that a node waits until one with the image is free. Each node that has received the image
@@ -50,10 +51,10 @@ export function imageHandler(deps: ImagesDeps): (asking: Frames, caller: Caller)
     })
 
   // Waits until one of the nodes with the image is free.
-  const turnOf = async (order: ImageOrder, nodeId: string, isGone: () => boolean) => {
+  const turnOf = async (order: ImageOrder, receiver: Receiver, isGone: () => boolean) => {
     const giveUpMs = deps.clock.monotonic() + TURN_LIMIT_MS
     for (;;) {
-      const holders = await holdersOf(deps, order, nodeId)
+      const holders = await holdersOf(deps, order, receiver)
       const free = holders.find(holder => !sending.has(keyOf(holder)))
       if (free) return free
       const leftMs = giveUpMs - deps.clock.monotonic()
@@ -71,8 +72,9 @@ export function imageHandler(deps: ImagesDeps): (asking: Frames, caller: Caller)
     asking.onEnd(() => {
       isGone = true
     })
-    deps.store.view(tx => refuseUnneeded(tx, order, caller.nodeId))
-    const holder = await turnOf(order, caller.nodeId, () => isGone)
+    const { nodeId } = caller
+    const architecture = deps.store.view(tx => requireNeeded(tx, order, nodeId))
+    const holder = await turnOf(order, { nodeId, architecture }, () => isGone)
     const key = keyOf(holder)
     sending.add(key)
     const release = (): void => {
@@ -91,89 +93,110 @@ export function imageHandler(deps: ImagesDeps): (asking: Frames, caller: Caller)
     }
   }
 
+  const serve = async (first: StreamFrame, asking: Frames, caller: Caller): Promise<void> => {
+    if (first.imageClaim) {
+      const imageVersion = await claimImage(deps, first.imageClaim, caller.nodeId)
+      asking.send(make(v1.StreamFrame, { imageVersion, end: true }))
+      return asking.end()
+    }
+    if (!first.image) throw new StatusError('InvalidArgument', 'no image is named')
+    asking.pause?.()
+    return send(first.image, asking, caller)
+  }
+
   return (stream, caller) => {
     onFirstMessage(stream, (first, asking) => {
-      if (!first.image) return asking.end(new StatusError('InvalidArgument', 'no image is named'))
       const release = transfers.tryAcquire()
       if (!release) return asking.end(limitReached('image_transfers', transfers.limit))
       asking.onEnd(release)
-      asking.pause?.()
-      send(first.image, asking, caller).catch((error: unknown) => asking.end(toStatusError(error)))
+      serve(first, asking, caller).catch((error: unknown) => asking.end(toStatusError(error)))
     })
   }
 }
 
 const keyOf = ({ nodeId, id }: ImageHolder): string => `${nodeId} ${id}`
 
-/** A node receives only images that its own tasks run. */
-function refuseUnneeded(tx: ReadTx, { image }: ImageOrder, nodeId: string): void {
-  const isNeeded = tx
+/**
+ * A node receives only images that its own tasks run.
+ * @returns the architecture that the task needs
+ */
+function requireNeeded(tx: ReadTx, { image }: ImageOrder, nodeId: string): string {
+  const task = tx
     .tasksOnNode(nodeId)
-    .some(task => isLive(task) && task.spec?.container?.image === image)
-  if (isNeeded) return
+    .find(each => isLive(each) && each.spec?.container?.image === image)
+  if (task) return architectureOf(tx, task)
   throw new StatusError('PermissionDenied', `no task on node ${nodeId} runs image ${image}`)
 }
 
 interface Source extends ImageHolder {
-  /**
-   * The reference for the request: the image's name, or its id when the name means another image
-   * there.
-   */
+  /** The reference for the request: the image's name, which the copy then has too, or its id. */
   readonly as: string
+}
+
+interface Receiver {
+  readonly nodeId: string
+  readonly architecture: string
 }
 
 /**
  * @throws StatusError NotFound when no other node has it, or when only a built image was asked for
- * and this one is from a registry
+ * and this one is from a registry; Unimplemented when it exists only for other architectures
  */
 async function holdersOf(
   deps: ImagesDeps,
   order: ImageOrder,
-  askingId: string,
+  receiver: Receiver,
 ): Promise<readonly Source[]> {
-  const { image, imageId, onlyBuilt } = order
-  for (const name of [image, imageId || image])
+  const { image, imageId, imageDigest } = order
+  for (const name of [image, imageId || image, imageDigest || image])
     if (!/^[\w][\w.:/@-]*$/.test(name) || name.includes('..'))
       throw new StatusError(
         'InvalidArgument',
         `"${name.slice(0, 200)}" is not the name of an image`,
       )
-  const found = await foundFor(deps, order, askingId)
-  const { holders, isFromRegistry } = newestImage(image, found)
-  if (holders.length === 0 || (onlyBuilt && isFromRegistry))
-    throw new StatusError('NotFound', `no other node has image ${image}`)
-  return holders.map(holder => {
-    const isNamed = imageId === '' || tagsOf(found, holder).includes(withTag(image))
-    return { ...holder, as: isNamed ? image : holder.id }
-  })
+  const find = imageId === '' && imageDigest === '' ? holdersOfName : holdersOfVersion
+  const sources = await find(deps, order, receiver)
+  if (sources.length === 0) throw new StatusError('NotFound', `no other node has image ${image}`)
+  return sources
 }
 
-/**
- * The images of other nodes: with the requested id, or with the same content under the id of
- * another kind of store. An image for several platforms has one id, but no node has it completely:
- * one for another platform is sent only when the registry did not provide the node's own.
- */
-async function foundFor(
+/** An image for another architecture is sent only when the registry did not provide one. */
+async function holdersOfName(
   deps: ImagesDeps,
-  { image, imageId, imageContent, onlyBuilt }: ImageOrder,
-  askingId: string,
-): Promise<readonly Found[]> {
-  const others = { but: askingId }
-  let found = await askAllFor(deps, imageId || image, others)
-  if (imageContent !== '' && found.every(({ json }) => json === undefined))
-    found = (await askAllFor(deps, image, others)).filter(({ json }) =>
-      isImage(asImage(json), imageId, imageContent),
-    )
-  if (!onlyBuilt && imageId === '') return found
-  const node = deps.store.view(tx => tx.get('node', askingId))
-  const own = imageArchitecture(node?.description?.platform?.architecture ?? '')
-  const fits = (image: InspectedImage): boolean =>
-    own === '' || !image.Architecture || image.Architecture === own
-  return found.filter(({ json }) => fits(asImage(json)))
+  { image, onlyBuilt }: ImageOrder,
+  { nodeId, architecture }: Receiver,
+): Promise<readonly Source[]> {
+  const found = await askAllFor(deps, image, { but: nodeId })
+  const native = found.filter(({ json }) => {
+    const built = (json as InspectedImage | undefined)?.Architecture
+    return json !== undefined && (!built || architecture === '' || built === architecture)
+  })
+  const { holders, isFromRegistry } = newestImage(
+    image,
+    onlyBuilt || native.length > 0 ? native : found,
+  )
+  return onlyBuilt && isFromRegistry ? [] : holders.map(holder => ({ ...holder, as: image }))
 }
 
-const asImage = (json: unknown): InspectedImage => (json ?? {}) as InspectedImage
-
-function tagsOf(found: readonly Found[], { nodeId }: ImageHolder): readonly string[] {
-  return asImage(found.find(each => each.nodeId === nodeId)?.json).RepoTags ?? []
+async function holdersOfVersion(
+  deps: ImagesDeps,
+  { image, imageId: id, imageContent: content, imageDigest: digest }: ImageOrder,
+  { nodeId, architecture }: Receiver,
+): Promise<readonly Source[]> {
+  const version = { id, content, digest }
+  const { usable, foreign } = await locateVersion(deps, image, version, architecture)
+  if (usable.length === 0 && foreign[0])
+    throw new StatusError(
+      'Unimplemented',
+      `other nodes have image ${image} for ${foreign[0].image.Architecture}, but not for ${architecture}`,
+    )
+  // A copy with the name would pass for the newest build: a registry's image loses its digest.
+  const newest = digest === '' ? newestImage(image, await askAllFor(deps, image)).holders : []
+  return usable
+    .filter(copy => copy.nodeId !== nodeId)
+    .map(copy => {
+      const holder = { nodeId: copy.nodeId, id: copy.image.Id ?? '' }
+      const isNamed = newest.some(each => keyOf(each) === keyOf(holder))
+      return { ...holder, as: isNamed ? image : holder.id }
+    })
 }

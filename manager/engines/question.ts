@@ -1,10 +1,10 @@
 import { queryStream } from '../dispatcher/query.ts'
 import { make } from '../../proto/codec.ts'
-import { NodeState, type StreamFrame, v1 } from '../../proto/index.ts'
+import { type EngineCall, type Node, NodeState, type StreamFrame, v1 } from '../../proto/index.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, codeFromGrpc } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
-import type { Store } from '../state/store/types.ts'
+import type { ReadTx, Store } from '../state/store/types.ts'
 import type { RelayDeps } from './relay.ts'
 
 const ANSWER_MS = 2_000
@@ -17,19 +17,40 @@ const MAX_ANSWER_BYTES = 4 * 1024 * 1024
  * @throws StatusError Unavailable when the node is not connected, DeadlineExceeded when it is
  * silent
  */
-export function askEngineOf(
+export async function askEngineOf(
   deps: RelayDeps,
   nodeId: string,
   path: string,
   limitMs = ANSWER_MS,
 ): Promise<unknown> {
-  const engine = make(v1.EngineCall, { method: 'GET', path })
+  const { status, json } = await requestEngine(deps, nodeId, { path, headers: {} }, limitMs)
+  return status === 200 ? json : undefined
+}
+
+export interface EngineResponse {
+  readonly status: number
+  /** Undefined when the body is not JSON. */
+  readonly json: unknown
+}
+
+/** Like askEngineOf(), with headers, and with the body of errors. */
+export function requestEngine(
+  deps: RelayDeps,
+  nodeId: string,
+  request: Pick<EngineCall, 'path' | 'headers'>,
+  limitMs: number,
+): Promise<EngineResponse> {
+  const engine = make(v1.EngineCall, { method: 'GET', ...request })
   return queryStream(deps.clock, {
     what: 'the engine’s answer',
     limitMs,
     open: async () => deps.openStream(nodeId, { id: newId(deps.random), kind: 'engine', engine }),
     read: readJson,
   })
+}
+
+export function readyNodes(tx: ReadTx): readonly Node[] {
+  return tx.list('node').filter(({ status }) => status?.state === NodeState.NODE_READY)
 }
 
 /**
@@ -50,9 +71,7 @@ export function askAllFor(
   image: string,
   { but = '', limitMs }: { readonly but?: string; readonly limitMs?: number } = {},
 ): Promise<readonly Found[]> {
-  const nodes = deps.store
-    .view(tx => tx.list('node'))
-    .filter(({ id, status }) => id !== but && status?.state === NodeState.NODE_READY)
+  const nodes = deps.store.view(readyNodes).filter(({ id }) => id !== but)
   return Promise.all(
     nodes.map(async ({ id: nodeId }) => ({
       nodeId,
@@ -63,7 +82,7 @@ export function askAllFor(
   )
 }
 
-function readJson(stream: Duplex<StreamFrame, StreamFrame>): Promise<unknown> {
+function readJson(stream: Duplex<StreamFrame, StreamFrame>): Promise<EngineResponse> {
   const chunks: Uint8Array[] = []
   let size = 0
   let status = 0
@@ -77,7 +96,7 @@ function readJson(stream: Duplex<StreamFrame, StreamFrame>): Promise<unknown> {
         stream.end(new StatusError('ResourceExhausted', `an answer over ${MAX_ANSWER_BYTES} bytes`))
       else chunks.push(frame.data)
       if (!frame.end) return
-      resolve(status === 200 ? JSON.parse(Buffer.concat(chunks).toString('utf8')) : undefined)
+      resolve({ status, json: parseJson(Buffer.concat(chunks).toString('utf8')) })
       // Only after resolve(), because ending the stream calls onEnd() at once.
       stream.end()
     })
@@ -85,4 +104,12 @@ function readJson(stream: Duplex<StreamFrame, StreamFrame>): Promise<unknown> {
       reject(error ?? new StatusError('Unavailable', 'the node ended the answer before its end')),
     )
   })
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
 }

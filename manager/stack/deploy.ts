@@ -17,7 +17,7 @@ import { Refusals } from '../../runtime/refusals.ts'
 import { describeChange, diffSpecs, replacesTasks } from '../../services/spec/diff.ts'
 import { phaseTexts } from '../../services/model/rollout.ts'
 import { equal } from '../../runtime/equal.ts'
-import { type BuiltImages, pinnedImages, withImageId } from '../admission/image-id.ts'
+import { type ResolvedImages, restoredImages, withImageId } from '../admission/image-id.ts'
 import { checkFree, withSubnets } from '../admission/network.ts'
 import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
@@ -53,7 +53,7 @@ export interface Deployed {
  *   object outside this stack), FailedPrecondition (a network would have to change),
  *   InvalidArgument (ports, references)
  */
-export function deployInto(tx: Tx, declared: DeclaredStack, images: BuiltImages): Deployed {
+export function deployInto(tx: Tx, declared: DeclaredStack, images: ResolvedImages): Deployed {
   return new Deploy(tx, declared, images).run()
 }
 
@@ -73,7 +73,7 @@ function newSubnets(
 class Deploy {
   readonly #tx: Tx
   readonly #declared: DeclaredStack
-  readonly #images: BuiltImages
+  readonly #images: ResolvedImages
   readonly #steps: StackStep[] = []
   readonly #services: string[] = []
   /** Ids of the parts that belong to the stack after the deploy, by kind. */
@@ -81,7 +81,7 @@ class Deploy {
   /** Name of the version that services use, by declared name. */
   readonly #versions = { secret: new Map<string, string>(), config: new Map<string, string>() }
 
-  constructor(tx: Tx, declared: DeclaredStack, images: BuiltImages) {
+  constructor(tx: Tx, declared: DeclaredStack, images: ResolvedImages) {
     this.#tx = tx
     this.#images = images
     this.#declared = declared
@@ -210,13 +210,13 @@ class Deploy {
 
   #service({ spec, newId, isPinned }: DeclaredService): void {
     const tx = this.#tx
-    const images = isPinned ? pinnedImages(spec) : this.#images
+    const images = isPinned ? restoredImages(spec) : this.#images
     const name = spec.annotations?.name ?? ''
     const found = this.#named('service', name)
     const asked = withCreatedSources(tx, this.#withVersions(spec), found?.spec)
     if (!found) {
       checkFormat(tx, asked)
-      const resolved = withImageId(resolveReferences(tx, asked), null, images)
+      const resolved = withImageId(tx, resolveReferences(tx, asked), undefined, images)
       checkPorts(tx, resolved, '')
       checkVolumes(tx, resolved)
       tx.create(

@@ -283,4 +283,6 @@ export const FIELDS: { readonly [K in FieldName]: ContainerField<Value<K>> } = {
   preStop: { kind: hooks, compose: 'pre_stop', own: 'PreStop' },
   imageId: { kind: text, own: 'ImageID' },
   imageContent: { kind: text, own: 'ImageContent' },
+  imageDigest: { kind: text, own: 'ImageDigest' },
+  imageArchitecture: { kind: text, own: 'ImageArchitecture' },
 }

@@ -60,6 +60,8 @@ const CONTAINER: Required<Omit<ContainerSpecInit, '$unknowns' | 'stopGraceMs'>> 
   postStart: [{ command: ['a'] }],
   preStop: [{ command: ['b'] }],
   imageId: 'sha256:12',
+  imageDigest: 'sha256:34',
+  imageArchitecture: 'arm64',
   imageContent: '1-2',
 }
 

@@ -6,13 +6,18 @@ import { control } from './call.ts'
 
 type Update = Pick<Service, 'id' | 'meta'> & { readonly spec: ServiceSpec | null }
 
-async function update(service: Update, edit: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
+async function update(
+  service: Update,
+  edit: (spec: ServiceSpec) => ServiceSpec,
+  refreshImage = false,
+): Promise<void> {
   if (!service.spec) return
   await control.updateService({
     id: service.id,
     specVersion: service.meta?.specVersion ?? 0,
     spec: edit(service.spec),
     rollback: false,
+    refreshImage,
   })
 }
 
@@ -32,14 +37,12 @@ export function restart(service: ServiceRow): Promise<void> {
 }
 
 export function setImage(service: ServiceRow, image: string): Promise<void> {
-  return update(service, spec => {
+  const edit = (spec: ServiceSpec): ServiceSpec => {
     const container = spec.task?.container
     if (!spec.task || !container) return spec
-    return {
-      ...spec,
-      task: { ...spec.task, container: { ...container, image, imageId: '', imageContent: '' } },
-    }
-  })
+    return { ...spec, task: { ...spec.task, container: { ...container, image } } }
+  }
+  return update(service, edit, true)
 }
 
 export async function rollBack({ id, meta }: ServiceRow): Promise<void> {

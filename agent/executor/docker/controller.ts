@@ -39,6 +39,7 @@ import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
 import { boundPorts } from './ports.ts'
 import type { Processes } from './processes.ts'
 import type { Puller } from './pull.ts'
+import type { TaskImage, TaskImages } from './task-images.ts'
 import { prepareNetworks } from './task-networks.ts'
 
 /** Maximum time for a server to accept its established connections before the stop signal. */
@@ -53,6 +54,7 @@ const SIGKILL_EXIT = 137
 export interface ControllerDeps {
   readonly adapter: Adapter
   readonly puller: Puller
+  readonly images: TaskImages
   readonly networks: Networks
   readonly localNetworks: LocalNetworks
   readonly files: TaskFiles
@@ -210,7 +212,7 @@ export class DockerController implements Controller {
     const [networking, apiVersion, image] = await Promise.all([
       prepareNetworks(task, this.#deps),
       this.#deps.apiVersion(),
-      existing ? spec.image : this.#pull(spec, signal),
+      existing ? { reference: spec.image, id: undefined } : this.#pull(spec, signal),
     ])
     signal.throwIfAborted()
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
@@ -224,8 +226,15 @@ export class DockerController implements Controller {
       for (const path of createdSources(task, spec.mounts)) await this.#deps.hostPaths.create(path)
     }
     signal.throwIfAborted()
-    const body = createBody(task, { clusterId, networking, files, apiVersion, image })
+    const body = createBody(task, {
+      clusterId,
+      networking,
+      files,
+      apiVersion,
+      image: image.reference,
+    })
     const id = existing?.Id ?? (await this.#create(body, spec.platform, spec.image))
+    await this.#requireImage(id, image)
     await adapter.link(id, liveLinks(allFiles))
     await this.#connect(id, { networking, apiVersion })
   }
@@ -323,20 +332,28 @@ export class DockerController implements Controller {
   /**
    * Pulls the task's image and those that it mounts. Credentials are only sent to the registry they
    * belong to.
-   * @returns the name or id of the task's image for the engine
    */
-  async #pull(spec: ContainerSpec, signal: AbortSignal): Promise<string> {
+  async #pull(spec: ContainerSpec, signal: AbortSignal): Promise<TaskImage> {
     const { policy = '', registryAuth = '' } = spec.pull ?? {}
     const own = registryHost(spec.image)
     const mounted = mountedImages(spec.mounts).map(image => ({
       ...spec,
       image,
-      imageId: '',
       pull: { policy, registryAuth: registryHost(image) === own ? registryAuth : '' },
     }))
-    const image = await this.#deps.puller.ensure(spec, signal)
+    const image = await this.#deps.images.provide(this.#task.id, spec, signal)
     for (const each of mounted) await this.#deps.puller.ensure(each, signal)
     return image
+  }
+
+  /** A pull or build may have given the name to another image just before the create call. */
+  async #requireImage(containerId: string, { reference, id }: TaskImage): Promise<void> {
+    if (id === undefined || reference === id) return
+    const { adapter } = this.#deps
+    if ((await adapter.inspect(containerId))?.Image === id) return
+    this.#createdId = undefined
+    await adapter.remove(this.#name)
+    throw new StatusError('Aborted', `image ${reference} changed while the container was created`)
   }
 
   async #create(

@@ -40,6 +40,7 @@ import { type EventListeners, followEvents } from './events.ts'
 import { LocalNetworks } from './local-networks.ts'
 import { Processes } from './processes.ts'
 import { type BringImage, Puller } from './pull.ts'
+import { type ClaimImage, TaskImages } from './task-images.ts'
 
 /** The engine's default grace period in milliseconds, for containers without their own. */
 const DEFAULT_GRACE_MS = 10_000
@@ -59,6 +60,8 @@ export interface DockerExecutorDeps {
   readonly fs: Fs
   /** See Puller. */
   readonly bringImage?: BringImage
+  /** See TaskImages. */
+  readonly claimImage?: ClaimImage
   /** Countable resources of the node that the operator declares. */
   readonly genericResources: readonly GenericResource[]
   readonly nodeId: string
@@ -76,6 +79,7 @@ export class DockerExecutor implements Executor {
   readonly #deps: DockerExecutorDeps
   readonly #adapter: Adapter
   readonly #puller: Puller
+  readonly #images: TaskImages
   readonly #files: TaskFiles
   /** Tasks whose containers ran out of memory and still exist. */
   readonly #outOfMemory = new Set<string>()
@@ -92,6 +96,7 @@ export class DockerExecutor implements Executor {
     this.#localNetworks = new LocalNetworks(engine)
     this.#processes = new Processes(deps.kernelFiles)
     this.#puller = new Puller({ ...deps, engine })
+    this.#images = new TaskImages({ ...deps, puller: this.#puller })
     this.#files = new TaskFiles(deps.privateFiles, `${deps.runDir}/files`, `${deps.stateDir}/files`)
   }
 
@@ -104,6 +109,7 @@ export class DockerExecutor implements Executor {
       processes: this.#processes,
       adapter: this.#adapter,
       puller: this.#puller,
+      images: this.#images,
       files: this.#files,
       networks,
       localNetworks: this.#localNetworks,

@@ -4,8 +4,9 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { AgentMetrics, PullResult } from '../../metrics.ts'
-import { type InspectedImage, isImage, mayHold } from '../../../services/docker/images/content.ts'
+import type { InspectedImage } from '../../../services/docker/images/content.ts'
 import { type ProgressLine, errorOf } from '../../../services/docker/images/progress.ts'
+import type { ImageReader } from '../../../services/docker/images/version.ts'
 import { withTag } from '../../../services/spec/image.ts'
 import { readJsonLines } from './json-lines.ts'
 import type { Engine } from './engine.ts'
@@ -13,27 +14,34 @@ import { pullFailure } from './failure.ts'
 
 /** A pull without any progress for this long is aborted. */
 const STALL_MS = 120_000
+const REGISTRY_LIMIT_MS = 10_000
 
 interface Progress extends ProgressLine {
   readonly progressDetail?: { readonly current?: number; readonly total?: number }
 }
 
-/** Copies an image from another node. @throws StatusError NotFound when no node has it */
-export type BringImage = (order: ImageOrder) => Promise<void>
+/**
+ * Copies an image from another node.
+ * @returns its id on this node; empty when it arrived with a name
+ * @throws StatusError NotFound when no node has it
+ */
+export type BringImage = (order: ImageOrder) => Promise<string>
 
 /**
  * Provides images on the node. Tasks that wait for the same image share one pull, which continues
  * when a task is removed.
  */
-export class Puller {
+export class Puller implements ImageReader {
   readonly #engine: Engine
   readonly #clock: Clock
   readonly #log: Log
   readonly #metrics: AgentMetrics
   readonly #bring: BringImage | undefined
-  readonly #running = new Map<string, Promise<void>>()
-  /** Inspections under way, by image. */
-  readonly #inspecting = new Map<string, Promise<InspectedImage | undefined>>()
+  readonly #byName = new SharedCalls<boolean>()
+  readonly #pulls = new SharedCalls<void>()
+  readonly #copies = new SharedCalls<string>()
+  readonly #digests = new SharedCalls<string>()
+  readonly #inspections = new SharedCalls<InspectedImage | undefined>()
 
   constructor(deps: {
     readonly engine: Engine
@@ -54,21 +62,18 @@ export class Puller {
    * Ensures that the image is on the node, according to the pull policy. A failed pull is an error
    * only when there is no local image (Swarm row EX-04). Images built on a node are copied from
    * there, and so are images that their registry does not provide.
-   * @returns the image to create the container from: its name, or its id when the name refers to
-   * another image by now
+   * @returns whether the image was pulled from its registry
    * @throws StatusError NotFound, PermissionDenied, InvalidArgument; Unavailable when a retry may
    * succeed
    */
-  async ensure(spec: ContainerSpec, signal: AbortSignal): Promise<string> {
+  async ensure(spec: ContainerSpec, signal: AbortSignal): Promise<boolean> {
     const { image } = spec
-    const built = spec.imageId === '' ? undefined : await this.#built(spec, signal)
-    if (built !== undefined) return built
     const policy = spec.pull?.policy || 'missing'
-    const present = (await this.#inspect(image)) !== undefined
+    const present = (await this.inspect(image)) !== undefined
     const pinned = image.includes('@sha256:')
     if (present && (policy !== 'always' || pinned)) {
       this.#metrics.pullSaved()
-      return image
+      return false
     }
     if (policy === 'never') {
       throw new StatusError(
@@ -77,102 +82,85 @@ export class Puller {
       )
     }
     try {
-      await abortable(this.#shared(spec, present), signal, unwanted)
+      const getting = this.#byName.run(keyOf(spec), () => this.#get(spec, present))
+      return await abortable(getting, signal, unwanted)
     } catch (error) {
       if (signal.aborted || !present) throw error
       this.#log.warn('pull failed, the local image is used', {
         image,
         error: toStatusError(error).message,
       })
+      return false
     }
-    return image
   }
 
   /**
-   * Provides an image that was built on a node, in the version that the service requested.
-   * Undefined when no node has it any more.
+   * Pulls the image, whether or not the node has it.
+   * @param name of the image in errors
    */
-  async #built(spec: ContainerSpec, signal: AbortSignal): Promise<string | undefined> {
-    const { image, imageId, imageContent } = spec
-    const here = (): Promise<string | undefined> => this.#imageHere(spec)
-    const found = await here()
-    if (found !== undefined) {
-      this.#metrics.pullSaved()
-      return found
-    }
-    const order = { image, imageId, imageContent, onlyBuilt: false }
-    await abortable(
-      this.#once(`${image}\n${imageId}`, async () => void (await this.#notBrought(order))),
-      signal,
-      unwanted,
-    )
-    const brought = await here()
-    if (brought === undefined)
-      this.#log.warn('no node has the image that its service asked for; its name is asked for', {
-        image,
-        imageId,
-      })
-    return brought
+  pull(spec: ContainerSpec, name = spec.image): Promise<void> {
+    return this.#pulls.run(keyOf(spec), () => this.#pull(spec, name))
   }
 
   /**
-   * The local name of the service's image: its name, or its id when the name refers to another
-   * image. An engine with a different kind of image store has the image under another id; then its
-   * content identifies it.
+   * Copies an image from another node.
+   * @returns its id on this node; empty when it arrived with a name
    */
-  async #imageHere({ image, imageId, imageContent }: ContainerSpec): Promise<string | undefined> {
-    const named = await this.#inspect(image)
-    if (named && isImage(named, imageId, imageContent)) return image
-    const id = (await this.#inspect(imageId))?.Id
-    if (id !== undefined || imageContent === '') return id
-    const asked = { operation: 'list images', method: 'GET', path: '/images/json' } as const
-    const images = await this.#engine.call<readonly { Id: string; Created: number }[]>(asked)
-    for (const { Id, Created } of images)
-      if (mayHold(Created, imageContent)) {
-        const other = await this.#inspect(Id)
-        if (other && isImage(other, imageId, imageContent)) return Id
-      }
-    return undefined
+  copy(order: ImageOrder): Promise<string> {
+    const { image, imageId, imageDigest, onlyBuilt } = order
+    return this.#copies.run([image, imageId, imageDigest, onlyBuilt].join('\n'), async () => {
+      if (!this.#bring) throw new StatusError('NotFound', `no other node has image ${image}`)
+      const id = await this.#bring(order)
+      this.#log.info('the image came from another node', { image })
+      return id
+    })
+  }
+
+  /** The image's digest in its registry; empty when the query fails. */
+  digestOf(spec: ContainerSpec): Promise<string> {
+    return this.#digests.run(keyOf(spec), async () => {
+      const found = await this.#engine
+        .call<{ readonly Descriptor?: { readonly digest?: string } }>({
+          operation: 'inspect distribution',
+          method: 'GET',
+          path: `/distribution/${pathOf(withTag(spec.image))}/json`,
+          timeoutMs: REGISTRY_LIMIT_MS,
+          ...(spec.pull?.registryAuth && { registryAuth: spec.pull.registryAuth }),
+        })
+        .catch(() => undefined)
+      return found?.Descriptor?.digest ?? ''
+    })
+  }
+
+  list(): ReturnType<ImageReader['list']> {
+    return this.#engine.call({ operation: 'list images', method: 'GET', path: '/images/json' })
   }
 
   /**
    * Tasks of a service are assigned together, so they share one answer.
    * @returns undefined when the engine has no image of that name or id
    */
-  #inspect(image: string): Promise<InspectedImage | undefined> {
-    const asked = this.#inspecting.get(image)
-    if (asked) return asked
-    const path = `/images/${image.split('/').map(encodeURIComponent).join('/')}/json`
-    const answer = this.#engine
-      .find<InspectedImage>({ operation: 'inspect image', method: 'GET', path })
-      .finally(() => this.#inspecting.delete(image))
-    this.#inspecting.set(image, answer)
-    return answer
+  inspect(image: string): Promise<InspectedImage | undefined> {
+    const path = `/images/${pathOf(image)}/json`
+    return this.#inspections.run(image, () =>
+      this.#engine.find<InspectedImage>({ operation: 'inspect image', method: 'GET', path }),
+    )
   }
 
-  #shared(spec: ContainerSpec, isPresent: boolean): Promise<void> {
-    const key = [spec.image, spec.platform, spec.pull?.registryAuth ?? ''].join('\n')
-    return this.#once(key, () => this.#get(spec, isPresent))
-  }
-
-  #once(key: string, get: () => Promise<void>): Promise<void> {
-    const running = this.#running.get(key)
-    if (running) return running
-    const pull = get().finally(() => this.#running.delete(key))
-    this.#running.set(key, pull)
-    return pull
-  }
-
-  async #get(spec: ContainerSpec, isPresent: boolean): Promise<void> {
+  /** @returns whether the image is from its registry */
+  async #get(spec: ContainerSpec, isPresent: boolean): Promise<boolean> {
     // An engine knows a digest only if it pulled the image from a registry.
-    if (isPresent || !this.#bring || spec.image.includes('@')) return this.#pull(spec)
-    const order = { image: spec.image, imageId: '', imageContent: '' }
-    if ((await this.#notBrought({ ...order, onlyBuilt: true })) === undefined) return
+    const mayCopy = !isPresent && this.#bring !== undefined && !spec.image.includes('@')
+    const order = { image: spec.image, imageId: '', imageContent: '', imageDigest: '' }
+    if (mayCopy && (await this.#notBrought({ ...order, onlyBuilt: true })) === undefined)
+      return false
     try {
-      await this.#pull(spec)
+      await this.pull(spec)
+      return true
     } catch (thrown) {
+      if (!mayCopy) throw thrown
       const why = await this.#notBrought({ ...order, onlyBuilt: false })
-      if (why === undefined) return
+      if (why === undefined) return false
       const error = toStatusError(thrown)
       throw new StatusError(error.code, `${error.message}; ${why}`, { cause: thrown })
     }
@@ -180,21 +168,18 @@ export class Puller {
 
   /** Copies the image from another node. @returns undefined on success, else the reason */
   async #notBrought(order: ImageOrder): Promise<string | undefined> {
-    const { image } = order
-    if (!this.#bring) return 'no other node is asked'
     try {
-      await this.#bring(order)
-      this.#log.info('the image came from another node', { image })
+      await this.copy(order)
       return undefined
     } catch (thrown) {
       const { code, message: error } = toStatusError(thrown)
       if (code === 'NotFound') return 'no other node has it'
-      this.#log.warn('no node could send the image', { image, error })
+      this.#log.warn('no node could send the image', { image: order.image, error })
       return `no node could send it: ${error}`
     }
   }
 
-  async #pull(spec: ContainerSpec): Promise<void> {
+  async #pull(spec: ContainerSpec, name: string): Promise<void> {
     const sinceMs = this.#clock.monotonic()
     const bytes = new Map<string, number>()
     let result: PullResult = 'error'
@@ -203,7 +188,7 @@ export class Puller {
       await this.#read(spec, bytes)
       result = 'pulled'
     } catch (thrown) {
-      const error = pullFailure(spec.image, toStatusError(thrown))
+      const error = pullFailure(name, toStatusError(thrown))
       result = resultOf(error, thrown)
       throw error
     } finally {
@@ -243,10 +228,30 @@ export class Puller {
   }
 }
 
+/** Concurrent calls with the same key share one execution. */
+class SharedCalls<T> {
+  readonly #running = new Map<string, Promise<T>>()
+
+  run(key: string, call: () => Promise<T>): Promise<T> {
+    const running = this.#running.get(key) ?? call().finally(() => this.#running.delete(key))
+    this.#running.set(key, running)
+    return running
+  }
+}
+
+function keyOf({ image, platform, pull }: ContainerSpec): string {
+  return [image, platform, pull?.registryAuth ?? ''].join('\n')
+}
+
+function pathOf(image: string): string {
+  return image.split('/').map(encodeURIComponent).join('/')
+}
+
 function resultOf(error: StatusError, thrown: unknown): PullResult {
   if (error.code === 'NotFound') return 'not_found'
   if (error.code === 'PermissionDenied') return 'denied'
   return toStatusError(thrown).code === 'DeadlineExceeded' ? 'timeout' : 'error'
 }
 
-const unwanted = (): StatusError => new StatusError('Cancelled', 'the task is no longer wanted')
+export const unwanted = (): StatusError =>
+  new StatusError('Cancelled', 'the task is no longer wanted')

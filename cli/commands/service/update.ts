@@ -68,6 +68,7 @@ async function update(
       specVersion: service.meta?.specVersion ?? 0,
       spec: await withRegistryAuth(context, flags, pinned),
       message: flags.text('message') ?? '',
+      ...(flags.text('image') !== undefined && { refreshImage: true }),
     })
     for (const warning of answer.warnings) context.stderr.write(`Warning: ${warning}\n`)
     return answer.service ?? service

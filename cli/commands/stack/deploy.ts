@@ -84,7 +84,13 @@ export async function deploy(
     flags.withRegistryAuth === true ? await withAuth(context, located.stack) : located.stack
   const stack = await resolvedImages(context, api, authorised, flags.resolveImage, built)
   const { locations } = located
-  const options = { prune: flags.prune === true, message: flags.message ?? '', locations }
+  const keepImages = flags.resolveImage !== undefined
+  const options = {
+    prune: flags.prune === true,
+    message: flags.message ?? '',
+    locations,
+    keepImages,
+  }
   const send = (dryRun: boolean): Promise<DeployStackResponse> =>
     withPositions(stack.places, () =>
       api.control.deployStack(deployRequest(stack, { ...options, dryRun })),

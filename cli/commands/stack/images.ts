@@ -11,7 +11,7 @@ const WHEN = ['always', 'changed', 'never'] as const
 
 /** Description of `--resolve-image` for help texts. */
 export const RESOLVE_IMAGE =
-  'ask the registry what tags mean now: always, changed (only where the file names another image), never (default)'
+  "always: add the tag's digest to each image name; changed: only to changed names; never: do not check for newer pushes (default: check, and keep the names)"
 
 /**
  * Resolves the stack's images as `--resolve-image` requests (swarm rows ST-01, ST-10). When the

@@ -1,19 +1,14 @@
-// `docker image prune`. An image that was built here and pushed nowhere is kept while a revision of
-// a service or stack names it: a rollback could get it from nowhere else.
-import type { Node, Revision } from '../../../proto/index.ts'
+// `docker image prune`. An image is kept while a revision of a service or stack runs it: a rollback
+// must work without a registry, and after the registry has deleted the image.
+import type { ImageVersion, Node, Revision } from '../../../proto/index.ts'
 import { hasCode } from '../../../runtime/errors.ts'
 import { mayHold } from '../../../services/docker/images/content.ts'
+import { isKnownVersion, referenceOf, versionOf } from '../../../services/docker/images/version.ts'
 import { type Answer, ok } from '../answer.ts'
 import type { Backend } from '../backend.ts'
 import type { Call } from '../call.ts'
 import { type NodeAnswer, askNode, silentHeader } from '../engines/ask.ts'
 import { pruneAsAsked, pruneEach } from '../engines/prune.ts'
-
-/** An image as a spec names it (manager/admission/image-id.ts). */
-interface Pin {
-  readonly imageId: string
-  readonly imageContent: string
-}
 
 export async function pruneImages(backend: Backend, call: Call): Promise<Answer> {
   const pins = await pinsOfRevisions(backend)
@@ -24,10 +19,11 @@ export async function pruneImages(backend: Backend, call: Call): Promise<Answer>
   return { ...ok({ [list]: removed, SpaceReclaimed: bytes }), headers: silentHeader(silent) }
 }
 
-async function pinsOfRevisions({ control }: Backend): Promise<readonly Pin[]> {
+async function pinsOfRevisions({ control }: Backend): Promise<readonly ImageVersion[]> {
   const revisions: Revision[] = []
+  const { services } = await control.listServices({})
   try {
-    for (const { id } of (await control.listServices({})).services)
+    for (const { id } of services)
       revisions.push(...(await revisionsOf(control.listRevisions({ id }))))
     for (const { stack } of (await control.listStacks({})).stacks) {
       const name = stack?.spec?.annotations?.name ?? ''
@@ -38,10 +34,15 @@ async function pinsOfRevisions({ control }: Backend): Promise<readonly Pin[]> {
     // A leader of an earlier release keeps no revisions.
     if (!hasCode(error, 'Unimplemented')) throw error
   }
-  return revisions
-    .flatMap(({ spec, stack }) => [spec, ...(stack?.services ?? [])])
-    .flatMap(spec => spec?.task?.container ?? [])
-    .filter(({ imageId }) => imageId !== '')
+  const containers = [
+    ...services.flatMap(({ spec, previousSpec }) => [spec, previousSpec]),
+    ...revisions.flatMap(({ spec, stack }) => [spec, ...(stack?.services ?? [])]),
+  ].flatMap(spec => spec?.task?.container ?? [])
+  const references = new Set(containers.map(referenceOf))
+  const recorded = services
+    .flatMap(({ images }) => images)
+    .flatMap(({ reference, version }) => (version && references.has(reference) ? [version] : []))
+  return [...containers.map(versionOf), ...recorded].filter(isKnownVersion)
 }
 
 /** A service or stack that was removed after it was listed has no revisions. */
@@ -63,7 +64,7 @@ async function revisionsOf(
 async function pruneOthers(
   backend: Backend,
   call: Call,
-  pins: readonly Pin[],
+  pins: readonly ImageVersion[],
   node: Node,
   limitMs: number,
 ): Promise<NodeAnswer> {
@@ -99,9 +100,12 @@ async function pruneOthers(
 interface Listed {
   readonly Id: string
   readonly Created: number
+  readonly RepoDigests?: readonly string[] | null
 }
 
 /** On engines with the other kind of image store the image has another id. */
-function isPinned({ Id, Created }: Listed, { imageId, imageContent }: Pin): boolean {
-  return Id === imageId || (imageContent !== '' && mayHold(Created, imageContent))
+function isPinned({ Id, Created, RepoDigests }: Listed, version: ImageVersion): boolean {
+  const { id, content, digest } = version
+  if (Id === id || Id === digest || (content !== '' && mayHold(Created, content))) return true
+  return digest !== '' && (RepoDigests ?? []).some(each => each.endsWith(`@${digest}`))
 }

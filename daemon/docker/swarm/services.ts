@@ -58,8 +58,10 @@ export function serviceRoutes(backend: Backend, leaving: LeavingTasks): readonly
       const spec = rollback
         ? null
         : withCredentials(readServiceSpec(await call.json(), before.spec, unread), call)
+      // The request does not show whether the client specified the image again.
+      const refreshImage = (spec?.task?.forceUpdate ?? 0) > (before.spec?.task?.forceUpdate ?? 0)
       const { warnings: told } = await control
-        .updateService({ id, specVersion, spec, rollback })
+        .updateService({ id, specVersion, spec, rollback, refreshImage })
         .catch((error: unknown) => {
           throw rollback ? inDockersWords(error, call.id) : error
         })

@@ -1,7 +1,9 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { replacesTasks } from '../../../services/spec/diff.ts'
 import { learnData } from '../../admission/data.ts'
-import { type BuiltImages, leavesTasks, withImageId } from '../../admission/image-id.ts'
+import { withImageId, withPinOf } from '../../admission/image-id.ts'
 import { checkJoined } from '../../admission/joined.ts'
 import { checkOrder } from '../../admission/order.ts'
 import { resolveReferences } from '../../admission/references.ts'
@@ -17,7 +19,7 @@ import {
 import type { Tx } from '../../state/store/types.ts'
 import { checkVolumes } from '../../volumes/admission.ts'
 import { atRevision, checkedMessage } from '../../revisions/restore.ts'
-import { builtImages } from './built-images.ts'
+import { type Resolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
 import { checkSequence, committed, requireSpec } from '../sequence.ts'
@@ -42,18 +44,18 @@ export async function createService(
   const message = checkedMessage(request.message)
   const id = newId(deps.random)
   const nowMs = deps.clock.now()
-  const images = await builtImages(deps, [asked])
+  const { images, warnings } = await resolveImages(deps, [asked], 'registry')
   await learnData(deps, [asked])
   await commit(tx => {
     checkFormat(tx, asked)
-    const spec = withImageId(resolveReferences(tx, asked), null, images)
+    const spec = withImageId(tx, resolveReferences(tx, asked), undefined, images)
     checkPorts(tx, spec, '')
     checkVolumes(tx, spec)
     checkJoined(tx, spec)
     checkOrder(tx, spec)
     tx.create('service', newService(id, spec, nowMs, message))
   })
-  return answer(deps, id)
+  return answer(deps, id, [...warnings.values()])
 }
 
 export async function getService(
@@ -79,6 +81,7 @@ export async function updateService(
     readonly spec: ServiceSpec | null
     readonly rollback: boolean
     readonly revision?: number
+    readonly refreshImage?: boolean
     readonly message?: string
   },
   author: string,
@@ -88,7 +91,7 @@ export async function updateService(
     ? undefined
     : completedService(requireSpec(request.spec, `service ${request.id}`))
   const nowMs = deps.clock.now()
-  const images = asked ? await imagesFor(deps, request.id, asked) : new Map()
+  const { images, warnings } = asked ? await imagesFor(deps, request, asked) : UNRESOLVED
   if (asked)
     await learnData(
       deps,
@@ -111,16 +114,34 @@ export async function updateService(
     },
     { author },
   )
-  return answer(deps, id)
+  return answer(deps, id, [...warnings.values()])
 }
 
-/** Asks the nodes only when tasks are replaced, so that a silent node does not delay scaling. */
-async function imagesFor(deps: ControlDeps, id: string, asked: ServiceSpec): Promise<BuiltImages> {
-  const isLeft = deps.store.view(tx => {
-    const before = tx.resolve('service', id).spec
-    return before && leavesTasks(keepCredentials(resolveReferences(tx, asked), before), before)
+/**
+ * A change that replaces no task keeps the image, so that neither an unresponsive node nor a
+ * registry delays scaling.
+ */
+async function imagesFor(
+  deps: ControlDeps,
+  request: { readonly id: string; readonly refreshImage?: boolean },
+  asked: ServiceSpec,
+): Promise<Resolution> {
+  const scope = deps.store.view(tx => {
+    const before = tx.resolve('service', request.id).spec
+    if (!before || request.refreshImage) return 'registry'
+    const kept = withPinOf(before, keepCredentials(resolveReferences(tx, asked), before))
+    if (equal(before, kept)) return 'builds'
+    // New credentials or a new pull policy leave running tasks alone.
+    if (!replacesTasks(withoutPull(before), withoutPull(kept))) return undefined
+    return kept.task?.container?.pull?.policy === 'always' ? 'registry' : 'nodes'
   })
-  return isLeft ? new Map() : builtImages(deps, [asked])
+  return scope ? resolveImages(deps, [asked], scope) : UNRESOLVED
+}
+
+function withoutPull(spec: ServiceSpec): ServiceSpec {
+  const { task } = spec
+  if (!task?.container) return spec
+  return { ...spec, task: { ...task, container: { ...task.container, pull: null } } }
 }
 
 /** Removes a service; the orchestrator then ends its tasks. */
@@ -135,9 +156,12 @@ export async function removeService(
   return {}
 }
 
-function answer(deps: ControlDeps, id: string): ServiceAnswer {
+function answer(deps: ControlDeps, id: string, warnings: readonly string[]): ServiceAnswer {
   return deps.store.view(tx => {
     const service = committed(tx.get('service', id), `service ${id}`)
-    return { service: redactService(service), warnings: serviceWarnings(tx, service) }
+    return {
+      service: redactService(service),
+      warnings: [...warnings, ...serviceWarnings(tx, service)],
+    }
   })
 }

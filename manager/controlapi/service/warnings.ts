@@ -28,7 +28,7 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
   const warnings: string[] = []
   const image = spec.task.container?.image ?? ''
   if (!/(?:@sha256:[0-9a-f]{64}|:[^/:]+)$/.test(image)) {
-    warnings.push(`image ${image} has no tag: nodes may pull different versions of it`)
+    warnings.push(`image ${image} has no tag: a later deploy may select a different version`)
   }
   const placement = spec.task.placement
   const constraints = (placement?.constraints ?? []).map(parseConstraint)

@@ -13,7 +13,6 @@ import {
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { learnData } from '../../admission/data.ts'
-import type { BuiltImages } from '../../admission/image-id.ts'
 import { orderWarnings } from '../../admission/order.ts'
 import { checkedMessage } from '../../revisions/restore.ts'
 import { type DeclaredStack, declaredStack } from '../../stack/declared.ts'
@@ -23,7 +22,7 @@ import { PART_KINDS, stackOf, type PartKind } from '../../stack/labels.ts'
 import { referredBy } from '../../stack/leaving.ts'
 import { checkSize } from '../../stack/size.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
-import { builtImages } from '../service/built-images.ts'
+import { type Resolution, UNRESOLVED, resolveImages } from '../service/resolve-images.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
 import { serviceWarnings } from '../service/warnings.ts'
@@ -50,9 +49,9 @@ export async function deployStack(
   const about = { nowMs: deps.clock.now(), author }
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
-  const images = await builtImages(deps, specs)
+  const resolution = await resolveImages(deps, specs, request.keepImages ? 'nodes' : 'registry')
   await learnData(deps, specs)
-  return carryOut(deps, () => declared, { images, author, isRehearsal: request.dryRun })
+  return carryOut(deps, () => declared, { resolution, author, isRehearsal: request.dryRun })
 }
 
 /**
@@ -76,13 +75,13 @@ export async function rollBackStack(
   }
   const declared = (tx: Tx): DeclaredStack =>
     declaredAt(tx, revisionAt(tx, name, number), idsInOrder(), about)
-  return carryOut(deps, declared, { images: new Map(), author, isRehearsal })
+  return carryOut(deps, declared, { resolution: UNRESOLVED, author, isRehearsal })
 }
 
 async function carryOut(
   deps: ControlDeps,
   declaredIn: (tx: Tx) => DeclaredStack,
-  how: { readonly images: BuiltImages; readonly author: string; readonly isRehearsal: boolean },
+  how: { readonly resolution: Resolution; readonly author: string; readonly isRehearsal: boolean },
 ): Promise<DeployStackResponse> {
   let name = ''
   let asked: DeclaredStack['services'] = []
@@ -90,7 +89,7 @@ async function carryOut(
     const declared = declaredIn(tx)
     name = declared.name
     asked = declared.services
-    const deployed = deployInto(tx, declared, how.images)
+    const deployed = deployInto(tx, declared, how.resolution.images)
     checkSize(tx, name, how.author)
     if (how.isRehearsal) throw new Rehearsed(deployed)
     return deployed
@@ -104,6 +103,7 @@ async function carryOut(
   return deps.store.view(tx => {
     const written = services.flatMap(id => tx.get('service', id) ?? [])
     const warnings = [
+      ...[...how.resolution.warnings].map(([service, text]) => `service ${service}: ${text}`),
       ...orderWarnings(
         tx,
         asked.map(({ spec }) => spec),

@@ -1,4 +1,10 @@
-import { MountType, NodeAvailability, NodeState, type Task } from '../../../proto/index.ts'
+import {
+  MountType,
+  NodeAvailability,
+  NodeState,
+  type Platform,
+  type Task,
+} from '../../../proto/index.ts'
 import { counted } from '../../../services/format/counted.ts'
 import { matchesAll } from '../../../services/constraint/match.ts'
 import { type Constraint, parseConstraint } from '../../../services/constraint/parse.ts'
@@ -175,7 +181,7 @@ function constraints(task: Task): NodeFilter | undefined {
 
 /** Checks the platforms of the image. An empty field matches any platform (row PL-09). */
 function platform(task: Task): NodeFilter | undefined {
-  const platforms = task.spec?.placement?.platforms ?? []
+  const platforms = platformsOf(task)
   if (platforms.length === 0) return undefined
   const normal = imageArchitecture
   const passes = ({ node }: NodeInfo): boolean => {
@@ -201,9 +207,15 @@ function platform(task: Task): NodeFilter | undefined {
   }
 }
 
-function platformInputs({ spec }: Task): string {
+/** Without explicit platforms, an image that only nodes have determines the architecture. */
+function platformsOf({ spec }: Task): readonly Platform[] {
+  const platforms = spec?.placement?.platforms ?? []
+  const architecture = spec?.container?.imageArchitecture
+  return platforms.length === 0 && architecture ? [{ os: '', architecture }] : platforms
+}
+
+function platformInputs(task: Task): string {
   let inputs = ''
-  for (const { os, architecture } of spec?.placement?.platforms ?? [])
-    inputs += `\r${os}/${architecture}`
+  for (const { os, architecture } of platformsOf(task)) inputs += `\r${os}/${architecture}`
   return inputs
 }

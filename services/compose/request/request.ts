@@ -17,6 +17,7 @@ export function deployRequest(
     readonly dryRun: boolean
     readonly message?: string
     readonly locations?: readonly PathLocation[]
+    readonly keepImages?: boolean
   },
 ): DeployStackRequest {
   const request = make(v1.DeployStackRequest, {

@@ -53,7 +53,8 @@ const CONFIG = [
  */
 export function contentOf(image: InspectedImage): string {
   const { Architecture, Os, RootFS, Config } = image
-  if (!RootFS) return ''
+  // Containerd's store shows some pulled images without any of their configuration.
+  if (!RootFS || (!RootFS.Layers?.length && !image.Created)) return ''
   const config = CONFIG.map(key => plain(Config?.[key]))
   const held = [image.Created ?? '', Os, Architecture, RootFS.Layers ?? [], config]
   const hash = createHash('sha256').update(JSON.stringify(held)).digest('hex')

@@ -1,5 +1,6 @@
 // Finds the nodes that have an image, from their engines' answers for its name. Pure.
 import { type InspectedImage, contentOf, isImage } from './content.ts'
+import { inspectedVersion } from './version.ts'
 
 /** A node, and the image's id on it. */
 export interface ImageHolder {
@@ -37,7 +38,7 @@ export function newestImage(name: string, found: readonly FoundImage[]): Holders
     const { Id: id } = image
     return id === undefined ? [] : [{ nodeId, id, image }]
   })
-  const [newest] = images.toSorted((a, b) => taggedAt(b.image) - taggedAt(a.image))
+  const [newest] = images.toSorted((a, b) => namedAtMs(b.image) - namedAtMs(a.image))
   if (!newest) return { holders: [], stale: [], isFromRegistry: false, content: '' }
   const content = contentOf(newest.image)
   const same = images.filter(({ image }) => isImage(image, newest.id, content))
@@ -45,34 +46,15 @@ export function newestImage(name: string, found: readonly FoundImage[]): Holders
   return {
     holders: [newest, ...same.filter(each => each !== newest)].map(holder),
     stale: images.filter(each => !same.includes(each)).map(holder),
-    isFromRegistry: same.some(({ image }) => isOfRegistry(name, image)),
+    isFromRegistry: same.some(({ image }) => inspectedVersion(name, image).digest !== ''),
     content,
   }
 }
 
 /**
- * Containerd's store shows a digest for each name of an image, which equals the image's id and does
- * not imply a registry. Graph drivers show only digests from registries; those for other names of
- * the image do not count.
+ * The earliest time at which the image can have received its name. Graph drivers record no time
+ * for a pull or a load.
  */
-function isOfRegistry(
-  name: string,
-  { Id: id = '', RepoDigests: digests }: InspectedImage,
-): boolean {
-  return (digests ?? []).some(each => {
-    const [repository, digest] = each.split('@')
-    return digest !== id && repository === repositoryOf(name)
-  })
-}
-
-/** The repository without tag and digest, in the short form that engines show. */
-function repositoryOf(name: string): string {
-  const [path = ''] = name.split('@')
-  const at = path.lastIndexOf('/')
-  const last = path.slice(at + 1).split(':')[0] ?? ''
-  return (path.slice(0, at + 1) + last).replace(/^(?:index\.)?docker\.io\/(?:library\/)?/, '')
-}
-
-function taggedAt({ Metadata: metadata }: InspectedImage): number {
-  return Date.parse(metadata?.LastTagTime ?? '') || 0
+export function namedAtMs({ Metadata: metadata, Created: created }: InspectedImage): number {
+  return Math.max(0, Date.parse(metadata?.LastTagTime ?? '') || 0, Date.parse(created ?? '') || 0)
 }

@@ -19,7 +19,8 @@ import { aTask } from '../builders.ts'
 
 const signal = new AbortController().signal
 
-function rig(task: Task, exists = false) {
+/** @param imageId the id that the container's image must have; it has `sha256:1` */
+function rig(task: Task, exists = false, imageId?: string) {
   const calls: string[] = []
   let status = exists ? 'exited' : ''
   const on = { runs: true, status: (to: string) => void (status = to) }
@@ -33,7 +34,14 @@ function rig(task: Task, exists = false) {
     if (operation === 'start container') status = 'running'
     if (operation !== 'inspect container' || status === '') return undefined
     const state = { Status: status, Running: status === 'running', Pid: 7, ExitCode: 0, Error: '' }
-    return { Id: 'c1', State: state, HostConfig: {}, Config: {}, NetworkSettings: { Ports: {} } }
+    return {
+      Id: 'c1',
+      Image: 'sha256:1',
+      State: state,
+      HostConfig: {},
+      Config: {},
+      NetworkSettings: { Ports: {} },
+    }
   }
   const engine = { call, find: call } as unknown as Engine
   const controller = new DockerController(
@@ -41,7 +49,7 @@ function rig(task: Task, exists = false) {
     { secret: () => undefined, config: () => undefined, node: () => make(v1.Node, { id: 'n1' }) },
     {
       adapter: new Adapter(engine, new SimClock()),
-      puller: { ensure: async () => undefined },
+      images: { provide: async () => ({ reference: 'app:1', id: imageId }) },
       localNetworks: new LocalNetworks(engine),
       files: { write: async () => [], wipe: async () => undefined },
       clusterId: 'c1',
@@ -63,6 +71,13 @@ t.test('a new task takes one call to create, one to start and one to inspect', a
   await controller.start()
   t.match(await controller.observe(), { phase: 'running', container: { pid: 7 } })
   t.strictSame(calls, ['create container', 'start container', 'inspect container'])
+})
+
+t.test('a container whose image name moved before its creation is removed', async t => {
+  await t.resolves(rig(aTask(), false, 'sha256:1').controller.prepare(signal))
+  const { controller, calls } = rig(aTask(), false, 'sha256:2')
+  await t.rejects(controller.prepare(signal), { code: 'Aborted' })
+  t.equal(calls.at(-1), 'remove container')
 })
 
 t.test(

@@ -16,7 +16,8 @@ import { Gate } from '../../../agent/executor/docker/gate.ts'
 import { Puller } from '../../../agent/executor/docker/pull.ts'
 import { AgentMetrics } from '../../../agent/metrics.ts'
 import { make } from '../../../proto/codec.ts'
-import { v1 } from '../../../proto/index.ts'
+import { type ContainerSpec, v1 } from '../../../proto/index.ts'
+import { TaskImages } from '../../../agent/executor/docker/task-images.ts'
 import { contentOf } from '../../../services/docker/images/content.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
@@ -51,7 +52,10 @@ async function engineAt(t: Test, answers: Record<string, Answer>) {
   const log = new MemoryLog()
   const engine = new Engine(new Dockerode({ socketPath }), systemClock, metrics)
   const puller = new Puller({ engine, clock: systemClock, log, metrics })
-  return { engine, puller, asked, headers, registry, metrics, log }
+  const images = new TaskImages({ puller, metrics })
+  const provide = async (wanted: ContainerSpec): Promise<string> =>
+    (await images.provide('t1', wanted, never)).reference
+  return { engine, puller, provide, asked, headers, registry, metrics, log }
 }
 
 const json =
@@ -113,16 +117,15 @@ t.test(
 
 t.test('an image without a registry is chosen by the id in the service’s spec', async t => {
   const names = { '/images/app%3A1/json': 'sha256:new', '/images/sha256%3Aold/json': 'sha256:old' }
-  const { puller, log } = await engineAt(
+  const { provide } = await engineAt(
     t,
     Object.fromEntries(Object.entries(names).map(([path, Id]) => [path, json(200, { Id })])),
   )
-  t.equal(await puller.ensure(spec({ imageId: 'sha256:new' }), never), 'app:1')
-  t.equal(await puller.ensure(spec({ imageId: 'sha256:old' }), never), 'sha256:old')
-  t.equal(await puller.ensure(spec({ imageId: 'sha256:gone' }), never), 'app:1')
-  t.match(log.lines.at(-1), {
-    message: /no node has the image/,
-    fields: { imageId: 'sha256:gone' },
+  t.equal(await provide(spec({ imageId: 'sha256:new' })), 'app:1')
+  t.equal(await provide(spec({ imageId: 'sha256:old' })), 'sha256:old')
+  await t.rejects(provide(spec({ imageId: 'sha256:gone' })), {
+    code: 'NotFound',
+    message: /no other node has image app:1.*this revision requires version sha256:gone/,
   })
 })
 
@@ -133,7 +136,7 @@ t.test('an image that this engine has under another id is found by its content',
     RootFS: { Layers: [layer] },
   })
   const [wanted, other] = [image('sha256:here', 'one'), image('sha256:other', 'two')]
-  const { puller, asked } = await engineAt(t, {
+  const { provide, asked } = await engineAt(t, {
     '/images/app%3A1/json': json(200, wanted),
     '/images/app%3A2/json': json(200, other),
     '/images/json': json(200, [
@@ -145,8 +148,8 @@ t.test('an image that this engine has under another id is found by its content',
     '/images/sha256%3Aother/json': json(200, other),
   })
   const pinned = { imageId: 'sha256:there', imageContent: contentOf(wanted) }
-  t.equal(await puller.ensure(spec(pinned), never), 'app:1', 'by its name')
-  t.equal(await puller.ensure(spec({ ...pinned, image: 'app:2' }), never), 'sha256:here')
+  t.equal(await provide(spec(pinned)), 'app:1', 'by its name')
+  t.equal(await provide(spec({ ...pinned, image: 'app:2' })), 'sha256:here')
   t.notOk(asked.some(line => line.includes('old') || line.startsWith('POST')))
 })
 

@@ -50,3 +50,22 @@ t.test('removes its helper containers when the client disconnects', async t => {
   client.destroy()
   t.ok(await received('w1 DELETE /containers/skein-keeps-built'))
 })
+
+t.test('keeps pulled images by their digest, and recorded ones that a spec refers to', async t => {
+  const listed = ['pulled', 'copied', 'dropped', 'other'].map(name => ({
+    Id: `sha256:${name}`,
+    Created: 1,
+    RepoDigests: name === 'pulled' ? ['app@sha256:d'] : [],
+  }))
+  const api = await rig(t, { m1: line => ({ json: line === 'GET /images/json' ? listed : {} }) })
+  const container = { image: 'app:1', imageDigest: 'sha256:d' }
+  const images = [
+    { reference: 'app:1@sha256:d', version: { id: 'sha256:copied' } },
+    { reference: 'app:0', version: { id: 'sha256:dropped' } },
+  ]
+  const spec = { annotations: { name: 'app' }, task: { container }, replicated: { replicas: 0 } }
+  await api.store.update(tx => tx.create('service', make(v1.Service, { id: 'app', spec, images })))
+  await api.ask('POST', '/images/prune')
+  const kept = api.asked.flatMap(line => /create\?name=skein-keeps-(\w+)/.exec(line)?.[1] ?? [])
+  t.same(kept, ['pulled', 'copied'])
+})

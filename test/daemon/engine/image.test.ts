@@ -106,7 +106,7 @@ async function rig(t: Test) {
       handler(far, { nodeId, role: 'worker', address: '' })
       return near
     }
-    const order = { image, imageId, imageContent, onlyBuilt }
+    const order = { image, imageId, imageContent, imageDigest: '', onlyBuilt }
     return bringImage({ socketPath: sockets.get(nodeId) ?? '', clock, open }, order)
   }
   return { bring, loaded, asked, sending }
@@ -153,6 +153,6 @@ t.test('the image can be read before its stream has ended', async t => {
     for (const part of [{ httpStatus: 200 }, { data: Buffer.alloc(9) }, { end: true }])
       far.send(make(v1.StreamFrame, part))
   })
-  const order = { image: 'app:1', imageId: '', imageContent: '', onlyBuilt: true }
+  const order = { image: 'app:1', imageId: '', imageContent: '', imageDigest: '', onlyBuilt: true }
   await t.resolves(bringImage({ socketPath, clock, open: () => near }, order))
 })

@@ -19,9 +19,12 @@ export class Registry {
   password: Password = 'first-word-7'
   readonly passwords = Object.keys(HASHES) as readonly Password[]
   readonly #file: string
+  readonly #host: Host
+  #pid = 0
 
   private constructor(host: Host, port: number, dir: string) {
     this.at = `${host.address}:${port}`
+    this.#host = host
     this.#file = join(dir, 'htpasswd')
   }
 
@@ -42,15 +45,37 @@ export class Registry {
       auth: { htpasswd: { realm: 'lab', path: registry.#file } },
     }
     writeFileSync(join(dir, 'config.yml'), JSON.stringify(config))
-    await host.spawn(['docker-registry', 'serve', join(dir, 'config.yml')], {
+    const { pid } = await host.spawn(['docker-registry', 'serve', join(dir, 'config.yml')], {
       logFile: join(dir, 'log'),
     })
+    registry.#pid = pid
     await until(
       async () => (await host.exec(['curl', '-s', `http://${registry.at}/`])).code === 0,
       10_000,
       () => `the registry does not answer; see ${dir}/log`,
     )
     return registry
+  }
+
+  /** Stops the registry. Another start() on the same port has the same images. */
+  async stop(): Promise<void> {
+    await this.#host.exec(['bash', '-c', `kill -KILL ${this.#pid}`])
+  }
+
+  /** Points a tag at the image of another tag, like a push from outside the cluster. */
+  async retag(repository: string, from: string, to: string): Promise<void> {
+    const types = [
+      'application/vnd.docker.distribution.manifest.v2+json',
+      'application/vnd.oci.image.manifest.v1+json',
+      'application/vnd.oci.image.index.v1+json',
+    ]
+    const curl = `curl -sSf -u ${this.user}:${this.password}`
+    const url = `http://${this.at}/v2/${repository}/manifests`
+    const file = `${this.#file}.manifest`
+    const script = `type=$(${curl} -H 'Accept: ${types.join()}' -o ${file} -w '%{content_type}' ${url}/${from}) &&
+      ${curl} -X PUT -H "Content-Type: $type" --data-binary @${file} ${url}/${to}`
+    const { code, stderr } = await this.#host.exec(['bash', '-c', script])
+    if (code !== 0) throw new Error(`${repository}:${from} was not tagged as ${to}: ${stderr}`)
   }
 
   /** Replaces the accepted password. */

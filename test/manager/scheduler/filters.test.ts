@@ -88,6 +88,9 @@ t.test('the image must support the node’s platform', async t => {
   )
   t.equal(check([{ os: 'windows' }, { architecture: 'x86_64' }], x86), undefined, 'empty: any')
   t.equal(check([{ os: 'windows' }], x86), 'image is not made for linux/x86_64')
+  const built = (imageArchitecture: string) =>
+    verdict('platform', { container: { image: 'x', imageArchitecture } }, { platform: x86 })
+  t.same([built('amd64'), built('arm64')], [undefined, 'image is not made for linux/x86_64'])
 })
 
 t.test('the number of replicas on a node is limited', async t => {
@@ -113,6 +116,7 @@ t.test('tasks share a ranking only when their node filters have the same inputs'
     { placement: { platforms: [{ os: 'linux', architecture: 'arm64' }] } },
     { placement: { preferences: [{ spread: 'node.labels.zone' }] } },
     { placement: { strategy: 1 } },
+    { container: { image: 'x', imageArchitecture: 'amd64' } },
     { logDriver: { name: 'fluentd' } },
     volume('nfs'),
   ]

@@ -79,7 +79,7 @@ t.test(
   },
 )
 
-t.test('an image from a registry, or an unknown one, gets no id', async t => {
+t.test('before the upgrade is finished, only a built image gets an id', async t => {
   t.equal((await start({ m1: ['pulled', 3, true], n1: ['built', 2] })).first, '')
   t.equal((await start({ m1: ['pulled', 1, true], n1: ['built', 2] })).first, 'built', 'since')
   t.equal((await start({})).first, '')

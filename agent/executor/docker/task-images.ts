@@ -1,0 +1,193 @@
+// Provides the exact image of a service's task, and never another version under its name.
+// @see docs/design/images.md
+import type { ContainerSpec, ImageClaim, ImageVersion } from '../../../proto/index.ts'
+import { abortable } from '../../../runtime/abort.ts'
+import { StatusError, hasCode, toStatusError } from '../../../runtime/errors.ts'
+import {
+  type LocalImage,
+  digestsOf,
+  findVersion,
+  inspectedVersion,
+  isKnownVersion,
+  versionOf,
+} from '../../../services/docker/images/version.ts'
+import { repositoryOf } from '../../../services/spec/image.ts'
+import type { AgentMetrics } from '../../metrics.ts'
+import { type Puller, unwanted } from './pull.ts'
+
+/** Sends a claim to the leader. @throws StatusError Unimplemented when it records no images */
+export type ClaimImage = (claim: ImageClaim) => Promise<ImageVersion>
+
+export interface TaskImagesDeps {
+  readonly puller: Puller
+  readonly metrics: AgentMetrics
+  /** Undefined: a spec without a version runs the image that its name refers to. */
+  readonly claimImage?: ClaimImage | undefined
+}
+
+export interface TaskImage {
+  /** For the engine's create call. */
+  readonly reference: string
+  /** The id that the container's image must have; undefined when any version may run. */
+  readonly id: string | undefined
+}
+
+interface ImageRequest {
+  readonly taskId: string
+  readonly spec: ContainerSpec
+  readonly signal: AbortSignal
+}
+
+export class TaskImages {
+  readonly #deps: TaskImagesDeps
+
+  constructor(deps: TaskImagesDeps) {
+    this.#deps = deps
+  }
+
+  /** @throws StatusError as Puller.ensure(), with the reasons of the registry and the other nodes */
+  async provide(taskId: string, spec: ContainerSpec, signal: AbortSignal): Promise<TaskImage> {
+    const local = await abortable(this.#provide({ taskId, spec, signal }), signal, unwanted)
+    return { reference: local?.reference ?? spec.image, id: local?.image.Id }
+  }
+
+  async #provide(request: ImageRequest): Promise<LocalImage | undefined> {
+    const pinned = versionOf(request.spec)
+    const isPinned = isKnownVersion(pinned)
+    const local = isPinned ? await this.#find(request, pinned) : undefined
+    if (local) {
+      this.#deps.metrics.pullSaved()
+      return local
+    }
+    // A pinned task does not depend on the leader: the record only adds the id of a copy.
+    const recorded = await this.#claim(request).catch((error: unknown) => {
+      if (isPinned) return undefined
+      throw error
+    })
+    const version = recorded ?? (isPinned ? pinned : await this.#propose(request))
+    return version && this.#obtain(request, version)
+  }
+
+  /** Gets an image by its name and offers it. @returns the version that the leader recorded */
+  async #propose(request: ImageRequest): Promise<ImageVersion | undefined> {
+    const { puller, claimImage } = this.#deps
+    const { spec, signal } = request
+    const wasPulled = await puller.ensure(spec, signal)
+    if (!claimImage) return undefined
+    const image = await puller.inspect(spec.image)
+    if (!image) throw new StatusError('Aborted', `image ${spec.image} was removed from the node`)
+    const [digest = ''] = wasPulled ? digestsOf(spec.image, image) : []
+    const version = inspectedVersion(spec.image, image)
+    return this.#claim(request, { proposed: { ...version, digest: version.digest || digest } })
+  }
+
+  async #obtain(request: ImageRequest, version: ImageVersion): Promise<LocalImage | undefined> {
+    const { spec } = request
+    const local = await this.#find(request, version)
+    if (local) return local
+    const pull = (): Promise<LocalImage> => this.#pull(request, version)
+    const copy = (): Promise<LocalImage> => this.#copy(request, version)
+    // An image without a digest may have been pushed since the revision was created.
+    const sources = version.digest === '' ? [copy, pull] : [pull, copy]
+    const errors: StatusError[] = []
+    for (const source of spec.pull?.policy === 'never' ? [copy] : sources) {
+      request.signal.throwIfAborted()
+      try {
+        return await source()
+      } catch (error) {
+        errors.push(toStatusError(error))
+      }
+    }
+    const isForeign = errors.some(({ code }) => code === 'Unimplemented')
+    // The name was built separately for each architecture, so each has its own version.
+    if (
+      isForeign &&
+      version.digest === '' &&
+      version.id === spec.imageId &&
+      !spec.imageArchitecture
+    ) {
+      const own = await this.#propose(request)
+      if (own?.id !== version.id) return own && this.#obtain(request, own)
+    }
+    const { code = 'NotFound' } =
+      errors.find(error => hasCode(error, 'Unavailable')) ?? errors[0] ?? {}
+    const reasons = errors.map(({ message }) => message).join('; ')
+    const short = (version.digest || version.id).slice(0, 'sha256:'.length + 12)
+    throw new StatusError(code, `${reasons} (this revision requires version ${short})`)
+  }
+
+  async #pull(request: ImageRequest, version: ImageVersion): Promise<LocalImage> {
+    const { puller } = this.#deps
+    const { spec } = request
+    // A pull by tag also gives the image its name, which `docker ps` and `docker images` show.
+    const tagDigest = spec.image.includes('@') ? '' : await this.#pullableTag(spec)
+    if (tagDigest !== '' && (version.digest === '' || tagDigest === version.digest)) {
+      await puller.pull(spec)
+      const local = await this.#find(request, version)
+      if (local) return local
+    }
+    const digest = version.digest || version.id
+    const image = spec.image.includes('@') ? spec.image : `${repositoryOf(spec.image)}@${digest}`
+    await puller.pull({ ...spec, image }, spec.image)
+    const local = await this.#find(request, { ...version, digest })
+    if (local) return local
+    throw new StatusError('Unavailable', `image ${spec.image} was removed after its pull`)
+  }
+
+  /** The tag's digest; empty when it is unknown, or a pull would take the name from a build. */
+  async #pullableTag(spec: ContainerSpec): Promise<string> {
+    const { puller } = this.#deps
+    const named = await puller.inspect(spec.image)
+    // Pulls and loads leave this time unset, except in containerd's store.
+    if (named && Date.parse(named.Metadata?.LastTagTime ?? '') > 0) {
+      const [digest] = digestsOf(spec.image, named)
+      if (digest === undefined) return ''
+      const own = `${repositoryOf(spec.image)}@${digest}`
+      if (digest === named.Id && (await puller.digestOf({ ...spec, image: own })) === '') return ''
+    }
+    return puller.digestOf(spec)
+  }
+
+  async #copy(request: ImageRequest, wanted: ImageVersion): Promise<LocalImage> {
+    const { puller } = this.#deps
+    const { image } = request.spec
+    const found = wanted.digest === '' ? undefined : await this.#claim(request, { search: true })
+    const version = found ?? wanted
+    const local = found && (await this.#find(request, found))
+    if (local) return local
+    const { id: imageId, content: imageContent, digest: imageDigest } = version
+    const loadedId = await puller.copy({
+      image,
+      imageId,
+      imageContent,
+      imageDigest,
+      onlyBuilt: false,
+    })
+    const copy = await this.#find(request, { ...version, id: loadedId || version.id })
+    if (copy) return copy
+    throw new StatusError('Unavailable', `another node sent a different version of image ${image}`)
+  }
+
+  #find({ spec }: ImageRequest, version: ImageVersion): Promise<LocalImage | undefined> {
+    return findVersion(this.#deps.puller, spec.image, version)
+  }
+
+  /** @returns undefined when the leader has recorded no version */
+  async #claim(
+    { taskId }: ImageRequest,
+    more: Partial<ImageClaim> = {},
+  ): Promise<ImageVersion | undefined> {
+    try {
+      const version = await this.#deps.claimImage?.({
+        taskId,
+        proposed: null,
+        search: false,
+        ...more,
+      })
+      return version && isKnownVersion(version) ? version : undefined
+    } catch (error) {
+      if (hasCode(error, 'Unimplemented')) return undefined
+      throw error
+    }
+  }
+}

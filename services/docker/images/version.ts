@@ -1,0 +1,88 @@
+// Identifies one version of an image, whatever its name refers to by now.
+// @see docs/design/images.md
+import type { ContainerSpec, ImageVersion } from '../../../proto/index.ts'
+import { repositoryOf } from '../../spec/image.ts'
+import { type InspectedImage, contentOf, isImage, mayHold } from './content.ts'
+
+export const NO_VERSION: ImageVersion = { id: '', content: '', digest: '' }
+
+/** The version that a spec requires: that of its revision, or the digest in its image's name. */
+export function versionOf(container: ContainerSpec | null | undefined): ImageVersion {
+  if (!container) return NO_VERSION
+  const { image, imageId: id, imageContent: content, imageDigest } = container
+  return { id, content, digest: image.split('@')[1] ?? imageDigest }
+}
+
+export function isKnownVersion({ id, digest }: ImageVersion): boolean {
+  return id !== '' || digest !== ''
+}
+
+/** The key of the spec's image in `Service.images`. */
+export function referenceOf(container: ContainerSpec | null | undefined): string {
+  const { image = '', imageDigest = '', imageId = '' } = container ?? {}
+  const suffix = imageDigest || imageId
+  return suffix === '' ? image : `${image}@${suffix}`
+}
+
+/** In containerd's store, the id of an image is its digest. */
+export function isSameVersion(a: ImageVersion, b: ImageVersion): boolean {
+  const isShared = (key: string): boolean => key !== '' && (key === b.id || key === b.digest)
+  return isShared(a.id) || isShared(a.digest) || (a.content !== '' && a.content === b.content)
+}
+
+/**
+ * The digests that an engine shows for the repository of `name`. Containerd's store shows the id
+ * of every image as a digest, which does not imply that a registry has it.
+ */
+export function digestsOf(name: string, image: InspectedImage): readonly string[] {
+  const prefix = `${repositoryOf(name)}@`
+  return (image.RepoDigests ?? [])
+    .filter(each => each.startsWith(prefix))
+    .map(each => each.slice(prefix.length))
+}
+
+/** The version of an engine's image, with a digest only if it certainly is from a registry. */
+export function inspectedVersion(name: string, image: InspectedImage): ImageVersion {
+  const { Id: id = '' } = image
+  const digest = digestsOf(name, image).find(each => each !== id) ?? ''
+  return { id, content: contentOf(image), digest }
+}
+
+export function hasVersion(name: string, image: InspectedImage, version: ImageVersion): boolean {
+  const { id, content, digest } = version
+  if (image.Id === undefined) return false
+  return isImage(image, id, content) || [image.Id, ...digestsOf(name, image)].includes(digest)
+}
+
+/** Read access to the images of one engine. */
+export interface ImageReader {
+  /** Undefined when the engine has no image with this name or id. */
+  inspect(reference: string): Promise<InspectedImage | undefined>
+  list(): Promise<readonly { readonly Id: string; readonly Created: number }[]>
+}
+
+export interface LocalImage {
+  /** The most readable reference to the image on its engine: the name if possible, else the id. */
+  readonly reference: string
+  readonly image: InspectedImage
+}
+
+/** Finds a version on an engine: by name, by digest, by id, and finally by content. */
+export async function findVersion(
+  engine: ImageReader,
+  name: string,
+  version: ImageVersion,
+): Promise<LocalImage | undefined> {
+  const { id, content, digest } = version
+  const byDigest = digest === '' ? '' : `${name.split('@')[0]}@${digest}`
+  for (const reference of new Set([name, byDigest, digest, id])) {
+    const image = reference === '' ? undefined : await engine.inspect(reference)
+    if (image && (reference === byDigest || hasVersion(name, image, version)))
+      return { reference, image }
+  }
+  for (const { Id, Created } of content === '' ? [] : await engine.list()) {
+    const image = mayHold(Created, content) ? await engine.inspect(Id) : undefined
+    if (image && hasVersion(name, image, version)) return { reference: Id, image }
+  }
+  return undefined
+}

@@ -1,0 +1,36 @@
+// `Service.images`: the images that tasks run where the spec does not identify them. Pure.
+// @see docs/design/images.md
+import type { ImageVersion, RecordedImage, Service } from '../../proto/index.ts'
+import { referenceOf } from '../docker/images/version.ts'
+
+/** Limit per service. Records of the current and the previous spec are never dropped. */
+export const RECORDED_IMAGES_MAX = 64
+
+/** The version that tasks run on nodes of an architecture; undefined while none is recorded. */
+export function recordedVersion(
+  images: readonly RecordedImage[],
+  reference: string,
+  architecture: string,
+): ImageVersion | undefined {
+  const records = images.filter(each => each.reference === reference)
+  const own = records.find(each => each.architecture === architecture)?.version
+  // A digest applies to all architectures.
+  const digest = records.find(each => each.version?.digest)?.version?.digest
+  return own ?? (digest ? { id: '', content: '', digest } : undefined)
+}
+
+/** Adds records. The first one for a reference and architecture is final. */
+export function withRecordedImages(service: Service, added: readonly RecordedImage[]): Service {
+  const images = [...service.images]
+  for (const record of added) {
+    const { reference, architecture } = record
+    if (!images.some(each => each.reference === reference && each.architecture === architecture))
+      images.push(record)
+  }
+  if (images.length === service.images.length) return service
+  const inUse = [service.spec, service.previousSpec].map(spec => referenceOf(spec?.task?.container))
+  const dropped = images
+    .filter(({ reference }) => !inUse.includes(reference))
+    .slice(0, Math.max(0, images.length - RECORDED_IMAGES_MAX))
+  return { ...service, images: images.filter(each => !dropped.includes(each)) }
+}

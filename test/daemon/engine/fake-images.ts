@@ -1,0 +1,220 @@
+// A cluster for tests of image versions: the real control API, image handler and agent code, over
+// engines and a registry in memory. An image is identified by its label, such as `v1`.
+import { createHash } from 'node:crypto'
+import { Readable } from 'node:stream'
+import { Registry } from 'prom-client'
+import type { Engine } from '../../../agent/executor/docker/engine.ts'
+import { Puller } from '../../../agent/executor/docker/pull.ts'
+import { TaskImages } from '../../../agent/executor/docker/task-images.ts'
+import { AgentMetrics } from '../../../agent/metrics.ts'
+import { claimImage } from '../../../daemon/engine/image.ts'
+import { imageHandler } from '../../../manager/engines/images.ts'
+import { make } from '../../../proto/codec.ts'
+import { type ImageOrder, type StreamFrame, type StreamRequest, v1 } from '../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../proto/log-format.ts'
+import { duplexPair } from '../../../runtime/duplex.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { silentLog } from '../../../runtime/log.ts'
+import { seededRandom } from '../../../runtime/random.ts'
+import { aNode, aTask, bench } from '../../manager/controlapi/fixture.ts'
+
+export const IMAGE = 'r.example/app:1'
+const REPOSITORY = 'r.example/app'
+
+const sha = (text: string): string => `sha256:${createHash('sha256').update(text).digest('hex')}`
+export const digestOf = (label: string): string => sha(label)
+
+interface Stored {
+  readonly label: string
+  readonly architecture: string
+  isPulled: boolean
+}
+
+class FakeRegistry {
+  readonly labels: string[] = []
+  /** Why every request fails; empty while the registry works. */
+  error = ''
+  queries = 0
+
+  /** The label of a tag or digest. */
+  find(reference: string): string | undefined {
+    if (this.error !== '') throw new StatusError('Internal', this.error)
+    const [, digest] = reference.split('@')
+    return digest ? this.labels.find(label => digestOf(label) === digest) : this.labels.at(-1)
+  }
+}
+
+class FakeEngine {
+  readonly images: Stored[] = []
+  /** Image ids by container id. */
+  readonly containers = new Map<string, string>()
+  named: Stored | undefined
+  namedAtMs = 0
+  readonly architecture: string
+  readonly #isContainerd: boolean
+  readonly #registry: FakeRegistry
+  readonly #now: () => number
+
+  constructor(kind: string, registry: FakeRegistry, now: () => number) {
+    this.architecture = kind.includes('arm') ? 'arm64' : 'amd64'
+    this.#isContainerd = kind.includes('containerd')
+    this.#registry = registry
+    this.#now = now
+  }
+
+  build(label: string): void {
+    this.add({ label, architecture: this.architecture, isPulled: false }, true)
+    this.namedAtMs = this.#now()
+  }
+
+  pull(reference: string): void {
+    const label = this.#registry.find(reference)
+    if (!label) throw new StatusError('NotFound', 'manifest unknown')
+    this.add({ label, architecture: this.architecture, isPulled: true }, !reference.includes('@'))
+  }
+
+  add(image: Stored, isNamed: boolean): string {
+    const stored = this.images.find(each => this.idOf(each) === this.idOf(image)) ?? image
+    if (stored === image) this.images.push(image)
+    stored.isPulled ||= image.isPulled
+    if (isNamed) [this.named, this.namedAtMs] = [stored, this.#isContainerd ? this.#now() : 0]
+    return this.idOf(stored)
+  }
+
+  idOf({ label, architecture }: Stored): string {
+    return this.#isContainerd ? digestOf(label) : sha(`${label} ${architecture}`)
+  }
+
+  find(reference: string): Stored | undefined {
+    if (reference === IMAGE) return this.named
+    const [, digest] = reference.split('@')
+    return this.images.find(image =>
+      digest ? image.isPulled && digestOf(image.label) === digest : this.idOf(image) === reference,
+    )
+  }
+
+  /** The body of a GET request; undefined for 404. */
+  get(path: string): unknown {
+    const [, kind, name] = /^\/(\w+)\/(?:(.*)\/)?json$/.exec(decodeURIComponent(path)) ?? []
+    if (name === undefined) return this.images.map(each => ({ Id: this.idOf(each), Created: 0 }))
+    if (kind === 'containers') return { Image: this.containers.get(name) }
+    if (kind === 'distribution') {
+      this.#registry.queries += 1
+      const label = this.#registry.find(name)
+      return label && { Descriptor: { digest: digestOf(label) } }
+    }
+    const image = this.find(name)
+    if (!image) return undefined
+    const hasDigest = image.isPulled || this.#isContainerd
+    return {
+      Id: this.idOf(image),
+      Architecture: image.architecture,
+      RepoDigests: hasDigest ? [`${REPOSITORY}@${digestOf(image.label)}`] : [],
+      RootFS: { Layers: [image.label] },
+      Metadata: { LastTagTime: new Date(image === this.named ? this.namedAtMs : 0).toISOString() },
+    }
+  }
+
+  /** The frame that responds to a manager's request. A saved image is its description. */
+  respond(path: string): StreamFrame {
+    const frame = (httpStatus: number, body: unknown): StreamFrame =>
+      make(v1.StreamFrame, { httpStatus, data: Buffer.from(JSON.stringify(body)), end: true })
+    const saved = /^\/images\/(.*)\/get$/.exec(path)?.[1]
+    if (saved) return frame(200, { image: this.find(saved), isNamed: saved === IMAGE })
+    try {
+      const body = this.get(path)
+      return frame(body ? 200 : 404, body ?? {})
+    } catch (error) {
+      return frame(500, { message: (error as Error).message })
+    }
+  }
+}
+
+/** @param kinds by node id, beginning with the leader m1; may contain `arm` and `containerd` */
+export async function imageCluster<Id extends string>(
+  kinds: Readonly<Record<Id, string>>,
+  logFormat = LOG_FORMAT,
+) {
+  const registry = new FakeRegistry()
+  let ticks = 0
+  const now = (): number => clock.now() + ++ticks
+  const entries = Object.entries<string>(kinds)
+  const engines = Object.fromEntries(
+    entries.map(([id, kind]) => [id, new FakeEngine(kind, registry, now)]),
+  ) as Record<Id, FakeEngine>
+  const openStream = async (nodeId: string, request: StreamRequest) => {
+    const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
+    if (request.kind === 'engine') node.send(engines[nodeId as Id].respond(request.engine.path))
+    return manager
+  }
+  const { control, store, clock, newId } = await bench({ openStream })
+  await store.update(tx => {
+    tx.update('cluster', { ...tx.resolve('cluster', 'c1'), logFormat })
+    for (const [id] of entries) {
+      const platform = { os: 'linux', architecture: engines[id as Id].architecture }
+      const description = make(v1.NodeDescription, { platform, engine: { storageDriver: 'any' } })
+      if (id === 'm1') tx.update('node', { ...tx.resolve('node', id), description })
+      else tx.create('node', { ...aNode(id), description })
+    }
+  })
+  const random = seededRandom(1)
+  const handler = imageHandler({ registry: new Registry(), store, clock, random, openStream })
+  const metrics = new AgentMetrics(new Registry())
+
+  const agentOf = (nodeId: Id): TaskImages => {
+    const fake = engines[nodeId]
+    const open = () => {
+      const [near, far] = duplexPair<StreamFrame, StreamFrame>()
+      handler(far, { nodeId, role: 'worker', address: '' })
+      return near
+    }
+    const bringImage = (order: ImageOrder): Promise<string> =>
+      new Promise((resolve, reject) => {
+        const frames = open()
+        frames.onEnd(reject)
+        frames.onMessage(({ data }) => {
+          const { image, isNamed } = JSON.parse(Buffer.from(data).toString())
+          const id = fake.add({ ...image, isPulled: false }, isNamed)
+          resolve(isNamed ? '' : id)
+          frames.end()
+        })
+        frames.send(make(v1.StreamFrame, { image: order }))
+      })
+    const get = async ({ path }: { path: string }) => fake.get(path)
+    const stream = async ({ query }: { query: { fromImage: string } }) => {
+      fake.pull(query.fromImage)
+      return Readable.from([])
+    }
+    const engine = { call: get, find: get, stream } as unknown as Engine
+    const puller = new Puller({ engine, clock, log: silentLog, metrics, bringImage })
+    return new TaskImages({
+      puller,
+      metrics,
+      claimImage: claim => claimImage({ clock, open }, claim),
+    })
+  }
+
+  const service = (name = 'web') => store.view(tx => tx.resolve('service', name))
+  /**
+   * Starts a task of a service on a node.
+   * @param label runs this image without the agent, as an earlier release did
+   * @returns the label of its image
+   */
+  const start = async (nodeId: Id, name = 'web', label?: string): Promise<string> => {
+    const { id: serviceId, spec } = service(name)
+    const task = aTask(newId(), { nodeId, serviceId, spec: spec?.task ?? null })
+    await store.update(tx => tx.create('task', task))
+    const engine = engines[nodeId]
+    const container = task.spec?.container ?? make(v1.ContainerSpec, {})
+    const { reference } = label
+      ? { reference: `${REPOSITORY}@${digestOf(label)}` }
+      : await agentOf(nodeId).provide(task.id, container, new AbortController().signal)
+    const image = engine.find(reference)
+    if (!image) throw new Error(`${nodeId} has no image ${reference}`)
+    engine.containers.set(task.id, engine.idOf(image))
+    const status = make(v1.TaskStatus, { ...task.status, container: { containerId: task.id } })
+    await store.update(tx => tx.update('task', { ...tx.resolve('task', task.id), status }))
+    return image.architecture === 'arm64' ? `${image.label}/arm` : image.label
+  }
+  return { control, store, clock, registry, engines, service, start }
+}

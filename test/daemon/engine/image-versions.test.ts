@@ -1,0 +1,235 @@
+// Goal: all tasks of a revision run the same image, wherever it comes from and whatever happens to
+// its tag, and only a new image makes a new revision.
+// Method: the control API, the leader's image handler and the agent's code over engines and a
+// registry in memory.
+import t from 'tap'
+import { make } from '../../../proto/codec.ts'
+import { StackChange, type TaskSpec, v1 } from '../../../proto/index.ts'
+import { RECORDED_IMAGES_MAX, withRecordedImages } from '../../../services/model/recorded-images.ts'
+import { aSpec, caller } from '../../manager/controlapi/fixture.ts'
+import { IMAGE, digestOf, imageCluster } from './fake-images.ts'
+
+const DOWN = 'connection refused'
+
+async function rig<Id extends string>(kinds: Record<Id, string>, logFormat?: number) {
+  const cluster = await imageCluster(kinds, logFormat)
+  const { control, clock, service, start } = cluster
+  const specOf = (container = {}) =>
+    aSpec('web', { task: { container: { image: IMAGE, ...container } } })
+  const request = (container = {}, keepImages = false) =>
+    make(v1.DeployStackRequest, { name: 'shop', services: [specOf(container)], keepImages })
+  return {
+    ...cluster,
+    request,
+    /** @returns whether the service changed */
+    deploy: async (container = {}, keepImages = false): Promise<boolean> => {
+      clock.advance(1_000)
+      const { steps } = await control.deployStack(request(container, keepImages), caller)
+      return steps?.[0]?.change !== StackChange.KEEP
+    },
+    update: async (change: Partial<TaskSpec>, refreshImage = false): Promise<void> => {
+      const before = service().spec ?? specOf()
+      const spec = { ...before, task: before.task && { ...before.task, ...change } }
+      await control.updateService(
+        { id: 'web', specVersion: 0, rollback: false, spec, refreshImage },
+        caller,
+      )
+    },
+    rollBack: () =>
+      control.updateService({ id: 'web', specVersion: 0, rollback: true, spec: null }, caller),
+    /** Starts a task on every node concurrently. */
+    startAll: async (): Promise<string> =>
+      (await Promise.all(Object.keys(kinds).map(id => start(id as Id)))).join(),
+  }
+}
+
+for (const store of ['graph', 'containerd']) {
+  const kinds = { m1: store, n2: store, n3: 'graph' }
+
+  t.test(`${store}: a push changes the image only with a new revision`, async t => {
+    const { registry, deploy, update, rollBack, start, startAll } = await rig(kinds)
+    registry.labels.push('v1')
+    await deploy()
+    await start('m1')
+    t.equal(await deploy(), false)
+    registry.labels.push('v2')
+    t.equal(await startAll(), 'v1,v1,v1')
+    t.equal(await deploy({}, true), false, '--resolve-image never')
+    await update({})
+    await update({ forceUpdate: 1 })
+    t.equal(await startAll(), 'v1,v1,v1', 'a restart')
+    await update({ forceUpdate: 2 }, true)
+    t.equal(await startAll(), 'v2,v2,v2', '--force --image')
+    await rollBack()
+    t.equal(await startAll(), 'v1,v1,v1')
+    registry.labels.push('v3')
+    t.equal(await deploy(), true)
+    t.equal(await startAll(), 'v3,v3,v3')
+  })
+
+  t.test(
+    `${store}: without the registry, a task gets its version from a node or fails`,
+    async t => {
+      const { control, request, registry, engines, deploy, start } = await rig(kinds)
+      registry.labels.push('v1')
+      engines.n2.pull(IMAGE)
+      registry.labels.push('v2')
+      await deploy()
+      registry.error = DOWN
+      await t.rejects(start('n2'), {
+        code: 'Unavailable',
+        message:
+          /connection refused; no other node has image .*this revision requires version sha256:/,
+      })
+      t.match(await control.deployStack(request(), caller), {
+        steps: [{ change: StackChange.KEEP }],
+        warnings: [/could not check the registry.*connection refused/],
+      })
+      registry.error = ''
+      await start('m1')
+      registry.error = 'unauthorized: token expired'
+      t.equal(await start('n2'), 'v2')
+      engines.m1.images.length = 0
+      engines.m1.named = undefined
+      t.equal(await start('n3'), 'v2', 'from a copy, which has no digest')
+      t.equal(await deploy(), false)
+    },
+  )
+
+  t.test(`${store}: a build replaces a pulled image, and keeps its name`, async t => {
+    const { registry, engines, deploy, start, startAll } = await rig(kinds)
+    registry.labels.push('v1')
+    await deploy()
+    engines.n2.build('b1')
+    t.equal(await start('n2'), 'v1')
+    t.equal(await deploy(), true)
+    t.equal(await startAll(), 'b1,b1,b1')
+    t.equal(await deploy(), false)
+    t.equal(await deploy({ pull: { policy: 'always' } }), true)
+    t.equal(await startAll(), 'v1,v1,v1')
+  })
+
+  t.test(`${store}: the first pull decides when the name could not be resolved`, async t => {
+    const { registry, engines, deploy, rollBack, service, start, startAll } = await rig(kinds)
+    registry.error = DOWN
+    await deploy()
+    const { specVersion } = service().meta ?? {}
+    registry.error = ''
+    registry.labels.push('v1')
+    await start('m1')
+    t.equal(await deploy(), false)
+    registry.labels.push('v2')
+    engines.n2.pull(IMAGE)
+    t.equal(await startAll(), 'v1,v1,v1')
+    t.equal(service().meta?.specVersion, specVersion)
+    t.equal(await deploy(), true)
+    t.equal(await startAll(), 'v2,v2,v2')
+    await rollBack()
+    t.equal(await startAll(), 'v1,v1,v1')
+  })
+
+  t.test(`${store}: each architecture runs its part of the same multi-platform image`, async t => {
+    const { registry, deploy, start } = await rig({ m1: store, a1: `arm ${store}`, a2: 'arm' })
+    registry.labels.push('v1')
+    await deploy()
+    await start('m1')
+    registry.labels.push('v2')
+    registry.error = DOWN
+    await t.rejects(start('a2'), { message: /for amd64, but not for arm64/ })
+    registry.error = ''
+    t.equal(await start('a1'), 'v1/arm')
+    registry.error = DOWN
+    t.equal(await start('a2'), 'v1/arm')
+  })
+}
+
+t.test('concurrent first tasks agree, and so do the hooks of their service', async t => {
+  const { store, registry, engines, deploy, service, start, startAll } = await rig({
+    m1: '',
+    n2: '',
+  })
+  await deploy()
+  registry.labels.push('v1')
+  engines.m1.pull(IMAGE)
+  registry.labels.push('v2')
+  engines.n2.pull(IMAGE)
+  const hook = { id: 'hook', spec: { ...service().spec, annotations: { name: 'hook' } } }
+  await store.update(tx =>
+    tx.create(
+      'service',
+      make(v1.Service, { ...hook, rollout: { hookOf: service().id } } as object),
+    ),
+  )
+  const [first, second] = (await startAll()).split(',')
+  t.equal(first, second)
+  t.same([await start('m1', 'hook'), await start('n2', 'hook')], [first, first])
+})
+
+t.test('a service of an earlier release keeps the image that it runs', async t => {
+  const upgraded = async () => {
+    const cluster = await rig({ m1: '', n2: '' }, 4)
+    const { store, registry, engines, deploy, service, start } = cluster
+    registry.labels.push('v1')
+    await deploy()
+    engines.m1.pull(IMAGE)
+    await start('m1', 'web', 'v1')
+    t.equal(await deploy(), false)
+    t.equal(await start('m1'), 'v1')
+    t.same([registry.queries, service().images], [0, []], 'nothing new is stored in format 4')
+    await store.update(tx => tx.update('cluster', { ...tx.resolve('cluster', 'c1'), logFormat: 5 }))
+    t.equal(await deploy(), false, 'the upgrade restarts nothing')
+    registry.labels.push('v2')
+    return cluster
+  }
+  const scaled = await upgraded()
+  t.equal(await scaled.start('n2'), 'v1')
+  const deployed = await upgraded()
+  t.equal(await deployed.deploy(), true)
+  t.equal(await deployed.startAll(), 'v2,v2')
+  await deployed.store.update(tx => tx.list('task').forEach(({ id }) => tx.delete('task', id)))
+  await deployed.control.rollBackStack(
+    make(v1.RollBackStackRequest, { name: 'shop', revision: 1 }),
+    caller,
+  )
+  t.equal(await deployed.startAll(), 'v1,v1')
+  const mixed = await upgraded()
+  mixed.engines.n2.pull(IMAGE)
+  await mixed.start('n2', 'web', 'v2')
+  t.equal(await mixed.deploy(), true, 'tasks with different versions are replaced')
+})
+
+t.test('a built image runs on its architecture, unless each has a build', async t => {
+  const { engines, deploy, service, start } = await rig({ m1: '', a1: 'arm', a2: 'arm' })
+  const architecture = () => service().spec?.task?.container?.imageArchitecture
+  engines.m1.build('b1')
+  await deploy()
+  t.equal(architecture(), 'amd64')
+  engines.a1.build('b2')
+  engines.m1.build('b2')
+  await deploy()
+  t.equal(architecture(), '')
+  t.equal(await start('a1'), 'b2/arm')
+  engines.a2.build('b3')
+  t.equal(await start('a2'), 'b2/arm')
+})
+
+t.test('a digest in the name is copied from a node when the registry is down', async t => {
+  const { registry, deploy, start } = await rig({ m1: '', n2: '' })
+  registry.labels.push('v1', 'v2')
+  await deploy({ image: `${IMAGE}@${digestOf('v1')}` })
+  await start('m1')
+  registry.error = DOWN
+  t.equal(await start('n2'), 'v1')
+})
+
+t.test('the oldest records are dropped, except those of the current spec', async t => {
+  const records = ['nginx:1', ...Array.from({ length: RECORDED_IMAGES_MAX }, (_, i) => `x:${i}`)]
+  const { images } = withRecordedImages(
+    { ...make(v1.Service, {}), spec: aSpec('web') },
+    records.map(reference => make(v1.RecordedImage, { reference })),
+  )
+  t.same(
+    images.map(({ reference }) => reference),
+    records.toSpliced(1, 1),
+  )
+})
