@@ -8,8 +8,8 @@ const DATE = /^(\d{4}-\d\d-\d\d)(?:T(\d\d)(:\d\d(?::\d\d(?:\.\d+)?)?)?)?(Z|[+-]\
 
 /**
  * The `until` filter of a prune request in Unix ms; Infinity without one. Accepts what engines do
- * (moby api/types/time): a duration before now, Unix seconds, or a date, which is in the host's time
- * zone unless it has an offset.
+ * (moby api/types/time): a duration before now, Unix seconds, or a date, which is in the host's
+ * time zone unless it has an offset.
  * @throws StatusError InvalidArgument with the engine's message
  */
 export function pruneUntilMs(filters: Filters, nowMs: number): number {

@@ -1,7 +1,7 @@
 // `docker run --link` makes another container known by an alias. On a network of the cluster the
 // agents' DNS servers resolve the alias at each query (agent/network/dns/answer.ts). On an engine's
-// default bridge a link is a line in /etc/hosts and a set of variables: the engine adds them if both
-// containers are on its node, and this module otherwise.
+// default bridge a link is a line in /etc/hosts and a set of variables: the engine adds them if
+// both containers are on its node, and this module otherwise.
 import { make } from '../../../proto/codec.ts'
 import { type NetworkAttachmentSpec, v1 } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'

@@ -1,4 +1,4 @@
-// Container labels as the Docker API shows them. In the engine, Skein's labels identify a container.
+// Container labels in the Docker API. In the engine, Skein's labels identify a container.
 // Clients expect Swarm's labels on the containers of services, and only their own on the others.
 import type { Task } from '../../../proto/index.ts'
 import { containerName, isStandalone } from '../../model/task.ts'

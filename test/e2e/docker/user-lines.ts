@@ -220,7 +220,7 @@ export const USER_LINES: Readonly<Record<string, readonly Line[]>> = {
     ['docker network prune -f --filter until=1h; docker network ls --filter name=plain -q | wc -l'],
     ['docker system prune -f --filter until=87600h; docker network prune -f --filter until=never'],
     ['docker network prune -f --filter until=0s | grep -x plain'],
-    // On the cluster the containers are on different nodes. To an engine a constraint is a variable.
+    // On the cluster the containers are on two nodes. To an engine a constraint is a variable.
     [
       `docker run -d --name my-db -h dbhost -e constraint:node==h1 -e A=a=b -e B=theirs --expose 53/udp --expose 7000-7001 --expose 9000-9002 -p 3355:80 ${IMAGE} web > /dev/null; docker ps --filter name=my-db --format '{{.Ports}}'; docker ps --filter expose=7001 --format '{{.Names}}'`,
     ],
