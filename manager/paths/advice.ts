@@ -2,7 +2,7 @@
 import { make } from '../../proto/codec.ts'
 import { NodeState, type ServiceSpec, type Task, v1 } from '../../proto/index.ts'
 import { STACK_LABEL } from '../../services/compose/stack.ts'
-import { isSystemPath } from '../../services/model/host-path.ts'
+import { type BoundPath, isSystemPath } from '../../services/model/host-path.ts'
 import { isGlobal } from '../../services/model/service.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { PathIndex } from './path-index.ts'
@@ -67,33 +67,39 @@ export function pathAdvice(tx: ReadTx, spec: ServiceSpec): readonly string[] {
   const waits = pathLimits(task, around).filter(({ nodeIds }) => nodeIds.length === 0)
   if (waits.length > 0) return waits.map(({ reason }) => `its tasks wait: ${reason}`)
   const down = tx.list('node').filter(({ status }) => status?.state !== NodeState.NODE_READY)
-  const isOfStack = STACK_LABEL in task.serviceLabels
-  return paths.flatMap(bound => {
-    const { path, writes } = bound
-    const copies = around.paths.copies(path)
-    const filled = copies.filter(({ state }) => state === CONTENT)
-    if (
-      writes &&
-      filled.length > 1 &&
-      copies.every(({ projectPaths }) => projectPaths.length === 0) &&
-      filled.some(({ users }) => users.length === 0) &&
-      !hasOneNode(spec)
-    )
-      return `path ${path} has content on ${hostnames(
-        filled.map(({ nodeId }) => nodeId),
-        around,
-      )}; each task stays with the copy on which it starts. To choose one, add a constraint such as node.hostname==NAME`
-    if (copies.some(({ state }) => state !== MISSING)) return []
-    // The plan of a stack already says where it is created.
-    if (down.length === 0)
-      return isOfStack
-        ? []
-        : `no node has path ${path}; it is created on the node of the first task`
-    return `path ${path} is created, because no available node has it; ${hostnames(
-      down.map(({ id }) => id),
-      around,
-    )} could not be asked`
-  })
+  const downIds = down.map(({ id }) => id)
+  return paths.flatMap(
+    bound => ambiguity(spec, bound, around) ?? creation(spec, bound, downIds, around) ?? [],
+  )
+}
+
+function ambiguity(
+  spec: ServiceSpec,
+  { path, writes }: BoundPath,
+  around: Surroundings,
+): string | undefined {
+  const copies = around.paths.copies(path)
+  const filled = copies.filter(({ state }) => state === CONTENT)
+  const isChosen = hasOneNode(spec) || copies.some(({ projectPaths }) => projectPaths.length > 0)
+  const isAllUsed = filled.every(({ users }) => users.length > 0)
+  if (!writes || filled.length < 2 || isChosen || isAllUsed) return undefined
+  const nodeIds = filled.map(({ nodeId }) => nodeId)
+  return `path ${path} has content on ${hostnames(nodeIds, around)}; each task stays with the copy on which it starts. To choose one, add a constraint such as node.hostname==NAME`
+}
+
+/** @param downIds the nodes that could not be asked */
+function creation(
+  spec: ServiceSpec,
+  { path }: BoundPath,
+  downIds: readonly string[],
+  around: Surroundings,
+): string | undefined {
+  if (around.paths.copies(path).some(({ state }) => state !== MISSING)) return undefined
+  if (downIds.length > 0)
+    return `path ${path} is created, because no available node has it; ${hostnames(downIds, around)} could not be asked`
+  // The plan of a stack already says where it is created.
+  if (STACK_LABEL in (spec.annotations?.labels ?? {})) return undefined
+  return `no node has path ${path}; it is created on the node of the first task`
 }
 
 /** Whether a constraint names the service's node. */

@@ -41,6 +41,9 @@ export function homeOf(copies: readonly PathCopy[], bound: BoundPath, seeker: Se
   const shared = filled.filter(({ state }) => state !== CONTENT)
   // A mount point whose share is not mounted looks like a local directory.
   if (shared.length > 0 && own?.state !== CONTENT) return there(shared)
+  // A directory that was created for a reader does not keep it from files that appear elsewhere.
+  const isPlaceholder = !bound.writes && own?.state !== CONTENT && own?.projectPaths.length === 0
+  if (isPlaceholder && filled.length > 0) return there(filled)
   if (own && seeker.allows(own.nodeId))
     return own.state === MISSING && own.existed && !seeker.user.startsWith('/')
       ? { is: 'vanished', nodeId: own.nodeId }

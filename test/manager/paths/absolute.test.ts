@@ -100,6 +100,24 @@ t.test('writers that are constrained to different nodes each have their own dire
   t.same([p.where('a'), p.where('b'), p.having('/data')], [['n1'], ['n2'], ['n1', 'n2']])
 })
 
+t.test('a reader leaves the directory that was created for it once a writer has data', async t => {
+  const p = await aPathWorld(t)
+  await p.deploy(service('dump', ['/opt/db:/d:ro']))
+  const other = NODES.find(id => !p.where('dump').includes(id)) ?? ''
+  p.disk.set(`${other} /opt/db`, 'directory')
+  await p.deploy(DB + service('dump', ['/opt/db:/d:ro'], 'user: "7"'))
+  await p.world.run(15 * SECOND)
+  t.same([p.where('db'), p.where('dump')], [[other], [other]])
+})
+
+t.test('a deploy names several copies, and the nodes that it could not ask', async t => {
+  const p = await aPathWorld(t, { 'n1 /opt/db': 'directory', 'n2 /opt/db': 'directory' })
+  await p.lose('n3')
+  const { warnings } = await p.deploy(service('db', ['/opt/db:/data', '/opt/new:/new']))
+  t.match(warnings[0], 'path /opt/db has content on n1, n2')
+  t.match(warnings[1], 'path /opt/new is created, because no available node has it; n3 could not')
+})
+
 t.test('replicas spread over prepared directories, and share one that has data', async t => {
   const prepared = Object.fromEntries(NODES.map(id => [`${id} /opt/db`, 'empty' as const]))
   const p = await aPathWorld(t, prepared)
