@@ -8,7 +8,7 @@ import { each, only } from './checks.ts'
 import type { Kind } from './kind.ts'
 
 export const hosts: Kind<readonly string[]> = {
-  compose: fromCompose,
+  compose: composeHosts,
   docker: (fields, name) =>
     fields.list(name, (value, path) => readHosts(asText(value, path), path)).flat(),
   json: entries => entries.map(writeHost),
@@ -29,9 +29,14 @@ function readHosts(line: string, path: string): readonly string[] {
   return names.map(name => `${name}:${address}`)
 }
 
-function fromCompose(reader: Reader): readonly string[] {
-  if (reader.isList) return reader.texts().map(text => text.replace(/^([^:=]+)=/, '$1:'))
-  return reader.entries().flatMap(([host, value]) => value.oneOrMore().map(ip => `${host}:${ip}`))
+/** `extra_hosts:` of a service or build as `HOST:IP`. An item may list addresses: `db=IP,IP`. */
+export function composeHosts(reader: Reader): readonly string[] {
+  if (!reader.isList)
+    return reader.entries().flatMap(([host, value]) => value.oneOrMore().map(ip => `${host}:${ip}`))
+  return reader.texts().flatMap(text => {
+    const [host, addresses] = partsOf(text)
+    return host === '' ? [text] : addresses.split(',').map(ip => `${host}:${ip}`)
+  })
 }
 
 /** The engine's notation: clients and compose files also write `v6:[::1]` and `db=10.0.0.1`. */

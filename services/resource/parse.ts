@@ -38,7 +38,7 @@ export function parseNanoCpus(text: string): number {
  * @throws StatusError InvalidArgument with the bad text
  */
 export function parseBytes(text: string): number {
-  const match = /^(\d+(?:\.\d+)?) ?([kmgtp])?i?b?$/i.exec(text.trim())
+  const match = /^(\d+(?:\.\d*)?|\.\d+) ?([kmgtp])?i?b?$/i.exec(text.trim())
   if (match === null || text.length > LENGTH_MAX)
     throw new StatusError('InvalidArgument', `invalid size "${text}": write 512m, 1g or 64MiB`)
   const power = UNITS.indexOf((match[2] ?? 'b').toLowerCase())

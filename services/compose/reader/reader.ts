@@ -327,7 +327,7 @@ function isNumber(text: string): boolean {
 /** Compose has days and weeks too: `1d12h` → `24h12h`. */
 function inHours(duration: string): string {
   return duration.replaceAll(
-    /(\d+)([dw])/g,
+    /(?<![\d.])(\d+(?:\.\d*)?|\.\d+)([dw])/g,
     (_, count: string, unit: string) => `${Number(count) * (unit === 'd' ? 24 : 168)}h`,
   )
 }

@@ -1,4 +1,5 @@
 // `build:` of services, as arguments for BuildKit. Paths are absolute.
+import { composeHosts } from '../../container/hosts.ts'
 import { BUILD, BUILD_SECRET } from '../keys.ts'
 import { resolvePath } from '../reader/path.ts'
 import type { Reader } from '../reader/reader.ts'
@@ -30,7 +31,7 @@ function readBuild(
     service: name,
     place: build.place,
     image: imageOf(name, services, context),
-    isNamed: services?.get(name)?.get('image') !== undefined,
+    isNamed: services?.get(name)?.given('image') !== undefined,
     context: place,
     flags: section === undefined ? [] : flagsOf(section, place, services, context),
     dockerfile: section?.get('dockerfile_inline')?.text(),
@@ -39,7 +40,7 @@ function readBuild(
 
 /** The service's image; without one in the file the name that Compose gives it. */
 export function imageOf(name: string, services: Reader | undefined, { stack }: Context): string {
-  const image = services?.get(name)?.get('image')?.text()
+  const image = services?.get(name)?.given('image')?.text()
   return image ?? `${stack}-${name}`.toLowerCase()
 }
 
@@ -57,12 +58,13 @@ function flagsOf(
       `${name}=${value}`,
     ])
   const one = (key: string, flag: string): readonly string[] => {
-    const value = build.get(key)
+    const value = build.given(key)
     return value === undefined ? [] : [flag, value.text()]
   }
-  const dockerfile = build.get('dockerfile')?.text()
+  const dockerfile = build.given('dockerfile')?.text()
   const own = (name: string): string | undefined =>
     Object.hasOwn(build.env, name) ? build.env[name] : undefined
+  const hosts = build.get('extra_hosts')
   const contexts = [...(build.get('additional_contexts')?.mapping(() => '') ?? [])]
   return [
     ...(dockerfile === undefined
@@ -80,7 +82,16 @@ function flagsOf(
       .get('secrets')
       ?.each(item => secretOf(item, context))
       .flat() ?? []),
-    ...(build.get('ssh')?.isMap === true ? pairs('ssh', '--ssh', () => '') : each('ssh', '--ssh')),
+    // An id without a path means the SSH agent.
+    ...[...(build.get('ssh')?.mapping(() => '') ?? [])].flatMap(([id, path]) => [
+      '--ssh',
+      path === ''
+        ? id
+        : `${id}=${path
+            .split(',')
+            .map(key => resolvePath(key, context.options, build))
+            .join()}`,
+    ]),
     ...each('cache_from', '--cache-from'),
     ...each('cache_to', '--cache-to'),
     ...each('platforms', '--platform'),
@@ -88,9 +99,10 @@ function flagsOf(
     ...each('entitlements', '--allow'),
     ...one('network', '--network'),
     ...one('shm_size', '--shm-size'),
-    ...(build.get('extra_hosts')?.isList === true
-      ? each('extra_hosts', '--add-host')
-      : pairs('extra_hosts', '--add-host', () => '')),
+    ...(hosts === undefined ? [] : composeHosts(hosts)).flatMap(host => [
+      '--add-host',
+      host.replace(':', '='),
+    ]),
     ...contexts.flatMap(([name, path]) => [
       '--build-context',
       `${name}=${path.startsWith('service:') ? `docker-image://${imageOf(path.slice(8), services, context)}` : pathOf(path, build, context)}`,

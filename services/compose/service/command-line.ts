@@ -19,7 +19,7 @@ export function commandLine(line: string): CommandLine {
       at++
       if (at >= line.length) throw new Error(`"${line}" ends with a backslash`)
       word = (word ?? '') + (line[at] ?? '')
-    } else if (quote === '' && /\s/.test(char)) {
+    } else if (quote === '' && /[ \t\r\n]/.test(char)) {
       if (word !== undefined) words.push(word)
       word = undefined
     } else if (quote === '' && /[;&|<>]/.test(char)) {

@@ -17,9 +17,9 @@ export function readContainer(name: string, service: Reader, context: Context): 
   const dns = {
     nameservers: more('dns'),
     search: more('dns_search'),
-    options: service.get('dns_opt')?.texts() ?? [],
+    options: more('dns_opt'),
   }
-  const pull = service.get('pull_policy')
+  const pull = service.given('pull_policy')
   const hasDns = Object.values(dns).some(values => values.length > 0)
   const shm = service.get('ipc')?.text() === 'host' ? service.get('shm_size') : undefined
   shm?.warn('is left out: with ipc: host, /dev/shm is that of the host')
@@ -67,6 +67,7 @@ const PULL = {
   missing: 'missing',
   if_not_present: 'missing',
   build: 'missing',
+  refresh: 'missing',
   daily: 'missing',
   weekly: 'missing',
 }
@@ -77,9 +78,10 @@ function pullPolicy(reader: Reader): string {
 
 /** The service's image; a built one without a name gets the name that Compose gives it. */
 function imageOf(name: string, service: Reader, { stack }: Context): string {
-  const image = service.get('image')?.text()
+  const isBuilt = service.get('build') !== undefined
+  const image = (isBuilt ? service.given('image') : service.get('image'))?.text()
   if (image !== undefined) return image
-  if (service.get('build') !== undefined) return `${stack}-${name}`.toLowerCase()
+  if (isBuilt) return `${stack}-${name}`.toLowerCase()
   // Refused as a key.
   if (service.has('provider')) return ''
   return service.fail(`invalid image reference for service ${name}: no image specified`)

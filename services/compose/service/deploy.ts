@@ -46,12 +46,13 @@ export interface Deploy extends Pick<Usage, 'pidsLimit' | 'deviceRequests'> {
 export function readDeploy(deploy: Reader | undefined, service: Reader, isOneOff: boolean): Deploy {
   deploy?.only(DEPLOY)
   const { resources, pidsLimit, deviceRequests } = readUsage(deploy, service)
+  const mode = readMode(deploy, service)
   const endpoint = deploy
     ?.given('endpoint_mode')
     ?.choice({ vip: EndpointMode.VIP, dnsrr: EndpointMode.DNSRR })
   return {
     spec: {
-      ...readMode(deploy, service),
+      ...mode,
       update: readUpdate(deploy?.get('update_config')),
       rollback: readUpdate(deploy?.get('rollback_config')),
       endpoint: { mode: endpoint ?? EndpointMode.VIP },
@@ -60,7 +61,7 @@ export function readDeploy(deploy: Reader | undefined, service: Reader, isOneOff
     task: {
       ...(resources === undefined ? {} : { resources }),
       restart: readRestart(deploy?.get('restart_policy'), service, isOneOff),
-      ...readPlacement(deploy?.get('placement')),
+      ...readPlacement(deploy?.get('placement'), mode),
     },
     pidsLimit,
     deviceRequests,
@@ -81,6 +82,8 @@ function readMode(deploy: Reader | undefined, service: Reader): ServiceSpecInit 
     return mode === 'global' ? { global: {} } : { globalJob: {} }
   }
   const wanted = count?.integer(0, 2 ** 32 - 1) ?? 1
+  if (mode === 'replicatedJob' && wanted === 0)
+    count?.warn('is 1: a job runs at least one task; to disable the job, give it a profile')
   return mode === 'replicated'
     ? { replicated: { replicas: wanted } }
     : { replicatedJob: { maxConcurrent: wanted, totalCompletions: wanted } }
@@ -136,18 +139,21 @@ function readRestart(
   return legacy.fail(`must be no, always, unless-stopped or on-failure[:N], is "${legacy.text()}"`)
 }
 
-function readPlacement(reader: Reader | undefined): TaskSpecInit {
+function readPlacement(reader: Reader | undefined, mode: ServiceSpecInit): TaskSpecInit {
   if (reader === undefined) return {}
   reader.only(PLACEMENT)
   const preferences =
     reader.get('preferences')?.each(item => ({
       spread: item.only(PREFERENCE).get('spread')?.text() ?? item.fail('spread must be given'),
     })) ?? []
+  const perNode = reader.get('max_replicas_per_node')
+  const isGlobal = mode.global !== undefined || mode.globalJob !== undefined
+  if (isGlobal) perNode?.warn('is ignored: a global service has one task on each node')
   return {
     placement: {
       constraints: reader.get('constraints')?.oneOrMore() ?? [],
       preferences,
-      maxReplicasPerNode: reader.get('max_replicas_per_node')?.integer(0, 2 ** 32 - 1) ?? 0,
+      maxReplicasPerNode: isGlobal ? 0 : (perNode?.integer(0, 2 ** 32 - 1) ?? 0),
     },
   }
 }

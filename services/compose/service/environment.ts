@@ -21,10 +21,13 @@ export function readEnv(service: Reader, context: Context): readonly string[] {
       return inherit(key)
     }) ?? new Map<string, string>()
   // In an env file, `${VAR}` is the project's variable, else the service's, else that of a file.
+  // The variables that only an included file has are not the project's.
   const env = readFiles(
     service.get('env_file'),
     context,
-    file => key => variableOf(file.env, key) ?? own.get(key),
+    file => key =>
+      variableOf(key === 'COMPOSE_PROJECT_NAME' ? file.env : context.options.env, key) ??
+      own.get(key),
   )
   // A key without a value unsets the value of an env file too.
   for (const key of bare) env.delete(key)

@@ -37,13 +37,13 @@ function readDevice(reader: Reader): Devices[number] {
     return {
       pathOnHost: source,
       pathInContainer: reader.get('target')?.text() ?? source,
-      permissions: reader.get('permissions')?.text() ?? 'rwm',
+      permissions: reader.given('permissions')?.text() ?? 'rwm',
     }
   }
-  const [host = '', second = host, permissions = 'rwm'] = reader.text().split(':')
+  const [host = '', second = host, permissions] = reader.text().split(':')
   return /^[rwm]{1,3}$/.test(second)
     ? { pathOnHost: host, pathInContainer: host, permissions: second }
-    : { pathOnHost: host, pathInContainer: second, permissions }
+    : { pathOnHost: host, pathInContainer: second, permissions: permissions || 'rwm' }
 }
 
 /** `gpus: all`, or a list of requests to which the capability `gpu` is added. */
@@ -69,7 +69,8 @@ export function readDeviceRequest(reader: Reader): Requests[number] {
   const texts = (key: string): readonly string[] => reader.get(key)?.texts() ?? []
   const ids = texts('device_ids')
   if (count !== undefined && ids.length > 0) reader.fail('give count or device_ids, not both')
-  const wanted = count === undefined || count.text() === 'all' ? ALL_DEVICES : count.integer(1)
+  const isAll = count === undefined || /^(?:all|-1)$/i.test(count.text())
+  const wanted = isAll ? ALL_DEVICES : count.integer(1)
   return {
     driver: reader.get('driver')?.text() ?? '',
     count: ids.length > 0 ? 0 : wanted,

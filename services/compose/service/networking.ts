@@ -63,7 +63,7 @@ export function readNetworking(
   context: Context,
 ): Networking {
   return service.attempt(NOWHERE, () => {
-    const networks = service.get('networks')
+    const networks = service.given('networks')
     const mode = service.given('network_mode')
     if (mode !== undefined) {
       if (networks !== undefined) return networks.fail('give networks or network_mode, not both')
@@ -122,8 +122,7 @@ function byMode(mode: Reader, { networks }: Context): Named {
 }
 
 function networksOf(reader: Reader | undefined, service: Reader): readonly Named[] {
-  if (reader === undefined || reader.isEmpty)
-    return [{ key: DEFAULT_NETWORK, at: service, settings: undefined }]
+  if (reader === undefined) return [{ key: DEFAULT_NETWORK, at: service, settings: undefined }]
   if (reader.isList) return reader.items().map(at => ({ key: at.text(), at, settings: undefined }))
   return reader.entries().map(([key, at]) => ({ key, at, settings: at }))
 }
@@ -163,8 +162,8 @@ function attachment(
     target: network.name,
     aliases: [...new Set(all)],
     driverOptions: settings?.get('driver_opts')?.record() ?? {},
-    addresses: addressesOf(settings?.get('ipv4_address'), replicas),
-    ipv6Addresses: addressesOf(settings?.get('ipv6_address'), replicas),
+    addresses: addressesOf(settings?.given('ipv4_address'), replicas),
+    ipv6Addresses: addressesOf(settings?.given('ipv6_address'), replicas),
   }
 }
 

@@ -5,7 +5,7 @@ import { PORT, PORT_EXTRA } from '../keys.ts'
 import type { Reader } from '../reader/reader.ts'
 
 const SHORT =
-  /^(?:(?:(\d+\.\d+\.\d+\.\d+(?:\/\d+)?|\[[0-9a-fA-F:]+\])?:)?(\d+(?:-\d+)?)?:)?(\d+(?:-\d+)?)(?:\/([a-z]+))?$/i
+  /^(?:(?:(\d+\.\d+\.\d+\.\d+(?:\/\d+)?|\[[0-9a-fA-F:]+\])?:)?(\d+(?:-\d+)?)?:)?(\d+(?:-\d+)?)(?:\/([a-z]+)?)?$/i
 const PROTOCOLS = { tcp: PortProtocol.TCP, udp: PortProtocol.UDP, sctp: PortProtocol.SCTP }
 const MODES = { ingress: PublishMode.INGRESS, host: PublishMode.HOST, local: PublishMode.LOCAL }
 const CLIENT_IPS = {
@@ -24,9 +24,11 @@ export function readPorts(reader: Reader): readonly Port[] {
   const ports = reader
     .each(item => (item.isMap ? longForm(item) : shortForm(item.text(), item)))
     .flat()
-    .flatMap(port => onIpv4(port, reader))
+  // A later entry replaces an earlier one, however each is written. An IPv6 entry replaces none.
   const distinct = new Map<string, Port>()
-  for (const port of ports) if (!distinct.has(keyOf(port))) distinct.set(keyOf(port), port)
+  for (const written of ports)
+    for (const port of onIpv4(written, reader))
+      if (port === written || !distinct.has(keyOf(port))) distinct.set(keyOf(port), port)
   return [...distinct.values()].toSorted(
     (a, b) => a.target - b.target || a.published - b.published || a.protocol - b.protocol,
   )
@@ -45,8 +47,8 @@ function onIpv4(port: Port, reader: Reader): readonly Port[] {
   return []
 }
 
-function keyOf({ published, target, protocol, mode, hostIp }: Port): string {
-  return `${hostIp === '0.0.0.0' ? '' : hostIp}:${published}:${target}/${protocol} ${mode}`
+function keyOf({ published, target, protocol, hostIp }: Port): string {
+  return `${hostIp === '0.0.0.0' ? '' : hostIp}:${published}:${target}/${protocol}`
 }
 
 /**
@@ -63,7 +65,7 @@ export function shortForm(text: string, reader: Reader): readonly Port[] {
     return reader.fail(`invalid port "${text}": unknown protocol "${protocolText}"`)
   const targets = range(target, reader)
   reader.spend('ports', targets.length)
-  const asked = published === '' ? targets.map(() => 0) : range(published, reader)
+  const asked = /^0*$/.test(published) ? targets.map(() => 0) : range(published, reader)
   const isOneOf = targets.length === 1 && asked.length > 1
   if (isOneOf) reader.warn(`one of ${published} is asked for: ${asked[0]} is taken`)
   const publishedPorts = isOneOf ? asked.slice(0, 1) : asked
@@ -91,14 +93,14 @@ function longForm(reader: Reader): readonly Port[] {
   const target = reader.get('target')
   if (target === undefined) return reader.fail('target must be given')
   const extra = reader.get('x-skein')?.only(PORT_EXTRA)
-  const protocol = reader.get('protocol')
+  const protocol = reader.given('protocol')
   return [
     {
       name: reader.get('name')?.text() ?? '',
       protocol: protocol?.attempt(PortProtocol.TCP, protocolOf) ?? PortProtocol.TCP,
       target: target.integer(1, PORT_MAX),
       published: publishedOf(reader.get('published')),
-      mode: reader.get('mode')?.choice(MODES) ?? PublishMode.INGRESS,
+      mode: reader.given('mode')?.choice(MODES) ?? PublishMode.INGRESS,
       hostIp: reader.get('host_ip')?.text() ?? '',
       clientIp: extra?.get('client_ip')?.choice(CLIENT_IPS) ?? ClientIp.PRESERVE,
     },

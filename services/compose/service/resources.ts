@@ -28,7 +28,7 @@ export function readUsage(deploy: Reader | undefined, service: Reader): Usage {
   const reserved = amounts(
     reservations,
     chosen(reservations?.get('memory'), service.get('mem_reservation')),
-    reservations?.get('cpus')?.parsed(parseNanoCpus),
+    reservations?.get('cpus')?.parsed(nanoCpusIn),
   )
   const swap = readSwap(service, memory)
   const hasAny = limited !== undefined || reserved !== undefined || Object.keys(swap).length > 0
@@ -48,11 +48,18 @@ function chosen(ofDeploy: Reader | undefined, plain: Reader | undefined): Reader
 }
 
 function nanoCpusOf(limits: Reader | undefined, service: Reader): number | undefined {
-  const cpus = chosen(limits?.get('cpus'), service.get('cpus'))
-  if (cpus !== undefined) return cpus.parsed(parseNanoCpus)
+  const cpus = chosen(limits?.get('cpus'), service.get('cpus'))?.parsed(nanoCpusIn)
+  if (cpus !== undefined && cpus > 0) return cpus
   const quota = service.get('cpu_quota')?.integer(-1) ?? 0
   const period = service.get('cpu_period')?.integer(0) ?? 0
-  return quota > 0 ? Math.round((quota / (period || CPU_PERIOD_US)) * NANOS) : undefined
+  return quota > 0 ? Math.round((quota / (period || CPU_PERIOD_US)) * NANOS) : cpus
+}
+
+/** Compose accepts any floating-point number, such as a computed `0.3333333333333333`. */
+function nanoCpusIn(text: string): number {
+  return parseNanoCpus(
+    /^[\d.]+(?:e[-+]?\d+)?$/i.test(text) && Number(text) >= 0 ? Number(text).toFixed(9) : text,
+  )
 }
 
 function amounts(
@@ -82,9 +89,11 @@ function readSwap(service: Reader, limit: Reader | undefined): NonNullable<Task[
   const both = service.get('memswap_limit')
   const swappiness = service.get('mem_swappiness')
   const swap = (): number | undefined => {
-    if (both === undefined || both.text() === '0') return undefined
-    if (both.text() === '-1') return -1
+    if (both === undefined) return undefined
+    // Without a memory limit, swap is unlimited anyway.
+    if (both.text() === '-1') return (limit?.bytes() ?? 0) > 0 ? -1 : undefined
     const bytes = both.bytes()
+    if (bytes === 0) return undefined
     if (limit === undefined) return both.fail('needs deploy.resources.limits.memory')
     if (bytes < limit.bytes()) return both.fail('is memory and swap together: less than the limit')
     return bytes - limit.bytes()

@@ -2,7 +2,7 @@
 // is said.
 // Method: lines of one service against its validated spec and the warnings, a rule each.
 import t from 'tap'
-import { MountType } from '../../../proto/index.ts'
+import { MountType, PublishMode } from '../../../proto/index.ts'
 import { parseComposeFiles } from '../../../services/compose/parse.ts'
 import type { ComposeOptions, FoundPath, Stack } from '../../../services/compose/stack.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
@@ -277,4 +277,82 @@ t.test('an env_file may name variables of the files before it', async t => {
     readFile: path => new TextEncoder().encode(texts[path]),
   })
   t.same(container?.env, ['HOST=db', 'URL=pg://db/x'])
+})
+
+t.test('a value that an unset variable leaves empty counts as absent', async t => {
+  const built = parse('services: { w: { image: "", build: { dockerfile: "", target: "" } } }')
+  t.match(built.builds, [{ image: 'app-w', isNamed: false, flags: { length: 0 } }])
+  t.equal(built.services.get('w')?.task?.container?.image, 'app-w')
+  t.throws(() => parse('services: { w: { image: "" } }'), /image reference must be provided/)
+  t.equal(service('dns_opt: [""]').container?.dns, null)
+  t.equal(service('pull_policy: ""').container?.pull, null)
+  t.equal(service('devices: ["/dev/a:/dev/b:"]').container?.devices[0]?.permissions, 'rwm')
+  t.equal(service('network_mode: host, networks: []').container?.networkMode, 'host')
+  const { task } = service('scale: 2, networks: { default: { ipv4_address: "" } }')
+  t.strictSame(task?.networks[0]?.addresses, [])
+})
+
+t.test('amounts have every spelling that Compose accepts', async t => {
+  const limits = (lines: string) => service(lines).task?.resources?.limits
+  t.equal(limits('cpus: 0.6666666666666666')?.nanoCpus, 666_666_667)
+  t.equal(limits('cpus: "1e-1"')?.nanoCpus, 100_000_000)
+  t.equal(limits('cpus: 0, cpu_quota: 50000')?.nanoCpus, 500_000_000)
+  t.throws(() => limits('cpus: 1.2.3'), /invalid number of CPUs "1.2.3"/)
+  t.equal(limits('mem_limit: .5g')?.memoryBytes, 512 * 1024 * 1024)
+  t.equal(service('stop_grace_period: 1.5d').container?.stopGraceMs, 36 * 3_600_000)
+  for (const count of ['-1', 'ALL'])
+    t.equal(service(`gpus: [{ count: ${count} }]`).container?.deviceRequests[0]?.count, -1)
+  const swap = (lines: string) => service(lines).task?.resources?.swapBytes
+  t.equal(swap('memswap_limit: -1'), undefined)
+  t.equal(swap('mem_limit: 1g, memswap_limit: -1'), -1)
+  t.equal(swap('mem_limit: 1g, memswap_limit: 0m'), undefined)
+})
+
+t.test('a later port replaces an earlier one, however each is written', async t => {
+  const ports = (list: string) =>
+    service(`ports: [${list}]`).spec.endpoint?.ports.map(
+      ({ published, target, mode }) =>
+        `${published}:${target}${mode === PublishMode.HOST ? ' host' : ''}`,
+    )
+  const onHost = '{ target: 80, published: 80, mode: host }'
+  t.strictSame(ports(`"0.0.0.0:80:80", ${onHost}`), ['80:80 host'])
+  t.strictSame(ports(`"80-81:80-81", ${onHost}`), ['80:80 host', '81:81'])
+  t.strictSame(ports(`${onHost}, "[::]:80:80"`), ['80:80 host'])
+  t.strictSame(ports('"0:80", "81:81/", { target: 82, protocol: "", mode: "" }'), [
+    '0:80',
+    '81:81',
+    '0:82',
+  ])
+})
+
+t.test('hosts, SSH keys, words and pull policies are read as Compose reads them', async t => {
+  t.strictSame(service('extra_hosts: ["db=10.0.0.1,10.0.0.2"]').container?.hosts, [
+    'db:10.0.0.1',
+    'db:10.0.0.2',
+  ])
+  const flags = (lines: string) => service(`build: { ${lines} }`).stack.builds[0]?.flags.join(' ')
+  t.equal(
+    flags('extra_hosts: { db: [10.0.0.1, "::1"] }'),
+    '--add-host db=10.0.0.1 --add-host db=::1',
+  )
+  t.equal(flags('ssh: { default: , deploy: ./id }'), '--ssh default --ssh deploy=/srv/id')
+  t.strictSame(service('command: "a b\u00a0c"').container?.args, ['a', 'b\u00a0c'])
+  t.equal(service('pull_policy: refresh').container?.pull?.policy, 'missing')
+})
+
+t.test('replica settings that do not fit the mode cause a warning', async t => {
+  const global = service('deploy: { mode: global, placement: { max_replicas_per_node: 1 } }')
+  t.match(global.warnings, [/max_replicas_per_node: is ignored: a global service has one task/])
+  const job = service('deploy: { mode: replicated-job, replicas: 0 }')
+  t.match(job.warnings, [/replicas: is 1: a job runs at least one task/])
+})
+
+t.test("an included service's env file sees the variables of the project only", async t => {
+  const files = filesOf({
+    '/srv/lib/c.yml': 'services: { w: { image: x, env_file: w.env, environment: [C=$OWN] } }',
+    '/srv/lib/.env': 'OWN=lib',
+    '/srv/lib/w.env': 'A=${OWN:-none}\nB=$HOME/$COMPOSE_PROJECT_NAME',
+  })
+  const { services } = parse('include: [lib/c.yml]', files)
+  t.strictSame(services.get('w')?.task?.container?.env, ['A=none', 'B=/root/app', 'C=lib'])
 })
