@@ -2,7 +2,7 @@
 import { type ExecException, execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { parse } from 'yaml'
+import { parseDocument, visit } from 'yaml'
 import { clientBuild } from '../lab/engine-build.ts'
 import { isSettings, type Settings } from './model.ts'
 import type { Project } from './project.ts'
@@ -52,7 +52,7 @@ async function config(program: string, { files, env }: Project, extra: string): 
   // Compose may exit before it reads its input; the exit code reports why.
   running.child.stdin?.on('error', () => undefined).end(extra)
   try {
-    return object(unescaped(parse((await running).stdout, { logLevel: 'error' })))
+    return object(unescaped(parsed((await running).stdout)))
   } catch (error) {
     const { code, killed, stderr = '' } = error as ExecException & { stderr?: string }
     if (killed === true) throw new InvalidProject(`no result after ${TIMEOUT_MS} ms`)
@@ -60,6 +60,18 @@ async function config(program: string, { files, env }: Project, extra: string): 
     const lines = stderr.split('\n').filter(line => line !== '' && !line.startsWith('time='))
     throw new InvalidProject(lines.slice(0, 2).join(' '))
   }
+}
+
+/** Go does not quote strings that only other parsers read as numbers, such as `1e999`. */
+function parsed(output: string): unknown {
+  const document = parseDocument(output)
+  visit(document, {
+    Scalar(_, node) {
+      if (typeof node.value === 'number' && String(node.value) !== node.source)
+        node.value = node.source
+    },
+  })
+  return document.toJS()
 }
 
 /** Compose writes `$` as `$$`, so that its output can be read as a file again. */

@@ -79,7 +79,8 @@ function serviceOf(name: string, service: Settings, document: Settings): Setting
 }
 
 function buildOf(build: Settings, document: Settings): Settings {
-  const dockerfile = text(build['dockerfile'])
+  const isInline = build['dockerfile_inline'] !== undefined
+  const dockerfile = text(build['dockerfile']) || (isInline ? '' : 'Dockerfile')
   const context = text(build['context'])
   const isInContext = context.startsWith('/') && /^[^/]/.test(dockerfile)
   const secrets = objects(build['secrets']).map(({ source, target, ...rest }) => {
@@ -99,7 +100,7 @@ function buildOf(build: Settings, document: Settings): Settings {
 }
 
 function hostsOf(hosts: unknown): readonly string[] {
-  return texts(hosts).toSorted()
+  return [...new Set(texts(hosts))].toSorted()
 }
 
 function healthcheckOf(check: Settings): Settings {

@@ -42,6 +42,8 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   networked: ['throttled', 'networks'],
   networks: ['networked', 'throttled'],
   stored: ['volumes', 'configs', 'secrets'],
+  configs: ['stored', 'volumes', 'secrets'],
+  secrets: ['stored', 'volumes', 'configs'],
   source: ['volumes'],
   dump: ['source', 'volumes'],
   built: ['secrets'],

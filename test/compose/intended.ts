@@ -1,6 +1,6 @@
 // Everything that `npm run compare` does not report, each with its reason.
 import { PLACES } from '../manual/compose.ts'
-import { object, text, texts } from './compose-config.ts'
+import { object, objects, text, texts } from './compose-config.ts'
 import { keysWithFate } from './keys.ts'
 import type { Difference, Settings } from './model.ts'
 
@@ -9,6 +9,7 @@ interface Case extends Difference {
   /** The service, network, volume, config or secret in the output of Compose. */
   readonly owner: Settings
   readonly services: ReadonlyMap<string, Settings>
+  readonly networks: Settings
   /** Whether a warning of Skein starts with this key of the owner. */
   readonly warns: (key: string) => boolean
 }
@@ -75,9 +76,42 @@ const DIFFERENCES: readonly Intended[] = [
   },
   {
     why: 'A global service has one task on each node.',
-    key: /^services\.deploy\.replicas$/,
+    key: /^services\.deploy\.(?:replicas|placement\.max_replicas_per_node)$/,
     when: each =>
       isLeftOut(each) && text(object(each.owner['deploy'])['mode']).startsWith('global'),
+  },
+  {
+    why: 'A job runs at least one task.',
+    key: /^services\.deploy\.replicas$/,
+    when: ({ compose, skein, owner }) =>
+      compose === '0' && skein === '1' && object(owner['deploy'])['mode'] === 'replicated-job',
+  },
+  {
+    why: 'Without a memory limit, unlimited swap is the default.',
+    key: /^services\.memswap_limit$/,
+    when: each => isLeftOut(each) && each.compose === '-1' && each.owner['mem_limit'] === undefined,
+  },
+  {
+    why: 'A container of the project is named by its service.',
+    key: /^services\.(?:network_mode|pid|ipc)$/,
+    when: ({ compose, skein = '', services }) =>
+      compose ===
+      `container:${text(services.get(skein.replace(/^service:/, ''))?.['container_name'])}`,
+  },
+  {
+    why: "A hook's variable without a value takes the client's, as those of the service do.",
+    key: /^services\.(?:post_start|pre_stop)\.environment$/,
+    when: each => {
+      const [, index, name = ''] = each.names
+      const hooks = objects(each.owner[each.key.split('.')[1] ?? ''])
+      return object(hooks[Number(index)]?.['environment'])[name] === null
+    },
+  },
+  {
+    why: 'An empty part of USER:GROUP means what it means to an engine.',
+    key: /^services\.user$/,
+    when: ({ compose = '', skein = '' }) =>
+      [`${skein}:`, skein.replace(/^0:/, ':')].includes(compose),
   },
   {
     why: 'Published ports of mode ingress need a virtual address.',
@@ -118,12 +152,13 @@ const DIFFERENCES: readonly Intended[] = [
   {
     why: "An engine's bridge is local to its host, so the service joins the stack's default network.",
     key: /^(?:services\.(?:networks|network_mode)|networks)$/,
-    when: ({ key, owner, services, names }) => {
+    when: ({ key, owner, services, names: [name = ''], networks }) => {
+      const isBridge = (network: string): boolean => object(networks[network])['name'] === 'bridge'
       const isBridged = (service: Settings): boolean =>
-        ['bridge', 'default'].includes(text(service['network_mode']))
-      return key === 'networks'
-        ? names[0] === 'default' && [...services.values()].some(isBridged)
-        : isBridged(owner)
+        ['bridge', 'default'].includes(text(service['network_mode'])) ||
+        Object.keys(object(service['networks'])).some(isBridge)
+      if (key !== 'networks') return isBridged(owner)
+      return isBridge(name) || (name === 'default' && [...services.values()].some(isBridged))
     },
   },
   {
@@ -153,15 +188,21 @@ const DIFFERENCES: readonly Intended[] = [
     },
   },
   {
-    why: 'For the short syntax, the deploy decides whether a missing host path is created.',
+    why: 'A missing host path is created for the long syntax too, unless the file forbids it.',
     key: /^services\.volumes\.bind\.create_host_path$/,
-    when: isLeftOut,
+    when: isAdded,
+  },
+  {
+    why: 'An anonymous volume that `volumes_from` shares gets a name, by which both services find it.',
+    key: /^services\.volumes\.source$/,
+    when: each =>
+      isAdded(each) && [...each.services.values()].some(service => 'volumes_from' in service),
   },
   {
     why: 'A cluster pulls a missing image; builds and refresh intervals are for one host.',
     key: /^services\.pull_policy$/,
     when: ({ compose = '', skein }) =>
-      skein === 'missing' && /^(?:build|daily|weekly|every_.*)$/.test(compose),
+      skein === 'missing' && /^(?:build|refresh|daily|weekly|every_.*)$/.test(compose),
   },
   {
     why: 'The device of a bind volume may be any relative path; Compose resolves only some.',
@@ -193,7 +234,16 @@ const DIFFERENCES: readonly Intended[] = [
 const REJECTIONS: readonly { readonly why: string; readonly message: RegExp }[] = [
   {
     why: 'An engine rejects the container, which `docker compose config` does not check.',
-    message: /cannot be set with (?:network|ipc) mode host/,
+    message:
+      /cannot be set with (?:network|ipc) mode host|is not a valid repository\/tag|is not USER or USER:GROUP/,
+  },
+  {
+    why: 'The file of a secret or config is missing, which Compose notices only when it starts.',
+    message: /: (?:configs|secrets)\..*\.file: there is no /,
+  },
+  {
+    why: 'Compose ignores placement; Swarm rejects the constraint too.',
+    message: /invalid constraint .*: the value is empty/,
   },
 ]
 
@@ -210,6 +260,7 @@ export function isIntended(
     services: new Map(
       Object.entries(object(document['services'])).map(([key, each]) => [key, object(each)]),
     ),
+    networks: object(document['networks']),
     warns: key => warnings.some(line => line.includes(`: ${section}.${name}.${key}`)),
   }
   return DIFFERENCES.some(

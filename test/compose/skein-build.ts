@@ -26,7 +26,7 @@ export function buildOf({ context, dockerfile: inline, flags }: Build): Settings
     entitlements: all('--allow'),
     network: all('--network')[0],
     shm_size: all('--shm-size').map(parseBytes)[0],
-    extra_hosts: all('--add-host').map(hostOf).toSorted(),
+    extra_hosts: hostsOf(all('--add-host')),
     additional_contexts: pairsOf(all('--build-context')),
     no_cache: flags.includes('--no-cache'),
     pull: flags.includes('--pull'),
@@ -44,6 +44,7 @@ export function pairsOf(entries: readonly string[]): ReadonlyMap<string, string>
 }
 
 /** `db:[::1]` → `db=::1` */
-export function hostOf(entry: string): string {
-  return entry.replace(/[:=]/, '=').replace(/\[(.*)\]$/, '$1')
+export function hostsOf(entries: readonly string[]): readonly string[] {
+  const hosts = entries.map(entry => entry.replace(/[:=]/, '=').replace(/\[(.*)\]$/, '$1'))
+  return [...new Set(hosts)].toSorted()
 }

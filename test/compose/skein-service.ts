@@ -4,6 +4,7 @@ import { make } from '../../proto/codec.ts'
 import {
   type ContainerSpec,
   type Mount,
+  MountType,
   type NetworkAttachmentSpec,
   type Port,
   type ServiceSpec,
@@ -16,7 +17,7 @@ import { defaultUpdate, withDefaults } from '../../services/spec/defaults.ts'
 import { expandTask } from '../../services/template/expand.ts'
 import { cpusOf } from './compose-deploy.ts'
 import { setOf, type Settings } from './model.ts'
-import { buildOf, hostOf, pairsOf } from './skein-build.ts'
+import { buildOf, hostsOf, pairsOf } from './skein-build.ts'
 
 const NANOS = 1e9
 const MODES = {
@@ -111,7 +112,7 @@ function processOf(container: ContainerSpec): Settings {
           },
     hostname: container.hostname,
     domainname: container.domainname,
-    extra_hosts: container.hosts.map(hostOf).toSorted(),
+    extra_hosts: hostsOf(container.hosts),
     dns: container.dns?.nameservers,
     dns_search: container.dns?.search,
     dns_opt: container.dns?.options,
@@ -201,7 +202,7 @@ function mountOf(mount: Mount): Settings {
     consistency: mount.consistency,
     bind: {
       propagation: mount.bindPropagation,
-      create_host_path: mount.bindCreateSource,
+      create_host_path: mount.type === MountType.BIND && !mount.bindMustExist,
       recursive: Object.entries(recursive).find(([, isOn]) => isOn)?.[0],
     },
     volume: { nocopy: mount.volumeNoCopy, subpath: mount.volumeSubpath },

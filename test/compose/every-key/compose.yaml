@@ -96,7 +96,7 @@ services:
         source: /srv/app
         target: /srv
         consistency: cached
-        bind: { propagation: rslave, create_host_path: false, recursive: disabled }
+        bind: { propagation: rslave, create_host_path: true, recursive: disabled }
       - { type: tmpfs, target: /tmp, tmpfs: { size: 16m, mode: 0o1777 } }
       - { type: image, source: 'assets:1', target: /assets, image: { subpath: share } }
     secrets: [password, key, token]

@@ -36,7 +36,7 @@ export function deploy(
 export function deviceRequest(draw: Draw): Yaml {
   const which = draw.pick<YamlMap>(
     {},
-    { count: draw.pick('1', 'all', '"2"') },
+    { count: draw.pick('1', 'all', '-1', '"2"') },
     { device_ids: ['"0"', 'GPU-1'] },
   )
   return draw.map(
@@ -47,7 +47,7 @@ export function deviceRequest(draw: Draw): Yaml {
 
 function resources(draw: Draw): Yaml {
   const limits = {
-    cpus: draw.pick(draw.text('0.50', '2', '1.25'), draw.number(1, 0.75)),
+    cpus: draw.pick(draw.text('0.50', '2', '1.25'), draw.number(1, 0.75, 2 / 3)),
     memory: draw.text('512M', '1.5G', '1gb', '536870912'),
     pids: draw.number(100, 500),
   }

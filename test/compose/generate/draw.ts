@@ -79,7 +79,7 @@ export class Draw {
   }
 
   duration(): string {
-    return this.text('10s', '1m30s', '500ms', '2h', '1.5s', '90s', '1h5m', '5m')
+    return this.text('10s', '1m30s', '500ms', '2h', '1.5s', '90s', '1h5m', '0.5d', '1w')
   }
 
   /** Sizes with the given numbers of megabytes, in any unit. */
@@ -90,7 +90,7 @@ export class Draw {
       `${amount}m`,
       `${amount}M`,
       `${amount}mb`,
-      `${amount / 1024}G`,
+      `${amount / 1024}G`.replace(/^0/, ''),
       `${amount * 1024}k`,
     )
   }

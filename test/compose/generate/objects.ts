@@ -14,7 +14,8 @@ export function declarations(draw: Draw): YamlMap {
       aux_addresses: { router: '172.28.1.5' },
     },
   )
-  const ipam = draw.map({ config: [subnet, { subnet: '"fd00:28::/64"' }] }, { driver: 'default' })
+  // Compose merges an override's subnet reliably only with the last earlier one.
+  const ipam = draw.map({ config: [{ subnet: '"fd00:28::/64"' }, subnet] }, { driver: 'default' })
   return {
     networks: {
       default: draw.chance(0.2) ? network(draw, 'main') : undefined,

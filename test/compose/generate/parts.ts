@@ -27,7 +27,7 @@ export function ports(draw: Draw): Yaml {
       `${published}:${target}/${draw.pick('tcp', 'udp', 'UDP')}`,
       `${draw.pick('0.0.0.0', '[::]')}:${published}:${target}`,
       `${draw.pick('127.0.0.1', '[::1]')}:${local}:${target}`,
-      `127.0.0.1::${target}`,
+      `${draw.pick('127.0.0.1:', '0', '${EMPTY}')}:${target}`,
       `${published}-${published + 2}:${target}-${target + 2}`,
       `${local + 1}-${local + 3}:${target}`,
       `${target}-${target + 1}`,
@@ -123,9 +123,16 @@ export function build(draw: Draw): Yaml {
     draw.chance(0.8) ? { context } : {},
     {
       ...(draw.chance(0.85)
-        ? { dockerfile: draw.text('Dockerfile.dev', 'docker/Dockerfile', '/srv/Dockerfile') }
+        ? {
+            dockerfile: draw.text(
+              '${EMPTY}',
+              'Dockerfile.dev',
+              'docker/Dockerfile',
+              '/srv/Dockerfile',
+            ),
+          }
         : { dockerfile_inline: '|\nFROM scratch\nENV A=$$B' }),
-      target: draw.text('production', 'dev'),
+      target: draw.text('production', 'dev', '${EMPTY}'),
       args: variables(draw),
       labels: labels(draw),
       secrets: [draw.pick<Yaml>('password', { source: 'api.key', target: 'key' })],

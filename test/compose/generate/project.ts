@@ -76,7 +76,9 @@ function drawServices(draw: Draw): readonly Service[] {
     // Nothing refers to the last service, so it may be inactive.
     const hasProfiles = index > 0 && index === names.length - 1 && draw.chance(0.3)
     const keys = {
-      ...(draw.chance(0.9) ? { image: image(draw) } : { build: draw.text('./app') }),
+      ...(draw.chance(0.9)
+        ? { image: image(draw) }
+        : draw.map({ build: draw.text('./app') }, { image: '${EMPTY}' })),
       ...serviceKeys(draw, role, DENSITY),
       profiles: hasProfiles ? draw.texts(2, 'debug', 'tools', 'test') : undefined,
     }
@@ -205,15 +207,7 @@ function overridden(draw: Draw, { role, keys }: Service): YamlMap {
 }
 
 /** Keys that Compose accepts as null in an override. */
-const NULLABLE = [
-  'command',
-  'entrypoint',
-  'environment',
-  'labels',
-  'ports',
-  'deploy',
-  'healthcheck',
-]
+const NULLABLE = ['command', 'entrypoint', 'environment', 'labels', 'deploy', 'healthcheck']
 
 function withResetEntry(draw: Draw, key: string, value: Yaml): Yaml {
   if (typeof value === 'string' || value instanceof Marked || isList(value)) return value

@@ -49,7 +49,7 @@ const RARE: Generators = {
   build,
   entrypoint: draw => (draw.chance(0.2) ? draw.pick('""', '[]') : command(draw)),
   label_file: draw => draw.textOrList('a.env', './b.env'),
-  user: draw => draw.text('1000', '1000:1000', 'www-data', '${UNSET:-0}:${UNSET:-0}'),
+  user: draw => draw.text('${EMPTY}', '1000', '1000:1000', 'www-data', '${UNSET:-0}:${UNSET:-0}'),
   working_dir: draw => draw.text('/app', '/srv/my app/'),
   hostname: draw => draw.text('box', 'box.example.com'),
   domainname: draw => draw.text('example.com', 'lan'),
@@ -103,7 +103,8 @@ const RARE: Generators = {
   runtime: draw => draw.text('runc', 'nvidia'),
   isolation: draw => draw.text('default'),
   platform: draw => draw.text('linux/amd64'),
-  pull_policy: draw => draw.text('always', 'never', 'missing', 'if_not_present', 'build', 'daily'),
+  pull_policy: draw =>
+    draw.text('always', 'never', 'missing', 'if_not_present', 'build', 'daily', 'refresh'),
   post_start: hooks,
   pre_stop: hooks,
   cpu_shares: draw => draw.number(512),
@@ -216,7 +217,7 @@ function extraHosts(draw: Draw): Yaml {
     return draw.texts(
       2,
       'db.lan:192.0.2.1',
-      'db.lan=192.0.2.2',
+      'db.lan=192.0.2.2,192.0.2.4',
       'gateway:host-gateway',
       'six:[2001:db8::1]',
       'six=2001:db8::2',
