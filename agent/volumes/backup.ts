@@ -8,6 +8,7 @@ import { abortable } from '../../runtime/abort.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { type BackupSummary, Restic } from './restic.ts'
+import { RECORD_DIRECTORY, hasRecord, recordPath } from './seed/record.ts'
 import { whilePaused, whileStopped } from './standstill.ts'
 import { ownDirectory, type TransferDeps } from './transfer.ts'
 import { runTool, Workspace } from './workspace.ts'
@@ -18,6 +19,10 @@ const LONG_MS = 3_600_000
 const BEFORE_MS = 24 * 3_600_000
 /** Tag with owner and mode of the volume's root directory, which restic does not store. */
 const ROOT_TAG = 'root='
+/** Tag of a backup whose root has the volume's seed record. */
+const SEEDED_TAG = 'seeded'
+/** Containers may have put a link there during the backup. */
+const TAKE_RECORD = 'rm -rf "$2" && if [ -d "$1" ] && [ ! -L "$1" ]; then mv -T "$1" "$2"; fi'
 
 export interface BackupDeps extends TransferDeps {
   /** Records containers that stand still, so that a restarted agent can let them continue. */
@@ -43,12 +48,14 @@ export async function backupVolume(
   if (backup.before !== '') await runBefore(deps, name, backup.before, signal)
   const root = await runTool(deps.commands, QUICK_MS, ['stat', '-c', '%u:%g:%a', path])
   const tags = [`volume=${name}`, `${ROOT_TAG}${root.trim()}`]
-  let summary = await restic.backup(path, tags)
+  const siblings = (await isRecordIncluded(deps, path)) ? [RECORD_DIRECTORY] : []
+  if (siblings.length > 0) tags.push(SEEDED_TAG)
+  let summary = await restic.backup(path, tags, siblings)
   if (backup.stop || backup.pause) {
     // The first backup has read nearly everything, so containers stand still only while the
     // differences are read.
     const first = summary
-    const readRest = (): Promise<BackupSummary> => restic.backup(path, tags)
+    const readRest = (): Promise<BackupSummary> => restic.backup(path, tags, siblings)
     if (backup.stop) {
       onPhase(BackupPhase.BACKUP_STILL)
       summary = await whileStopped(deps, name, signal, readRest)
@@ -86,6 +93,10 @@ export async function restoreVolume(
   const path = await workspace.prepare(0)
   try {
     await restic.restore(id, path)
+    if (tags.includes(SEEDED_TAG)) {
+      const places = [`${path}/${RECORD_DIRECTORY}`, recordPath(path)]
+      await runTool(deps.commands, QUICK_MS, ['sh', '-c', TAKE_RECORD, 'sh', ...places])
+    }
     if (signal.aborted) throw new StatusError('Cancelled', 'the restore was called off')
   } catch (error) {
     await workspace.undo()
@@ -99,6 +110,12 @@ export async function restoreVolume(
   }
   await runTool(deps.commands, LONG_MS, ['sync', '-f', path])
   await workspace.putInPlace({ labels: {}, options: {} })
+}
+
+/** A file of the volume with the record's name takes precedence. */
+async function isRecordIncluded(deps: BackupDeps, path: string): Promise<boolean> {
+  const isNameFree = (await deps.hostFiles.kind(`${path}/${RECORD_DIRECTORY}`)) === ''
+  return isNameFree && hasRecord(deps, path)
 }
 
 /** The engine cannot kill a command in a container, so one that hangs is only abandoned. */

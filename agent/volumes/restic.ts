@@ -71,10 +71,22 @@ export class Restic {
     await this.#run(LOOK_MS, '/', 'init')
   }
 
-  async backup(directory: string, tags: readonly string[]): Promise<BackupSummary> {
+  /** @param siblings names next to the directory, which are stored in the root of the backup too */
+  async backup(
+    directory: string,
+    tags: readonly string[],
+    siblings: readonly string[] = [],
+  ): Promise<BackupSummary> {
     const marks = tags.flatMap(tag => ['--tag', tag])
     const options = ['--json', '--quiet', '--host', 'skein', '--ignore-inode', ...marks]
-    const lines = await this.#run(LONG_MS, directory, 'backup', ...options, '.')
+    const lines = await this.#run(
+      LONG_MS,
+      directory,
+      'backup',
+      ...options,
+      '.',
+      ...siblings.map(name => `../${name}`),
+    )
     const last = lines.trim().split('\n').at(-1) ?? ''
     const summary = JSON.parse(last) as Readonly<Record<string, string | number>>
     return {

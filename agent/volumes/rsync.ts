@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import type { Duplex, Readable, Writable } from 'node:stream'
 import { StatusError } from '../../runtime/errors.ts'
 import { toolEnv } from '../tools/commands.ts'
+import { recordPath } from './seed/record.ts'
 
 /**
  * rsync's exit codes for files that changed or vanished while they were read. The next pass copies
@@ -26,7 +27,7 @@ const THROUGH_AGENT = "sh -c 'exec 5<&0; cat <&5 >&4 & cat <&3; kill $!'"
  */
 const WHOLE = ['-aHAX', '--numeric-ids', '--modify-window=-1']
 
-/** rsync's configuration for read-only access to one directory. */
+/** rsync's configuration for read-only access to a volume's data and its seed record. */
 export function moduleConfig(path: string): string {
   if (/[%\n]/.test(path))
     throw new StatusError('FailedPrecondition', `rsync cannot serve the directory ${path}`)
@@ -37,6 +38,8 @@ export function moduleConfig(path: string): string {
     'log file = /dev/null',
     '[volume]',
     `path = ${path}`,
+    '[seed]',
+    `path = ${recordPath(path)}`,
     '',
   ].join('\n')
 }
@@ -56,6 +59,8 @@ export function serveRsync(configFile: string, connection: Duplex): void {
 }
 
 export interface Pass {
+  /** Default: `volume`. */
+  readonly module?: 'volume' | 'seed'
   /** Directory to update from the other node. */
   readonly path: string
   /** Whether files may change or vanish while they are read. */
@@ -74,7 +79,7 @@ export interface Pass {
  *   broke, else with rsync's reason
  */
 export function fetchByRsync(connection: Duplex, pass: Pass): Promise<void> {
-  const { path, isInUse, hasHoles, signal } = pass
+  const { module = 'volume', path, isInUse, hasHoles, signal } = pass
   const limits = [`--timeout=${SILENCE_S}`, '--info=progress2', '--outbuf=L']
   const args = [
     ...WHOLE,
@@ -85,7 +90,7 @@ export function fetchByRsync(connection: Duplex, pass: Pass): Promise<void> {
     '-e',
     THROUGH_AGENT,
   ]
-  const child: ChildProcess = spawn('rsync', [...args, 'node::volume/', `${path}/`], {
+  const child: ChildProcess = spawn('rsync', [...args, `node::${module}/`, `${path}/`], {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe'],
     env: toolEnv(),
     signal,

@@ -5,6 +5,7 @@ import type { Fs } from '../../runtime/fs.ts'
 import { type EngineVolume, type EngineVolumes } from './engine-volumes.ts'
 import type { Links } from './links.ts'
 import { fetchByRsync, moduleConfig, serveRsync } from './rsync.ts'
+import { hasRecord, recordPath } from './seed/record.ts'
 import { refuseInUse, runTool, Workspace, type WorkspaceDeps } from './workspace.ts'
 
 const QUICK_MS = 30_000
@@ -45,13 +46,14 @@ export async function offerVolume(
   if (!last) await runTool(commands, LONG_MS, ['sync', '-f', volume.path])
   const totalBytes = last ? 0 : await sizeOf(deps, volume.path)
   const solid = !last && (await isSolid(deps, volume.path))
+  const seeded = await hasRecord(deps, volume.path)
   const file = `${deps.runDir}/volumes/${name}.conf`
   await fs.write(file, moduleConfig(volume.path))
   const open = await links.offer(toNodeId, connection => serveRsync(file, connection))
   const { address, token } = open
   const { labels, options } = volume
   return {
-    offer: { address, token, atMs, totalBytes, labels, options, solid },
+    offer: { address, token, atMs, totalBytes, labels, options, solid, seeded },
     async close() {
       open.close()
       await fs.remove(file)
@@ -84,13 +86,24 @@ export async function fetchVolume(
   const connection = await deps.links.connect(offer, fromNodeId)
   const pass = { path, isInUse: !last, hasHoles: !offer.solid }
   await fetchByRsync(connection, { ...pass, signal, onProgress })
+  if (offer.seeded) {
+    const record = {
+      module: 'seed',
+      path: recordPath(path),
+      isInUse: false,
+      hasHoles: false,
+    } as const
+    const second = await deps.links.connect(offer, fromNodeId)
+    await fetchByRsync(second, { ...record, signal, onProgress: () => undefined })
+  }
   // While the tasks run there is time to flush everything; at the end, flushing recent changes is
   // enough.
   if (!last) {
     await runTool(deps.commands, LONG_MS, ['sync', '-f', path])
     await workspace.reserve(offer)
   } else {
-    await runTool(deps.commands, LONG_MS, ['sh', '-c', SYNC_NEW, 'sh', path, seconds(beganMs)])
+    for (const each of offer.seeded ? [path, recordPath(path)] : [path])
+      await runTool(deps.commands, LONG_MS, ['sh', '-c', SYNC_NEW, 'sh', each, seconds(beganMs)])
     await workspace.putInPlace(offer)
   }
 }

@@ -4,10 +4,12 @@ import type { HostFiles } from '../../runtime/host-files.ts'
 import type { Commands } from '../tools/commands.ts'
 import { WORKSPACE_PREFIX } from '../../services/model/workspace-volume.ts'
 import type { EngineVolume, EngineVolumes } from './engine-volumes.ts'
+import { STAGING_DIRECTORY, hasRecord, recordPath } from './seed/record.ts'
 
 const QUICK_MS = 30_000
 /** One process for all, because the volume's tasks are stopped meanwhile. */
-const PUT_IN_PLACE = 'rm -f "$1" && mv -T "$2" "$3" && sync "$4"'
+const PUT_IN_PLACE = `rm -f "$1" && mv -T "$2" "$3" && rm -rf "$6" &&
+  if [ -d "$5" ]; then mv -T "$5" "$6"; fi && sync "$4"`
 /** Label of a workspace whose move has also created the volume under its own name. */
 const OWN_TARGET = 'io.skein.move.created'
 /** Limit for counting or removing millions of files, or for flushing a cache. */
@@ -45,6 +47,8 @@ export class Workspace {
     const { volumes } = this.#deps
     const [target, found] = await this.#both()
     if (found && !(await this.#exists(found.path))) {
+      if (target && (await hasRecord(this.#deps, target.path)))
+        await this.#run(QUICK_MS, 'rm', '-rf', recordPath(target.path))
       if (target) await this.#run(QUICK_MS, 'mv', '-T', target.path, found.path)
       await this.#run(QUICK_MS, 'mkdir', '-p', target?.path ?? found.path)
     }
@@ -70,13 +74,14 @@ export class Workspace {
     await this.#run(QUICK_MS, 'touch', this.#reservation(target))
   }
 
-  /** Moves the flushed data to the volume's own name. */
+  /** Moves the flushed data and its seed record to the volume's own name. */
   async putInPlace(volume: Pick<EngineVolume, 'labels' | 'options'>): Promise<void> {
     const [existing, found] = await this.#both()
     if (!found) throw new StatusError('Aborted', 'the copied data was removed meanwhile')
     const target = existing ?? (await this.#deps.volumes.create({ ...volume, name: this.#name }))
     const paths = [this.#reservation(target), found.path, target.path, dirname(target.path)]
-    await this.#run(LONG_MS, 'sh', '-c', PUT_IN_PLACE, 'sh', ...paths)
+    const records = [recordPath(found.path), recordPath(target.path)]
+    await this.#run(LONG_MS, 'sh', '-c', PUT_IN_PLACE, 'sh', ...paths, ...records)
   }
 
   /** Removes the data that a failed move has copied, from the workspace or the volume. */
@@ -122,6 +127,8 @@ export class Workspace {
     const kept = (await volumes.inspect(name)) ?? (await volumes.create({ ...source, name }))
     await this.#run(QUICK_MS, 'mv', '-T', source.path, kept.path)
     await this.#run(QUICK_MS, 'mkdir', source.path)
+    if (await hasRecord(this.#deps, source.path))
+      await this.#run(QUICK_MS, 'mv', '-T', recordPath(source.path), recordPath(kept.path))
     await volumes.remove(this.#name)
   }
 
@@ -154,6 +161,8 @@ export class Workspace {
   }
 
   async #empty({ name, path }: EngineVolume): Promise<void> {
+    // A record without its files would mean that containers deleted them.
+    await this.#run(LONG_MS, 'rm', '-rf', recordPath(path), `${dirname(path)}/${STAGING_DIRECTORY}`)
     await this.#run(LONG_MS, 'find', path, '-mindepth', '1', '-delete')
     await this.#deps.volumes.remove(name)
   }

@@ -4,11 +4,14 @@
 import { dirname } from 'node:path'
 import type { SeedEntry } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
 import { SEED_LIMITS, isSeedPath } from '../../../services/model/seed.ts'
 
 /** Name of the directory with the record, next to the data and in the root of a backup. */
 export const RECORD_DIRECTORY = '.skein-seed'
+/** Name of the directory with unfinished uploads, next to the data. */
+export const STAGING_DIRECTORY = '.skein-staging'
 const JOURNAL = 'record'
 const REWRITTEN = 'record.new'
 /** A path of 4 KiB, each byte escaped with six characters, and two versions. */
@@ -33,6 +36,13 @@ export type RecordUpdate = readonly [key: string, recorded: RecordedPath]
 /** @param dataPath the volume's data directory */
 export function recordPath(dataPath: string): string {
   return `${dirname(dataPath)}/${RECORD_DIRECTORY}`
+}
+
+export async function hasRecord(
+  { hostFiles }: { readonly hostFiles: HostFiles },
+  dataPath: string,
+): Promise<boolean> {
+  return (await hostFiles.kind(recordPath(dataPath))) === 'directory'
 }
 
 export function versionOf({
@@ -87,6 +97,8 @@ export class SeedRecord {
   /** Does not sync. */
   async append(directory: PinnedFile, updates: readonly RecordUpdate[]): Promise<void> {
     if (updates.length === 0) return
+    // A restored backup may have a link or a device under this name.
+    if (this.#loaded === '') await directory.unlink(JOURNAL)
     this.#loaded = undefined
     await directory.append(JOURNAL, linesOf(updates))
     for (const update of updates) this.#set(update)

@@ -27,9 +27,8 @@ import { VolumeTree, openChild } from '../volume-tree.ts'
 import { runTool } from '../workspace.ts'
 import { type SeedTarget, applyBatch, diskError } from './apply.ts'
 import { type SeedView, decide } from './decide.ts'
-import { RECORD_DIRECTORY, type SeedRecord } from './record.ts'
+import { RECORD_DIRECTORY, STAGING_DIRECTORY, type SeedRecord } from './record.ts'
 
-const STAGING_DIRECTORY = '.skein-staging'
 const SYNC_MS = 3_600_000
 const PAGE_ENTRIES = 5_000
 

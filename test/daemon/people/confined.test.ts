@@ -48,6 +48,26 @@ async function shopAndBank(t: Parameters<typeof peopleAt>[0]) {
   return { ...at, token }
 }
 
+t.test('only the volumes of the own stack can be seeded', async t => {
+  const { call, token } = await shopAndBank(t)
+  const prepare = (name: string, stack: string): Promise<unknown> => {
+    const spec = { annotations: { name, labels: of(stack) } }
+    return call(token, 'Control', 'prepareSeed', { spec, nodeId: 'm1' })
+  }
+  const write = (id: string): Promise<unknown> =>
+    call(token, 'Control', 'writeSeed', { id, stepId: '1', apply: {} })
+  await t.resolves(prepare('shop_path-data', 'shop'))
+  await t.rejects(prepare('bank_path-data', 'bank'), { code: 'PermissionDenied' })
+  const hidden = { code: 'NotFound', message: 'volume bank_data not found' }
+  await t.rejects(prepare('bank_data', 'shop'), hidden)
+  await t.rejects(write('bank_data'), hidden)
+  await t.rejects(
+    call(token, 'Control', 'readSeed', { id: 'bank_data', stepId: '1', list: {} }),
+    hidden,
+  )
+  await t.rejects(write('shop_host'), { message: /only plain local volumes/ })
+})
+
 t.test('known ways out are closed', async t => {
   const { ask, asked, token } = await shopAndBank(t)
   const hosts: readonly object[] = [
