@@ -9,6 +9,7 @@ import { createdVolumeBody } from '../executor/docker/mounts.ts'
 import { resolvFile } from '../executor/docker/payloads.ts'
 import { chosenMacs } from '../executor/docker/macs.ts'
 import { boundPorts } from '../executor/docker/ports.ts'
+import { requireNativeSubpaths } from '../executor/docker/subpath-body.ts'
 import { prepareNetworks } from '../executor/docker/task-networks.ts'
 import { ABSENT, type Controller, type Observation } from '../executor/types.ts'
 import { engineResolvConf } from '../network/dns/resolv-conf.ts'
@@ -97,6 +98,7 @@ export class ContainerController implements Controller {
     const resolv = resolvConf === undefined ? [] : [resolvFile(resolvConf)]
     const files = await this.#deps.files.keep(task.id, resolv)
     const body = runBody(task, { clusterId, networking, files, apiVersion })
+    requireNativeSubpaths(body, apiVersion)
     for (const volume of task.volumes) await adapter.createVolume(createdVolumeBody(volume))
     this.#id = await this.#create(body, spec)
     const later = laterNetworks(configOf(task), this.#id, { networking, apiVersion })

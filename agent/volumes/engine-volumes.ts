@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { StatusError } from '../../runtime/errors.ts'
 import type { MountBody } from '../executor/docker/body.ts'
-import { SERVICE_ID } from '../executor/docker/labels.ts'
+import { SERVICE_ID, SUBPATHS } from '../executor/docker/labels.ts'
 
 /** A volume in the node's engine. */
 export interface EngineVolume {
@@ -166,11 +166,26 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
   }
 }
 
-function subpathsOf({ HostConfig }: Dockerode.ContainerInspectInfo, name: string): string[] {
-  return ((HostConfig.Mounts ?? []) as readonly MountBody[])
-    .filter(({ Source }) => Source === name)
-    .flatMap(({ VolumeOptions }) => VolumeOptions?.Subpath || [])
+function subpathsOf(
+  { Config, HostConfig }: Dockerode.ContainerInspectInfo,
+  name: string,
+): string[] {
+  const mounts = (HostConfig.Mounts ?? []) as readonly MountBody[]
+  const native = mounts.map(({ Source, VolumeOptions }) => [Source, VolumeOptions?.Subpath])
+  return [...native, ...labelledSubpaths(Config.Labels[SUBPATHS])]
+    .flatMap(([volume, subpath]) =>
+      volume === name && typeof subpath === 'string' ? [subpath] : [],
+    )
     .map(subpath => posix.join('/', subpath, '.').slice(1))
+}
+
+/** Users can set the label too, to any text. */
+function labelledSubpaths(label = '[]'): readonly (readonly unknown[])[] {
+  try {
+    return (JSON.parse(label) as readonly unknown[]).filter(pair => Array.isArray(pair))
+  } catch {
+    return []
+  }
 }
 
 /** Reads a command's output and returns the end of it. */

@@ -128,6 +128,8 @@ export class Working {
       hostFiles: systemHostFiles,
       hostPaths: systemHostPaths(config.hostRoot),
       kernelFiles: systemKernelFiles,
+      commands: hostCommands,
+      pinDirectory: systemPinDirectory,
       fs,
       bringImage: async order => bringImage(this.#imageDeps(), order),
       claimImage: async claim => claimImage(this.#imageDeps(), claim),

@@ -64,6 +64,8 @@ function validateKind(mount: Mount, place: string, fail: Fail): void {
 
 function validateVolume(mount: Mount, place: string, fail: Fail): void {
   const { source } = mount
+  if (mount.volumeCreateSubpath && (mount.volumeSubpath === '' || source === ''))
+    fail(`${place}.volumeCreateSubpath`, 'requires a subpath of a named volume')
   if (source === '') {
     if (mount.readOnly)
       fail(`${place}.readOnly`, 'an anonymous volume cannot be read-only: it is empty')
@@ -101,6 +103,7 @@ function validateForeignOptions(mount: Mount, place: string, fail: Fail): void {
     mount.volumeDriver !== '' ||
     mount.volumeSubpath !== '' ||
     (mount.volumeLocality !== 0 && mount.type !== MountType.BIND) ||
+    mount.volumeCreateSubpath ||
     mount.volumeExclusive ||
     Object.keys(mount.volumeLabels).length + Object.keys(mount.volumeOptions).length > 0
   const tmpfs = mount.tmpfsSizeBytes !== 0 || mount.tmpfsMode !== 0 || mount.tmpfsOptions.length > 0

@@ -107,6 +107,7 @@ export const BAD_SPECS: readonly Bad[] = [
   mount(volume({ source: '', readOnly: true }), '[0].readOnly: an anonymous volume cannot be'),
   mount(volume({ source: '', volumeLocality: 1 }), '[0].volumeLocality: is for named volumes'),
   mount(volume({ source: '', volumeExclusive: true }), '[0].volumeExclusive: is for named volumes'),
+  mount(volume({ volumeCreateSubpath: true }), '[0].volumeCreateSubpath: requires a subpath'),
   mount(volume({ volumeLocality: 7 as 0 }), '[0].volumeLocality: unknown value 7'),
   mount(volume({ volumeLabels: { '': 'x' } }), '[0].volumeLabels: has an entry without a key'),
   mount(volume({ volumeOptions: { o: '{{x}}' } }), '[0].volumeOptions.o: template: expansion:1'),

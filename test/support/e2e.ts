@@ -41,6 +41,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   schedule: '10.80.44',
   streams: '10.80.73',
   paths: '10.80.74',
+  seed: '10.80.91',
 }
 
 /** The subnet of a file's lab. */

@@ -24,6 +24,8 @@ import { systemHostFiles } from '../../runtime/host-files.ts'
 import { systemHostPaths } from '../../runtime/host-paths.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import { MemoryLog } from '../../runtime/log.ts'
+import { hostCommands } from '../../agent/tools/commands.ts'
+import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
 import { newId, systemRandom } from '../../runtime/random.ts'
 import { stateName } from '../../services/model/task.ts'
@@ -138,6 +140,8 @@ export class RealAgent {
       hostFiles: systemHostFiles,
       hostPaths: systemHostPaths(),
       kernelFiles: systemKernelFiles,
+      commands: hostCommands,
+      pinDirectory: systemPinDirectory,
       clusterId,
       runDir,
       stateDir: this.#stateDir,

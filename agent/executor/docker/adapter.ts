@@ -6,6 +6,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { RESOURCE_LIMITS } from '../../../runtime/resource-limits.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
+import type { EngineVolume } from '../../volumes/engine-volumes.ts'
 import type { FileLink } from '../files.ts'
 import type { ContainerSummary } from '../types.ts'
 import type { ConnectBody, VolumeBody } from './body.ts'
@@ -202,6 +203,15 @@ export class Adapter {
       path: '/volumes/create',
       body,
     })
+  }
+
+  async inspectVolume(name: string): Promise<Pick<EngineVolume, 'driver' | 'options' | 'path'>> {
+    const { Driver, Options, Mountpoint } = await this.#engine.call<Dockerode.VolumeInspectInfo>({
+      operation: 'inspect volume',
+      method: 'GET',
+      path: `/volumes/${encodeURIComponent(name)}`,
+    })
+    return { driver: Driver, options: { ...Options }, path: Mountpoint }
   }
 
   /** Finds the id of the task's container, whatever its name. */

@@ -18,6 +18,8 @@ export interface HostBody {
   readonly IpcMode?: string
   readonly PortBindings?: Readonly<Record<string, readonly PortBody[]>>
   readonly Mounts?: readonly MountBody[]
+  readonly Privileged?: boolean
+  readonly MaskedPaths?: readonly string[]
   readonly NanoCpus?: number
   readonly Memory?: number
   readonly MemoryReservation?: number

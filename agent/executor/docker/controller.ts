@@ -39,6 +39,7 @@ import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
 import { boundPorts } from './ports.ts'
 import type { Processes } from './processes.ts'
 import type { Puller } from './pull.ts'
+import { type Subpaths, subpathMounts } from './subpaths.ts'
 import type { TaskImage, TaskImages } from './task-images.ts'
 import { prepareNetworks } from './task-networks.ts'
 
@@ -58,6 +59,7 @@ export interface ControllerDeps {
   readonly networks: Networks
   readonly localNetworks: LocalNetworks
   readonly files: TaskFiles
+  readonly subpaths: Subpaths
   readonly clusterId: string
   readonly clock: Clock
   /** Reads the kernel's connection tables. */
@@ -201,7 +203,7 @@ export class DockerController implements Controller {
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
-    const { adapter, clusterId } = this.#deps
+    const { adapter, clusterId, subpaths } = this.#deps
     const task = { ...this.#task, spec: expandTask(this.#task, this.#objects.node()) }
     const spec = containerSpec(task)
     const payloads = payloadFiles(task, this.#objects)
@@ -233,9 +235,13 @@ export class DockerController implements Controller {
       apiVersion,
       image: image.reference,
     })
-    const id = existing?.Id ?? (await this.#create(body, spec.platform, spec.image))
+    const create = (given: typeof body): Promise<string> =>
+      this.#create(given, spec.platform, spec.image)
+    const id =
+      existing?.Id ??
+      (await (this.#hasSubpaths ? subpaths.create(task.id, body, create) : create(body)))
     await this.#requireImage(id, image)
-    await adapter.link(id, liveLinks(allFiles))
+    if (!this.#hasSubpaths) await adapter.link(id, liveLinks(allFiles))
     await this.#connect(id, { networking, apiVersion })
   }
 
@@ -243,6 +249,7 @@ export class DockerController implements Controller {
     const { adapter, networks, log } = this.#deps
     // A container is started only once (Swarm row EX-05).
     if (!(await this.#isFresh())) return
+    if (this.#hasSubpaths) await this.#provideSubpaths()
     try {
       await adapter.start(this.#name)
     } catch (error) {
@@ -257,6 +264,18 @@ export class DockerController implements Controller {
       .catch((error: unknown) =>
         log.warn('network flags of a started task are not set yet', { error: messageOf(error) }),
       )
+  }
+
+  get #hasSubpaths(): boolean {
+    return subpathMounts(this.#task.spec?.container?.mounts ?? []).length > 0
+  }
+
+  async #provideSubpaths(): Promise<void> {
+    const { adapter, subpaths } = this.#deps
+    const task = { ...this.#task, spec: expandTask(this.#task, this.#objects.node()) }
+    await subpaths.provide(task.id, subpathMounts(containerSpec(task).mounts))
+    // The engine mounts the container's volumes to write the links.
+    await adapter.link(this.#name, liveLinks(payloadFiles(task, this.#objects)))
   }
 
   /**
@@ -296,6 +315,7 @@ export class DockerController implements Controller {
   async release(): Promise<void> {
     await this.#deps.localNetworks.leave(this.#task)
     await this.#deps.files.wipe(this.#task.id)
+    if (this.#hasSubpaths) await this.#deps.subpaths.release(this.#task.id)
   }
 
   async remove(): Promise<void> {

@@ -1,3 +1,4 @@
+import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { make } from '../../../proto/codec.ts'
 import {
@@ -14,6 +15,7 @@ import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
+import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { Random } from '../../../runtime/random.ts'
 import { containerName } from '../../../services/model/task.ts'
@@ -21,6 +23,7 @@ import { ContainerController } from '../../containers/controller.ts'
 import type { AgentMetrics } from '../../metrics.ts'
 import type { Networks } from '../../network/types.ts'
 import { findDevices } from '../devices.ts'
+import type { Commands } from '../../tools/commands.ts'
 import { TaskFiles } from '../files.ts'
 import type {
   ChangeListener,
@@ -40,6 +43,7 @@ import { type EventListeners, followEvents } from './events.ts'
 import { LocalNetworks } from './local-networks.ts'
 import { Processes } from './processes.ts'
 import { type BringImage, Puller } from './pull.ts'
+import { Subpaths } from './subpaths.ts'
 import { type ClaimImage, TaskImages } from './task-images.ts'
 
 /** The engine's default grace period in milliseconds, for containers without their own. */
@@ -56,6 +60,8 @@ export interface DockerExecutorDeps {
   readonly hostFiles: HostFiles
   readonly hostPaths: HostPaths
   readonly kernelFiles: KernelFiles
+  readonly commands: Commands
+  readonly pinDirectory: PinDirectory
   /** Reads the host's devices and connection tables. */
   readonly fs: Fs
   /** See Puller. */
@@ -81,6 +87,7 @@ export class DockerExecutor implements Executor {
   readonly #puller: Puller
   readonly #images: TaskImages
   readonly #files: TaskFiles
+  readonly #subpaths: Subpaths
   /** Tasks whose containers ran out of memory and still exist. */
   readonly #outOfMemory = new Set<string>()
   readonly #facts: EngineFacts
@@ -98,6 +105,13 @@ export class DockerExecutor implements Executor {
     this.#puller = new Puller({ ...deps, engine })
     this.#images = new TaskImages({ ...deps, puller: this.#puller })
     this.#files = new TaskFiles(deps.privateFiles, `${deps.runDir}/files`, `${deps.stateDir}/files`)
+    this.#subpaths = new Subpaths({
+      ...deps,
+      // Outside the run directory, which is deleted recursively when Skein is purged.
+      directory: `${posix.resolve(deps.runDir)}-subpaths`,
+      inspectVolume: name => this.#adapter.inspectVolume(name),
+      apiVersion: async () => (await this.#facts.version()).ApiVersion,
+    })
   }
 
   controller(task: Task, objects: TaskObjects): Controller {
@@ -111,6 +125,7 @@ export class DockerExecutor implements Executor {
       puller: this.#puller,
       images: this.#images,
       files: this.#files,
+      subpaths: this.#subpaths,
       networks,
       localNetworks: this.#localNetworks,
       clusterId,
@@ -162,8 +177,8 @@ export class DockerExecutor implements Executor {
     }
   }
 
-  tidy(taskIds: ReadonlySet<string>): Promise<void> {
-    return this.#files.keepOnly(taskIds)
+  async tidy(taskIds: ReadonlySet<string>): Promise<void> {
+    await Promise.all([this.#files.keepOnly(taskIds), this.#subpaths.keepOnly(taskIds)])
   }
 
   answers(): Promise<void> {

@@ -8,6 +8,8 @@ export const SERVICE_ID = 'io.skein.service.id'
 export const SERVICE_NAME = 'io.skein.service.name'
 export const NODE_ID = 'io.skein.node.id'
 export const CLUSTER = 'io.skein.cluster'
+/** On engines without subpaths: the container's volumes and their subpaths, as JSON pairs. */
+export const SUBPATHS = 'io.skein.subpaths'
 
 /** The task's own labels; the system's take precedence. */
 export function containerLabels(task: Task, clusterId: string): Record<string, string> {

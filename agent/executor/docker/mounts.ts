@@ -113,7 +113,8 @@ function volumeOptions(mount: Mount): NonNullable<MountBody['VolumeOptions']> {
     ...(filled(mount.volumeOptions) && { Options: mount.volumeOptions }),
   }
   return {
-    ...(mount.volumeNoCopy && { NoCopy: true }),
+    // The engine would copy when it creates the container, before the subpath exists.
+    ...((mount.volumeNoCopy || mount.volumeCreateSubpath) && { NoCopy: true }),
     ...(filled(mount.volumeLabels) && { Labels: mount.volumeLabels }),
     ...(filled(driver) && { DriverConfig: driver }),
     ...(mount.volumeSubpath && { Subpath: mount.volumeSubpath }),

@@ -3,6 +3,7 @@ import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { below } from '../../../runtime/random.ts'
 import type { Filters } from '../../../services/docker/filters.ts'
 import type { Json } from '../../../services/docker/json.ts'
+import { withKeptSubpaths } from '../../../services/docker/swarm/read-mount.ts'
 import { readServiceSpec } from '../../../services/docker/swarm/read-service.ts'
 import { countTasks } from '../../../services/docker/swarm/service-status.ts'
 import {
@@ -16,6 +17,7 @@ import type { Backend } from '../backend.ts'
 import { type Call, outOfSequence } from '../call.ts'
 import type { LeavingTasks } from './leaving-tasks.ts'
 import { type Route, route } from '../router.ts'
+import { atLeast } from '../wire/versions.ts'
 
 const FILTERS = ['id', 'label', 'mode', 'name', 'runtime'] as const
 const NAME_LETTERS = 'abcdefghijklmnopqrstuvwxyz'
@@ -55,9 +57,11 @@ export function serviceRoutes(backend: Backend, leaving: LeavingTasks): readonly
       const rollback = rollbackOf(call)
       const id = before.id
       const unread: string[] = []
-      const spec = rollback
+      const given = rollback
         ? null
         : withCredentials(readServiceSpec(await call.json(), before.spec, unread), call)
+      const knowsSubpaths = atLeast(call.version, '1.45')
+      const spec = given && !knowsSubpaths ? withKeptSubpaths(given, before.spec) : given
       // The request does not show whether the client specified the image again.
       const refreshImage = (spec?.task?.forceUpdate ?? 0) > (before.spec?.task?.forceUpdate ?? 0)
       const { warnings: told } = await control

@@ -1,4 +1,4 @@
-import type { Mount } from '../../../proto/index.ts'
+import type { Mount, ServiceSpec } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { MOUNT_TYPES } from '../../model/words.ts'
@@ -68,9 +68,29 @@ export function readMount(
       ...(tmpfs ?? NO_TMPFS),
       imageSubpath: '',
       ...image,
+      volumeCreateSubpath: mount.volumeCreateSubpath && (volume?.volumeSubpath ?? '') !== '',
     }
   }
   return readObject(value, path, read, unread)
+}
+
+/**
+ * Restores the subpaths that a client before API 1.45 dropped when it read the spec and sent it
+ * back. Without them the service would mount the whole volumes.
+ */
+export function withKeptSubpaths(spec: ServiceSpec, before: ServiceSpec | null): ServiceSpec {
+  const { task } = spec
+  if (!task?.container) return spec
+  const mounts = task.container.mounts.map(mount => {
+    const kept = before?.task?.container?.mounts.find(
+      ({ type, source, target }) =>
+        type === mount.type && source === mount.source && target === mount.target,
+    )
+    if (!kept || mount.volumeSubpath !== '') return mount
+    const { volumeSubpath, volumeCreateSubpath } = kept
+    return { ...mount, volumeSubpath, volumeCreateSubpath }
+  })
+  return { ...spec, task: { ...task, container: { ...task.container, mounts } } }
 }
 
 const NO_BIND = {

@@ -135,3 +135,30 @@ t.test(
     t.match((await ask('GET', '/services/a')).json, { Version }, 'sent back it changes nothing')
   },
 )
+
+t.test('an update keeps the subpath settings that its client does not know', async t => {
+  const { ask, store } = await dockerApi(t)
+  const bodyWith = (VolumeOptions: object): object => {
+    const Mounts = [{ Type: 'volume', Source: 'vol', Target: '/v', VolumeOptions }]
+    return { Name: 'a', TaskTemplate: { ContainerSpec: { ...ContainerSpec, Mounts } } }
+  }
+  await ask('POST', '/services/create', bodyWith({ Subpath: 'db' }))
+  await store.update(tx => {
+    const service = structuredClone(tx.resolve('service', 'a'))
+    Object.assign(service.spec?.task?.container?.mounts[0] ?? {}, { volumeCreateSubpath: true })
+    tx.update('service', service)
+  })
+  const update = async (api: string, options: object): Promise<readonly unknown[]> => {
+    const version = store.view(tx => tx.resolve('service', 'a')).meta?.specVersion
+    const { status } = await ask(
+      'POST',
+      `/v${api}/services/a/update?version=${version}`,
+      bodyWith(options),
+    )
+    const mount = store.view(tx => tx.resolve('service', 'a')).spec?.task?.container?.mounts[0]
+    return [status, mount?.volumeSubpath, mount?.volumeCreateSubpath]
+  }
+  t.same(await update('1.45', { Subpath: 'db' }), [200, 'db', true])
+  t.same(await update('1.41', {}), [200, 'db', true])
+  t.same(await update('1.45', {}), [200, '', false])
+})

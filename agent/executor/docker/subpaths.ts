@@ -1,0 +1,166 @@
+// Mounts of one file or directory of a volume. A subpath is resolved when its container starts, not
+// when it is created: during a move, containers are created before the data has arrived.
+import { posix } from 'node:path'
+import { type Mount, MountType } from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import type { Fs } from '../../../runtime/fs.ts'
+import type { PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
+import { isSeedPath, pathKey } from '../../../services/model/seed.ts'
+import type { Commands } from '../../tools/commands.ts'
+import type { EngineVolume } from '../../volumes/engine-volumes.ts'
+import { VolumeTree, openChild } from '../../volumes/volume-tree.ts'
+import { runTool } from '../../volumes/workspace.ts'
+import type { CreateBody } from './body.ts'
+import { atLeast } from './convert.ts'
+import { SUBPATH_API, withBoundSubpaths } from './subpath-body.ts'
+
+const TOOL_MS = 30_000
+const LINKS_MAX = 40
+/** As the engine creates the missing source of a bind mount. */
+const NEW_DIRECTORY = { mode: 0o755, uid: 0, gid: 0 }
+/** Never recursive: a mount point leads to the volume's data. */
+const UNMOUNT = 'for p; do while umount -l "$p" 2>/dev/null; do :; done; rm -df "$p" || exit; done'
+/** $1 is the path of a descriptor, which mount must not resolve to a name again. */
+const MOUNT = `mkdir -p -m 700 "\${2%/*}" && if [ -d "$1" ]; then mkdir "$2"; else : >"$2"; fi &&
+  { mount --no-canonicalize --bind "$1" "$2" || { rm -d "$2"; false; }; }`
+
+export interface SubpathDeps {
+  readonly commands: Commands
+  readonly fs: Pick<Fs, 'list'>
+  readonly pinDirectory: PinDirectory
+  /** Holds the mount points. Nothing may delete it recursively. */
+  readonly directory: string
+  inspectVolume(name: string): Promise<Pick<EngineVolume, 'driver' | 'options' | 'path'>>
+  apiVersion(): Promise<string>
+}
+
+export function subpathMounts(mounts: readonly Mount[]): readonly Mount[] {
+  return mounts.filter(({ type, volumeSubpath }) => type === MountType.VOLUME && volumeSubpath)
+}
+
+export class Subpaths {
+  readonly #deps: SubpathDeps
+
+  constructor(deps: SubpathDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * Creates a container with subpath mounts. The mount points exist only during the call, so that
+   * the container cannot start on empty directories.
+   */
+  async create(
+    taskId: string,
+    body: CreateBody,
+    create: (body: CreateBody) => Promise<string>,
+  ): Promise<string> {
+    if (await this.#isNative()) return create(body)
+    const points: string[] = []
+    const bound = withBoundSubpaths(body, index => (points[index] = this.#point(taskId, index)))
+    await this.release(taskId)
+    await this.#run('mkdir', '-p', '-m', '700', this.#deps.directory, ...points)
+    try {
+      return await create(bound)
+    } finally {
+      await this.release(taskId)
+    }
+  }
+
+  /**
+   * Creates missing subpaths where the mount allows it, and mounts them for an old engine.
+   * @throws StatusError FailedPrecondition for a subpath that is missing or leaves its volume
+   */
+  async provide(taskId: string, mounts: readonly Mount[]): Promise<void> {
+    await this.release(taskId)
+    const isNative = await this.#isNative()
+    for (const [index, mount] of mounts.entries()) {
+      if (isNative && !mount.volumeCreateSubpath) continue
+      const { driver, options, path } = await this.#deps.inspectVolume(mount.source)
+      // The engine mounts such a volume only for a running container.
+      const isElsewhere = driver !== 'local' || 'device' in options
+      if (isElsewhere && isNative) continue
+      if (isElsewhere) throw invalid(mount, 'requires Docker Engine 26 for this kind of volume')
+      const file = await openSubpath(() => this.#deps.pinDirectory(path), mount)
+      try {
+        if (!isNative)
+          await this.#run('sh', '-c', MOUNT, 'sh', file.path, this.#point(taskId, index))
+      } finally {
+        await file.close()
+      }
+    }
+  }
+
+  release(taskId: string): Promise<void> {
+    return this.#unmount(id => id === taskId)
+  }
+
+  /** Releases the mount points of all tasks that are not in `taskIds`. */
+  keepOnly(taskIds: ReadonlySet<string>): Promise<void> {
+    return this.#unmount(id => !taskIds.has(id))
+  }
+
+  async #unmount(isUnused: (taskId: string) => boolean): Promise<void> {
+    const { fs, directory } = this.#deps
+    const names = (await fs.list(directory)).filter(name => isUnused(posix.parse(name).name))
+    if (names.length > 0)
+      await this.#run('sh', '-c', UNMOUNT, 'sh', ...names.map(name => `${directory}/${name}`))
+  }
+
+  #point(taskId: string, index: number): string {
+    return `${this.#deps.directory}/${taskId}.${index}`
+  }
+
+  async #isNative(): Promise<boolean> {
+    return atLeast(await this.#deps.apiVersion(), SUBPATH_API)
+  }
+
+  #run(...argv: readonly string[]): Promise<string> {
+    return runTool(this.#deps.commands, TOOL_MS, argv)
+  }
+}
+
+/**
+ * Opens a mount's file or directory. As in the engine, symbolic links are followed while they stay
+ * inside the volume.
+ */
+async function openSubpath(pinRoot: () => Promise<PinnedFile>, mount: Mount): Promise<PinnedFile> {
+  const create = mount.volumeCreateSubpath ? NEW_DIRECTORY : undefined
+  const tree = new VolumeTree(await pinRoot())
+  try {
+    let path = pathKey(Buffer.from(mount.volumeSubpath))
+    for (let links = 0; links <= LINKS_MAX; links++) {
+      const key = posix.normalize(path).replace(/(?<=.)\/$/, '')
+      if (key === '.') return await pinRoot()
+      if (!isSeedPath(key)) throw invalid(mount, 'leads out of the volume')
+      const parent = await tree.parentOf(key, create && (() => create))
+      if (parent.kind === 'missing') throw invalid(mount, 'does not exist')
+      if (parent.kind === 'found') {
+        const file = await openChild(parent.directory, parent.name, create)
+        if (!file) throw invalid(mount, 'does not exist')
+        if (file.facts.kind !== 'symlink') return file
+        await file.close()
+      }
+      const link = parent.kind === 'blocked' ? parent.key : key
+      const target = await targetOf(tree, link)
+      if (target === undefined) throw invalid(mount, 'is below a file')
+      if (target.startsWith('/')) throw invalid(mount, 'leads out of the volume')
+      path = posix.join(posix.dirname(link), target, `.${key.slice(link.length)}`)
+    }
+    throw invalid(mount, 'has too many symbolic links')
+  } finally {
+    await tree.close()
+  }
+}
+
+async function targetOf(tree: VolumeTree, key: string): Promise<string | undefined> {
+  const parent = await tree.parentOf(key)
+  if (parent.kind !== 'found') return undefined
+  const { directory, name } = parent
+  const isLink = (await directory.factsOf(name))?.kind === 'symlink'
+  return isLink ? pathKey(await directory.readLink(name)) : undefined
+}
+
+function invalid({ source, volumeSubpath }: Mount, problem: string): StatusError {
+  const message = `subpath ${volumeSubpath} of volume ${source} ${problem}`
+  return new StatusError('FailedPrecondition', message)
+}

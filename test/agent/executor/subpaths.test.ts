@@ -1,0 +1,100 @@
+// Goal: a subpath mount gets exactly its part of the volume on every engine, and never a path
+// outside the volume.
+// Method: a temporary directory as the volume; `mount` is replaced by a function that records what
+// it would mount.
+import { existsSync, mkdirSync, readlinkSync, realpathSync } from 'node:fs'
+import t, { type Test } from 'tap'
+import type { CreateBody } from '../../../agent/executor/docker/body.ts'
+import { mountBody } from '../../../agent/executor/docker/mounts.ts'
+import {
+  requireNativeSubpaths,
+  withBoundSubpaths,
+} from '../../../agent/executor/docker/subpath-body.ts'
+import { Subpaths } from '../../../agent/executor/docker/subpaths.ts'
+import { make } from '../../../proto/codec.ts'
+import { type Mount, MountType, v1 } from '../../../proto/index.ts'
+import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
+
+const ROOT_ONLY = { skip: process.getuid?.() !== 0 && 'new directories belong to root' }
+
+const mountOf = (volumeSubpath: string, volumeCreateSubpath = false): Mount =>
+  make(v1.Mount, {
+    type: MountType.VOLUME,
+    source: 'v',
+    target: '/t',
+    volumeSubpath,
+    volumeCreateSubpath,
+  })
+
+function rig(t: Test, apiVersion: string, options = {}) {
+  const link = (target: string) => t.fixture('symlink', target)
+  const files = { a: { file: '', up: link('../b') }, b: { c: {} }, loop: link('loop') }
+  const root = realpathSync(
+    t.testdir({ data: { ...files, out: link('../outside'), abs: link('/') } }),
+  )
+  mkdirSync(`${root}/outside`)
+  const mounted: string[] = []
+  const subpaths = new Subpaths({
+    commands: {
+      async run(argv) {
+        mounted.push(readlinkSync(argv.at(-2) ?? '').replace(`${root}/data`, ''))
+        return { code: 0, stdout: '', stderr: '' }
+      },
+    },
+    fs: { list: async () => [] },
+    pinDirectory: systemPinDirectory,
+    directory: `${root}/points`,
+    inspectVolume: async () => ({ driver: 'local', options, path: `${root}/data` }),
+    apiVersion: async () => apiVersion,
+  })
+  return { root, mounted, provide: (...mounts: Mount[]) => subpaths.provide('t1', mounts) }
+}
+
+t.test('for an old engine the subpath is bound, and the whole volume is hidden', async t => {
+  const Mounts = [{ ...mountBody(mountOf('a/file')), ReadOnly: true }, mountBody(mountOf(''))]
+  const body: CreateBody = {
+    Image: 'i',
+    Labels: {},
+    HostConfig: { RestartPolicy: { Name: 'no' }, Mounts },
+  }
+  const { HostConfig, Labels } = withBoundSubpaths(body, index => `/points/${index}`)
+  t.same(HostConfig.Mounts, [
+    Mounts[1],
+    { Type: 'bind', Source: '/points/0', Target: '/t', ReadOnly: true },
+    {
+      Type: 'volume',
+      Source: 'v',
+      Target: '/dev/.skein-volumes/0',
+      ReadOnly: true,
+      VolumeOptions: { NoCopy: true },
+    },
+  ])
+  t.ok(['/proc/kcore', '/dev/.skein-volumes'].every(path => HostConfig.MaskedPaths?.includes(path)))
+  t.same(Labels, { 'io.skein.subpaths': '[["v","a/file"]]' })
+  t.throws(() => requireNativeSubpaths(body, '1.44'), /requires Docker Engine 26 for standalone/)
+  t.doesNotThrow(() => requireNativeSubpaths(body, '1.45'))
+})
+
+t.test('links are followed only inside the volume', async t => {
+  const { root, mounted, provide } = rig(t, '1.41')
+  await provide(...['a/file', './b/', 'a/up', 'a/up/c', '.'].map(path => mountOf(path)))
+  t.same(mounted, ['/a/file', '/b', '/b', '/b/c', ''])
+  for (const path of ['..', 'a/../../outside', '/a', 'out', 'out/new', 'abs'])
+    await t.rejects(provide(mountOf(path, true)), /leads out of the volume/, path)
+  await t.rejects(provide(mountOf('loop')), /too many symbolic links/)
+  await t.rejects(provide(mountOf('a/file/x')), /is below a file/)
+  await t.rejects(provide(mountOf('b/new')), /subpath b\/new of volume v does not exist/)
+  t.same([mounted.length, existsSync(`${root}/outside/new`)], [5, false])
+})
+
+t.test('a missing subpath is created on request; a new engine mounts it', ROOT_ONLY, async t => {
+  const { root, mounted, provide } = rig(t, '1.45')
+  await provide(mountOf('b/new/dir', true), mountOf('a/file', true), mountOf('other'))
+  t.same([existsSync(`${root}/data/b/new/dir`), existsSync(`${root}/data/other`)], [true, false])
+  t.same(mounted, [])
+})
+
+t.test('an old engine cannot mount a subpath of a network file system', async t => {
+  const { provide } = rig(t, '1.41', { type: 'nfs', device: ':/export' })
+  await t.rejects(provide(mountOf('a')), /requires Docker Engine 26/)
+})
