@@ -4,6 +4,7 @@ import type { LoopDeps } from '../loop.ts'
 import { duration, outcome, PHASE_SECONDS } from '../metrics.ts'
 import type { Tx } from '../state/store/types.ts'
 import type { ClusterView } from './cluster-view.ts'
+import { Placeholders } from './data-groups/placeholders.ts'
 import { hasOwnRequirements } from './filters/capacity-filters.ts'
 import type { Placement } from './node-info.ts'
 import { placed, placeGroup } from './place.ts'
@@ -71,15 +72,25 @@ export class AtOnce implements Placer {
     const { view, waiting, clock, addresses, isCurrent } = this.#deps
     if (!isCurrent() || !waiting.isEmpty) return tasks
     const open = tasks.filter(
-      task => isPending(task) && task.nodeId === '' && !hasOwnRequirements(task),
+      task =>
+        isPending(task) &&
+        task.nodeId === '' &&
+        !hasOwnRequirements(task) &&
+        !view.links.groupedMember(task),
     )
     const options = { nowMs: clock.now(), addresses }
     const nodes = new Map<string, Placement>()
-    for (const group of grouped(open, groupKey, view.networks)) {
-      const { assigned, unplaced } = placeGroup(group, view, options)
-      this.#made.push(...assigned)
-      for (const placement of assigned) nodes.set(placement.task.id, placement)
-      if (unplaced.length > 0) break
+    const placeholders = new Placeholders(view)
+    placeholders.show(options.nowMs)
+    try {
+      for (const group of grouped(open, groupKey, view.networks)) {
+        const { assigned, unplaced } = placeGroup(group, view, options)
+        this.#made.push(...assigned)
+        for (const placement of assigned) nodes.set(placement.task.id, placement)
+        if (unplaced.length > 0) break
+      }
+    } finally {
+      placeholders.hide()
     }
     return tasks.map(task => {
       const placement = nodes.get(task.id)

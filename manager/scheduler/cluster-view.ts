@@ -7,6 +7,7 @@ import { PathIndex } from '../paths/path-index.ts'
 import type { Change, ReadTx } from '../state/store/types.ts'
 import { ExclusiveVolumes } from '../volumes/exclusive.ts'
 import { VolumeIndex } from '../volumes/volume-index.ts'
+import { GroupClaims } from './data-groups/claims.ts'
 import { DataLinks } from './data-groups/links.ts'
 import { NodeInfo, Occupant, type Placement } from './node-info.ts'
 import { NodeLog } from './node-log.ts'
@@ -25,6 +26,7 @@ export class ClusterView {
   readonly paths = new PathIndex()
   readonly exclusiveVolumes = new ExclusiveVolumes()
   readonly links = new DataLinks()
+  readonly claims = new GroupClaims()
   readonly #log = new NodeLog(this.nodes)
   readonly rankings = new Rankings(this.nodes, this.#log)
   readonly #services = new ServiceLists()
@@ -56,6 +58,7 @@ export class ClusterView {
     this.paths.reset(tx)
     this.exclusiveVolumes.clear()
     this.links.clear()
+    this.claims.clear()
     this.#addresses.clear()
     this.#tasks.clear()
     for (const node of tx.list('node'))
@@ -78,6 +81,7 @@ export class ClusterView {
       else this.networks.delete(id)
     } else if (change.kind === 'volume') {
       this.volumes.putVolume(id, change.after)
+      if (change.before?.move && !change.after?.move) this.claims.clear()
     } else if (change.kind === 'path') {
       this.paths.put(id, change.after)
     } else if (change.kind === 'cluster') {
@@ -90,6 +94,7 @@ export class ClusterView {
   #putService(id: string, before: Service | undefined, after: Service | undefined): void {
     this.volumes.putService(id, after)
     this.links.putService(before, after)
+    if (before?.meta?.specVersion !== after?.meta?.specVersion) this.claims.remove(id)
     const name = (after ?? before)?.spec?.annotations?.name ?? ''
     if (after) this.#serviceIds.set(name, id)
     else if (this.#serviceIds.get(name) === id) this.#serviceIds.delete(name)

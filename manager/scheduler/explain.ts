@@ -4,6 +4,7 @@ import { isTerminal, observedState } from '../../services/model/task.ts'
 import type { Addresses } from '../allocator/addresses.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { ClusterView } from './cluster-view.ts'
+import { describeSplit, moveCommands, splitData } from './data-groups/split.ts'
 import type { Filter } from './filters/filter.ts'
 import { filtersFor } from './filters.ts'
 import type { NodeInfo } from './node-info.ts'
@@ -61,11 +62,17 @@ export function explainOn(
       summary: `fits on ${fitting} of ${counted(candidates.length, 'node')}`,
       nodes,
     }
+  const split = splitData(task, view)
+  const why = split ? describeSplit(split, view) : reasons.join('; ') || emptyText(task)
+  const moves = split ? moveCommands(split, view).join(' && ') : ''
   return {
     ...NOTHING,
-    summary: `no suitable node (${reasons.join('; ') || emptyText(task)})`,
+    summary: `no suitable node (${why})`,
     nodes,
-    suggestions: suggestions(task, candidates, filters, waiting && { view, waiting }),
+    suggestions:
+      moves === ''
+        ? suggestions(task, candidates, filters, waiting && { view, waiting })
+        : [{ command: moves, wouldPlace: 0 }],
     rootCause: refused[0]?.filter.name ?? 'no-nodes',
     closest: waiting ? closest(nodes) : null,
   }

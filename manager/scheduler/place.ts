@@ -8,6 +8,7 @@ import { filtersFor } from './filters.ts'
 import { preferredForPaths } from './filters/host-paths.ts'
 import type { NodeInfo, Placement } from './node-info.ts'
 import { capacityFilters } from './filters/capacity-filters.ts'
+import { dataGroupFilter } from './filters/data-group.ts'
 import { preferredNodes } from './filters/volumes.ts'
 
 export interface PlaceOptions {
@@ -27,15 +28,18 @@ export interface Placed {
 /**
  * Places similar tasks one after the other (rows PL-12, PL-13, PL-18). Each decision is added to
  * `view` at once, so that later ones respect it.
+ * @param also a filter in addition to those of the tables
  */
 export function placeGroup(
   tasks: readonly Task[],
   view: ClusterView,
   options: PlaceOptions,
+  also?: Filter,
 ): Placed {
   const [model] = tasks
   if (!model) return { assigned: [], unplaced: [] }
-  const filters = capacityFilters(model, view, options.addresses)
+  const own = capacityFilters(model, view, options.addresses)
+  const filters = also ? [...own, also] : own
   const { ranking, choice } = view.rankings.of(model)
   for (const [filter, nodes] of ranking.refused) options.refused?.(filter, nodes)
   options.feasible?.(ranking.root.size)
@@ -61,7 +65,7 @@ export function placeOne(task: Task, view: ClusterView, options: PlaceOptions): 
     if (!info || !passes(filtersFor(task, view, options.addresses), info, options)) continue
     return { assigned: [assign(task, info, view)], unplaced: [] }
   }
-  return placeGroup([task], view, options)
+  return placeGroup([task], view, options, dataGroupFilter(task, view))
 }
 
 /** Confirms a task that was created for a certain node (row PL-19). */

@@ -13,12 +13,13 @@ import { exclusiveVolumesFree } from '../volumes/exclusive.ts'
 import { createdVolumes, recordVolumes, volumesAllow } from '../volumes/record.ts'
 import { AtOnce, type Placer } from './at-once.ts'
 import { ClusterView } from './cluster-view.ts'
+import { deferArriving } from './data-groups/arriving-stacks.ts'
 import { Explanations } from './explanations.ts'
 import { joinedTaskOn } from './filters/joined-service.ts'
 import type { Placement } from './node-info.ts'
-import { confirm, type Placed, placed, placeGroup, placeOne, type PlaceOptions } from './place.ts'
+import { placeAll } from './place-all.ts'
+import { type Placed, placed } from './place.ts'
 import { settled } from './settled.ts'
-import { grouped, groupKey, shapeKey } from './shape.ts'
 import { isPending, Waiting } from './waiting.ts'
 
 /**
@@ -68,7 +69,9 @@ export function scheduler(
       stale = false
     }
     const begunMs = clock.monotonic()
-    const { assigned, unplaced } = decide(waiting.take())
+    const arrivals = store.view(tx => deferArriving(waiting.take(), view, tx, clock.now()))
+    for (const { id } of arrivals.deferred) waiting.wake(id)
+    const { assigned, unplaced } = decide(arrivals.ready)
     waiting.park(unplaced)
     const tookS = (clock.monotonic() - begunMs) / 1_000
     duration(registry, 'skein_scheduler_pass_duration_seconds', FAST).observe(tookS)
@@ -82,7 +85,9 @@ export function scheduler(
       const result = { result: 'unplaceable' }
       if (unplaced.length > 0)
         outcome(registry, 'skein_scheduler_attempts_total', result, unplaced.length)
-      const dueMs = await explanations.write(unplaced, writer)
+      const explainMs = await explanations.write(unplaced, writer)
+      const dueMs =
+        arrivals.dueMs === undefined ? explainMs : Math.min(arrivals.dueMs, explainMs ?? Infinity)
       if (refusals < 2) {
         if (isRefused) loop.trigger()
         return dueMs
@@ -95,43 +100,17 @@ export function scheduler(
     }
   }
 
-  /** Decides for all waiting tasks: first those created for a certain node, then groups by age. */
   const decide = (tasks: readonly Task[]): Placed => {
-    const assigned: Placement[] = []
-    const unplaced: Task[] = []
-    const take = (result: Placed): void => {
-      for (const placement of result.assigned) assigned.push(placement)
-      for (const task of result.unplaced) unplaced.push(task)
-    }
     const refusals = new Map<string, number>()
-    const options: PlaceOptions = {
+    const result = placeAll(tasks, view, {
       nowMs: clock.now(),
       addresses,
       refused: (filter, nodes) => refusals.set(filter, (refusals.get(filter) ?? 0) + nodes),
       feasible: nodes => duration(registry, 'skein_scheduler_feasible_nodes', SIZE).observe(nodes),
-    }
-    for (const task of tasks) if (task.nodeId !== '') take(confirm(task, view, options))
-    /**
-     * Shapes that did not fit. Skip their later groups, because the free capacity only shrinks
-     * within a pass.
-     */
-    const full = new Set<string | undefined>()
-    const free = tasks.filter(task => task.nodeId === '')
-    for (const group of grouped(free, groupKey, view.networks)) {
-      const [first] = group
-      if (!first) continue
-      if (groupKey(first, view.networks) === undefined) take(placeOne(first, view, options))
-      else if (full.size > 0 && full.has(shapeKey(first, view.networks)))
-        take({ assigned: [], unplaced: group })
-      else {
-        const result = placeGroup(group, view, options)
-        if (result.unplaced.length > 0) full.add(shapeKey(first, view.networks))
-        take(result)
-      }
-    }
+    })
     for (const [filter, nodes] of refusals)
       outcome(registry, 'skein_scheduler_filter_rejections_total', { filter }, nodes)
-    return { assigned, unplaced }
+    return result
   }
 
   /** @returns whether all were written */

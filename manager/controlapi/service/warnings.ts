@@ -14,6 +14,7 @@ import { addressesOf, isEverywhere } from '../../../services/model/port.ts'
 import { overlaps, parseCidr } from '../../../services/net/ip.ts'
 import { takenByRoute } from '../../allocator/subnet.ts'
 import { pathAdvice } from '../../paths/advice.ts'
+import { splitAdvice } from '../../scheduler/data-groups/advice.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { volumeAdvice } from '../../volumes/advice.ts'
 
@@ -55,7 +56,7 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
         `no node is on a network with ${port.hostIp}: port ${portText(port)} answers nowhere`,
       )
   warnings.push(...volumeAdvice(tx, service), ...pathAdvice(tx, spec))
-  return warnings
+  return [...warnings, ...splitAdvice(tx, service)]
 }
 
 /** Whether a node may have an address of the port. Managers know only the nodes' networks. */

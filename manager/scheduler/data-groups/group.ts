@@ -39,16 +39,15 @@ export function groupOf(first: GroupMember, task: Task, view: ClusterView): Data
   for (let next = frontier.next(); next && nodes.length > 0; next = frontier.next()) {
     const own = boundPorts(next.model)
     if (own.some(port => ports.has(port))) continue
-    const possible = nodesFor(next, all, view)
-    // A member that can run nowhere yet, for example for lack of a label, still connects others.
-    if (possible.size > 0) {
-      const common = nodes.filter(info => possible.has(info))
-      if (common.length === 0) continue
+    const allows = allowedNodes(next, view)
+    const common = nodes.filter(allows)
+    if (common.length > 0) {
       if (common.length < nodes.length) limitedBy = next
       nodes = common
       members.push(next)
       for (const port of own) ports.add(port)
-    }
+    } else if (all.some(allows)) continue
+    // A member that can run nowhere yet, for example for lack of a label, still connects others.
     frontier.expand(next)
   }
   return { members, nodes, limitedBy }
@@ -70,15 +69,17 @@ export function passing(
 }
 
 /** The nodes that satisfy the member; of these only the ones on which it runs, if there are any. */
-function nodesFor(
-  { id, model }: GroupMember,
-  all: readonly NodeInfo[],
+function allowedNodes(
+  { name, model }: GroupMember,
   view: ClusterView,
-): ReadonlySet<NodeInfo> {
-  const possible = passing(all, hardFilters(model, view))
-  const used = new Set(view.nodesOf(id))
-  const current = possible.filter(info => info.isReady && used.has(info.number))
-  return new Set(current.length > 0 ? current : possible)
+): (info: NodeInfo) => boolean {
+  const filters = hardFilters(model, view)
+  const used = view
+    .tasksOf(name)
+    .flatMap(({ id }) => view.nodes.get(view.nodeOf(id)?.id ?? '') ?? [])
+  const current = new Set(passing(used, filters).filter(({ isReady }) => isReady))
+  if (current.size > 0) return info => current.has(info)
+  return info => filters.every(filter => filter.check(info) === undefined)
 }
 
 /** The members that are connected to the group and have not been examined. */

@@ -39,6 +39,21 @@ export class DataLinks {
     return member ?? (this.#joiners.get(serviceName) && this.#named(serviceName))
   }
 
+  /** The same, if other services or the task's own service may need the task's node. */
+  groupedMember(task: Task): GroupMember | undefined {
+    const member = this.memberFor(task)
+    if (!member || member.id !== task.serviceId) return member
+    const hasOthers = (link: Link): boolean => link.size > 1 || !link.has(member)
+    const isLinked =
+      this.strongLinks(member).some(hasOthers) ||
+      member.paths.some(bound => this.pathLinks(bound, () => true).some(hasOthers))
+    return isLinked ? member : undefined
+  }
+
+  mounting(volume: string): Iterable<GroupMember> {
+    return this.#byVolume.get(volume.toLowerCase()) ?? []
+  }
+
   /** Links whose members cannot run on different nodes: volumes, and joined containers. */
   strongLinks(member: GroupMember): readonly Link[] {
     const links = member.volumes.flatMap(name => this.#byVolume.get(name) ?? [])
