@@ -7,6 +7,7 @@ import {
   type IpamConfig,
   type NetworkSpec,
   type SecretSpec,
+  type Service,
   type ServiceSpec,
   type Stack,
   type StackPart,
@@ -26,6 +27,7 @@ import { checkFormat, checkPorts, newService, updated } from '../admission/servi
 import { deployPaths, withCreatedSources } from './paths/deploy.ts'
 import type { Tables, Tx } from '../state/store/types.ts'
 import { checkVolumes } from '../volumes/admission.ts'
+import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import type { DeclaredPart, DeclaredService, DeclaredStack } from './declared.ts'
 import { keepRevision } from './history.ts'
 import { PART_KINDS, SOURCE_LABEL, labelled, sourceOf, stackOf, type PartKind } from './labels.ts'
@@ -44,6 +46,7 @@ export interface Deployed {
   readonly services: readonly string[]
   /** Why the history has no revision of the deploy; empty when there is one, or nothing changed. */
   readonly unkept: string
+  readonly warnings: readonly string[]
 }
 
 /**
@@ -100,7 +103,10 @@ class Deploy {
     // one.
     const leaving = this.#takeOut(superseded)
     const refused = new Refusals()
-    for (const service of services) refused.run(() => this.#service(service))
+    const kept = keepAnonymousVolumes(this.#tx, services, (stored, asked) =>
+      this.#replaces(stored, asked),
+    )
+    for (const service of kept.services) refused.run(() => this.#service(service))
     refused.throwAny()
     for (const { spec } of services) refused.run(() => checkJoined(this.#tx, spec))
     // One service of a circle is enough to name it.
@@ -118,7 +124,7 @@ class Deploy {
     const specs = this.#services.flatMap(id => this.#tx.get('service', id)?.spec ?? [])
     const { name, locations = [] } = this.#declared
     const paths = deployPaths(this.#tx, { stack: name, specs, locations, nowMs })
-    return { steps: [...steps, ...paths], services: this.#services, unkept }
+    return { steps: [...steps, ...paths], services: this.#services, unkept, warnings: kept.warnings }
   }
 
   #network({ name, spec, newId }: DeclaredPart<NetworkSpec>): void {
@@ -208,7 +214,8 @@ class Deploy {
     })
   }
 
-  #service({ spec, newId, isPinned }: DeclaredService): void {
+  #service(declared: DeclaredService): void {
+    const { spec, newId, isPinned } = declared
     const tx = this.#tx
     const images = isPinned ? restoredImages(spec) : this.#images
     const name = spec.annotations?.name ?? ''
@@ -231,14 +238,7 @@ class Deploy {
     this.#keep('service', found.id)
     this.#services.push(found.id)
     const before = found.spec
-    // Keep the count of manual restarts, which the file does not contain (Swarm row ST-10).
-    const forceUpdate = before?.task?.forceUpdate ?? 0
-    const next = updated(
-      tx,
-      found,
-      { ...asked, task: asked.task && { ...asked.task, forceUpdate } },
-      { nowMs: this.#declared.nowMs, images, message: this.#declared.message },
-    )
+    const next = this.#updated(found, declared)
     if (!next) return this.#step('service', StackChange.KEEP, name)
     tx.update('service', next, { spec: true })
     if (!before || !next.spec) return this.#step('service', StackChange.CHANGE, name)
@@ -254,6 +254,22 @@ class Deploy {
       ],
       replacesTasks: replacesTasks(before, next.spec),
     })
+  }
+
+  /** Whether the declared service replaces the tasks of the stored one. */
+  #replaces(stored: Service, declared: DeclaredService): boolean {
+    const next = this.#updated(stored, declared)
+    return !!next?.spec && !!stored.spec && replacesTasks(stored.spec, next.spec)
+  }
+
+  #updated(stored: Service, { spec, isPinned }: DeclaredService): Service | undefined {
+    const asked = withCreatedSources(this.#tx, this.#withVersions(spec), stored.spec)
+    const { nowMs, message } = this.#declared
+    const images = isPinned ? pinnedImages(spec) : this.#images
+    // Keep the count of manual restarts, which the file does not contain (Swarm row ST-10).
+    const forceUpdate = stored.spec?.task?.forceUpdate ?? 0
+    const task = asked.task && { ...asked.task, forceUpdate }
+    return updated(this.#tx, stored, { ...asked, task }, { nowMs, images, message })
   }
 
   /** Replaces declared names of secrets and configs by the names of their newest versions. */

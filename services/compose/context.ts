@@ -9,6 +9,8 @@ export interface Context {
   readonly oneOffs: ReadonlySet<string>
   /** Aliases from `links:`, by service. */
   readonly linkAliases: ReadonlyMap<string, readonly string[]>
+  /** Services that another one names in `volumes_from:`. */
+  readonly volumeLenders: ReadonlySet<string>
   readonly carried: CarriedFiles
   /** Sources of secrets in the syntax of a build: `src=/x` or `env=NAME`. */
   readonly sources: ReadonlyMap<string, string>

@@ -15,6 +15,7 @@ import { withProfiles } from './merge/profiles.ts'
 import { givenName } from './file/project-name.ts'
 import { Reader } from './reader/reader.ts'
 import { readService } from './service/service.ts'
+import { volumeLenders } from './service/volumes-from.ts'
 import type { Context } from './context.ts'
 import { type ComposeOptions, type ComposeText, serviceName, type Stack } from './stack.ts'
 import type { Tree } from './file/tree.ts'
@@ -92,6 +93,7 @@ function readStack(
     volumes: readVolumes(root.get('volumes'), stack, options),
     oneOffs: oneOffs(declared),
     linkAliases: linkAliases(declared),
+    volumeLenders: volumeLenders(declared),
     carried: new CarriedFiles(stack, options, writtenPaths(root, options)),
     hostPaths: [],
     services: declared,

@@ -12,6 +12,8 @@ import type { Variables } from './file/interpolate.ts'
 export const STACK_LABEL = 'com.docker.stack.namespace'
 /** Label with the image as named in the file (row ST-05). */
 export const IMAGE_LABEL = 'com.docker.stack.image'
+/** Label of a volume that stands for an anonymous one in `volumes_from`: its service's name. */
+export const ANONYMOUS_LABEL = 'io.skein.anonymous-volume-of'
 
 /**
  * A service's name in the cluster, which must be a valid host name. Compose allows dots, trailing

@@ -27,11 +27,17 @@ function volumesOf(name: string, document: Settings): readonly Entry[] {
     return volumesOf(owner ?? '', document).map(
       ([target, mount]): Entry => [
         target,
-        rest.at(-1) === 'ro' ? { ...mount, read_only: true } : mount,
+        { ...asInherited(mount), ...(rest.at(-1) === 'ro' && { read_only: true }) },
       ],
     )
   })
   return [...inherited, ...objects(service['volumes']).map(mount => volumeOf(mount, document))]
+}
+
+/** An engine fills an anonymous volume from the image of its own container only. */
+function asInherited(mount: Settings): Settings {
+  const isAnonymous = mount['type'] === 'volume' && mount['source'] === ''
+  return isAnonymous ? { ...mount, volume: { ...object(mount['volume']), nocopy: true } } : mount
 }
 
 function volumeOf({ target, ...mount }: Settings, document: Settings): Entry {

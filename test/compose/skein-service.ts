@@ -12,7 +12,12 @@ import {
   type UpdateConfig,
   v1,
 } from '../../proto/index.ts'
-import { IMAGE_LABEL, type Stack, STACK_LABEL } from '../../services/compose/stack.ts'
+import {
+  ANONYMOUS_LABEL,
+  IMAGE_LABEL,
+  type Stack,
+  STACK_LABEL,
+} from '../../services/compose/stack.ts'
 import { defaultUpdate, withDefaults } from '../../services/spec/defaults.ts'
 import { expandTask } from '../../services/template/expand.ts'
 import { cpusOf } from './compose-deploy.ts'
@@ -197,7 +202,7 @@ function mountOf(mount: Mount): Settings {
   }
   return {
     type: v1.MountType[mount.type]?.toLowerCase(),
-    source: mount.source,
+    source: ANONYMOUS_LABEL in mount.volumeLabels ? '' : mount.source,
     read_only: mount.readOnly,
     consistency: mount.consistency,
     bind: {

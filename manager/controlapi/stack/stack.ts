@@ -94,16 +94,20 @@ async function carryOut(
     if (how.isRehearsal) throw new Rehearsed(deployed)
     return deployed
   }
-  const { steps, services, unkept } = await deps.store
-    .update(deploy, { author: how.author })
-    .catch((thrown: unknown): Deployed => {
-      if (thrown instanceof Rehearsed) return thrown.deployed
-      throw thrown
-    })
+  const {
+    steps,
+    services,
+    unkept,
+    warnings: ofDeploy,
+  } = await deps.store.update(deploy, { author: how.author }).catch((thrown: unknown): Deployed => {
+    if (thrown instanceof Rehearsed) return thrown.deployed
+    throw thrown
+  })
   return deps.store.view(tx => {
     const written = services.flatMap(id => tx.get('service', id) ?? [])
     const warnings = [
       ...[...how.resolution.warnings].map(([service, text]) => `service ${service}: ${text}`),
+      ...ofDeploy,
       ...orderWarnings(
         tx,
         asked.map(({ spec }) => spec),

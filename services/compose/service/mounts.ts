@@ -3,13 +3,13 @@ import { isSystemPath, isWithin } from '../../model/host-path.ts'
 import { createsSubpath, projectPathName } from '../../model/project-path.ts'
 import { parseBytes } from '../../resource/parse.ts'
 import type { Mounts } from '../objects/carried-files.ts'
-import { serviceOf } from './container-name.ts'
 import type { Keys } from '../fate.ts'
 import { MOUNT, MOUNT_BIND, MOUNT_IMAGE, MOUNT_TMPFS, MOUNT_VOLUME } from '../keys.ts'
 import { containerPath, directoryFor, projectDirectory, resolvePath } from '../reader/path.ts'
 import type { Reader } from '../reader/reader.ts'
 import type { Context } from '../context.ts'
 import { type ComposeOptions, serviceName } from '../stack.ts'
+import { shared, volumeEntries } from './volumes-from.ts'
 
 const TYPES = {
   volume: MountType.VOLUME,
@@ -31,10 +31,11 @@ export function readMounts(name: string, service: Reader, context: Context): Mou
   const tmpfs = service.given('tmpfs')
   const entries = tmpfs === undefined ? [] : tmpfs.isList ? tmpfs.items() : [tmpfs]
   const read = [
-    ...[...volumesOf(service), ...volumesFrom(service, context)].flatMap(({ item, readOnly }) =>
-      item.attempt<Mounts[]>([], () => {
+    ...volumeEntries(name, service, context).flatMap(entry =>
+      entry.item.attempt<Mounts[]>([], () => {
+        const { item, readOnly } = entry
         const read = item.isMap ? longForm(item, context) : shortForm(item, context)
-        const mount = readOnly ? { ...read, readOnly } : read
+        const mount = shared(readOnly ? { ...read, readOnly } : read, name, entry, context)
         const stays = { mounts: [mount], configs: [] }
         if (!isBeside(mount, item, context)) return [stays]
         const carried = context.carried.insteadOf(mount, item)
@@ -57,36 +58,6 @@ export function readMounts(name: string, service: Reader, context: Context): Mou
     mounts: read.flatMap(({ mounts }) => mounts),
     configs: read.flatMap(({ configs }) => configs),
   }
-}
-
-interface Volume {
-  readonly item: Reader
-  /** Forces a read-only mount, regardless of the volume's own options. */
-  readonly readOnly: boolean
-}
-
-function volumesOf(service: Reader | undefined, readOnly = false): readonly Volume[] {
-  return (
-    service
-      ?.get('volumes')
-      ?.items()
-      .map(item => ({ item, readOnly })) ?? []
-  )
-}
-
-/** `volumes_from: [service[:ro]]`: all mounts of the other service that have a source. */
-function volumesFrom(service: Reader, { services }: Context): readonly Volume[] {
-  return (service.get('volumes_from')?.items() ?? []).flatMap(from => {
-    const [, container, name = '', mode] =
-      /^(container:)?([^:]*)(?::(.*))?$/.exec(from.text()) ?? []
-    const service = container === undefined ? name : serviceOf(name, services)
-    const other = service === undefined ? undefined : services?.get(service)
-    if (other === undefined)
-      from.mistake(`there is no ${container === undefined ? 'service' : 'container'} "${name}"`)
-    return volumesOf(other, mode === 'ro').filter(
-      ({ item }) => item.isMap || item.text().includes(':'),
-    )
-  })
 }
 
 /** Absolute host paths that services may write to. */

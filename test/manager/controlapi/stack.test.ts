@@ -8,10 +8,16 @@ import { loopDeps } from '../../../manager/loop.ts'
 import { removeFree } from '../../../manager/stack/leaving.ts'
 import { stackKeeper } from '../../../manager/stack/keeper.ts'
 import { make, type InitOf } from '../../../proto/codec.ts'
-import { StackChange, TaskState, v1, type DeployStackRequest } from '../../../proto/index.ts'
+import {
+  MountType,
+  StackChange,
+  TaskState,
+  v1,
+  type DeployStackRequest,
+} from '../../../proto/index.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
-import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { ANONYMOUS_LABEL, STACK_LABEL } from '../../../services/compose/stack.ts'
 import { aSpec, aTask, bench, caller, type Bench } from './fixture.ts'
 
 type Init = InitOf<(typeof v1)['DeployStackRequest']>
@@ -391,4 +397,30 @@ t.test('stacks that exist as labels alone are listed and removed like others', a
   await b.control.removeStack({ name: 'old' }, caller)
   await b.store.update(tx => removeFree(tx))
   t.same([...names(b, 'service'), ...names(b, 'stack')], [])
+})
+
+t.test('running tasks are not replaced only to share their anonymous volumes', async t => {
+  const b = await bench()
+  const anonymous = { type: MountType.VOLUME, target: '/data' }
+  const volumeLabels = { [STACK_LABEL]: 'shop', [ANONYMOUS_LABEL]: 'shop_a' }
+  const named = { ...anonymous, source: 'shop_a-1', volumeLabels }
+  const deploy = async (image: string, ofA: object[], ofB: object[]) => {
+    const services = [
+      aSpec('shop_a', { task: { container: { image, mounts: ofA } } }),
+      aSpec('shop_b', { task: { container: { image: 'b:1', mounts: ofB } } }),
+    ]
+    return b.control.deployStack(request({ services }), caller)
+  }
+  const first = await deploy('a:1', [anonymous], [])
+  const serviceId = first.services?.[0]?.id ?? ''
+  await b.store.update(tx => tx.create('task', aTask('t1', { serviceId })))
+  const again = await deploy('a:1', [named], [named])
+  t.same(changes(again.steps), { shop_a: 'KEEP', shop_b: 'KEEP' })
+  t.match(again.warnings, [/shop_b: does not see \/data of shop_a yet.*skein service rm shop_a/])
+  const updated = await deploy('a:2', [named], [named])
+  t.same(
+    updated.services?.map(({ spec }) => spec?.task?.container?.mounts?.[0]?.source),
+    ['shop_a-1', 'shop_a-1'],
+  )
+  t.same(updated.warnings, [])
 })

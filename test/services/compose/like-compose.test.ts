@@ -138,6 +138,31 @@ t.test('mounts', async t => {
   t.match(shared.services.get('w')?.task?.container?.mounts, [{ source: 'app_v', readOnly: true }])
 })
 
+t.test('volumes_from shares anonymous volumes, also through another service', async t => {
+  const stack = parse(`services:
+  a: { image: x, volumes: [/data, /cache] }
+  b: { image: x, volumes_from: ["a:ro", many], volumes: ["/srv/own:/cache"] }
+  c: { image: x, volumes_from: [b] }
+  many: { image: x, scale: 2, volumes: [{ type: volume, target: /many }] }
+  alone: { image: x, volumes: [/data] }`)
+  const mountsOf = (name: string): readonly string[] =>
+    (stack.services.get(name)?.task?.container?.mounts ?? []).map(
+      ({ source, target, readOnly, volumeNoCopy }) =>
+        `${source?.replace(/-[0-9a-f]{8}-/, '-#-') ?? ''}:${target}${readOnly ? ':ro' : ''}${volumeNoCopy ? ':nocopy' : ''}`,
+    )
+  const inherited = ['/srv/own:/cache', 'app_a-#-1:/data:ro:nocopy', 'app_many-#-1:/many:nocopy']
+  t.same(mountsOf('a'), ['app_a-#-1:/data', 'app_a-#-1:/cache'])
+  t.same(mountsOf('b'), inherited)
+  t.same(mountsOf('c').toSorted(), inherited)
+  t.same(mountsOf('many'), ['app_many-#-{{.Task.Slot}}:/many'])
+  t.same(mountsOf('alone'), [':/data'])
+  const [data, cache] = stack.services.get('a')?.task?.container?.mounts ?? []
+  t.not(data?.source, cache?.source)
+  t.equal(stack.services.get('b')?.task?.container?.mounts?.[1]?.source, data?.source)
+  const { warnings } = parse('services: { a: { image: x }, b: { image: x, volumes_from: [a] } }')
+  t.match(warnings, [/service "a" has no volumes; to share a VOLUME of its image/])
+})
+
 t.test('small files that are only read travel as configs', async t => {
   const files = filesOf({
     '/srv/my.conf': 'x=1',
