@@ -6,7 +6,7 @@ import { isStandalone } from '../../services/model/task.ts'
 // precedence.
 
 /** Label that Docker Compose sets on a project's containers. */
-const COMPOSE_LABEL = 'com.docker.compose.project'
+export const COMPOSE_LABEL = 'com.docker.compose.project'
 
 /** The service's stack; '' without one. */
 export function projectOfService(service: Service): string {

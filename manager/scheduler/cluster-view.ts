@@ -25,7 +25,7 @@ export class ClusterView {
   readonly volumes = new VolumeIndex()
   readonly paths = new PathIndex()
   readonly exclusiveVolumes = new ExclusiveVolumes()
-  readonly links = new DataLinks()
+  readonly links = new DataLinks(path => this.paths.connects(path))
   readonly claims = new GroupClaims()
   readonly #log = new NodeLog(this.nodes)
   readonly rankings = new Rankings(this.nodes, this.#log)
@@ -185,6 +185,11 @@ export class ClusterView {
   /** The active tasks on nodes of the service with this name. */
   tasksOf(serviceName: string): readonly Task[] {
     return this.#services.tasksOf(this.#serviceIds.get(serviceName) ?? '')
+  }
+
+  /** The active tasks on nodes of standalone containers. */
+  containers(): readonly Task[] {
+    return this.#services.tasksOf('')
   }
 
   task(id: string): Task | undefined {

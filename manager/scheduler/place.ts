@@ -3,6 +3,7 @@ import { demandOf } from '../../services/resource/demand.ts'
 import { claimGeneric } from '../../services/resource/generic.ts'
 import type { Addresses } from '../allocator/addresses.ts'
 import type { ClusterView } from './cluster-view.ts'
+import { companionNodes } from './data-groups/containers.ts'
 import type { Filter } from './filters/filter.ts'
 import { filtersFor } from './filters.ts'
 import { preferredForPaths } from './filters/host-paths.ts'
@@ -60,7 +61,8 @@ export function placeGroup(
 
 /** Places a task with requirements of its own. Nodes with data of its volumes come first. */
 export function placeOne(task: Task, view: ClusterView, options: PlaceOptions): Placed {
-  for (const nodeId of [...preferredNodes(task, view), ...preferredForPaths(task)]) {
+  const companions = companionNodes(task, view, options.nowMs)
+  for (const nodeId of [...preferredNodes(task, view), ...companions, ...preferredForPaths(task)]) {
     const info = view.nodes.get(nodeId)
     if (!info || !passes(filtersFor(task, view, options.addresses), info, options)) continue
     return { assigned: [assign(task, info, view)], unplaced: [] }

@@ -124,7 +124,12 @@ class Deploy {
     const specs = this.#services.flatMap(id => this.#tx.get('service', id)?.spec ?? [])
     const { name, locations = [] } = this.#declared
     const paths = deployPaths(this.#tx, { stack: name, specs, locations, nowMs })
-    return { steps: [...steps, ...paths], services: this.#services, unkept, warnings: kept.warnings }
+    return {
+      steps: [...steps, ...paths],
+      services: this.#services,
+      unkept,
+      warnings: kept.warnings,
+    }
   }
 
   #network({ name, spec, newId }: DeclaredPart<NetworkSpec>): void {
@@ -265,7 +270,7 @@ class Deploy {
   #updated(stored: Service, { spec, isPinned }: DeclaredService): Service | undefined {
     const asked = withCreatedSources(this.#tx, this.#withVersions(spec), stored.spec)
     const { nowMs, message } = this.#declared
-    const images = isPinned ? pinnedImages(spec) : this.#images
+    const images = isPinned ? restoredImages(spec) : this.#images
     // Keep the count of manual restarts, which the file does not contain (Swarm row ST-10).
     const forceUpdate = stored.spec?.task?.forceUpdate ?? 0
     const task = asked.task && { ...asked.task, forceUpdate }

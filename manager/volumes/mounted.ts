@@ -2,7 +2,11 @@ import { type Mount, MountType, type Node, type Task, VolumeLocality } from '../
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
 import { objectOf, writtenBody } from '../../services/docker/containers/run-body.ts'
-import { type RunVolume, runVolumes } from '../../services/docker/containers/run-volumes.ts'
+import {
+  declaresAnonymousVolume,
+  type RunVolume,
+  runVolumes,
+} from '../../services/docker/containers/run-volumes.ts'
 import { taskName } from '../../services/model/task.ts'
 import { expandTask } from '../../services/template/expand.ts'
 import { isRemote } from './drivers.ts'
@@ -64,6 +68,16 @@ export function containerVolumes(config: Uint8Array | undefined): readonly RunVo
   } catch {
     // The agent reports the invalid body.
     return []
+  }
+}
+
+/** Whether a container's create body has a volume without a name. */
+export function hasAnonymousVolumes(config: Uint8Array | undefined): boolean {
+  try {
+    return declaresAnonymousVolume(writtenBody(JSON.parse(new TextDecoder().decode(config))))
+  } catch {
+    // The agent reports the invalid body.
+    return false
   }
 }
 

@@ -57,6 +57,10 @@ export class VolumeIndex {
     }
   }
 
+  all(): Iterable<Volume> {
+    return this.#volumes.values()
+  }
+
   /** The volume including the copies of unconfirmed placements. */
   volume(name: string): Volume | undefined {
     const key = name.toLowerCase()

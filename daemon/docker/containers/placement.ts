@@ -78,15 +78,23 @@ async function volumeNeeds(
 }
 
 async function besideNeed(backend: Backend, call: Call, name: string): Promise<Need> {
-  const { node } = await ownerOf(backend, call, name).catch((error: unknown) => {
+  const { node, container } = await ownerOf(backend, call, name).catch((error: unknown) => {
     // NotFound would make clients pull the image.
     if (!hasCode(error, 'NotFound')) throw error
     throw new StatusError('InvalidArgument', error.message, { cause: error })
   })
+  const own = container?.spec?.annotations?.name ?? name
+  const isFree = container?.spec?.task?.placement?.constraints.length === 0
+  const volume = (isFree ? await knownVolumes(backend) : []).find(
+    ({ containers, nodes }) => containers.includes(own) && nodes.some(({ id }) => id === node.id),
+  )
   return {
     what: `container ${name}`,
     nodeIds: new Set([node.id]),
-    remedy: host => `create container ${name} there, with -e constraint:node==${host}`,
+    remedy: host =>
+      volume
+        ? `skein volume move ${volume.name} --to ${host} (recreates container ${name}, which keeps only its named volumes)`
+        : `create container ${name} there, with -e constraint:node==${host}`,
   }
 }
 

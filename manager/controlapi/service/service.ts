@@ -20,6 +20,7 @@ import type { Tx } from '../../state/store/types.ts'
 import { checkVolumes } from '../../volumes/admission.ts'
 import { atRevision, checkedMessage } from '../../revisions/restore.ts'
 import { type Resolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
+import { releaseEmptyVolumes } from '../../volumes/release.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
 import { checkSequence, committed, requireSpec } from '../sequence.ts'
@@ -156,7 +157,12 @@ export async function removeService(
   return {}
 }
 
-function answer(deps: ControlDeps, id: string, warnings: readonly string[]): ServiceAnswer {
+async function answer(
+  deps: ControlDeps,
+  id: string,
+  warnings: readonly string[],
+): Promise<ServiceAnswer> {
+  await releaseEmptyVolumes(deps, [id])
   return deps.store.view(tx => {
     const service = committed(tx.get('service', id), `service ${id}`)
     return {

@@ -23,6 +23,7 @@ import { referredBy } from '../../stack/leaving.ts'
 import { checkSize } from '../../stack/size.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import { type Resolution, UNRESOLVED, resolveImages } from '../service/resolve-images.ts'
+import { releaseEmptyVolumes } from '../../volumes/release.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
 import { serviceWarnings } from '../service/warnings.ts'
@@ -103,6 +104,7 @@ async function carryOut(
     if (thrown instanceof Rehearsed) return thrown.deployed
     throw thrown
   })
+  if (!how.isRehearsal) await releaseEmptyVolumes(deps, services)
   return deps.store.view(tx => {
     const written = services.flatMap(id => tx.get('service', id) ?? [])
     const warnings = [

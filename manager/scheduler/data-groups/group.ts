@@ -40,14 +40,14 @@ export function groupOf(first: GroupMember, task: Task, view: ClusterView): Data
     const own = boundPorts(next.model)
     if (own.some(port => ports.has(port))) continue
     const allows = allowedNodes(next, view)
-    const common = nodes.filter(allows)
+    let common: readonly NodeInfo[] = nodes.filter(allows)
     if (common.length > 0) {
-      if (common.length < nodes.length) limitedBy = next
-      nodes = common
       members.push(next)
       for (const port of own) ports.add(port)
     } else if (all.some(allows)) continue
-    // A member that can run nowhere yet, for example for lack of a label, still connects others.
+    // A member that can run nowhere yet, for example for lack of a path, still connects others.
+    else common = passing(nodes, propertyFilters(next.model))
+    if (common.length > 0 && common.length < nodes.length) [nodes, limitedBy] = [common, next]
     frontier.expand(next)
   }
   return { members, nodes, limitedBy }
@@ -56,9 +56,13 @@ export function groupOf(first: GroupMember, task: Task, view: ClusterView): Data
 /** The filters whose result does not depend on the state of nodes or on their free capacity. */
 export function hardFilters(task: Task, view: ClusterView): readonly Filter[] {
   return [
-    ...nodeFilters(task).filter(({ name }) => name !== 'ready'),
+    ...propertyFilters(task),
     ...capacityFilters(task, view).filter(({ name }) => DATA_FILTERS.has(name)),
   ]
+}
+
+function propertyFilters(task: Task): readonly Filter[] {
+  return nodeFilters(task).filter(({ name }) => name !== 'ready')
 }
 
 export function passing(
@@ -114,7 +118,7 @@ class Frontier {
       const key = `${bound.writes} ${bound.path}`
       if (this.#seenPaths.has(key)) continue
       this.#seenPaths.add(key)
-      this.#weak.push(this.#membersOf(links.pathLinks(bound, () => true)))
+      this.#weak.push(this.#membersOf(links.pathLinks(bound)))
     }
   }
 

@@ -22,6 +22,13 @@ export class DataLinks {
   /** Members with data, by the name of the service whose container they join. */
   readonly #joiners = new SetMap<GroupMember>()
 
+  readonly #connects: (path: string) => boolean
+
+  /** @param connects whether the users of a path have to share a node */
+  constructor(connects: (path: string) => boolean) {
+    this.#connects = connects
+  }
+
   clear(): void {
     for (const map of [this.#services, this.#members, this.#hooks, this.#below]) map.clear()
     for (const map of [this.#byVolume, this.#writers, this.#readers, this.#joiners]) map.clear()
@@ -46,7 +53,7 @@ export class DataLinks {
     const hasOthers = (link: Link): boolean => link.size > 1 || !link.has(member)
     const isLinked =
       this.strongLinks(member).some(hasOthers) ||
-      member.paths.some(bound => this.pathLinks(bound, () => true).some(hasOthers))
+      member.paths.some(bound => this.pathLinks(bound).some(hasOthers))
     return isLinked ? member : undefined
   }
 
@@ -63,7 +70,8 @@ export class DataLinks {
   }
 
   /** The members that write to a path that overlaps this one, and its readers if it is written. */
-  pathLinks({ path, writes }: BoundPath, connects: (path: string) => boolean): readonly Link[] {
+  pathLinks({ path, writes }: BoundPath): readonly Link[] {
+    const connects = this.#connects
     if (!connects(path)) return []
     return [...parentsOf(path), path, ...(this.#below.get(path) ?? [])].flatMap(other => {
       const links = [this.#writers.get(other), writes ? this.#readers.get(other) : undefined]

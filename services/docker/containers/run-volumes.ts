@@ -37,6 +37,16 @@ export function runVolumes(host: JsonObject): readonly RunVolume[] {
   ) as RunVolume[]
 }
 
+/** `-v /data`, or `--mount type=volume` without a source. Those of the image are not known here. */
+export function declaresAnonymousVolume(body: JsonObject): boolean {
+  const isAnonymous = (given: unknown): boolean => {
+    const mount = asObject(given, 'HostConfig.Mounts')
+    return textOf(mount, 'Type') === 'volume' && textOf(mount, 'Source') === ''
+  }
+  const mounts = listOf(objectOf(body, 'HostConfig'), 'Mounts')
+  return Object.keys(objectOf(body, 'Volumes')).length > 0 || mounts.some(isAnonymous)
+}
+
 function asObject(value: unknown, path: string): JsonObject {
   if (typeof value === 'object' && value !== null) return value as JsonObject
   throw wrong(path, 'must be an object')

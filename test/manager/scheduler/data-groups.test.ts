@@ -3,6 +3,7 @@
 import t, { type Test } from 'tap'
 import { newService } from '../../../manager/admission/service.ts'
 import { serviceWarnings } from '../../../manager/controlapi/service/warnings.ts'
+import { taskOf } from '../../../manager/containers/reconcile.ts'
 import { explain } from '../../../manager/scheduler/explain.ts'
 import { make } from '../../../proto/codec.ts'
 import {
@@ -147,4 +148,63 @@ t.test('data that is already split is reported with the move that resolves it', 
     world.store.view(tx => serviceWarnings(tx, backup)),
     [`its tasks wait: ${text}`],
   )
+})
+
+/** Creates a standalone container. @returns its node */
+async function run(
+  world: World,
+  name: string,
+  body: object,
+  more: { readonly project?: string; readonly client?: string } = {},
+): Promise<string | undefined> {
+  const labels = more.project === undefined ? {} : { 'com.docker.compose.project': more.project }
+  const spec = {
+    annotations: { name },
+    task: { container: { image: 'app:1', labels } },
+    engineConfig: Buffer.from(JSON.stringify(body)),
+    clientNodeId: more.client ?? '',
+  }
+  const container = make(v1.StandaloneContainer, { id: name, taskId: name, spec })
+  await world.store.update(tx => {
+    tx.create('container', container)
+    tx.create('task', taskOf(container, name, tx.list('task').length + 1))
+  })
+  await world.run(100)
+  return world.store.view(tx => tx.get('task', name)?.nodeId)
+}
+
+const binding = (...Binds: readonly string[]): object => ({ HostConfig: { Binds } })
+
+t.test('the containers of a Compose project that have data share a node', async t => {
+  const world = await threeNodes(t)
+  const [shop, blog] = [{ project: 'shop' }, { project: 'blog', client: 'n1' }]
+  const nodes = [
+    await run(world, 'db', binding('v1:/1'), shop),
+    await run(world, 'web', {}, shop),
+    await run(world, 'app', binding('v2:/2'), shop),
+    await run(world, 'backup', binding('v1:/1', 'v2:/2'), shop),
+    await run(world, 'wiki', binding('v3:/3'), { project: 'wiki' }),
+    await run(world, 'blog', binding('v4:/4'), blog),
+  ]
+  t.same(nodes, ['n1', 'n2', 'n1', 'n1', 'n3', 'n1'])
+})
+
+t.test('a Compose project returns to the node of its volumes', async t => {
+  const world = await threeNodes(t)
+  const annotations = { name: 'old', labels: { 'com.docker.compose.project': 'shop' } }
+  const spec = make(v1.VolumeSpec, { annotations })
+  await world.store.update(tx => tx.create('volume', { ...volumeOn('old', 'n3'), spec }))
+  t.equal(await run(world, 'new', binding('new:/1'), { project: 'shop', client: 'n1' }), 'n3')
+})
+
+t.test("a client's containers with volumes share a node, for --volumes-from", async t => {
+  const world = await threeNodes(t)
+  const nodes = [
+    await run(world, 'a', { Volumes: { '/a': {} } }),
+    await run(world, 'plain', {}),
+    await run(world, 'b', binding('v2:/2')),
+    await run(world, 'c', { HostConfig: { Mounts: [{ Type: 'volume', Target: '/c' }] } }),
+    await run(world, 'foreign', binding('v3:/3'), { client: 'n1' }),
+  ]
+  t.same(nodes, ['n1', 'n2', 'n1', 'n1', 'n3'])
 })
