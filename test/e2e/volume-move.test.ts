@@ -9,6 +9,7 @@ import { runOrder } from '../chaos/volume-orders.ts'
 import { ensurePackages } from '../lab/install.ts'
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
+import { sharedVolumeTests } from './shared-volumes.ts'
 
 await ensurePackages(['rsync', 'restic'])
 const cluster = await clusterFor(t, 'move', { managers: 1 })
@@ -216,3 +217,5 @@ t.test('a volume used in any order of commands has data on one node only', async
   const { typed, failures } = await runOrder(cluster, 'orders', 6, seededRandom(8))
   t.same(failures, [], typed.join('\n'))
 })
+
+sharedVolumeTests(t, cluster, h1)
