@@ -89,8 +89,12 @@ function besideOthers(
 ): PathHome {
   const isStranger = (other: string): boolean => serviceOfUser(other) !== serviceOfUser(user)
   const used = allowed.filter(({ users }) => users.length > 0)
-  if (used.some(({ users }) => users.some(isStranger))) return there(used)
   const filled = allowed.filter(({ state }) => state === CONTENT)
+  // Data comes first: among the copies that others use, then among all.
+  if (used.some(({ users }) => users.some(isStranger)))
+    return there(
+      [used.filter(copy => filled.includes(copy)), filled].find(some => some.length > 0) ?? used,
+    )
   const former = filled.filter(({ formerUsers }) => formerUsers.includes(user))
   if (former.length > 0) return there(former)
   // Replicas share one directory, as on one engine, unless several nodes were prepared for them.
