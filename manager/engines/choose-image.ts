@@ -41,7 +41,8 @@ export function chooseImage(facts: ImageFacts): ImagePin | undefined {
     const known = local?.digests.includes(digest) ? local.pin : NO_VERSION
     return { ...known, digest, architecture: '' }
   }
-  const followsNodes = !current || (current.id !== '' && current.digest === '')
+  const runsBuild = current?.id !== '' && current?.digest === ''
+  const followsNodes = !current || (runsBuild && local?.origin !== 'registry')
   // Nodes keep old pulls under the name, which must not downgrade a service.
   return local && (followsNodes || local.namedAtMs > sinceMs) ? local.pin : undefined
 }

@@ -1,5 +1,5 @@
 import { type RecordedImage, type Task, TaskState } from '../../proto/index.ts'
-import type { InspectedImage } from '../../services/docker/images/content.ts'
+import { type InspectedImage, isContainerdStore } from '../../services/docker/images/content.ts'
 import { inspectedVersion, referenceOf } from '../../services/docker/images/version.ts'
 import { imageArchitecture } from '../../services/model/platform.ts'
 import { observedState } from '../../services/model/task.ts'
@@ -38,7 +38,11 @@ export async function runningImages(
     if (id === undefined) return []
     const found = ((await get(`/images/${id}`)) ?? { Id: id }) as InspectedImage
     const architecture = deps.store.view(tx => architectureOf(tx, task))
-    return [{ reference: image, architecture, version: inspectedVersion(image, found) }]
+    const version = inspectedVersion(image, found)
+    // In containerd's store the id is the digest, which other architectures can pull.
+    const { engine } = deps.store.view(tx => tx.get('node', task.nodeId))?.description ?? {}
+    const digest = isContainerdStore(engine?.storageDriver ?? '') ? id : version.digest
+    return [{ reference: image, architecture, version: { ...version, digest } }]
   }
   const results = await Promise.allSettled(tasks.map(inspect))
   return {

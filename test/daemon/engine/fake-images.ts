@@ -150,9 +150,10 @@ export async function imageCluster<Id extends string>(
   const { control, store, clock, newId } = await bench({ openStream })
   await store.update(tx => {
     tx.update('cluster', { ...tx.resolve('cluster', 'c1'), logFormat })
-    for (const [id] of entries) {
+    for (const [id, kind] of entries) {
+      const storageDriver = kind.includes('containerd') ? 'overlayfs' : 'overlay2'
       const platform = { os: 'linux', architecture: engines[id as Id].architecture }
-      const description = make(v1.NodeDescription, { platform, engine: { storageDriver: 'any' } })
+      const description = make(v1.NodeDescription, { platform, engine: { storageDriver } })
       if (id === 'm1') tx.update('node', { ...tx.resolve('node', id), description })
       else tx.create('node', { ...aNode(id), description })
     }

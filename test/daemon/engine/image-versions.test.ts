@@ -198,6 +198,28 @@ t.test('a service of an earlier release keeps the image that it runs', async t =
   t.equal(await mixed.deploy(), true, 'tasks with different versions are replaced')
 })
 
+t.test('a node of another architecture follows the tasks of an earlier release', async t => {
+  const { registry, engines, deploy, start } = await rig({ m1: 'containerd', a1: 'arm' })
+  await deploy()
+  registry.labels.push('v1')
+  engines.m1.pull(IMAGE)
+  await start('m1', 'web', 'v1')
+  registry.labels.push('v2')
+  t.equal(await start('a1'), 'v1/arm')
+})
+
+t.test('an update without a change does not replace a build with a pulled image', async t => {
+  const { registry, engines, deploy, update, start } = await rig({ m1: '' })
+  engines.m1.build('b1')
+  await deploy()
+  registry.labels.push('v1')
+  engines.m1.pull(IMAGE)
+  await update({})
+  t.equal(await start('m1'), 'b1')
+  await update({}, true)
+  t.equal(await start('m1'), 'v1')
+})
+
 t.test('a built image runs on its architecture, unless each has a build', async t => {
   const { engines, deploy, service, start } = await rig({ m1: '', a1: 'arm', a2: 'arm' })
   const architecture = () => service().spec?.task?.container?.imageArchitecture
