@@ -3,7 +3,7 @@ import { messageOf } from '../../runtime/errors.ts'
 import { withExistingNames } from '../../services/compose/existing-names.ts'
 import type { Variables } from '../../services/compose/file/interpolate.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
-import { composeTree, parseComposeFiles } from '../../services/compose/parse.ts'
+import { composeTree, parseComposeFiles, parseProject } from '../../services/compose/parse.ts'
 import { derivedName } from '../../services/compose/file/project-name.ts'
 import type { ComposeOptions, ComposeText, Stack } from '../../services/compose/stack.ts'
 import type { Tree } from '../../services/compose/file/tree.ts'
@@ -159,9 +159,14 @@ export async function withDeployedNames(
   )
 }
 
-/** The merged files as one tree. */
-export function wholeTree(files: ComposeFiles): Tree {
-  return composeTree(files.files, namedOptions(files, undefined)).tree
+/** The merged files as one tree, after the checks of a deploy. The stack needs no name. */
+export function checkedTree(files: ComposeFiles): {
+  readonly tree: Tree
+  readonly warnings: readonly string[]
+} {
+  const options = { defaultName: 'stack', ...namedOptions(files, undefined) }
+  const { stack, tree } = parseProject(files.files, options)
+  return { tree, warnings: stack.warnings }
 }
 
 function namedOptions({ options }: ComposeFiles, name: string | undefined): ComposeOptions {

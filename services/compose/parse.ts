@@ -50,12 +50,20 @@ export function composeTree(
  * @throws StatusError InvalidArgument as composeTree()
  */
 export function parseComposeFiles(files: readonly ComposeText[], options: ComposeOptions): Stack {
+  return parseProject(files, options).stack
+}
+
+/** As parseComposeFiles(), together with the tree of composeTree(). */
+export function parseProject(
+  files: readonly ComposeText[],
+  options: ComposeOptions,
+): { readonly stack: Stack; readonly tree: Tree } {
   const findings = new Findings()
   const { name, tree } = activeProject(files, options, findings)
   const read = findings.attempt(() => readStack(new Reader(tree, ''), name, options, findings))
   findings.refuseMistakes()
   if (read === undefined) throw new StatusError('Internal', 'a mistake was not recorded')
-  return { ...read, warnings: findings.warnings }
+  return { stack: { ...read, warnings: findings.warnings }, tree }
 }
 
 function activeProject(
@@ -84,6 +92,7 @@ function readStack(
     version.warn(`${version.written()} is read as 3`)
   const stack = stackName(root, projectName ?? '', options)
   const declared = root.get('services')
+  declared?.spend('services', declared.entries().length)
   const context: Context = {
     stack,
     options,

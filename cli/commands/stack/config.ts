@@ -3,7 +3,7 @@ import type { Tree } from '../../../services/compose/file/tree.ts'
 import type { Context } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
-import { composeFiles, type ReadFlags, readStack, wholeTree } from '../../stack/file.ts'
+import { checkedTree, composeFiles, type ReadFlags } from '../../stack/file.ts'
 import { addReadOptions } from './options.ts'
 
 interface ConfigFlags extends ReadFlags {
@@ -32,9 +32,9 @@ export function command(context: Context): Command {
         context.stdout.copy(yaml.stringify(yaml.parse(only?.text ?? '', { merge: true })))
         return
       }
-      const { warnings } = readStack(files, 'config')
+      const { tree, warnings } = checkedTree(files)
       for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
-      context.stdout.copy(yaml.stringify(plain(wholeTree(files))))
+      context.stdout.copy(yaml.stringify(plain(tree)))
     })
 }
 

@@ -3,6 +3,7 @@
 import type { Findings } from '../file/findings.ts'
 import { brokenTree, type Entry, readTrees, spendOn, type Tree } from '../file/tree.ts'
 import { EXTENDS } from '../keys.ts'
+import { COMPOSE_LIMITS, overLimit } from '../limits.ts'
 import { readNamedText, resolvePath } from '../reader/path.ts'
 import { Reader } from '../reader/reader.ts'
 import type { ComposeOptions } from '../stack.ts'
@@ -17,6 +18,12 @@ interface Link {
   readonly entry: Entry
   /** The services of the same file. */
   readonly among: Services
+}
+
+interface Resolved {
+  readonly tree: Tree
+  /** The number of services that it extends, directly or indirectly. */
+  readonly depth: number
 }
 
 /**
@@ -42,7 +49,7 @@ class ExtendsResolver {
   readonly #options: ComposeOptions
   readonly #findings: Findings
   readonly #files = new Map<string, Services>()
-  readonly #resolved = new Map<Entry, Tree>()
+  readonly #resolved = new Map<Entry, Resolved>()
 
   constructor(options: ComposeOptions, findings: Findings) {
     this.#options = options
@@ -52,7 +59,7 @@ class ExtendsResolver {
   /** Follows the chain to its end or to a resolved service, then merges on the way back. */
   resolve(start: Link): Tree {
     const chain = new Map<Entry, Link>()
-    let base: Tree | undefined
+    let base: Resolved | undefined
     const isComplete = this.#findings.attempt(() => {
       for (let link: Link | undefined = start; link; link = this.#baseOf(link, chain)) {
         base = this.#resolved.get(link.entry)
@@ -61,12 +68,15 @@ class ExtendsResolver {
       }
       return true
     })
-    if (isComplete !== true) base = brokenTree(start.entry.value.at)
+    if (isComplete !== true) base = { tree: brokenTree(start.entry.value.at), depth: 0 }
     for (const { name, entry } of [...chain.values()].toReversed()) {
-      base = base === undefined ? withoutMarks(entry.value) : over(base, entry.value, name)
+      base =
+        base === undefined
+          ? { tree: withoutMarks(entry.value), depth: 0 }
+          : { tree: over(base, entry.value, name), depth: base.depth + 1 }
       this.#resolved.set(entry, base)
     }
-    return base ?? start.entry.value
+    return base?.tree ?? start.entry.value
   }
 
   #baseOf({ name, entry, among }: Link, chain: ReadonlyMap<Entry, Link>): Link | undefined {
@@ -106,8 +116,12 @@ class ExtendsResolver {
 }
 
 /** Merges a service over the resolved service that it extends. */
-function over(base: Tree, service: Tree, name: string): Tree {
+function over({ tree: base, depth }: Resolved, service: Tree, name: string): Tree {
   if (base.kind === 'scalar' && base.isBroken === true) return base
+  if (depth >= COMPOSE_LIMITS.extendsDepth.most) {
+    new Reader(service, `services.${name}`).mistake(overLimit('extendsDepth'))
+    return brokenTree(service.at)
+  }
   spendOn(base, service.at)
   const path = ['services', name]
   const whole = merged(withoutMarked(base, service, path), withoutMarks(service), path)

@@ -26,7 +26,7 @@ interface Rule {
 
 const REPLACED: Rule = { replaces: true }
 const COMMAND: Rule = { replaces: true, nullable: true }
-const PAIRS: Rule = { texts: true, keyOf: item => textOf(item).split('=', 1)[0] ?? '' }
+const PAIRS: Rule = { texts: true, keyOf: pairKey }
 const HOSTS: Rule = { texts: true, keyOf: item => textOf(item).replace('=', ':') }
 const VALUES: Rule = { texts: true, keyOf: item => textOf(item) }
 
@@ -227,6 +227,12 @@ function ruleOf(path: readonly string[]): Rule {
       pattern.every((part, i) => part === '*' || part === path[i]),
   )
   return found?.[1] ?? {}
+}
+
+function pairKey(item: Tree): string {
+  const text = textOf(item)
+  const end = text.indexOf('=')
+  return end === -1 ? text : text.slice(0, end)
 }
 
 /** Host address, published port, target port and protocol identify a port. */

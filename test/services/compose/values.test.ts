@@ -373,6 +373,9 @@ t.test('exponential and repeated expansion is rejected with the limit', async t 
     {},
     /limit exceeded: ports of all services .*: at most 50,000/,
   )
+  const chain = `services:\n  s0: {user: u}\n${lines(501, i => `  s${i + 1}: {extends: s${i}}`)}`
+  rejects(a('extends: {file: c, service: s501}'), { c: chain }, /extends chain: at most 500$/)
+  rejects(`services:\n${lines(2001, i => `  s${i}:`)}`, {}, /active services: at most 2,000/)
   const nested = Array.from(
     { length: 101 },
     (_, i) => [`i${i}.yml`, `include: [i${i + 1}.yml]`] as const,
