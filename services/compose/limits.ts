@@ -8,7 +8,7 @@ const MIB = 1024 * 1024
 export const COMPOSE_LIMITS = {
   fileBytes: { most: 4 * MIB, what: 'size of one compose file or env file' },
   files: { most: 1000, what: 'compose files, including those of `include` and `extends`' },
-  tokens: { most: 450_000, what: 'YAML tokens in all compose files (about 8 per line)' },
+  tokens: { most: 450_000, what: 'YAML tokens in all compose files (about 10 per line)' },
   variables: { most: 100_000, what: 'lines of one env file' },
   values: {
     most: 300_000,

@@ -154,6 +154,8 @@ function placesOf(root: Reader, context: Context): ReadonlyMap<string, string> {
 
 function stackName(root: Reader, name: string, options: ComposeOptions): string {
   const own = root.given('name')
+  if (name === '' && own !== undefined)
+    return own.fail(`"${own.written()}" has no letter a-z or digit; change it, or use --name`)
   if (name === '') return root.fail('the stack has no name: give one, or write name: in the file')
   if (givenName(options) === undefined && own !== undefined && name !== own.written())
     own.warn(`the stack is called ${name}: names have lowercase letters, digits, "-" and "_"`)

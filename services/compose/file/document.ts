@@ -1,5 +1,4 @@
 import {
-  Composer,
   type Document,
   isCollection,
   isScalar,
@@ -12,7 +11,7 @@ import {
 } from 'yaml'
 import { COMPOSE_LIMITS, overLimit } from '../limits.ts'
 import { Findings, type Position } from './findings.ts'
-import { lenientLexer } from './lenient-lexer.ts'
+import { lenientComposer, lenientLexer } from './lenient-yaml.ts'
 
 /**
  * Limit of the parser's open tokens; each level of a file takes two or three. It protects the
@@ -28,8 +27,11 @@ const PLAIN_SPACE = 'a no-break space stands here; write a plain space'
 
 export type YamlDocument = Document.Parsed<ParsedNode>
 
-/** Compose accepts `"a"#comment`. */
-const TOLERATED = 'Comments must be separated from other tokens by white space characters'
+/** Tokens that start a collection or an item need several times the memory of others. */
+const COLLECTION_STARTS: ReadonlySet<string> = new Set(['[', '{', '-', '?', ','])
+const COLLECTION_TOKENS = 5
+/** Invalid files up to this length are parsed a second time to locate the error. */
+const SECOND_PARSE_MAX = 100_000
 
 /** A file's documents, and the function that turns offsets into lines and columns. */
 export interface ParsedFile {
@@ -63,11 +65,11 @@ export function parseYaml(
   const parse = (lexer: Lexer, parser: Parser): readonly YamlDocument[] | undefined => {
     // Duplicate keys are found by the tree's builder in linear time; the parser's own check takes
     // quadratic time.
-    const composer = new Composer<ParsedNode>({ prettyErrors: false, uniqueKeys })
+    const composer = lenientComposer(uniqueKeys)
     const documents: YamlDocument[] = []
     const here = (): Position => position(parser.offset)
     for (const lexeme of lexer.lex(text)) {
-      findings.spend('tokens', 1, here)
+      findings.spend('tokens', COLLECTION_STARTS.has(lexeme) ? COLLECTION_TOKENS : 1, here)
       for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
       if (parser.stack.length > OPEN_TOKENS_MAX)
         return wrong(parser.offset, 'the file is nested too deeply')
@@ -83,6 +85,7 @@ export function parseYaml(
 
   const odd = INDENTED_ODDLY.exec(text)
   if (odd !== null) return wrong(odd.index + odd[0].length - 1, PLAIN_SPACE)
+  if (text.length > SECOND_PARSE_MAX) return wrong(error.pos[0], error.message)
   // An unclosed quote or bracket fails far below its line, unless indentation is checked.
   const strict = firstError(parse(new Lexer(), new Parser()) ?? []) ?? error
   const { pos, message } = closesBefore(documents, strict, error, text) ? error : strict
@@ -90,7 +93,7 @@ export function parseYaml(
 }
 
 function firstError(documents: readonly YamlDocument[]): YAMLError | undefined {
-  return documents.flatMap(({ errors }) => errors).find(({ message }) => message !== TOLERATED)
+  return documents.flatMap(({ errors }) => errors)[0]
 }
 
 /** Whether the quotes or brackets around `strict` are closed on a line before `error`. */

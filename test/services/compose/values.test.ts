@@ -261,6 +261,7 @@ t.test('project names', async t => {
   t.same(names('name: MyApp', ''), ['myapp'])
   t.same(names('name: one', 'name: Two'), ['two'])
   t.same(names('name: one', 'name: ""'), ['one'])
+  t.throws(() => names('name: Магазин', ''), /name: "Магазин" has no letter a-z or digit/)
   t.same(names('name: ""', ''), ['srv'])
   t.same(names('name: one', '', { COMPOSE_PROJECT_NAME: 'env' }), ['env'])
 })
@@ -376,6 +377,7 @@ t.test('exponential and repeated expansion is rejected with the limit', async t 
   const chain = `services:\n  s0: {user: u}\n${lines(501, i => `  s${i + 1}: {extends: s${i}}`)}`
   rejects(a('extends: {file: c, service: s501}'), { c: chain }, /extends chain: at most 500$/)
   rejects(`services:\n${lines(2001, i => `  s${i}:`)}`, {}, /active services: at most 2,000/)
+  rejects(`x-a: [${'{},'.repeat(42_000)}]`, {}, /YAML tokens .*: at most 450,000/)
   const nested = Array.from(
     { length: 101 },
     (_, i) => [`i${i}.yml`, `include: [i${i + 1}.yml]`] as const,
