@@ -1,13 +1,20 @@
-import { readdirSync, statSync } from 'node:fs'
+import { readdirSync, readlinkSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import type { FoundPath } from '../services/compose/stack.ts'
 
 /** Reads what is at a path, following links. What cannot be read is `other`. */
 export function findPath(path: string): FoundPath | undefined {
   try {
     const found = statSync(path)
-    if (found.isDirectory()) return { kind: 'folder', names: readdirSync(path).toSorted() }
-    if (!found.isFile()) return { kind: 'other' }
-    return { kind: 'file', sizeBytes: found.size, mode: found.mode, uid: found.uid, gid: found.gid }
+    const { mode, uid, gid } = found
+    if (found.isFile()) return { kind: 'file', sizeBytes: found.size, mode, uid, gid }
+    if (!found.isDirectory()) return { kind: 'other' }
+    const entries = readdirSync(path, { withFileTypes: true })
+    const links = entries
+      .filter(entry => entry.isSymbolicLink())
+      .map(({ name }) => [name, readlinkSync(join(path, name))] as const)
+    const names = entries.map(({ name }) => name).toSorted()
+    return { kind: 'folder', names, links: new Map(links), mode, uid, gid }
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EACCES' ? { kind: 'other' } : undefined
   }

@@ -55,3 +55,6 @@ export const ZERO_WINDOW_FORMAT = 5
 
 /** The format since which specs have the digest of their image, and services record images. */
 export const IMAGE_VERSIONS_FORMAT = 5
+
+/** The format since which mounts have directory entries and configs can be writable. */
+export const CARRIED_FILES_FORMAT = 5

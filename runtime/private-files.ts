@@ -24,6 +24,10 @@ export interface PrivateFiles {
   write(path: string, data: Uint8Array | string, owner: FileOwner): Promise<void>
   /** Lets every user list and enter a directory, which it creates. */
   open(dir: string): Promise<void>
+  /** Creates a directory with an owner and mode. Missing parents are accessible to root only. */
+  makeDirectory(dir: string, owner: FileOwner): Promise<void>
+  /** Creates a symbolic link at `path`, whose directory exists. */
+  link(path: string, target: string, owner: FileOwner): Promise<void>
   /** Names in a directory; empty when it does not exist. */
   list(dir: string): Promise<readonly string[]>
   /** Removes a file or a whole directory. Does nothing when it does not exist. */
@@ -57,6 +61,17 @@ export const systemPrivateFiles: PrivateFiles = {
     await fs.chmod(dir, 0o755)
   },
 
+  async makeDirectory(dir, { uid, gid, mode }) {
+    await fs.mkdir(dir, { recursive: true, mode: 0o700 })
+    await fs.chown(dir, uid, gid)
+    await fs.chmod(dir, mode)
+  },
+
+  async link(path, target, { uid, gid }) {
+    await fs.symlink(target, path)
+    await fs.lchown(path, uid, gid)
+  },
+
   list: dir =>
     fs.readdir(dir).catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return []
@@ -69,6 +84,8 @@ export const systemPrivateFiles: PrivateFiles = {
 /** Private files in memory, for tests and simulations. */
 export class MemoryPrivateFiles implements PrivateFiles {
   readonly files = new Map<string, { readonly data: Uint8Array; readonly owner: FileOwner }>()
+  readonly directories = new Map<string, FileOwner>()
+  readonly links = new Map<string, string>()
   readonly mounted = new Set<string>()
 
   async mount(dir: string): Promise<void> {
@@ -82,14 +99,23 @@ export class MemoryPrivateFiles implements PrivateFiles {
 
   async open(): Promise<void> {}
 
+  async makeDirectory(dir: string, owner: FileOwner): Promise<void> {
+    this.directories.set(dir, owner)
+  }
+
+  async link(path: string, target: string): Promise<void> {
+    this.links.set(path, target)
+  }
+
   async list(dir: string): Promise<readonly string[]> {
-    const inside = [...this.files.keys()].filter(path => path.startsWith(`${dir}/`))
+    const paths = [...this.files.keys(), ...this.directories.keys(), ...this.links.keys()]
+    const inside = paths.filter(path => path.startsWith(`${dir}/`))
     return [...new Set(inside.map(path => path.slice(dir.length + 1).split('/')[0] ?? ''))]
   }
 
   async remove(path: string): Promise<void> {
-    for (const name of this.files.keys()) {
-      if (name === path || name.startsWith(`${path}/`)) this.files.delete(name)
-    }
+    for (const entries of [this.files, this.directories, this.links])
+      for (const name of entries.keys())
+        if (name === path || name.startsWith(`${path}/`)) entries.delete(name)
   }
 }

@@ -1,8 +1,9 @@
 import { posix } from 'node:path'
 import type { PrivateFiles } from '../../runtime/private-files.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
-import type { SecretReference } from '../../proto/index.ts'
+import type { Mount, SecretReference } from '../../proto/index.ts'
 import { isLiveFile } from '../../services/model/live-files.ts'
+import { isOnDisk, layOutFiles, writeDirectory } from './directories.ts'
 
 /** Default mode of secrets and configs (Swarm row EX-14). */
 const DEFAULT_MODE = 0o444
@@ -20,6 +21,10 @@ export interface TaskFile {
   readonly mode: number
   /** Whether new content reaches the running container. Default: no. */
   readonly isLive?: boolean
+  /** Whether it is a config without a template, which cannot include a secret. Default: no. */
+  readonly isPlainConfig?: boolean
+  /** Whether the container may change its copy. Default: no. */
+  readonly isWritable?: boolean
 }
 
 /** A symbolic link in the container. */
@@ -28,16 +33,18 @@ export interface FileLink {
   readonly target: string
 }
 
-/** A file of the agent that is mounted read-only into the container. */
+/** A file or directory of the agent that is mounted into the container. */
 export interface FileMount {
   readonly source: string
   readonly target: string
+  /** Default: read-only. */
+  readonly isWritable?: boolean
 }
 
 /**
- * Files that the agent mounts into containers. Each task has a directory, and each file is
- * bind-mounted by itself, so a container sees only its own. Secrets and configs are on a tmpfs and
- * never reach a disk.
+ * Files that the agent mounts into containers. Each task has a directory, and each file or
+ * directory in it is bind-mounted by itself, so a container sees only its own. Secrets and configs
+ * are on a tmpfs and never reach a disk, except executable and writable configs (`isOnDisk`).
  *
  * A file that is mounted by itself stays the same inode: a new file at its path never reaches the
  * container. Files that change while it runs are therefore in a directory that is mounted as a
@@ -59,13 +66,26 @@ export class TaskFiles {
   }
 
   /**
-   * Writes the task's files to the tmpfs and returns their mounts.
+   * Writes the task's files and directories and returns their mounts.
+   * @param mounts the container's own mounts
    * @throws StatusError when there is no tmpfs
    */
-  async write(taskId: string, files: readonly TaskFile[]): Promise<readonly FileMount[]> {
-    if (files.length === 0) return []
+  async write(
+    taskId: string,
+    files: readonly TaskFile[],
+    mounts: readonly Mount[] = [],
+  ): Promise<readonly FileMount[]> {
+    const { directories, separate } = layOutFiles(files, mounts)
+    if (files.length === 0 && directories.length === 0) return []
     await this.#mount()
-    return this.#writeTo(this.#dir, taskId, files)
+    const written = await this.#writeTo(this.#dir, taskId, files, separate)
+    for (const [index, directory] of directories.entries()) {
+      const { target, isWritable } = directory
+      const source = `${isWritable ? this.#keptDir : this.#dir}/${taskId}/directory-${index}`
+      await writeDirectory(this.#files, source, directory)
+      written.push({ source, target, ...(isWritable && { isWritable }) })
+    }
+    return written
   }
 
   /**
@@ -82,7 +102,7 @@ export class TaskFiles {
    * a reboot it does so before the agent runs, when a tmpfs is still empty.
    */
   keep(taskId: string, files: readonly TaskFile[]): Promise<readonly FileMount[]> {
-    return this.#writeTo(this.#keptDir, taskId, files)
+    return this.#writeTo(this.#keptDir, taskId, files, new Set(files))
   }
 
   /** Whether a host path belongs to one of these directories. */
@@ -121,7 +141,13 @@ export class TaskFiles {
     }
   }
 
-  async #writeTo(dir: string, taskId: string, files: readonly TaskFile[]): Promise<FileMount[]> {
+  /** @param separate the files to write; the position in `files` is their name */
+  async #writeTo(
+    dir: string,
+    taskId: string,
+    files: readonly TaskFile[],
+    separate: ReadonlySet<TaskFile>,
+  ): Promise<FileMount[]> {
     const mounts: FileMount[] = []
     if (files.some(({ isLive }) => isLive)) {
       const source = posix.dirname(this.#liveSource(taskId, 0))
@@ -130,10 +156,13 @@ export class TaskFiles {
       mounts.push({ source, target: LIVE_DIR })
     }
     for (const [index, file] of files.entries()) {
-      if (file.isLive) continue
-      const source = `${dir}/${taskId}/${index}`
-      await this.#files.write(source, file.data, file)
-      mounts.push({ source, target: file.target })
+      if (file.isLive || !separate.has(file)) continue
+      const { target, isWritable } = file
+      const source = `${isOnDisk(file) ? this.#keptDir : dir}/${taskId}/${index}`
+      // Unlike the tmpfs, the disk may honor setuid bits.
+      const owner = isOnDisk(file) ? { ...file, mode: file.mode & 0o1777 } : file
+      await this.#files.write(source, file.data, owner)
+      mounts.push({ source, target, ...(isWritable && { isWritable }) })
     }
     return mounts
   }
@@ -177,6 +206,7 @@ export function referencedFile(
     gid: ownerNumber(file?.gid, name),
     mode: file?.mode || DEFAULT_MODE,
     ...(isLiveFile(file) && { isLive: true }),
+    ...(file?.writable && { isWritable: true }),
   }
 }
 

@@ -1,6 +1,11 @@
 import { make } from '../../proto/codec.ts'
 import { RolloutPhase, UpdateState, v1, type Service, type ServiceSpec } from '../../proto/index.ts'
-import { CRON_SYNTAX_FORMAT, SCHEDULES_FORMAT } from '../../proto/log-format.ts'
+import {
+  CARRIED_FILES_FORMAT,
+  CRON_SYNTAX_FORMAT,
+  SCHEDULES_FORMAT,
+} from '../../proto/log-format.ts'
+import { hasCarriedFileFields } from '../../services/model/carried-files.ts'
 import { isBasicSyntax } from '../../services/schedule/cron.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { isJob, modeName } from '../../services/model/service.ts'
@@ -108,8 +113,11 @@ export function newService(id: string, spec: ServiceSpec, nowMs: number, message
 }
 
 /** Refuses settings that an earlier release would drop, while it may still be installed again. */
-export function checkFormat(tx: ReadTx, { schedule }: ServiceSpec): void {
+export function checkFormat(tx: ReadTx, spec: ServiceSpec): void {
   const [cluster] = tx.list('cluster')
+  if (cluster && hasCarriedFileFields(spec))
+    requireFormat(cluster, CARRIED_FILES_FORMAT, 'directory entries and writable configs')
+  const { schedule } = spec
   if (!cluster || !schedule) return
   requireFormat(cluster, SCHEDULES_FORMAT, 'schedules of jobs')
   if (!isBasicSyntax(schedule.cron))

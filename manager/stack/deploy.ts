@@ -23,7 +23,8 @@ import { checkFree, withSubnets } from '../admission/network.ts'
 import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
 import { resolveReferences } from '../admission/references.ts'
-import { checkFormat, checkPorts, newService, updated } from '../admission/service.ts'
+import { checkFormat, checkPorts, newService } from '../admission/service.ts'
+import { updatedSparingTasks, withSupportedEntries } from './carried-files.ts'
 import { deployPaths, withCreatedSources } from './paths/deploy.ts'
 import type { Tables, Tx } from '../state/store/types.ts'
 import { checkVolumes } from '../volumes/admission.ts'
@@ -225,7 +226,8 @@ class Deploy {
     const images = isPinned ? restoredImages(spec) : this.#images
     const name = spec.annotations?.name ?? ''
     const found = this.#named('service', name)
-    const asked = withCreatedSources(tx, this.#withVersions(spec), found?.spec)
+    const supported = withSupportedEntries(tx, this.#withVersions(spec))
+    const asked = withCreatedSources(tx, supported, found?.spec)
     if (!found) {
       checkFormat(tx, asked)
       const resolved = withImageId(tx, resolveReferences(tx, asked), undefined, images)
@@ -268,13 +270,14 @@ class Deploy {
   }
 
   #updated(stored: Service, { spec, isPinned }: DeclaredService): Service | undefined {
-    const asked = withCreatedSources(this.#tx, this.#withVersions(spec), stored.spec)
+    const supported = withSupportedEntries(this.#tx, this.#withVersions(spec))
+    const asked = withCreatedSources(this.#tx, supported, stored.spec)
     const { nowMs, message } = this.#declared
     const images = isPinned ? restoredImages(spec) : this.#images
     // Keep the count of manual restarts, which the file does not contain (Swarm row ST-10).
     const forceUpdate = stored.spec?.task?.forceUpdate ?? 0
     const task = asked.task && { ...asked.task, forceUpdate }
-    return updated(this.#tx, stored, { ...asked, task }, { nowMs, images, message })
+    return updatedSparingTasks(this.#tx, stored, { ...asked, task }, { nowMs, images, message })
   }
 
   /** Replaces declared names of secrets and configs by the names of their newest versions. */

@@ -132,7 +132,7 @@ function readStack(
     services,
     networks: new Map([...context.networks].filter(([, { name }]) => used.has(name))),
     secrets: context.secrets,
-    configs: new Map([...context.configs, ...context.carried.configs]),
+    configs: new Map([...context.configs, ...context.carried.configsOf(services.values())]),
     volumes: context.volumes,
     builds: readBuilds(root.get('services'), context),
     hostPaths: context.hostPaths,

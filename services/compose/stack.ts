@@ -118,7 +118,16 @@ export type FoundPath =
       readonly uid: number
       readonly gid: number
     }
-  | { readonly kind: 'folder'; readonly names: readonly string[] }
+  | {
+      readonly kind: 'folder'
+      readonly names: readonly string[]
+      /** Targets of the names that are symbolic links. Default: none. */
+      readonly links?: ReadonlyMap<string, string>
+      /** Default: 0755, owned by root. */
+      readonly mode?: number
+      readonly uid?: number
+      readonly gid?: number
+    }
   | { readonly kind: 'other' }
 
 export interface ComposeOptions {

@@ -125,5 +125,6 @@ function fileWithDefaults(
     gid: file === null || file.gid === '' ? '0' : file.gid,
     mode: file === null || mode === undefined || mode === null ? FILE_MODE : file.mode,
     onChange: file?.onChange ?? '',
+    writable: file?.writable ?? false,
   }
 }

@@ -194,5 +194,7 @@ function validateReferences(
       if (!/^\d*$/.test(file[field]))
         fail(`${place}.file.${field}`, `must be a number, is "${file[field]}"`)
     if (file.mode > 0o7777) fail(`${place}.file.mode`, `${file.mode} is not a file mode`)
+    if (file.writable && (kind === 'secret' || isLiveFile(file)))
+      fail(`${place}.file.writable`, 'is only supported for configs without on_change')
   }
 }

@@ -20,6 +20,7 @@ export function validateMounts(mounts: readonly Mount[], path: string, fail: Fai
     targets.add(target)
     checkTemplated(mount.source, `${place}.source`, fail)
     validateKind(mount, place, fail)
+    validateEntries(mount, `${place}.entries`, fail)
   }
 }
 
@@ -60,6 +61,26 @@ function validateKind(mount: Mount, place: string, fail: Fail): void {
       fail(`${place}.type`, `unknown mount type ${String(mount.type)}`)
   }
   validateForeignOptions(mount, place, fail)
+}
+
+/** The agent creates these as root, so none may lead out of the mount's directory. */
+function validateEntries({ type, entries }: Mount, place: string, fail: Fail): void {
+  if (entries.length === 0) return
+  if (type !== MountType.TMPFS) fail(place, 'require a tmpfs mount')
+  const isDirectory = new Map<string, boolean>()
+  for (const [i, { path, mode, linkTarget, isFile }] of entries.entries()) {
+    const names = path.split('/')
+    const isRelative = names.every(name => !['', '.', '..'].includes(name) && !name.includes('\0'))
+    if (path !== '.' && !isRelative)
+      fail(`${place}[${i}].path`, `"${path}" is not a normalized relative path`)
+    if (isDirectory.has(path)) fail(`${place}[${i}].path`, `duplicate entry "${path}"`)
+    if (path !== '.' && isDirectory.get(names.slice(0, -1).join('/') || '.') !== true)
+      fail(`${place}[${i}].path`, `"${path}" must be listed after its parent directory`)
+    if (mode > 0o7777) fail(`${place}[${i}].mode`, `${mode} is not a file mode`)
+    if (isFile && linkTarget !== '') fail(`${place}[${i}]`, 'cannot be both a file and a link')
+    isDirectory.set(path, !isFile && linkTarget === '')
+  }
+  if (isDirectory.get('.') !== true) fail(`${place}[0]`, 'must be the directory "."')
 }
 
 function validateVolume(mount: Mount, place: string, fail: Fail): void {

@@ -219,7 +219,7 @@ export class DockerController implements Controller {
     signal.throwIfAborted()
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
     const allFiles = [...payloads, ...resolv]
-    const files = await this.#deps.files.write(task.id, allFiles)
+    const files = await this.#deps.files.write(task.id, allFiles, spec.mounts)
     if (!existing) {
       // The first call decides: engines answer later ones with the volume as it is.
       const created = task.volumes.map(createdVolumeBody)

@@ -22,7 +22,8 @@ export function hostBody(
   networking: TaskNetworking,
   files: readonly MountBody[],
 ): HostBody {
-  const plain = spec.mounts.filter(mount => !hasTmpfsOptions(mount))
+  // A mount with entries is one of `files`.
+  const plain = spec.mounts.filter(mount => !hasTmpfsOptions(mount) && mount.entries.length === 0)
   const mounts = [...plain.map(mountBody), ...files]
   const ports = portBindings(task)
   return {
@@ -63,8 +64,12 @@ function tmpfs({ mounts }: ContainerSpec): Pick<HostBody, 'Tmpfs'> {
   return entries.length > 0 ? { Tmpfs: Object.fromEntries(entries) } : {}
 }
 
-function hasTmpfsOptions({ type, tmpfsOptions }: ContainerSpec['mounts'][number]): boolean {
-  return type === MountType.TMPFS && tmpfsOptions.length > 0
+function hasTmpfsOptions({
+  type,
+  tmpfsOptions,
+  entries,
+}: ContainerSpec['mounts'][number]): boolean {
+  return type === MountType.TMPFS && tmpfsOptions.length > 0 && entries.length === 0
 }
 
 function networkMode(spec: ContainerSpec, networking: TaskNetworking): Partial<HostBody> {

@@ -169,8 +169,9 @@ function genericEnv(resources: readonly GenericResource[]): readonly string[] {
 }
 
 /** A container that changes its network, such as a VPN client, writes its own name servers. */
-function fileMount({ source, target }: FileMount, changesNetwork: boolean): MountBody {
-  const isWritable = changesNetwork && target === RESOLV_CONF
+function fileMount(file: FileMount, changesNetwork: boolean): MountBody {
+  const { source, target } = file
+  const isWritable = file.isWritable === true || (changesNetwork && target === RESOLV_CONF)
   return { Type: 'bind', Source: source, Target: target, ...(!isWritable && { ReadOnly: true }) }
 }
 

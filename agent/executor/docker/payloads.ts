@@ -42,7 +42,7 @@ export function payloadFiles(task: Task, objects: TaskObjects): readonly TaskFil
   }
   const expand = (name: string, object: Secret | Config): Uint8Array => {
     const data = object.spec?.data ?? new Uint8Array()
-    if (object.spec?.templating?.name !== 'golang') return data
+    if (!isTemplate(object)) return data
     const expanded = expandPayload(name, decoder.decode(data), task, objects.node(), sources)
     return new TextEncoder().encode(expanded)
   }
@@ -55,13 +55,18 @@ export function payloadFiles(task: Task, objects: TaskObjects): readonly TaskFil
     ...(container?.configs ?? []).flatMap(({ configId, configName, file }) => {
       const config = objects.config(configId)
       if (!config) return []
-      return [referencedFile(file, configName, '/', expand(`config ${configName}`, config))]
+      const placed = referencedFile(file, configName, '/', expand(`config ${configName}`, config))
+      return [{ ...placed, isPlainConfig: !isTemplate(config) }]
     }),
   ]
 }
 
 export function resolvFile(resolvConf: string): TaskFile {
   return plainFile(RESOLV_CONF, resolvConf)
+}
+
+function isTemplate(object: Secret | Config): boolean {
+  return object.spec?.templating?.name === 'golang'
 }
 
 function text(data: Uint8Array | undefined): string | undefined {

@@ -26,6 +26,7 @@ import { type Resolution, UNRESOLVED, resolveImages } from '../service/resolve-i
 import { releaseEmptyVolumes } from '../../volumes/release.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
+import { entryWarnings } from '../../stack/carried-files.ts'
 import { serviceWarnings } from '../service/warnings.ts'
 
 /** Carries the result of a dry run out of its transaction, which must not be committed. */
@@ -107,13 +108,12 @@ async function carryOut(
   if (!how.isRehearsal) await releaseEmptyVolumes(deps, services)
   return deps.store.view(tx => {
     const written = services.flatMap(id => tx.get('service', id) ?? [])
+    const specs = asked.map(({ spec }) => spec)
     const warnings = [
       ...[...how.resolution.warnings].map(([service, text]) => `service ${service}: ${text}`),
       ...ofDeploy,
-      ...orderWarnings(
-        tx,
-        asked.map(({ spec }) => spec),
-      ),
+      ...orderWarnings(tx, specs),
+      ...entryWarnings(tx, specs),
       ...written.flatMap(service =>
         serviceWarnings(tx, service).map(
           text => `service ${service.spec?.annotations?.name}: ${text}`,

@@ -1,28 +1,29 @@
-// Files beside the compose file exist on one machine, and tasks run on many. Small read-only files
-// are therefore sent as configs.
+// Files beside the compose file exist on one machine, and tasks run on many. Small files are
+// therefore sent as configs, and their directories as entries of a mount.
 import {
   type ConfigSpecInit,
   type ContainerSpecInit,
   type MountInit,
   MountType,
+  type ServiceSpecInit,
 } from '../../../proto/index.ts'
+import { pathsOverlap } from '../../model/host-path.ts'
 import type { Reader } from '../reader/reader.ts'
 import { content } from './secrets-and-configs.ts'
-import { type ComposeOptions, type Declared, type FoundPath, STACK_LABEL } from '../stack.ts'
+import { type FoundFile, type SmallTree, smallTree } from './small-tree.ts'
+import { type ComposeOptions, type Declared, STACK_LABEL } from '../stack.ts'
 
 type Reference = NonNullable<ContainerSpecInit['configs']>[number]
-type FoundFile = Extract<FoundPath, { kind: 'file' }>
+type Configs = ReadonlyMap<string, Declared<ConfigSpecInit>>
 
-/** Size limit of a config. */
-const FILE_MAX = 1000 * 1024
 /** Size limit of all files of a stack, because a deploy is one transaction. */
 const TOTAL_MAX = 1024 * 1024
-const FILES_MAX = 100
-const DEPTH_MAX = 8
 /**
  * Leaves room for the stack's name and a version suffix within the length limit of a config's name.
  */
 const NAME_MAX = 40
+/** Precedes the path in the key of a config. Keys of a compose file have no spaces. */
+const KEY = 'file '
 
 export interface Mounts {
   readonly mounts: readonly MountInit[]
@@ -38,31 +39,55 @@ export class CarriedFiles {
   readonly #names = new Map<string, string>()
   #bytes = 0
 
-  constructor(stack: string, options: ComposeOptions, written: readonly string[]) {
+  /** @param configs those of a stack that already carries files */
+  constructor(
+    stack: string,
+    options: ComposeOptions,
+    written: readonly string[],
+    configs: Configs = new Map(),
+  ) {
     this.#stack = stack
     this.#options = options
     this.#written = written
+    for (const [key, config] of configs) {
+      if (!key.startsWith(KEY) || config.external) continue
+      this.#configs.set(key, config)
+      this.#names.set(key.slice(KEY.length), config.name)
+      this.#bytes += config.spec.data?.length ?? 0
+    }
   }
 
-  /** The configs by key, like declared ones. */
-  get configs(): ReadonlyMap<string, Declared<ConfigSpecInit>> {
-    return this.#configs
+  /** The configs that the services refer to, by key like declared ones. */
+  configsOf(services: Iterable<ServiceSpecInit>): Configs {
+    const references = [...services].flatMap(({ task }) => task?.container?.configs ?? [])
+    const used = new Set(references.map(({ configName }) => configName))
+    return new Map([...this.#configs].filter(([, { name }]) => used.has(name)))
   }
 
-  /** Replaces a mount by configs; undefined when its files stay on the machine. */
+  /**
+   * Replaces a read-only mount in a way that every cluster supports; undefined when its files stay
+   * on the machine.
+   */
   insteadOf(mount: MountInit, reader: Reader): Mounts | undefined {
-    const { source = '', readOnly, target } = mount
-    if (readOnly !== true || source === null || target === undefined) return undefined
-    const files = this.#isWritten(source) ? undefined : this.#filesOf(source)
-    if (files === undefined || files.size === 0) return undefined
-    const configs = reader.attempt<readonly Reference[]>([], () =>
-      [...files].map(([path, file]) =>
-        this.#reference(path, file, target + path.slice(source.length)),
-      ),
-    )
-    // A read-only tmpfs hides the image's content of the directory, as the mount would.
-    const isFolder = !files.has(source)
-    return { mounts: isFolder ? [{ type: MountType.TMPFS, target, readOnly: true }] : [], configs }
+    const source = mount.source ?? ''
+    if (mount.readOnly !== true || this.#isWritten(source)) return undefined
+    const tree = smallTree(source, this.#options, true)
+    if (tree === undefined || tree.files.size === 0 || !this.#fits(tree)) return undefined
+    return reader.attempt<Mounts>({ mounts: [], configs: [] }, () => this.#carry(mount, tree))
+  }
+
+  /**
+   * Replaces a mount in a way that requires CARRIED_FILES_FORMAT: it may be writable, and have
+   * links that lead nowhere on this machine.
+   * @throws when a file cannot be read
+   */
+  copyOf(mount: MountInit): Mounts | undefined {
+    const source = mount.source ?? ''
+    if (mount.readOnly === true && this.#isWritten(source)) return undefined
+    const tree = smallTree(source, this.#options, false)
+    if (tree === undefined || !this.#fits(tree)) return undefined
+    const isEmpty = tree.files.size === 0 && tree.entries.every(each => each.linkTarget === '')
+    return isEmpty ? undefined : this.#carry(mount, tree)
   }
 
   /**
@@ -70,30 +95,37 @@ export class CarriedFiles {
    * another service renews.
    */
   #isWritten(path: string): boolean {
-    return this.#written.some(
-      other => `${path}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${path}/`),
+    return this.#written.some(other => pathsOverlap(path, other))
+  }
+
+  #fits({ files }: SmallTree): boolean {
+    const added = [...files].filter(([path]) => !this.#names.has(path))
+    return added.reduce((sum, [, { sizeBytes }]) => sum + sizeBytes, this.#bytes) <= TOTAL_MAX
+  }
+
+  #carry(mount: MountInit, tree: SmallTree): Mounts {
+    const [source, target] = [mount.source ?? '', mount.target ?? '']
+    const readOnly = mount.readOnly === true
+    const configs = [...tree.files].map(([path, file]) =>
+      this.#reference(path, file, target + path.slice(source.length), !readOnly),
     )
+    if (tree.entries.length === 0) return { mounts: [], configs }
+    const entries = tree.entries.map(each => ({
+      ...each,
+      path: each.path.slice(source.length + 1) || '.',
+    }))
+    return { mounts: [{ type: MountType.TMPFS, target, readOnly, entries }], configs }
   }
 
-  /** The files at and below a path; undefined when they cannot be sent. */
-  #filesOf(path: string): ReadonlyMap<string, FoundFile> | undefined {
-    const files = new Map<string, FoundFile>()
-    let bytes = this.#bytes
-    const add = (at: string, depth: number): boolean => {
-      const found = this.#options.findPath?.(at)
-      if (found === undefined || found.kind === 'other' || depth > DEPTH_MAX) return false
-      if (found.kind === 'folder') return found.names.every(name => add(`${at}/${name}`, depth + 1))
-      files.set(at, found)
-      if (!this.#names.has(at)) bytes += found.sizeBytes
-      return found.sizeBytes <= FILE_MAX && bytes <= TOTAL_MAX && files.size <= FILES_MAX
-    }
-    return add(path, 0) ? files : undefined
-  }
-
-  #reference(path: string, { mode, uid, gid }: FoundFile, target: string): Reference {
+  #reference(
+    path: string,
+    { mode, uid, gid }: FoundFile,
+    target: string,
+    writable: boolean,
+  ): Reference {
     const configName = this.#names.get(path) ?? this.#declare(path)
     const file = { name: target, uid: String(uid), gid: String(gid), mode: mode & 0o777 }
-    return { configName, file }
+    return { configName, file: { ...file, ...(writable && { writable }) } }
   }
 
   #declare(path: string): string {
@@ -101,7 +133,7 @@ export class CarriedFiles {
     this.#bytes += data.length
     const name = this.#freeName(path)
     const annotations = { name, labels: { [STACK_LABEL]: this.#stack } }
-    this.#configs.set(`file ${path}`, {
+    this.#configs.set(KEY + path, {
       name,
       external: false,
       spec: { annotations, ...content(data) },

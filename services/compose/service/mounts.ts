@@ -27,10 +27,10 @@ const TMPFS_OPTION =
   /^(?:exec|suid|dev|sync|async|dirsync|(?:no|rel|strict)?atime|(?:no)?diratime|size=\d+%|(?:uid|gid|nr_inodes|nr_blocks|mpol)=[\w:,-]+)$/
 
 /** `volumes:` and `tmpfs:` of a service. Files that are sent with the stack become configs. */
-export function readMounts(name: string, service: Reader, context: Context): Mounts {
+export function readMounts(name: string, service: Reader, context: Context): readonly Mounts[] {
   const tmpfs = service.given('tmpfs')
   const entries = tmpfs === undefined ? [] : tmpfs.isList ? tmpfs.items() : [tmpfs]
-  const read = [
+  return [
     ...volumeEntries(name, service, context).flatMap(entry =>
       entry.item.attempt<Mounts[]>([], () => {
         const { item, readOnly } = entry
@@ -54,10 +54,6 @@ export function readMounts(name: string, service: Reader, context: Context): Mou
       item.attempt<Mounts[]>([], () => [{ mounts: [tmpfsMount(item)], configs: [] }]),
     ),
   ]
-  return {
-    mounts: read.flatMap(({ mounts }) => mounts),
-    configs: read.flatMap(({ configs }) => configs),
-  }
 }
 
 /** Absolute host paths that services may write to. */

@@ -16,6 +16,7 @@ import { readContainer } from './container.ts'
 import { readDependencies } from './dependencies.ts'
 import { readDeploy } from './deploy.ts'
 import { withoutOwnNames } from './joining.ts'
+import { joinMounts } from '../objects/covered-files.ts'
 import { readMounts } from './mounts.ts'
 import { readNetworking } from './networking.ts'
 import { readPorts } from './ports.ts'
@@ -36,8 +37,9 @@ export function readService(name: string, service: Reader, context: Context): Se
     ? withoutOwnNames(ownContainer, service)
     : ownContainer
   const { pidsLimit, deviceRequests = [] } = deploy ?? {}
-  const { mounts, configs } = readMounts(name, service, context)
+  const listed = readMounts(name, service, context)
   const references = readReferences(service, context)
+  const { mounts, configs } = joinMounts(listed, references)
   const spec = {
     ...deploy?.spec,
     annotations: {

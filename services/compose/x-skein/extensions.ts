@@ -7,6 +7,7 @@ import type { Reader } from '../reader/reader.ts'
 import type { Names } from '../write/names.ts'
 import { addresses } from './addresses.ts'
 import { canary } from './canary.ts'
+import { directories, writableConfigs } from './carried-files.ts'
 import { drainWait } from './drain-wait.ts'
 import type { Extension } from './extension.ts'
 import { after, before } from './hooks.ts'
@@ -22,6 +23,7 @@ export const EXTENSIONS: Readonly<Record<string, Extension>> = {
   after,
   before,
   canary,
+  directories,
   drain_wait: drainWait,
   max_concurrent: maxConcurrent,
   placement_strategy: placementStrategy,
@@ -29,6 +31,7 @@ export const EXTENSIONS: Readonly<Record<string, Extension>> = {
   schedule,
   volumes,
   wait_limit: waitLimit,
+  writable_configs: writableConfigs,
 }
 
 export const EXTENSION_KEYS = keys(Object.keys(EXTENSIONS).join(' '))

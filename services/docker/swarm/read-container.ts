@@ -64,17 +64,18 @@ function beyondPrivileges(options: readonly string[]): readonly string[] {
   return writePrivileges(options).rest
 }
 
-/** @param before references from which `onChange` is kept, which Docker's JSON lacks */
+/** @param before references from which the fields that Docker's JSON lacks are kept */
 function readFile(
   fields: Fields,
   before: readonly { readonly file: File | null }[] = [],
 ): Omit<File, 'mode'> & { readonly mode?: number } {
   const mode = fields.optionalCount('Mode')
   const name = fields.text('Name')
-  const kept = before.find(({ file }) => file?.name === name)?.file?.onChange ?? ''
+  const kept = before.find(({ file }) => file?.name === name)?.file
   return {
     name,
-    onChange: fields.optionalText('OnChange') ?? kept,
+    onChange: fields.optionalText('OnChange') ?? kept?.onChange ?? '',
+    writable: kept?.writable ?? false,
     uid: fields.text('UID'),
     gid: fields.text('GID'),
     ...(mode !== undefined && { mode }),

@@ -1,7 +1,8 @@
 // Secrets and configs in a container.
+import { execFileSync } from 'node:child_process'
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
-import { TaskState, v1 } from '../../../proto/index.ts'
+import { MountType, TaskState, v1 } from '../../../proto/index.ts'
 import { systemPrivateFiles } from '../../../runtime/private-files.ts'
 import { agent, eventually, task } from './ground.ts'
 
@@ -46,3 +47,67 @@ t.test('secrets and configs are files on a tmpfs, with owner, mode and templates
   )
   t.strictSame(await systemPrivateFiles.list(`${agent.runDir}/files`), [], 'wiped')
 })
+
+t.test(
+  'carried directories have modes, links, programs, nested mounts and writable copies',
+  async t => {
+    // As on hosts with systemd.
+    execFileSync('mount', ['-o', 'remount,noexec', '/run'])
+    t.teardown(() => execFileSync('mount', ['-o', 'remount,exec', '/run']))
+    const script = make(v1.Config, {
+      id: 'script',
+      spec: { data: Buffer.from('#!/bin/sh\necho ran') },
+    })
+    const at = (name: string, mode: number, writable = false) => ({
+      configId: 'script',
+      configName: 'script',
+      file: { name, mode, writable },
+    })
+    const checks = [
+      'stat -c "%u:%g %a %F" /ro /ro/empty',
+      'readlink /ro/start',
+      '/ro/start',
+      'touch /ro/new 2>/dev/null || echo read-only',
+      'echo volume > /ro/data/db/file && cat /ro/data/db/file',
+      'sed -i s/ran/changed/ /rw/run.sh && /rw/run.sh',
+      'echo single > /etc/single && cat /etc/single',
+    ]
+    const one = task({
+      args: ['sh', '-c', `exec 2>&1; ${checks.join('; ')}; sleep 100`],
+      configs: [
+        at('/ro/run.sh', 0o755),
+        at('/rw/run.sh', 0o755, true),
+        at('/etc/single', 0o644, true),
+      ],
+      mounts: [
+        {
+          type: MountType.TMPFS,
+          target: '/ro',
+          readOnly: true,
+          entries: [
+            { path: '.', mode: 0o755 },
+            { path: 'empty', mode: 0o750, uid: 1000, gid: 1001 },
+            { path: 'start', linkTarget: 'run.sh' },
+          ],
+        },
+        { type: MountType.VOLUME, target: '/ro/data/db' },
+        { type: MountType.TMPFS, target: '/rw', entries: [{ path: '.', mode: 0o755 }] },
+      ],
+    })
+    agent.apply({ configs: [script] })
+    agent.assign(one)
+    await agent.until(one.id, TaskState.RUNNING)
+    t.strictSame(await agent.readLog(one, { tail: -1, follow: true }, 8), [
+      '0:0 755 directory',
+      '1000:1001 750 directory',
+      'run.sh',
+      'ran',
+      'read-only',
+      'volume',
+      'changed',
+      'single',
+    ])
+    agent.assign({ ...one, desiredState: TaskState.SHUTDOWN })
+    await agent.until(one.id, TaskState.SHUTDOWN)
+  },
+)

@@ -55,6 +55,12 @@ services:
   agent:
     image: agent:1
     deploy: { mode: global }
+    configs: [{ source: rates, target: /etc/agent/rates }]
+    volumes: [{ type: tmpfs, target: /etc/agent }]
+    x-skein:
+      writable_configs: [/etc/agent/rates]
+      directories:
+        /etc/agent: [{ path: ., mode: 0750, uid: 7 }, { path: now, link: rates }, { path: x, file: true }]
   once:
     image: job:1
     deploy: { mode: replicated-job, replicas: 3 }
@@ -89,6 +95,7 @@ t.test('deploying the written file changes nothing', async t => {
   t.match(first.warnings.join(), './files starts as an empty directory')
   const { text } = await exportStack(calls, 'shop', caller)
   t.match(text, /- 8080:80\n/, 'in the short form where that says all')
+  t.match(text, /link: rates\n[\s\S]*writable_configs:/)
   t.notMatch(text, /(?:logging|rebalance|before|after): (?:null|\{\})/, 'without what is not set')
   const { steps, warnings } = await deployText(calls, { text }, caller)
   t.same(

@@ -63,8 +63,8 @@ t.test('defaults (SV-24)', async t => {
       secrets: [{ secretName: 'pw' }, { secretName: 'x', file: { name: 'y', mode: 0 } }],
     }).task?.container?.secrets.map(s => s.file),
     [
-      { name: 'pw', uid: '0', gid: '0', mode: 0o444, onChange: '' },
-      { name: 'y', uid: '0', gid: '0', mode: 0, onChange: '' },
+      { name: 'pw', uid: '0', gid: '0', mode: 0o444, onChange: '', writable: false },
+      { name: 'y', uid: '0', gid: '0', mode: 0, onChange: '', writable: false },
     ],
   )
 })

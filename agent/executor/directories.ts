@@ -1,0 +1,111 @@
+// Directories that travel with a service. The agent builds each one for the task and bind-mounts it
+// in place of the tmpfs mount that describes it.
+import { posix } from 'node:path'
+import { type DirectoryEntry, type Mount, MountType } from '../../proto/index.ts'
+import type { FileOwner, PrivateFiles } from '../../runtime/private-files.ts'
+import { isBelow } from '../../services/model/carried-files.ts'
+import type { TaskFile } from './files.ts'
+
+const IMPLIED_DIRECTORY: FileOwner = { uid: 0, gid: 0, mode: 0o755 }
+const MOUNT_POINT = { uid: 0, gid: 0, mode: 0o644, data: '' }
+
+/** Paths are relative to the directory. */
+export interface TaskDirectory {
+  readonly target: string
+  readonly isWritable: boolean
+  /** Parents first. */
+  readonly directories: Map<string, FileOwner>
+  readonly files: Map<string, FileOwner & Pick<TaskFile, 'data'>>
+  readonly links: readonly DirectoryEntry[]
+}
+
+export interface FileLayout {
+  readonly directories: readonly TaskDirectory[]
+  /** Files that are not part of a directory, and are mounted individually. */
+  readonly separate: ReadonlySet<TaskFile>
+}
+
+/**
+ * Whether a file is stored on the disk instead of the tmpfs, which is mounted noexec and is too
+ * small for whatever a container writes.
+ */
+export function isOnDisk({ isPlainConfig, isWritable, mode }: TaskFile): boolean {
+  return isPlainConfig === true && (isWritable === true || (mode & 0o111) !== 0)
+}
+
+/** Assigns a task's files to its directories, and adds mount points for everything nested. */
+export function layOutFiles(files: readonly TaskFile[], mounts: readonly Mount[]): FileLayout {
+  const byTarget = new Map(mounts.map(mount => [normalized(mount.target), directoryOf(mount)]))
+  /** The directory that has `path`, unless another mount is in between. */
+  const parentOf = (path: string): TaskDirectory | undefined => {
+    const [nearest = ''] = [...byTarget.keys()]
+      .filter(target => isBelow(path, target))
+      .toSorted((a, b) => b.length - a.length)
+    return byTarget.get(nearest)
+  }
+  const separate = new Set<TaskFile>()
+  for (const file of files) {
+    const parent = parentOf(file.target)
+    if (parent === undefined) {
+      separate.add(file)
+      continue
+    }
+    const path = posix.relative(parent.target, file.target)
+    const isPart =
+      file.isPlainConfig === true &&
+      (file.isWritable === true) === parent.isWritable &&
+      isOnDisk(file) === parent.isWritable
+    if (!addParents(parent, path)) continue
+    parent.files.set(path, isPart ? { ...file, mode: file.mode & 0o1777 } : MOUNT_POINT)
+    if (!isPart) separate.add(file)
+  }
+  // The engine cannot create a mount point in a read-only directory.
+  for (const { type, target } of mounts) {
+    const parent = parentOf(normalized(target))
+    if (parent === undefined || (parent.isWritable && type === MountType.BIND)) continue
+    const path = posix.relative(parent.target, target)
+    if (addParents(parent, path) && !parent.files.has(path) && !parent.directories.has(path))
+      parent.directories.set(path, IMPLIED_DIRECTORY)
+  }
+  return { directories: [...byTarget.values()].flatMap(each => each ?? []), separate }
+}
+
+/** Builds a directory at `root`, replacing the remains of an earlier attempt. */
+export async function writeDirectory(
+  disk: PrivateFiles,
+  root: string,
+  { directories, files, links }: TaskDirectory,
+): Promise<void> {
+  await disk.remove(root)
+  for (const [path, owner] of directories) await disk.makeDirectory(posix.join(root, path), owner)
+  for (const [path, file] of files) await disk.write(posix.join(root, path), file.data, file)
+  // Links are last, so that nothing is written through them.
+  for (const link of links) await disk.link(posix.join(root, link.path), link.linkTarget, link)
+}
+
+function directoryOf({ target, readOnly, entries }: Mount): TaskDirectory | undefined {
+  if (entries.length === 0) return undefined
+  const directories = entries.filter(({ isFile, linkTarget }) => !isFile && linkTarget === '')
+  return {
+    target: normalized(target),
+    isWritable: !readOnly,
+    directories: new Map(directories.map(({ path, uid, gid, mode }) => [path, { uid, gid, mode }])),
+    files: new Map(entries.filter(({ isFile }) => isFile).map(({ path }) => [path, MOUNT_POINT])),
+    links: entries.filter(({ linkTarget }) => linkTarget !== ''),
+  }
+}
+
+/** Adds the missing parents of a path. @returns false when a link replaces the path */
+function addParents({ directories, links }: TaskDirectory, path: string): boolean {
+  if (links.some(link => path === link.path || isBelow(path, link.path))) return false
+  const names = path.split('/')
+  for (let count = 1; count < names.length; count++) {
+    const parent = names.slice(0, count).join('/')
+    if (!directories.has(parent)) directories.set(parent, IMPLIED_DIRECTORY)
+  }
+  return true
+}
+
+function normalized(target: string): string {
+  return posix.resolve('/', target)
+}

@@ -1,0 +1,62 @@
+// A mount below a directory hides that directory's files. Files that travel with a service are
+// configs, which nothing can hide, so they are left out instead.
+import type { ContainerSpecInit, DirectoryEntryInit, MountInit } from '../../../proto/index.ts'
+import { isBelow } from '../../model/carried-files.ts'
+import { isWithin } from '../../model/host-path.ts'
+import type { Mounts } from './carried-files.ts'
+
+type Others = Pick<ContainerSpecInit, 'mounts' | 'configs' | 'secrets'>
+
+/** Joins a service's mounts. @param references its declared secrets and configs */
+export function joinMounts(all: readonly Mounts[], references: Others): Mounts {
+  const visible = all.map(own => {
+    const target = directoryOf(own)?.target
+    if (!target) return own
+    // A directory further up does not cover this one, even where it has files below it.
+    const isAbove = (other: Mounts): boolean =>
+      directoryOf(other) !== undefined && isWithin(target, directoryOf(other)?.target ?? '')
+    return withoutCovered(own, [references, ...all.filter(other => !isAbove(other))])
+  })
+  return {
+    mounts: visible.flatMap(({ mounts }) => mounts),
+    configs: visible.flatMap(({ configs }) => configs),
+  }
+}
+
+/** Removes from a carried directory what other mounts, secrets and configs are placed on. */
+export function withoutCovered(own: Mounts, nested: readonly Others[]): Mounts {
+  const mount = directoryOf(own)
+  if (mount === undefined) return own
+  const target = mount.target ?? ''
+  const mounted = nested.flatMap(({ mounts }) => (mounts ?? []).map(each => each.target ?? ''))
+  const covers = [...mounted, ...nested.flatMap(fileTargets)].filter(path => isBelow(path, target))
+  const isVisible = ({ path, linkTarget }: DirectoryEntryInit): boolean => {
+    const at = `${target}/${path}`
+    return !covers.some(cover => isBelow(at, cover) || (linkTarget !== '' && isWithin(cover, at)))
+  }
+  const entries = (mount.entries ?? []).filter(isVisible)
+  const listed = new Set(entries.map(({ path }) => path))
+  // The agent cannot tell whether a bind mount needs a file or a directory as its mount point.
+  const mountPoints = own.configs
+    .map(({ file }) => file?.name ?? '')
+    .filter(name => mounted.includes(name))
+    .map(name => ({ path: name.slice(target.length + 1), isFile: true, linkTarget: '' }))
+    .filter(({ path }) => listed.has(path.split('/').slice(0, -1).join('/') || '.'))
+  return {
+    mounts: [{ ...mount, entries: [...entries, ...mountPoints] }],
+    configs: own.configs.filter(({ file }) => !covers.some(at => isWithin(file?.name ?? '', at))),
+  }
+}
+
+function directoryOf({ mounts }: Mounts): MountInit | undefined {
+  return mounts.find(({ entries }) => (entries?.length ?? 0) > 0)
+}
+
+function fileTargets({ configs, secrets }: Others): readonly string[] {
+  const absolute = (base: string, name: string): string =>
+    name.startsWith('/') ? name : base + name
+  return [
+    ...(configs ?? []).map(({ file }) => absolute('/', file?.name ?? '')),
+    ...(secrets ?? []).map(({ file }) => absolute('/run/secrets/', file?.name ?? '')),
+  ]
+}

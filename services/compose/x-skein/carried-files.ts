@@ -1,0 +1,71 @@
+// The parts of files that travel with a service for which compose files have no syntax. Exported
+// files use these keys, so that deploying one changes nothing.
+import type { DirectoryEntryInit } from '../../../proto/index.ts'
+import { keys } from '../fate.ts'
+import type { Reader } from '../reader/reader.ts'
+import { octal } from '../write/values.ts'
+import { type Extension, withTask } from './extension.ts'
+
+const KEYS = keys('path uid gid mode link file')
+const ID_MAX = 2 ** 32 - 1
+
+/** Directories, links and mount points in a tmpfs mount, by the mount's target. */
+export const directories: Extension = {
+  keys: { 'directories.TARGET[]': KEYS },
+  read(value, spec) {
+    const given = spec.task?.container?.mounts ?? []
+    for (const [target, entries] of value.entries())
+      if (!given.some(mount => mount.target === target))
+        entries.mistake(`the service has no mount at ${target}`)
+    const mounts = given.map(mount => {
+      const entries = value.get(mount.target ?? '')
+      return entries === undefined ? mount : { ...mount, entries: entries.items().map(readEntry) }
+    })
+    return withTask(spec, ({ container }) => ({ container: { ...container, mounts } }))
+  },
+  write: ({ task }) =>
+    Object.fromEntries(
+      (task?.container?.mounts ?? []).map(({ target, entries }) => [
+        target,
+        entries.map(({ path, uid, gid, mode, linkTarget, isFile }) => ({
+          path,
+          uid: uid || undefined,
+          gid: gid || undefined,
+          mode: octal(mode),
+          link: linkTarget,
+          file: isFile,
+        })),
+      ]),
+    ),
+}
+
+/** Targets of the configs of which each task has a writable copy. */
+export const writableConfigs: Extension = {
+  read(value, spec) {
+    const given = spec.task?.container?.configs ?? []
+    const targets = value.texts()
+    for (const target of targets)
+      if (!given.some(({ file }) => file?.name === target))
+        value.mistake(`the service has no config with the target ${target}`)
+    const configs = given.map(each =>
+      targets.includes(each.file?.name ?? '')
+        ? { ...each, file: { ...each.file, writable: true } }
+        : each,
+    )
+    return withTask(spec, ({ container }) => ({ container: { ...container, configs } }))
+  },
+  write: ({ task }) =>
+    task?.container?.configs.flatMap(({ file }) => (file?.writable ? [file.name] : [])),
+}
+
+function readEntry(entry: Reader): DirectoryEntryInit {
+  entry.only(KEYS)
+  return {
+    path: entry.get('path')?.text() ?? entry.fail('path must be given'),
+    uid: entry.get('uid')?.integer(0, ID_MAX) ?? 0,
+    gid: entry.get('gid')?.integer(0, ID_MAX) ?? 0,
+    mode: entry.get('mode')?.fileMode() ?? 0,
+    linkTarget: entry.get('link')?.text() ?? '',
+    isFile: entry.get('file')?.boolean() ?? false,
+  }
+}

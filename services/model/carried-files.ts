@@ -1,0 +1,42 @@
+// Files that travel with a service: configs, and for a directory a tmpfs mount with entries.
+import type { Mount, ServiceSpec } from '../../proto/index.ts'
+
+/** Whether `path` is below `dir`. Both are normalized. */
+export function isBelow(path: string, dir: string): boolean {
+  return path.startsWith(`${dir}/`)
+}
+
+/** Whether the spec has fields of CARRIED_FILES_FORMAT. */
+export function hasCarriedFileFields({ task }: ServiceSpec): boolean {
+  const { mounts = [], configs = [] } = task?.container ?? {}
+  return (
+    mounts.some(({ entries }) => entries.length > 0) || configs.some(each => each.file?.writable)
+  )
+}
+
+/** The spec with read-only directories as releases before CARRIED_FILES_FORMAT stored them. */
+export function withoutEntries(spec: ServiceSpec): ServiceSpec {
+  const container = spec.task?.container
+  if (!spec.task || !container) return spec
+  const mounts = container.mounts.map(mount => (mount.readOnly ? { ...mount, entries: [] } : mount))
+  return { ...spec, task: { ...spec.task, container: { ...container, mounts } } }
+}
+
+/**
+ * Mounts that behave differently without their entries: they have an empty or restricted directory,
+ * a link, or another mount below them.
+ */
+export function mountsNeedingEntries({ task }: ServiceSpec): readonly Mount[] {
+  const { mounts = [], configs = [] } = task?.container ?? {}
+  return mounts.filter(({ target, entries }) =>
+    entries.some(({ path, mode, linkTarget }) => {
+      const dir = path === '.' ? target : `${target}/${path}`
+      return (
+        linkTarget !== '' ||
+        (mode & 0o555) !== 0o555 ||
+        !configs.some(({ file }) => isBelow(file?.name ?? '', dir)) ||
+        mounts.some(other => isBelow(other.target, dir))
+      )
+    }),
+  )
+}

@@ -1,0 +1,194 @@
+// Goal: a directory that travels with a service arrives as a bind mount would show it, and stacks
+// and clusters of earlier releases keep working.
+// Method: real directories are read, deployed to a store in memory, and laid out by the agent's
+// code in files in memory.
+import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import t, { type Test } from 'tap'
+import { payloadFiles } from '../../../agent/executor/docker/payloads.ts'
+import { TaskFiles } from '../../../agent/executor/files.ts'
+import { findPath } from '../../../cli/find-path.ts'
+import { make } from '../../../proto/codec.ts'
+import { type DirectoryEntryInit, MountType, v1 } from '../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../proto/log-format.ts'
+import { MemoryPrivateFiles } from '../../../runtime/private-files.ts'
+import { parseCompose } from '../../../services/compose/parse.ts'
+import { deployRequest } from '../../../services/compose/request/request.ts'
+import type { Stack } from '../../../services/compose/stack.ts'
+import { withDefaults } from '../../../services/spec/defaults.ts'
+import { validateService } from '../../../services/spec/validate.ts'
+import { bench, caller } from '../../manager/controlapi/fixture.ts'
+
+/** By path: the text of a file, `-> target` for a link, or `dir`; a mode may follow a space. */
+function project(t: Test, files: Readonly<Record<string, string>>): string {
+  const dir = t.testdir()
+  for (const [name, text] of Object.entries(files)) {
+    const [relative = '', mode] = name.split(' ')
+    const path = join(dir, relative)
+    mkdirSync(dirname(path), { recursive: true, mode: 0o755 })
+    if (text === 'dir') mkdirSync(path, { recursive: true, mode: 0o755 })
+    else if (text.startsWith('-> ')) symlinkSync(text.slice(3), path)
+    else writeFileSync(path, text, { mode: 0o644 })
+    if (mode !== undefined) chmodSync(path, Number.parseInt(mode, 8))
+  }
+  return dir
+}
+
+const optionsOf = (directory: string) => ({
+  fileName: join(directory, 'compose.yml'),
+  directory,
+  env: {},
+  projectName: 'app',
+  readFile: (path: string) => readFileSync(path),
+  findPath,
+})
+
+const read = (dir: string, keys: string, rest = ''): Stack =>
+  parseCompose(`services:\n  a: { image: "x:1", ${keys} }\n${rest}`, optionsOf(dir))
+
+async function cluster(logFormat = LOG_FORMAT) {
+  const { control, store } = await bench()
+  const setFormat = (format: number) =>
+    store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: format }))
+  await setFormat(logFormat)
+  const deploy = async (stack: Stack) => {
+    const request = deployRequest(stack, { prune: false, dryRun: false, message: '' })
+    const response = await control.deployStack(make(v1.DeployStackRequest, request), caller)
+    const { steps, services, warnings } = make(v1.DeployStackResponse, response)
+    const restarts = steps.some(step => step.replacesTasks)
+    return { restarts, warnings, spec: services[0]?.spec?.task ?? null }
+  }
+  /** What the agent mounts for the first service, as lines like those of `ls -l`. */
+  const mounted = async (stack: Stack): Promise<readonly string[]> => {
+    const task = make(v1.Task, { id: 't', spec: (await deploy(stack)).spec })
+    const payloads = payloadFiles(task, {
+      secret: id => store.view(tx => tx.get('secret', id)),
+      config: id => store.view(tx => tx.get('config', id)),
+      node: () => make(v1.Node, {}),
+    })
+    const disk = new MemoryPrivateFiles()
+    const files = new TaskFiles(disk, '/tmpfs', '/disk')
+    const mounts = await files.write('t', payloads, task.spec?.container?.mounts)
+    const all = [
+      ...[...disk.directories].map(([path, { mode }]) => [path, `dir ${mode.toString(8)}`]),
+      ...[...disk.links].map(([path, target]) => [path, `-> ${target}`]),
+      ...[...disk.files].map(([path, { data, owner }]) => [
+        path,
+        `${owner.mode.toString(8)} "${Buffer.from(data).toString()}"`,
+      ]),
+    ]
+    const lines = mounts.flatMap(({ source, target, isWritable }) =>
+      all.flatMap(([path = '', text]) => {
+        const how = ` (${source.split('/')[1]}, ${isWritable ? 'rw' : 'ro'})`
+        if (path === source) return [`${target} ${text}${how}`]
+        return path.startsWith(`${source}/`)
+          ? [`${target}${path.slice(source.length)} ${text}`]
+          : []
+      }),
+    )
+    return lines.toSorted()
+  }
+  return { deploy, mounted, setFormat }
+}
+
+t.test('a directory keeps its modes, empty subdirectories and links', async t => {
+  const dir = project(t, {
+    'conf/app.conf': 'a',
+    'conf/conf.d': 'dir',
+    'conf/keys/key 600': 'k',
+    'conf/keys 750': 'dir',
+    'conf/run.sh 755': 's',
+    'conf/current': '-> keys',
+    'conf/common': '-> ../common.conf',
+    'common.conf': 'c',
+  })
+  t.strictSame(await (await cluster()).mounted(read(dir, 'volumes: ["./conf:/etc/app:ro"]')), [
+    '/etc/app dir 755 (tmpfs, ro)',
+    '/etc/app/app.conf 644 "a"',
+    '/etc/app/common 644 "c"',
+    '/etc/app/conf.d dir 755',
+    '/etc/app/current -> keys',
+    '/etc/app/keys dir 750',
+    '/etc/app/keys/key 600 "k"',
+    '/etc/app/run.sh 644 ""',
+    '/etc/app/run.sh 755 "s" (disk, ro)',
+  ])
+})
+
+t.test('nested mounts cover the files of a directory and have mount points', async t => {
+  const dir = project(t, {
+    'conf/a': 'covered',
+    'conf/cache/old': 'covered',
+    'conf/host': 'covered',
+    'conf/sub/x': 'covered',
+    'conf/token': 'covered',
+    'other/y': 'y',
+    a: 'a',
+  })
+  const stack = read(
+    dir,
+    `volumes: ["./conf:/c:ro", "./a:/c/a:ro", "v:/c/cache", "/c/new/deep", "/etc/hostname:/c/host:ro", "./other:/c/sub:ro"],
+       secrets: [{ source: s, target: /c/token }]`,
+    'volumes: { v: }\nsecrets: { s: { file: ./a } }',
+  )
+  t.strictSame(await (await cluster()).mounted(stack), [
+    '/c dir 755 (tmpfs, ro)',
+    '/c/a 644 "a"',
+    '/c/cache dir 755',
+    '/c/host 644 ""',
+    '/c/new dir 755',
+    '/c/new/deep dir 755',
+    '/c/sub dir 755',
+    '/c/sub dir 755 (tmpfs, ro)',
+    '/c/sub/y 644 "y"',
+    '/c/token 444 "a" (tmpfs, ro)',
+    '/c/token 644 ""',
+  ])
+  t.equal(stack.configs.size, 2, 'covered files are not sent')
+})
+
+t.test('a cluster with log format 4 gets the files, and is told what is missing', async t => {
+  const dir = project(t, { 'conf/a': 'a', 'conf/b': '-> a', 'conf/empty': 'dir' })
+  const stack = read(dir, 'volumes: ["./conf:/c:ro"]')
+  const { deploy, setFormat } = await cluster(4)
+  const { spec, warnings } = await deploy(stack)
+  t.strictSame(spec?.container?.mounts, [
+    make(v1.Mount, { type: MountType.TMPFS, target: '/c', readOnly: true }),
+  ])
+  t.strictSame(
+    spec?.container?.configs.map(({ file }) => file?.name),
+    ['/c/a', '/c/b'],
+  )
+  t.match(warnings.join(), /app_a: \/c has only the files .* skein upgrade --finish/)
+  await setFormat(LOG_FORMAT)
+  t.hasStrict(await deploy(stack), { restarts: true }, 'it needs the empty directory')
+})
+
+t.test('entries that make no difference do not restart a service of format 4', async t => {
+  const dir = project(t, { 'conf/a': 'a', 'conf/sub/b': 'b', 'conf 775': 'dir' })
+  const stack = read(dir, 'volumes: ["./conf:/c:ro"]')
+  const { deploy, setFormat } = await cluster(4)
+  t.strictSame((await deploy(stack)).warnings, [])
+  await setFormat(LOG_FORMAT)
+  t.equal((await deploy(stack)).restarts, false)
+  const changed = await deploy(read(dir, 'user: me, volumes: ["./conf:/c:ro"]'))
+  t.equal(changed.spec?.container?.mounts[0]?.entries.length, 2, 'they come with the next change')
+})
+
+t.test('entries cannot lead out of their directory', async t => {
+  const validate =
+    (...entries: DirectoryEntryInit[]) =>
+    (): void => {
+      const mounts = [{ type: MountType.TMPFS, target: '/c', entries }]
+      validateService(
+        withDefaults({ annotations: { name: 'a' }, task: { container: { image: 'x', mounts } } }),
+      )
+    }
+  const root = { path: '.' }
+  t.doesNotThrow(validate(root, { path: 'a' }, { path: 'a/b', linkTarget: '/etc' }))
+  for (const path of ['..', '/etc', 'a/../..', ''])
+    t.throws(validate(root, { path }), /not a normalized relative path/, path)
+  t.throws(validate(root, { path: 'a', linkTarget: '/' }, { path: 'a/b' }), /after its parent/)
+  t.throws(validate(root, { path: 'a', linkTarget: '/' }, { path: 'a' }), /duplicate entry/)
+  t.throws(validate({ path: '.', linkTarget: '/' }), /must be the directory "."/)
+})
