@@ -20,7 +20,7 @@ import { withLock } from './lock.ts'
 import { type RootfsEntry, rootfs } from './rootfs.ts'
 import { runOk } from './run.ts'
 
-interface ImageConfig {
+export interface ImageConfig {
   readonly tag: string
   readonly config: Readonly<Record<string, unknown>>
 }
@@ -144,7 +144,7 @@ async function packLayer(entries: readonly RootfsEntry[]): Promise<Buffer> {
 /** The format of `docker save`: a manifest, a configuration per image, and their common layer. */
 function packArchive(layer: Buffer): Promise<Buffer> {
   const images = IMAGES.map(image => {
-    const config = Buffer.from(JSON.stringify(imageJson(image, sha256(layer))))
+    const config = Buffer.from(JSON.stringify(imageJson(image, [sha256(layer)])))
     return { tag: image.tag, name: `${sha256(config)}.json`, config }
   })
   const manifest = images.map(({ tag, name }) => ({
@@ -160,14 +160,14 @@ function packArchive(layer: Buffer): Promise<Buffer> {
   ])
 }
 
-function imageJson({ config }: ImageConfig, layerDigest: string): unknown {
+export function imageJson({ config }: ImageConfig, layerDigests: readonly string[]): unknown {
   return {
     architecture: ARCHITECTURES[process.arch] ?? process.arch,
     os: 'linux',
     created: CREATED,
     config,
-    rootfs: { type: 'layers', diff_ids: [`sha256:${layerDigest}`] },
-    history: [{ created: CREATED, created_by: 'test/lab/images.ts' }],
+    rootfs: { type: 'layers', diff_ids: layerDigests.map(digest => `sha256:${digest}`) },
+    history: layerDigests.map(() => ({ created: CREATED, created_by: 'test/lab/images.ts' })),
   }
 }
 
@@ -180,6 +180,6 @@ async function pack(files: readonly TarFile[]): Promise<Buffer> {
   return buffer(out)
 }
 
-function sha256(bytes: Buffer): string {
+export function sha256(bytes: Buffer): string {
   return createHash('sha256').update(bytes).digest('hex')
 }

@@ -38,6 +38,8 @@ export interface UpOptions {
   readonly engine?: readonly EngineName[]
   /** Whether to load the test images into every host. @default true */
   readonly images?: boolean
+  /** An archive of images to load instead of the test images. */
+  readonly archive?: string | undefined
   /** Called with each step. */
   readonly log?: (line: string) => void
 }
@@ -86,7 +88,7 @@ export class Lab {
       }
       const lab = new Lab(await createRecord(name, options, log))
       try {
-        await lab.#boot(options.images ?? options.engines ?? true, log)
+        await lab.#boot(options, log)
         return lab
       } catch (error) {
         const logs = lab.#keepLogs()
@@ -170,12 +172,13 @@ export class Lab {
     }
   }
 
-  async #boot(images: boolean, log: (line: string) => void): Promise<void> {
+  async #boot(options: UpOptions, log: (line: string) => void): Promise<void> {
     const sw = layout.switchLayout(this.#record)
     mkdirSync(sw.dir, { recursive: true })
     await powerOn(sw)
     await network.buildSwitch(sw)
-    const archive = images ? buildImages(log) : undefined
+    const images = options.images ?? options.engines ?? true
+    const archive = images ? Promise.resolve(options.archive ?? buildImages(log)) : undefined
     // Wait for all, so that nothing is still starting when a failure removes the lab.
     const ends = await Promise.allSettled([
       archive,

@@ -8,6 +8,7 @@ import { debianRoot } from '../lab/debian-root.ts'
 import { clientBuild, engineBuilds, testedEngines } from '../lab/engine-build.ts'
 import { buildImages } from '../lab/images.ts'
 import { ensurePackages, LAB_PACKAGES, type Package } from '../lab/install.ts'
+import { preloadStandIns } from '../lab/stand-ins.ts'
 import { builtPackages } from '../support/packages.ts'
 import { isE2e, ROOT, tierOf } from './tiers.ts'
 
@@ -36,6 +37,7 @@ const SLOW_PACKAGES: readonly Package[] = [
   'prometheus-alertmanager',
 ]
 const USES_DEBIAN_ROOT = /^test\/e2e\/(install|packages|remote)\./
+const USES_STAND_INS = /^test\/e2e\/examples\//
 const USES_BUILT_PACKAGES = /^test\/e2e\/(image|install|packages|remote)\./
 
 /** Runs a script of package.json on this terminal. @throws when it fails */
@@ -79,5 +81,6 @@ export async function installFor(
   if (e2e.some(file => USES_DEBIAN_ROOT.test(file)))
     await debianRoot([...DEPENDS, ...RECOMMENDS], log)
   if (e2e.some(file => USES_BUILT_PACKAGES.test(file))) await builtPackages()
+  if (e2e.some(file => USES_STAND_INS.test(file))) await preloadStandIns(testedEngines(), log)
   await buildImages(log)
 }

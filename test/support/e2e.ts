@@ -42,6 +42,8 @@ const SUBNETS: Readonly<Record<string, string>> = {
   streams: '10.80.73',
   paths: '10.80.74',
   seed: '10.80.91',
+  wordpress: '10.80.81',
+  tomcat: '10.80.82',
 }
 
 /** The subnet of a file's lab. */
@@ -56,6 +58,8 @@ export interface LabOptions {
   readonly liveRestore?: boolean
   /** Engines given to the hosts in turn. @default testedEngines() */
   readonly engine?: readonly EngineName[]
+  /** As Lab.up() has it. */
+  readonly archive?: string
 }
 
 export interface E2eOptions extends ClusterOptions, LabOptions {
@@ -67,13 +71,13 @@ export async function labFor(
   t: Test,
   name: string,
   hosts = 3,
-  { liveRestore = true, engine = testedEngines() }: LabOptions = {},
+  { liveRestore = true, engine = testedEngines(), archive }: LabOptions = {},
 ): Promise<Lab> {
   const labName = `e2e-${name}`
   await (await Lab.attach(labName).catch(() => undefined))?.down()
   const subnet = SUBNETS[name]
   const place = subnet === undefined ? {} : { subnet }
-  const lab = await Lab.up({ hosts, name: labName, liveRestore, engine, ...place })
+  const lab = await Lab.up({ hosts, name: labName, liveRestore, engine, archive, ...place })
   t.comment(`engines: ${lab.hosts.map(host => host.engineTitle).join(', ')}`)
   t.teardown(() => lab.down())
   return lab

@@ -1,0 +1,137 @@
+// Stand-ins for the public images that deploy/examples names, built from Debian's packages. Each
+// follows its original's conventions for environment variables, paths and the first start. All
+// share one layer with the packages, and add the files of their directory in stand-ins/.
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { debianRootWith } from './debian-root.ts'
+import { type ImageConfig, imageJson, sha256 } from './images.ts'
+import { withInstallLock } from './install-lock.ts'
+import { Lab } from './lab.ts'
+import { runOk } from './run.ts'
+import type { EngineName } from './engine-build.ts'
+
+const PACKAGES = [
+  'apache2',
+  'libapache2-mod-php',
+  'libmariadb-java',
+  'mariadb-server',
+  'php-mysql',
+  'tomcat10',
+  'wordpress',
+  'wordpress-theme-twentytwentythree',
+]
+/** What the packages put where the originals have empty directories. */
+const EXCLUDED = ['./dev/*', './var/lib/mysql/*', './var/www/html/*']
+const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+const TIMEOUT_MS = 15 * 60_000
+
+const IMAGES: readonly ImageConfig[] = [
+  {
+    tag: 'mariadb:10.11',
+    config: {
+      Env: [`PATH=${PATH}`],
+      Entrypoint: ['docker-entrypoint.sh'],
+      Cmd: ['mariadbd'],
+      Volumes: { '/var/lib/mysql': {} },
+      ExposedPorts: { '3306/tcp': {} },
+    },
+  },
+  {
+    tag: 'wordpress:6-apache',
+    config: {
+      Env: [`PATH=${PATH}`, 'PHP_INI_SCAN_DIR=:/usr/local/etc/php/conf.d'],
+      Entrypoint: ['docker-entrypoint.sh'],
+      Cmd: ['apache2-foreground'],
+      WorkingDir: '/var/www/html',
+      Volumes: { '/var/www/html': {} },
+      ExposedPorts: { '80/tcp': {} },
+      StopSignal: 'SIGWINCH',
+    },
+  },
+  {
+    tag: 'tomcat:10.1-jre17',
+    config: {
+      Env: [`PATH=/usr/local/tomcat/bin:${PATH}`],
+      Cmd: ['catalina.sh', 'run'],
+      WorkingDir: '/usr/local/tomcat',
+      ExposedPorts: { '8080/tcp': {} },
+    },
+  },
+]
+
+export interface StandIns {
+  /** For `docker load`, or the option `archive` of a lab. */
+  readonly archive: string
+  /** The Debian installation in the images. */
+  readonly root: string
+}
+
+/**
+ * Builds the images, unless they are cached.
+ * @throws {LabError} with the output of the command that failed
+ */
+export async function standIns(log: (line: string) => void): Promise<StandIns> {
+  const root = await debianRootWith(PACKAGES, log)
+  const listing = 'cd "$0" && find . -type f -exec sha256sum {} + | sort'
+  const files = await runOk(['sh', '-c', listing, filesOf('')])
+  const key = sha256(Buffer.from(JSON.stringify([IMAGES, EXCLUDED, files]))).slice(0, 12)
+  const archive = `${root}-images-${key}.tar`
+  if (!existsSync(archive))
+    await withInstallLock(async () => {
+      if (existsSync(archive)) return
+      log(`building ${IMAGES.map(({ tag }) => tag).join(', ')}`)
+      await build(root, archive)
+    })
+  return { archive, root }
+}
+
+/** Loads the images into each engine once, so that later labs start with links to its files. */
+export async function preloadStandIns(
+  engine: readonly EngineName[],
+  log: (line: string) => void,
+): Promise<void> {
+  const { archive } = await standIns(log)
+  const name = 'stand-ins'
+  await (await Lab.attach(name).catch(() => undefined))?.down()
+  await (await Lab.up({ name, hosts: engine.length, engine, archive })).down()
+}
+
+/** Writes the format of `docker save`. */
+async function build(root: string, archive: string): Promise<void> {
+  const draft = `${archive}.draft`
+  const dir = join(draft, 'content')
+  rmSync(draft, { recursive: true, force: true })
+  mkdirSync(dir, { recursive: true })
+  try {
+    const excluded = EXCLUDED.map(pattern => `--exclude=${pattern}`)
+    const base = await pack(root, join(dir, 'base.tar'), excluded)
+    const manifest = []
+    for (const image of IMAGES) {
+      const [name = ''] = image.tag.split(':')
+      // Owners and modes must not depend on who checked out the repository.
+      const options = ['--owner=0', '--group=0', '--mode=u=rwX,go=rX']
+      const own = await pack(filesOf(name), join(dir, `${name}.tar`), options)
+      const config = Buffer.from(JSON.stringify(imageJson(image, [base, own])))
+      const file = `${sha256(config)}.json`
+      writeFileSync(join(dir, file), config)
+      manifest.push({ Config: file, RepoTags: [image.tag], Layers: ['base.tar', `${name}.tar`] })
+    }
+    writeFileSync(join(dir, 'manifest.json'), JSON.stringify(manifest))
+    const whole = join(draft, 'images.tar')
+    await runOk(['sh', '-c', 'cd "$0" && tar -cf "$1" *', dir, whole], { timeoutMs: TIMEOUT_MS })
+    renameSync(whole, archive)
+  } finally {
+    rmSync(draft, { recursive: true, force: true })
+  }
+}
+
+/** Packs a directory as a layer. @returns its digest */
+async function pack(dir: string, file: string, options: readonly string[]): Promise<string> {
+  const limit = { timeoutMs: TIMEOUT_MS }
+  await runOk(['tar', '-cf', file, '--numeric-owner', ...options, '-C', dir, '.'], limit)
+  return (await runOk(['sha256sum', file], limit)).slice(0, 64)
+}
+
+function filesOf(image: string): string {
+  return join(import.meta.dirname, 'stand-ins', image)
+}
