@@ -173,6 +173,7 @@ export type StackSpec = PlainOf<V1['StackSpec']>
 export type Stack = PlainOf<V1['Stack']>
 export type StackContent = PlainOf<V1['StackContent']>
 export type StackPart = PlainOf<V1['StackPart']>
+export type LocatePathsResponse = PlainOf<V1['LocatePathsResponse']>
 export type LocatePathsRequest = PlainOf<V1['LocatePathsRequest']>
 export type ProjectPath = PlainOf<V1['ProjectPath']>
 export type PathLocation = PlainOf<V1['PathLocation']>

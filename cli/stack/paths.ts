@@ -3,20 +3,19 @@ import { posix } from 'node:path'
 import { make } from '../../proto/codec.ts'
 import { type ProjectPath, StackChange, type StackStep, v1 } from '../../proto/index.ts'
 import { type Located, locate } from '../../services/compose/request/locate.ts'
-import type { Stack } from '../../services/compose/stack.ts'
+import type { ComposeOptions, Stack } from '../../services/compose/stack.ts'
 import { counted } from '../../services/format/counted.ts'
 import { locationOf, pathBelow, projectVolume } from '../../services/model/project-path.ts'
 import { wantedReplicas } from '../../services/model/service.ts'
 import type { Api } from '../connection.ts'
-import type { Context } from '../context.ts'
 import type { Seed, SeedResult } from './seed/seed-volumes.ts'
 
 /** Files that a warning names. */
 const NAMED_MAX = 3
 
-export function locatePaths(context: Context, api: Api, stack: Stack): Promise<Located> {
+export function locatePaths(api: Api, stack: Stack, files: ComposeOptions): Promise<Located> {
   return locate(stack, {
-    findPath: context.findPath,
+    files,
     nodeId: async () => (isLocal(api) ? (await api.local.info({})).nodeId : ''),
     locatePaths: request => api.control.locatePaths(request),
   })

@@ -2,6 +2,7 @@
 import { make } from '../../proto/codec.ts'
 import {
   type DeployStackResponse,
+  type LocatePathsResponse,
   type Service,
   type ServiceSpecInit,
   StackChange,
@@ -11,7 +12,7 @@ import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { type ClusterObjects, withExistingNames } from '../../services/compose/existing-names.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
-import { locate, type Located } from '../../services/compose/request/locate.ts'
+import { locate } from '../../services/compose/request/locate.ts'
 import { asMistakes } from '../../services/compose/request/mistakes.ts'
 import { parseCompose } from '../../services/compose/parse.ts'
 import { pinned } from '../../services/compose/request/pinned.ts'
@@ -67,10 +68,7 @@ export async function deployText(
     const { stack, locations } = await locate(withPinnedImages(read, cluster.services), {
       nodeId: async () => '',
       locatePaths: async request =>
-        (await calls.unary('Control', 'locatePaths', request, caller)) as Pick<
-          Located,
-          'locations'
-        >,
+        (await calls.unary('Control', 'locatePaths', request, caller)) as LocatePathsResponse,
     })
     const request = deployRequest(stack, { prune, dryRun, locations })
     const answer = await calls.unary('Control', 'deployStack', request, caller)

@@ -6,6 +6,7 @@ import {
   hasCarriedFileFields,
   mountsNeedingEntries,
   withoutEntries,
+  writableCopies,
 } from '../../services/model/carried-files.ts'
 import { replacesTasks } from '../../services/spec/diff.ts'
 import { updated } from '../admission/service.ts'
@@ -15,6 +16,16 @@ import type { ReadTx } from '../state/store/types.ts'
 /** Omits the entries of read-only directories until the cluster's upgrade is finished. */
 export function withSupportedEntries(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
   return supportsEntries(tx) ? spec : withoutEntries(spec)
+}
+
+/** Reports the copies whose changes are lost with their task. */
+export function copyWarnings(specs: readonly ServiceSpec[]): readonly string[] {
+  return specs.flatMap(spec =>
+    writableCopies(spec).map(
+      target =>
+        `service ${spec.annotations?.name}: each task has its own copy of ${target}; changes stay in the task and are lost when it is replaced. Use a volume or an absolute path to keep them, or add :ro`,
+    ),
+  )
 }
 
 /** Reports directories that lose something by `withSupportedEntries`. */

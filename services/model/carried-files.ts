@@ -14,6 +14,16 @@ export function hasCarriedFileFields({ task }: ServiceSpec): boolean {
   )
 }
 
+/** Targets of the directories and single files of which each task has a writable copy. */
+export function writableCopies({ task }: ServiceSpec): readonly string[] {
+  const { mounts = [], configs = [] } = task?.container ?? {}
+  const dirs = mounts.flatMap(each =>
+    each.entries.length > 0 && !each.readOnly ? each.target : [],
+  )
+  const files = configs.flatMap(({ file }) => (file?.writable ? file.name : []))
+  return [...dirs, ...files.filter(name => !dirs.some(dir => isBelow(name, dir)))]
+}
+
 /** The spec with read-only directories as releases before CARRIED_FILES_FORMAT stored them. */
 export function withoutEntries(spec: ServiceSpec): ServiceSpec {
   const container = spec.task?.container

@@ -78,7 +78,7 @@ export async function deploy(
   const api = await context.connect()
   const read = await withDeployedNames(api, written, files, name)
   printWarnings(context, read.warnings)
-  const located = await withPositions(read.places, () => locatePaths(context, api, read))
+  const located = await withPositions(read.places, () => locatePaths(api, read, files.options))
   const built = await buildImages(context, api, read.builds, flags)
   const authorised =
     flags.withRegistryAuth === true ? await withAuth(context, located.stack) : located.stack

@@ -1,9 +1,9 @@
-import type { LocatePathsRequest, PathLocation } from '../../../proto/index.ts'
+import type { LocatePathsRequest, LocatePathsResponse } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
 import { learnData } from '../../admission/data.ts'
 import { earlierPaths } from '../../stack/paths/known-locations.ts'
-import { locateProjectPaths } from '../../stack/paths/locate.ts'
+import { carriedPaths, locateProjectPaths } from '../../stack/paths/locate.ts'
 import { recordsPaths } from '../../paths/record.ts'
 import { learnPaths } from '../../paths/survey.ts'
 import { declaredStack, PARTS_MAX } from '../../stack/declared.ts'
@@ -18,7 +18,7 @@ import type { ControlDeps } from '../deps.ts'
 export async function locatePaths(
   deps: ControlDeps,
   request: LocatePathsRequest,
-): Promise<{ readonly locations: readonly PathLocation[] }> {
+): Promise<LocatePathsResponse> {
   const { stack, paths, clientNodeId } = request
   if (!stack) throw new StatusError('InvalidArgument', 'locate paths: the stack is missing')
   if (paths.length > PARTS_MAX)
@@ -35,7 +35,7 @@ export async function locatePaths(
   const specs = declaredStack(stack, { nowMs, author: '' }, () => '').services.map(
     ({ spec }) => spec,
   )
-  if (!deps.store.view(recordsPaths)) return { locations: [] }
+  if (!deps.store.view(recordsPaths)) return { locations: [], carried: [] }
   await learnData(deps, specs)
   const silent = await learnPaths(deps, [
     ...deps.store.view(tx => earlierPaths(tx, stack.name, paths)),
@@ -48,5 +48,9 @@ export async function locatePaths(
       'Unavailable',
       `stack ${stack.name}: this node did not tell the managers whether it has ${paths[0]?.source}; check it with skein node ls, then deploy again`,
     )
-  return { locations: deps.store.view(tx => locateProjectPaths(tx, request, specs, nowMs)) }
+  return deps.store.view(tx => {
+    const carried = carriedPaths(tx, request)
+    const staying = { ...request, paths: paths.filter(({ name }) => !carried.includes(name)) }
+    return { locations: locateProjectPaths(tx, staying, specs, nowMs), carried }
+  })
 }

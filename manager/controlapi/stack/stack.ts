@@ -26,7 +26,7 @@ import { type Resolution, UNRESOLVED, resolveImages } from '../service/resolve-i
 import { releaseEmptyVolumes } from '../../volumes/release.ts'
 import type { ControlDeps } from '../deps.ts'
 import { redactService } from '../redact.ts'
-import { entryWarnings } from '../../stack/carried-files.ts'
+import { copyWarnings, entryWarnings } from '../../stack/carried-files.ts'
 import { serviceWarnings } from '../service/warnings.ts'
 
 /** Carries the result of a dry run out of its transaction, which must not be committed. */
@@ -114,6 +114,7 @@ async function carryOut(
       ...ofDeploy,
       ...orderWarnings(tx, specs),
       ...entryWarnings(tx, specs),
+      ...copyWarnings(specs),
       ...written.flatMap(service =>
         serviceWarnings(tx, service).map(
           text => `service ${service.spec?.annotations?.name}: ${text}`,

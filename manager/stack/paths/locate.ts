@@ -63,6 +63,16 @@ export function locateProjectPaths(
   return [...known, ...placed]
 }
 
+/** Names of the paths that the client can send as configs, and that have no home yet. */
+export function carriedPaths(tx: ReadTx, request: LocatePathsRequest): readonly string[] {
+  const offered = request.paths.filter(({ mayTravel }) => mayTravel)
+  if (offered.length === 0) return []
+  const known = knownLocations(tx, request)
+  return offered
+    .filter(path => !locationOf(path.name, known) && !isOrdinary(tx, path, request.clientNodeId))
+    .map(({ name }) => name)
+}
+
 /** The node of a new path; empty when there is none yet, and no files have to be copied. */
 function nodeOf(
   tx: ReadTx,
@@ -75,7 +85,7 @@ function nodeOf(
   if (spread && path.hasContent)
     throw new StatusError(
       'FailedPrecondition',
-      `service ${nameOf(spread.spec)}: ${path.name} cannot be sent to every node of a global service, because it is larger than 1 MiB or another service writes to it; put its files into the image, or use an absolute path that each node has`,
+      `service ${nameOf(spread.spec)}: ${path.name} cannot be sent to every node of a global service, because it is larger than 1 MiB or is shared with another service that needs its changes; put its files into the image, or use an absolute path that each node has`,
     )
   const [nodeId = ''] = [
     ...users.flatMap(spec => chosen.get(nameOf(spec)) ?? []),

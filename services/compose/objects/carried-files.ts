@@ -82,9 +82,7 @@ export class CarriedFiles {
    * @throws when a file cannot be read
    */
   copyOf(mount: MountInit): Mounts | undefined {
-    const source = mount.source ?? ''
-    if (mount.readOnly === true && this.#isWritten(source)) return undefined
-    const tree = smallTree(source, this.#options, false)
+    const tree = smallTree(mount.source ?? '', this.#options, false)
     if (tree === undefined || !this.#fits(tree)) return undefined
     const isEmpty = tree.files.size === 0 && tree.entries.every(each => each.linkTarget === '')
     return isEmpty ? undefined : this.#carry(mount, tree)

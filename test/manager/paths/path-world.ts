@@ -82,7 +82,7 @@ export class PathWorld {
     findPath: ComposeOptions['findPath'],
   ): Promise<DeployStackResponse> {
     const client = {
-      findPath,
+      files: { fileName: 'compose.yml', env: {}, ...(findPath && { findPath }) },
       nodeId: async () => on,
       locatePaths: (request: Parameters<typeof locatePaths>[1]) => locatePaths(this.deps, request),
     }

@@ -13,8 +13,10 @@ import { type DirectoryEntryInit, MountType, v1 } from '../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import { MemoryPrivateFiles } from '../../../runtime/private-files.ts'
 import { parseCompose } from '../../../services/compose/parse.ts'
+import { locate } from '../../../services/compose/request/locate.ts'
 import { deployRequest } from '../../../services/compose/request/request.ts'
-import type { Stack } from '../../../services/compose/stack.ts'
+import { type Stack, STACK_LABEL } from '../../../services/compose/stack.ts'
+import { PATH_LABEL } from '../../../services/model/project-path.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { bench, caller } from '../../manager/controlapi/fixture.ts'
@@ -88,7 +90,18 @@ async function cluster(logFormat = LOG_FORMAT) {
     )
     return lines.toSorted()
   }
-  return { deploy, mounted, setFormat }
+  /** The stack as a client outside the cluster sends it. */
+  const located = (dir: string, keys: string, rest = '') =>
+    locate(read(dir, keys, rest), {
+      files: optionsOf(dir),
+      nodeId: async () => '',
+      locatePaths: async request =>
+        make(
+          v1.LocatePathsResponse,
+          await control.locatePaths(make(v1.LocatePathsRequest, request), caller),
+        ),
+    })
+  return { control, deploy, located, mounted, setFormat }
 }
 
 t.test('a directory keeps its modes, empty subdirectories and links', async t => {
@@ -145,6 +158,58 @@ t.test('nested mounts cover the files of a directory and have mount points', asy
     '/c/token 644 ""',
   ])
   t.equal(stack.configs.size, 2, 'covered files are not sent')
+})
+
+t.test('links that lead nowhere on the client are resolved in the container', async t => {
+  const dir = project(t, {
+    'sites/a': '-> /etc/app/available/a',
+    'sites/log': '-> /dev/stdout',
+    'sites/self': '-> .',
+  })
+  const { located, mounted } = await cluster()
+  t.strictSame(await mounted((await located(dir, 'volumes: ["./sites:/s:ro"]')).stack), [
+    '/s dir 755 (tmpfs, ro)',
+    '/s/a -> /etc/app/available/a',
+    '/s/log -> /dev/stdout',
+    '/s/self -> .',
+  ])
+})
+
+const GLOBAL = 'deploy: { mode: global }, volumes: ["./conf:/c", "./a.conf:/a.conf"]'
+
+t.test('each task of a global service gets a writable copy, with a warning', async t => {
+  const dir = project(t, { 'conf/x': 'x', 'a.conf': 'a' })
+  const { deploy, located, mounted } = await cluster()
+  const { stack, locations } = await located(dir, GLOBAL)
+  t.strictSame(locations, [])
+  t.strictSame(await mounted(stack), [
+    '/a.conf 644 "a" (disk, rw)',
+    '/c dir 755 (disk, rw)',
+    '/c/x 644 "x"',
+  ])
+  t.strictSame(
+    (await deploy(stack)).warnings.map(
+      text => /own copy of (\S+); changes stay in the task/.exec(text)?.[1],
+    ),
+    ['/c', '/a.conf'],
+  )
+})
+
+t.test('no writable copy replaces data, a shared directory, or a mount of format 4', async t => {
+  const dir = project(t, { 'conf/x': 'x', 'a.conf': 'a' })
+  const typesOf = ({ stack }: { readonly stack: Stack }) =>
+    stack.services.get('a')?.task?.container?.mounts?.map(({ type }) => type)
+  t.strictSame(typesOf(await (await cluster(4)).located(dir, GLOBAL)), [
+    MountType.BIND,
+    MountType.BIND,
+  ])
+  const { control, located } = await cluster()
+  const reader = '  b: { image: "x:1", volumes: ["./conf:/c:ro"] }'
+  t.strictSame(typesOf(await located(dir, GLOBAL, reader)), [MountType.VOLUME], 'shared')
+  const labels = { [STACK_LABEL]: 'app', [PATH_LABEL]: './conf' }
+  const spec = { annotations: { name: 'app_path-conf', labels } }
+  await control.createVolume(make(v1.CreateVolumeRequest, { spec }), caller)
+  t.strictSame(typesOf(await located(dir, GLOBAL)), [MountType.VOLUME])
 })
 
 t.test('a cluster with log format 4 gets the files, and is told what is missing', async t => {

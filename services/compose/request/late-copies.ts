@@ -1,0 +1,102 @@
+// Relative paths that travel as configs only if the managers agree: writable ones of global
+// services, and directories with links that lead nowhere on this machine. They require log format
+// 5, and must not replace a home that an earlier deploy gave the path.
+import { type MountInit, MountType, type ServiceSpecInit } from '../../../proto/index.ts'
+import { isSystemPath, pathsOverlap } from '../../model/host-path.ts'
+import { CarriedFiles, type Mounts } from '../objects/carried-files.ts'
+import { withoutCovered } from '../objects/covered-files.ts'
+import type { ComposeOptions, Stack } from '../stack.ts'
+
+interface Bind {
+  readonly spec: ServiceSpecInit
+  readonly mount: MountInit
+}
+
+export class LateCopies {
+  readonly #stack: Stack
+  readonly #carried: CarriedFiles
+  /** By the name of a path: what replaces each of its mounts. */
+  readonly #copies = new Map<string, ReadonlyMap<MountInit, Mounts>>()
+
+  constructor(stack: Stack, options: ComposeOptions) {
+    this.#stack = stack
+    this.#carried = new CarriedFiles(stack.name, options, [], stack.configs)
+    const binds = [...stack.services.values()].flatMap(spec =>
+      mountsOf(spec).flatMap(mount => (mount.type === MountType.BIND ? { spec, mount } : [])),
+    )
+    for (const [name, source] of new Map(stack.hostPaths.map(each => [each.name, each.source]))) {
+      const isFile = options.findPath?.(source)?.kind === 'file'
+      if (!mayTravel(source, isFile, binds)) continue
+      const copies = this.#copiesOf(binds.filter(({ mount }) => mount.source === source))
+      if (copies !== undefined) this.#copies.set(name, copies)
+    }
+  }
+
+  has(name: string): boolean {
+    return this.#copies.has(name)
+  }
+
+  /** The stack with copies in place of the named paths. */
+  apply(names: readonly string[]): Stack {
+    const stack = this.#stack
+    const copies = new Map(names.flatMap(name => [...(this.#copies.get(name) ?? [])]))
+    if (copies.size === 0) return stack
+    const services = new Map([...stack.services].map(([key, spec]) => [key, copied(spec, copies)]))
+    return {
+      ...stack,
+      services,
+      configs: new Map([...stack.configs, ...this.#carried.configsOf(services.values())]),
+      hostPaths: stack.hostPaths.filter(({ name }) => !names.includes(name)),
+    }
+  }
+
+  #copiesOf(binds: readonly Bind[]): ReadonlyMap<MountInit, Mounts> | undefined {
+    const copies = new Map<MountInit, Mounts>()
+    for (const { mount } of binds) {
+      const copy = this.#tryCopy(mount)
+      if (copy === undefined) return undefined
+      copies.set(mount, copy)
+    }
+    return copies
+  }
+
+  #tryCopy(mount: MountInit): Mounts | undefined {
+    try {
+      return this.#carried.copyOf(mount)
+    } catch {
+      // Files that this user cannot read, such as a container's data, can still be mounted on a node.
+      return undefined
+    }
+  }
+}
+
+/** Whether copies break nothing: only global services write, and none shares a directory. */
+function mayTravel(source: string, isFile: boolean, binds: readonly Bind[]): boolean {
+  const related = binds.filter(({ mount }) => {
+    const other = mount.source ?? ''
+    return other === source || (!isSystemPath(other) && pathsOverlap(other, source))
+  })
+  const writers = related.filter(({ mount }) => mount.readOnly !== true)
+  if (writers.length === 0) return true
+  if (related.some(({ mount }) => mount.source !== source)) return false
+  return (
+    writers.every(({ spec }) => Boolean(spec.global ?? spec.globalJob)) &&
+    (isFile || related.length === 1)
+  )
+}
+
+function copied(spec: ServiceSpecInit, copies: ReadonlyMap<MountInit, Mounts>): ServiceSpecInit {
+  const container = spec.task?.container
+  if (!container || !mountsOf(spec).some(mount => copies.has(mount))) return spec
+  const parts = mountsOf(spec).map((mount): Mounts => {
+    const copy = copies.get(mount)
+    return copy ? withoutCovered(copy, [container]) : { mounts: [mount], configs: [] }
+  })
+  const mounts = parts.flatMap(part => part.mounts)
+  const configs = [...(container.configs ?? []), ...parts.flatMap(part => part.configs)]
+  return { ...spec, task: { ...spec.task, container: { ...container, mounts, configs } } }
+}
+
+function mountsOf(spec: ServiceSpecInit): readonly MountInit[] {
+  return spec.task?.container?.mounts ?? []
+}
