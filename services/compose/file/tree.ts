@@ -50,6 +50,8 @@ export interface Entry {
 export interface Source {
   /** Base directory for the file's relative paths, if it differs from the default. */
   readonly directory?: string | undefined
+  /** Directory of the project, or included project, for which the file is read. */
+  readonly projectDirectory?: string | undefined
   readonly env: Variables
   readonly findings: Findings
   readonly mistake: (pos: number, message: string) => void
@@ -89,6 +91,7 @@ export function treesOf(
   if (first === undefined) return []
   const source: Source = {
     directory,
+    projectDirectory: options.directory,
     env: withProjectName(first, options),
     findings,
     mistake: (pos, message) => findings.mistake(position(pos), message),

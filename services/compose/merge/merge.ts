@@ -17,8 +17,10 @@ interface Rule {
   readonly texts?: boolean
   /** `null` removes the earlier value; by default it changes nothing. */
   readonly nullable?: boolean
-  /** Converts a short form to the mapping that it stands for. */
+  /** Converts a short form to the long form that it stands for. */
   readonly expand?: (tree: Tree) => Tree
+  /** With `extends` within one file, the later value replaces an earlier short form. */
+  readonly replacesShortInFile?: boolean
   readonly keyOf?: KeyOf
   /** Only the items of the later list remain, each merged over the earlier one with its key. */
   readonly selects?: boolean
@@ -49,7 +51,9 @@ const RULES: readonly (readonly [string, Rule])[] = [
   ['services.*.build.ssh', PAIRS],
   ['services.*.build.extra_hosts', HOSTS],
   ['services.*.build.tags', VALUES],
-  ['services.*.label_file', VALUES],
+  // A file that is listed again takes precedence again.
+  ['services.*.label_file', { texts: true }],
+  ['services.*.gpus', { expand: gpuRequests, replacesShortInFile: true }],
   ['services.*.sysctls', PAIRS],
   ['services.*.deploy.labels', PAIRS],
   ['networks.*.labels', PAIRS],
@@ -67,7 +71,7 @@ const RULES: readonly (readonly [string, Rule])[] = [
   ['services.*.group_add', VALUES],
   ['services.*.extra_hosts', HOSTS],
   ['services.*.networks.*.aliases', VALUES],
-  ['services.*.env_file', { texts: true, keyOf: item => field(item, 'path') ?? textOf(item) }],
+  ['services.*.env_file', { texts: true, keyOf: envFileKey }],
   ['services.*.tmpfs', { texts: true, keyOf: item => textOf(item).split(':')[0] ?? '' }],
   ['services.*.ports', { keyOf: portKey }],
   ['services.*.volumes', { keyOf: mountKey }],
@@ -93,6 +97,8 @@ export function merged(base: Tree, over: Tree, path: readonly string[] = []): Tr
   const rule = ruleOf(path)
   if (isNull(over) && rule.nullable !== true) return base
   if (rule.replaces === true || isOtherLogging(path, base, over)) return over
+  const isShortInFile = base.kind === 'scalar' && base.at.source === over.at.source
+  if (rule.replacesShortInFile === true && isShortInFile) return over
   const [one, other] = [unified(base, rule), unified(over, rule)]
   if (one.kind === 'map' && other.kind === 'map') return mergedMaps(one, other, path)
   if (one.kind === 'list' && other.kind === 'list')
@@ -184,6 +190,12 @@ function buildSection(tree: Tree): Tree {
   return tree.kind === 'scalar' && !isNull(tree) ? mapping(tree.at, [['context', tree]]) : tree
 }
 
+/** `gpus: all` is short for `gpus: [{count: all}]`. */
+function gpuRequests(tree: Tree): Tree {
+  if (textOf(tree) !== 'all') return tree
+  return { at: tree.at, kind: 'list', items: [mapping(tree.at, [['count', tree]])] }
+}
+
 /** Converts a list of names to a mapping with the settings that a name alone implies. */
 function byName(tree: Tree, settings: (at: Place) => Tree): Tree {
   if (tree.kind !== 'list') return tree
@@ -245,6 +257,19 @@ function portKey(item: Tree): string {
   const host = at('host_ip') === '' ? '' : `${at('host_ip')}:`
   const published = at('published') === '' ? '' : `${at('published')}:`
   return `${host}${published}${at('target')}/${at('protocol') || 'tcp'}`
+}
+
+/**
+ * The path as written identifies an env file. Compose first makes the paths of an extended file
+ * relative to the project, so its `.env` is not the project's.
+ */
+function envFileKey(item: Tree): string {
+  const path = field(item, 'path') ?? textOf(item)
+  const { directory, projectDirectory } = item.at.source
+  if (directory === undefined || /^[/~]/.test(path)) return path
+  const absolute = containerPath(`${directory}/${path}`)
+  const prefix = `${projectDirectory}/`
+  return absolute.startsWith(prefix) ? absolute.slice(prefix.length) : absolute
 }
 
 /** The target path identifies a mount. */

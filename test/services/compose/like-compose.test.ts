@@ -381,3 +381,18 @@ t.test("an included service's env file sees the variables of the project only", 
   const { services } = parse('include: [lib/c.yml]', files)
   t.strictSame(services.get('w')?.task?.container?.env, ['A=none', 'B=/root/app', 'C=lib'])
 })
+
+t.test('env files of the same name in the directories of two services are both read', async t => {
+  const files = filesOf({
+    '/srv/lib/base.yml': 'services: { base: { image: x, env_file: .env } }',
+    '/srv/base.yml': 'services: { base: { image: x, env_file: [./.env, lib/.env] } }',
+    '/srv/lib/.env': 'A=lib\nB=lib',
+    '/srv/.env': 'B=own',
+  })
+  const env = (file: string) => {
+    const text = `services: { w: { extends: { file: ${file}, service: base }, env_file: .env } }`
+    return parse(text, files).services.get('w')?.task?.container?.env
+  }
+  t.strictSame(env('lib/base.yml'), ['A=lib', 'B=own'])
+  t.strictSame(env('base.yml'), ['A=lib', 'B=lib'], 'one file keeps its first position')
+})

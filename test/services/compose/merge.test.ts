@@ -38,6 +38,18 @@ t.test('each key of a service is merged by its own rule', async t => {
       { hostname: 'b' },
       { hostname: 'b', user: 'u' },
     ],
+    [
+      'a label file that is listed again takes precedence again',
+      { label_file: 'b' },
+      { label_file: ['a', 'b'] },
+      { label_file: ['b', 'a', 'b'] },
+    ],
+    [
+      'GPUs are added to all',
+      { gpus: 'all' },
+      { gpus: [{ count: 1 }] },
+      { gpus: [{ count: 'all' }, { count: 1 }] },
+    ],
     ['an empty value changes nothing', { hostname: 'a' }, { hostname: null }, { hostname: 'a' }],
     [
       'maps',
@@ -347,5 +359,12 @@ t.test('x-skein: how many tasks of a job at once, and how nodes are chosen', asy
   })
   t.throws(() => spec({ 'x-skein': { placement_strategy: 'random' } }), {
     message: /must be spread, binpack, is "random"/,
+  })
+})
+
+t.test('GPUs replace the `all` of an extended service in the same file', async t => {
+  const text = 'services: { a: { image: x, gpus: all }, w: { extends: a, gpus: [{ count: 1 }] } }'
+  t.strictSame(whole(text), {
+    services: { a: { image: 'x', gpus: 'all' }, w: { image: 'x', gpus: [{ count: 1 }] } },
   })
 })
