@@ -4,10 +4,13 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { composeProgram } from '../compose/compose-config.ts'
-import { differences } from '../compose/differences.ts'
+import { differences, isFailure } from '../compose/differences.ts'
+import { reduced } from '../compose/reduce.ts'
+import { compareSeed } from '../compose/seeds.ts'
 
 const program = await composeProgram(line => t.comment(line))
 const env = { HOME: '/home/user' }
+const SEEDS = 60
 const SAME = { verdict: 'same', lines: [] }
 
 const FILES: Readonly<Record<string, string>> = {
@@ -74,4 +77,26 @@ t.test('both read the files alike', async t => {
 t.test('both read the file with every key alike', async t => {
   const files = [join(import.meta.dirname, '../compose/every-key/compose.yaml')]
   t.same(await differences(program, { files, env }), SAME)
+})
+
+t.test('both read generated projects alike', async t => {
+  // A failure names its seed; `npm run compare -- --seeds 1 --from SEED` reduces it.
+  const options = { root: t.testdir(), reduce: false }
+  let same = 0
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const comparison = await compareSeed(program, seed, options)
+    t.notOk(isFailure(comparison), `seed ${seed}`, { lines: comparison.lines })
+    if (comparison.verdict === 'same') same++
+  }
+  t.ok(same >= SEEDS * 0.85, `both accept ${same} of ${SEEDS} projects`)
+})
+
+t.test('a failing project is reduced to the lines that the failure needs', async t => {
+  const texts = new Map([
+    ['a.yaml', 'name: x\nweb:\n  ports:\n  - 80\n  - 81\n  user: u\ndb:\n  user: u\n'],
+    ['.env', 'A=1\n'],
+  ])
+  const fails = (candidate: ReadonlyMap<string, string>): Promise<boolean> =>
+    Promise.resolve(candidate.get('a.yaml')?.includes('81') === true)
+  t.strictSame([...(await reduced(texts, fails))], [['a.yaml', 'web:\n  ports:\n  - 81\n']])
 })
