@@ -9,4 +9,4 @@ import { revisionsRunOneVersion } from './image-versions.ts'
 
 const cluster = await clusterFor(t, 'stores', { engine: ['29', '28', '29'] })
 await buildsRunEverywhere(t, cluster)
-await revisionsRunOneVersion(t, cluster)
+await t.test('all tasks of a revision run one version', t => revisionsRunOneVersion(t, cluster))
