@@ -29,6 +29,8 @@ export type ComposeLimit = keyof typeof COMPOSE_LIMITS
 /** The error message for an exceeded limit. */
 export function overLimit(limit: ComposeLimit): string {
   const { most, what } = COMPOSE_LIMITS[limit]
-  const amount = limit.endsWith('Bytes') ? `${most / MIB} MiB` : most.toLocaleString('en-US')
+  const amount = limit.endsWith('Bytes')
+    ? `${most / MIB} MiB`
+    : String(most).replace(/\B(?=(?:\d{3})+$)/g, ',')
   return `limit exceeded: ${what.replaceAll('`', '')}: at most ${amount}`
 }

@@ -88,7 +88,8 @@ const BY_KEY = new Map<string | undefined, typeof SPLIT>()
 for (const each of SPLIT) BY_KEY.set(each[0].at(-1), [...(BY_KEY.get(each[0].at(-1)) ?? []), each])
 
 /**
- * Merges a value over another; neither has tags (see marks.ts). Every part keeps its position in its file.
+ * Merges a value over another; neither has tags (see marks.ts). Every part keeps its position in
+ * its file.
  *
  * When the kinds differ, the mistake is recorded and the later value is used.
  */
