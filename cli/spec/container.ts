@@ -167,7 +167,11 @@ function applyPayloads(container: ContainerDraft, flags: Flags, references: Refe
   const secrets = flags.added('secret').map(text => {
     const { source, file } = parsePayload(text, '--secret')
     const { id, name } = references.secret(source)
-    return { secretId: id, secretName: name, file: { ...file, name: file.name || name, writable: false } }
+    return {
+      secretId: id,
+      secretName: name,
+      file: { ...file, name: file.name || name, writable: false },
+    }
   })
   container.secrets = replaceBy(
     without(
@@ -182,7 +186,11 @@ function applyPayloads(container: ContainerDraft, flags: Flags, references: Refe
   const configs = flags.added('config').map(text => {
     const { source, file } = parsePayload(text, '--config')
     const { id, name } = references.config(source)
-    return { configId: id, configName: name, file: { ...file, name: file.name || name, writable: false } }
+    return {
+      configId: id,
+      configName: name,
+      file: { ...file, name: file.name || name, writable: false },
+    }
   })
   container.configs = replaceBy(
     without(
