@@ -66,6 +66,10 @@ export class PinnedFile {
     return this.#handle.close()
   }
 
+  async currentFacts(): Promise<FileFacts> {
+    return factsOf(await this.#handle.stat({ bigint: true }))
+  }
+
   /** An entry of this directory; a link itself, not its target. Undefined when there is none. */
   child(name: string): Promise<PinnedFile | undefined> {
     return PinnedFile.open(this.#at(name), constants.O_NOFOLLOW).catch(ignoreErrors('ENOENT'))

@@ -47,7 +47,7 @@ export async function applyBatch(
   }
   const intents = decisions
     .filter(({ action }) => action === SEED_COPY || action === SEED_REMOVE)
-    .map(({ key, entry, base }): RecordUpdate => [key, { seeded: base, pending: versionOf(entry) }])
+    .map(({ key, entry, base }): RecordUpdate => [key, { ...record.paths.get(key), seeded: base, pending: versionOf(entry) }])
   await record.append(recordDirectory, intents)
   if (intents.length > 0) await target.sync()
 
@@ -116,7 +116,7 @@ async function execute(
   } else if (found) {
     if (isMounted && found.kind === 'file' && entry.kind === SeedKind.FILE)
       return (
-        (await directory.withChild(name, to => overwrite(to, decision, staging, staged))) ??
+        (await directory.withChild(name, to => overwrite(target, to, decision, staged))) ??
         SEED_KEEP
       )
     // Containers may have written since the decision.
@@ -139,17 +139,33 @@ function recreated({ record }: SeedTarget, key: string): FileAttributes {
   return seeded?.kind === SeedKind.DIRECTORY ? seeded : { mode: 0o755, uid: 0, gid: 0 }
 }
 
+/** The only change that is not atomic. The record marks the file for exactly that time. */
 async function overwrite(
+  target: SeedTarget,
   file: PinnedFile,
   decision: SeedDecision,
-  staging: PinnedFile,
   staged: string,
 ): Promise<SeedAction> {
-  if (file.facts.version !== decision.found?.version) return SEED_KEEP
-  await staging.withChild(staged, source => file.overwriteWith(source))
-  await file.setAttributes({ ...mergedAttributes(decision), mtimeUs: decision.entry.mtimeUs })
-  await staging.unlink(staged)
-  return SEED_COPY
+  const { record, recordDirectory, staging } = target
+  const { key, entry, found } = decision
+  const mark = (isMixed: boolean): Promise<void> =>
+    record.append(recordDirectory, [[key, { ...record.paths.get(key), isMixed }]])
+  await mark(true)
+  await target.sync()
+  const isUnchanged = (await file.currentFacts()).version === found?.version
+  if (isUnchanged) {
+    try {
+      await staging.withChild(staged, source => file.overwriteWith(source))
+    } catch (error) {
+      // A full disk leaves the file as it was.
+      if (diskError(error).code === 'ResourceExhausted') await mark(false)
+      throw error
+    }
+    await file.setAttributes({ ...mergedAttributes(decision), mtimeUs: entry.mtimeUs })
+    await target.sync()
+  }
+  await mark(false)
+  return isUnchanged ? SEED_COPY : SEED_KEEP
 }
 
 async function updateAttributes(tree: VolumeTree, decision: SeedDecision): Promise<void> {

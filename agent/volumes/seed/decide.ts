@@ -35,7 +35,7 @@ export interface SeedDecision {
 export async function decide(view: SeedView, entry: SeedEntry): Promise<SeedDecision> {
   const key = pathKey(entry.path)
   if (key === '') return decideRoot(view, entry)
-  const { seeded, pending } = view.record.paths.get(key) ?? {}
+  const { seeded, pending, isMixed } = view.record.paths.get(key) ?? {}
   const file = await look(view, key)
   const found = file.facts
   const decided = (action: SeedAction, base?: SeededVersion): SeedDecision => ({
@@ -56,7 +56,8 @@ export async function decide(view: SeedView, entry: SeedEntry): Promise<SeedDeci
     return decided(isDeleted || isBlocked ? SEED_KEEP : SEED_COPY)
   }
   if (isRemoval && !seeded && !pending) return decided(SEED_NONE)
-  const base = await file.firstMatch([seeded, pending])
+  const mixed = isMixed && found.kind === 'file' ? seeded : undefined
+  const base = (await file.firstMatch([seeded, pending])) ?? mixed
   if (await file.firstMatch([entry])) {
     // A directory that was created just before an interruption lacks its owner.
     const isUnfinished = found.kind === 'directory' && base !== undefined && base === pending

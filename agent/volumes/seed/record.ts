@@ -29,6 +29,8 @@ export interface RecordedPath {
   readonly seeded?: SeededVersion | undefined
   /** The version of a change that was started. The volume may have either one. */
   readonly pending?: SeededVersion | undefined
+  /** The file is being overwritten in place, and may be a mix of both versions. */
+  readonly isMixed?: boolean | undefined
 }
 
 export type RecordUpdate = readonly [key: string, recorded: RecordedPath]
@@ -156,11 +158,11 @@ function linesOf(updates: readonly RecordUpdate[]): Buffer {
 /** A restored record may have any content. */
 function parseLine(line: string): RecordUpdate | undefined {
   try {
-    const [key, { seeded, pending }] = JSON.parse(line) as RecordUpdate
+    const [key, { seeded, pending, isMixed }] = JSON.parse(line) as RecordUpdate
     const versions = [seeded, pending].map(version => version && versionOf(version))
     const isKey = isSeedPath(key) && !/[\u0100-\uffff]/.test(key)
     if (!isKey || !versions.every(each => each === undefined || isVersion(each))) return undefined
-    return [key, { seeded: versions[0], pending: versions[1] }]
+    return [key, { seeded: versions[0], pending: versions[1], ...(isMixed && { isMixed: true }) }]
   } catch {
     return undefined
   }

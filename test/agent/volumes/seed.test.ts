@@ -205,6 +205,27 @@ t.test('a file that containers mount keeps its inode; the source may be a link',
   t.same(readTree(data), { 'app.conf': 'short' })
 })
 
+t.test('the next seed repairs a mounted file that a crash left half written', async t => {
+  const { source, data, seed, volumes, hooks, restartAgent } = await seedBench(t)
+  writeTree(source, { conf: 'old old' })
+  await seed()
+  volumes.subpaths.add('conf')
+  writeTree(source, { conf: 'new new' })
+  hooks.sync = () => {
+    if (readTree(data)['conf'] !== 'new new') return
+    writeTree(data, { conf: 'new old' })
+    throw new Error('power failure')
+  }
+  await t.rejects(seed(), /power failure/)
+  hooks.sync = () => undefined
+  restartAgent()
+  t.match(await seed(), { copied: 1 })
+  t.same(readTree(data), { conf: 'new new' })
+  writeTree(data, { conf: 'theirs' })
+  writeTree(source, { conf: 'newer' })
+  t.same((await seed()).kept, ['conf'])
+})
+
 t.test('an interrupted upload is invisible, and the next seed continues it', async t => {
   const { source, data, seed, hooks, orders, restartAgent } = await seedBench(t)
   const big = randomBytes(2 * MIB + 5)
