@@ -163,6 +163,29 @@ export class PinnedFile {
     return fs.writeFile(this.#at(name), data, { flag, mode: 0o600 })
   }
 
+  /** Creates a new file. An entry of that name is removed, because it may have other links. */
+  async create(
+    name: string,
+    data: Uint8Array,
+    attributes: Required<FileAttributes>,
+  ): Promise<void> {
+    const { mode, uid, gid, mtimeUs } = attributes
+    const open = (): Promise<fs.FileHandle> => fs.open(this.#at(name), 'wx', 0o600)
+    let file = await open().catch(ignoreErrors('EEXIST'))
+    if (!file) {
+      await this.unlink(name)
+      file = await open()
+    }
+    try {
+      await file.writeFile(data)
+      await file.chown(uid, gid)
+      await file.chmod(mode)
+      await file.utimes(seconds(mtimeUs), seconds(mtimeUs))
+    } finally {
+      await file.close()
+    }
+  }
+
   /** @returns false when the name exists */
   async makeDirectory(name: string, mode: number): Promise<boolean> {
     return succeeds(fs.mkdir(this.#at(name), mode), 'EEXIST')

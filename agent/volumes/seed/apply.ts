@@ -17,6 +17,8 @@ import {
 import { type RecordUpdate, versionOf } from './record.ts'
 
 const { SEED_NONE, SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
+/** Each has one request in the thread pool, which the daemon's other disk writes share. */
+const STAGING_WORKERS = 8
 
 export interface SeedTarget extends SeedView {
   readonly tree: VolumeTree
@@ -40,14 +42,17 @@ export async function applyBatch(
   const decisions: SeedDecision[] = []
   for (const entry of entries) {
     signal.throwIfAborted()
-    const decision = await decide(target, entry)
-    if (decision.action === SEED_COPY && entry.kind !== SeedKind.DIRECTORY)
-      await named(decision, stage(target, decision, stagedName(decisions.length)))
-    decisions.push(decision)
+    decisions.push(await decide(target, entry))
   }
+  await stageAll(target, decisions)
   const intents = decisions
     .filter(({ action }) => action === SEED_COPY || action === SEED_REMOVE)
-    .map(({ key, entry, base }): RecordUpdate => [key, { ...record.paths.get(key), seeded: base, pending: versionOf(entry) }])
+    .map(
+      ({ key, entry, base }): RecordUpdate => [
+        key,
+        { ...record.paths.get(key), seeded: base, pending: versionOf(entry) },
+      ],
+    )
   await record.append(recordDirectory, intents)
   if (intents.length > 0) await target.sync()
 
@@ -72,12 +77,23 @@ export async function applyBatch(
 
 const stagedName = (index: number): string => `entry-${index}`
 
+/** Rejects only after all workers have stopped, because the caller then closes the directories. */
+async function stageAll(target: SeedTarget, decisions: readonly SeedDecision[]): Promise<void> {
+  const queue = decisions.entries()
+  const work = async (): Promise<void> => {
+    for (const [index, decision] of queue)
+      if (decision.action === SEED_COPY && decision.entry.kind !== SeedKind.DIRECTORY)
+        await named(decision, stage(target, decision, stagedName(index)))
+  }
+  const results = await Promise.allSettled(Array.from({ length: STAGING_WORKERS }, work))
+  for (const result of results) if (result.status === 'rejected') throw result.reason
+}
+
 async function stage(target: SeedTarget, decision: SeedDecision, name: string): Promise<void> {
   const { staging, signal } = target
   const { entry } = decision
   const attributes = { ...mergedAttributes(decision), mtimeUs: entry.mtimeUs }
   const isInline = entry.data.length === entry.size
-  await staging.unlink(name)
   const hash = isInline
     ? await hashOf([entry.data], signal)
     : await staging.withChild(entry.hash, file => hashOf(file.read(), signal))
@@ -88,10 +104,12 @@ async function stage(target: SeedTarget, decision: SeedDecision, name: string): 
     throw new StatusError('Aborted', 'it changed while it was being copied; deploy again')
   }
   if (entry.kind === SeedKind.SYMLINK) {
+    await staging.unlink(name)
     await staging.makeLink(name, entry.data)
     return staging.setLinkAttributes(name, attributes)
   }
-  await (isInline ? staging.append(name, entry.data) : staging.rename(entry.hash, staging, name))
+  if (isInline) return staging.create(name, entry.data, attributes)
+  await staging.rename(entry.hash, staging, name)
   await staging.withChild(name, file => file.setAttributes(attributes))
 }
 

@@ -61,7 +61,7 @@ interface SeedRun {
 
 async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   const { context, api, progress, dryRun } = run
-  const files = await SourceFiles.open(seed)
+  const files = SourceFiles.open(seed)
   if (!dryRun) await api.control.prepareSeed({ spec: seed.volume, nodeId: seed.nodeId })
   if (!files) return NO_CHANGES
   const name = seed.volume.annotations?.name ?? ''

@@ -1,7 +1,7 @@
 // Reads the client's files. Paths are keys (see pathKey), because file names need not be UTF-8.
 import { createHash } from 'node:crypto'
-import { type BigIntStats, constants } from 'node:fs'
-import * as fs from 'node:fs/promises'
+import * as fs from 'node:fs'
+import { setImmediate } from 'node:timers/promises'
 import { make } from '../../../proto/codec.ts'
 import { type SeedEntry, v1 } from '../../../proto/index.ts'
 import { SEED_LIMITS, SeedKind, keyBytes, keyText, pathKey } from '../../../services/model/seed.ts'
@@ -9,6 +9,7 @@ import { Failure } from '../../failure.ts'
 
 /** A file that changed this recently may change again without getting a new time. */
 const RECENT_MS = 2_000
+const CALLS_PER_TURN = 50
 
 export interface SeedSource {
   /** Absolute path of a directory or a file. */
@@ -29,6 +30,7 @@ export class SourceFiles {
   readonly #root: Buffer
   readonly #fileKey: string
   readonly #excluded: ReadonlySet<string>
+  #calls = 0
 
   private constructor(root: Buffer, { fileName, excluded }: SeedSource) {
     this.#root = root
@@ -37,9 +39,9 @@ export class SourceFiles {
   }
 
   /** Undefined when the source does not exist. */
-  static async open(seed: SeedSource): Promise<SourceFiles | undefined> {
+  static open(seed: SeedSource): SourceFiles | undefined {
     try {
-      return new SourceFiles(await fs.realpath(seed.source, 'buffer'), seed)
+      return new SourceFiles(fs.realpathSync.native(seed.source, 'buffer'), seed)
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
       throw unreadable(seed.source, error)
@@ -58,7 +60,7 @@ export class SourceFiles {
   async *walk(options: WalkOptions): AsyncGenerator<SeedEntry> {
     const keys = [this.#fileKey]
     for (let key = keys.pop(); key !== undefined; key = keys.pop()) {
-      const stat = await this.#reading(key, path => fs.lstat(path, { bigint: true }))
+      const stat = await this.#reading(key, path => fs.lstatSync(path, { bigint: true }))
       const entry = entryOf(key, stat, options.nowMs)
       const expected = key === '' ? SeedKind.DIRECTORY : SeedKind.FILE
       if (key === this.#fileKey && entry?.kind !== expected)
@@ -76,7 +78,7 @@ export class SourceFiles {
       if (entry) yield entry
       else options.onSkipped(this.#shown(key))
       if (!stat.isDirectory()) continue
-      const names = await this.#reading(key, path => fs.readdir(path, 'latin1'))
+      const names = await this.#reading(key, path => fs.readdirSync(path, 'latin1'))
       for (const name of names.toSorted().toReversed())
         keys.push(key === '' ? name : `${key}/${name}`)
     }
@@ -98,19 +100,21 @@ export class SourceFiles {
   async *read({ path, kind, size }: SeedEntry, start: number): AsyncGenerator<Buffer> {
     const key = pathKey(path)
     if (kind === SeedKind.SYMLINK)
-      return yield await this.#reading(key, at => fs.readlink(at, 'buffer'))
-    const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
-    const file = await this.#reading(key, at => fs.open(at, flags))
+      return yield await this.#reading(key, at => fs.readlinkSync(at, 'buffer'))
+    const flags = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK
+    const file = await this.#reading(key, at => fs.openSync(at, flags))
     try {
       for (let position = start; position < size; ) {
         const buffer = Buffer.allocUnsafe(Math.min(SEED_LIMITS.batchBytes, size - position))
-        const read = await this.#reading(key, () => file.read(buffer, 0, buffer.length, position))
-        if (read.bytesRead === 0) throw this.changed(key)
-        position += read.bytesRead
-        yield buffer.subarray(0, read.bytesRead)
+        const bytesRead = await this.#reading(key, () =>
+          fs.readSync(file, buffer, 0, buffer.length, position),
+        )
+        if (bytesRead === 0) throw this.changed(key)
+        position += bytesRead
+        yield buffer.subarray(0, bytesRead)
       }
     } finally {
-      await file.close()
+      fs.closeSync(file)
     }
   }
 
@@ -120,9 +124,11 @@ export class SourceFiles {
     })
   }
 
-  async #reading<T>(key: string, work: (path: Buffer) => Promise<T>): Promise<T> {
+  /** Synchronous calls are several times cheaper. Pauses between them let Ctrl-C through. */
+  async #reading<T>(key: string, work: (path: Buffer) => T): Promise<T> {
+    if (++this.#calls % CALLS_PER_TURN === 0) await setImmediate()
     try {
-      return await work(this.#pathOf(key))
+      return work(this.#pathOf(key))
     } catch (error) {
       throw unreadable(this.#shown(key), error)
     }
@@ -137,7 +143,7 @@ export class SourceFiles {
   }
 }
 
-function entryOf(key: string, stat: BigIntStats, nowMs: number): SeedEntry | undefined {
+function entryOf(key: string, stat: fs.BigIntStats, nowMs: number): SeedEntry | undefined {
   const common = {
     path: keyBytes(key),
     mode: Number(stat.mode) & 0o7777,

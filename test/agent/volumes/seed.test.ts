@@ -294,6 +294,22 @@ t.test('keeps what containers write during a seed, and follows none of their lin
   }
 })
 
+t.test('a large record is listed in pages, and its invalid lines are ignored', async t => {
+  const { data, seed, orders } = await seedBench(t)
+  await seed()
+  const seeded = { kind: SeedKind.DIRECTORY, mode: 0, uid: 0, gid: 0, size: 0, hash: '', stamp: '' }
+  const deep = `${'d'.repeat(249)}/`.repeat(16)
+  const keys = [...Array.from({ length: 270 }, (_, index) => deep + index), '../outside']
+  const lines = keys.map(key => `${JSON.stringify([key, { seeded }])}\n`)
+  fs.appendFileSync(join(dirname(data), '.skein-seed/record'), lines.join(''))
+  orders.length = 0
+  await seed({}, true)
+  const sizes = orders.map(order =>
+    order.kind === 'plan' ? order.plan.entries.length : order.kind,
+  )
+  t.same(sizes, ['list', 'list', 261, 9])
+})
+
 t.test('rejects invalid entries', async t => {
   const { data, seed, manager } = await seedBench(t)
   await seed()
