@@ -7,8 +7,8 @@ import { isSettings } from './model.ts'
 export type Path = readonly (string | number)[]
 
 /**
- * Keys such as `services.NAME.ports[].target`. A table that several locations share is listed at the
- * first one.
+ * Keys such as `services.NAME.ports[].target`. A table that several locations share is listed at
+ * the first one.
  */
 export function keysWithFate(kind: Fate['kind']): readonly string[] {
   return Object.entries(PLACES).flatMap(([places, keys]) => {
