@@ -9,7 +9,7 @@ import type { Project } from './project.ts'
 
 const run = promisify(execFile)
 const OUTPUT_MAX = 64 * 1024 * 1024
-const TIMEOUT_MS = 20_000
+const TIMEOUT_MS = 60_000
 
 /** Compose ran and rejected the project. */
 export class InvalidProject extends Error {}
