@@ -65,7 +65,7 @@ export function sharedVolumeTests(t: Test, cluster: Cluster, host: Host): void {
     await deploy('broken', writers(on('h2'), `${on('h3')}, entrypoint: /nosuch`), '--detach')
     await readIn('broken_db', '/1/f')
     await until(
-      async () => (await cluster.run(host, 'service', 'ps', 'broken_app')).includes('nosuch'),
+      async () => (await cluster.run(host, 'service', 'ps', 'broken_app')).includes('Failed'),
       60_000,
       () => cluster.run(host, 'service', 'ps', 'broken_app'),
     )
@@ -84,7 +84,7 @@ export function sharedVolumeTests(t: Test, cluster: Cluster, host: Host): void {
 
   t.test('containers mount the volumes of several others', async t => {
     const path = await file('project', writers() + backup(', profiles: [tools]'))
-    const compose = `docker compose -p project -f ${path}`
+    const compose = `docker-compose -p project -f ${path}`
     await run(`${compose} up -d`)
     await Promise.all([readIn('project-db', '/1/f'), readIn('project-app', '/2/f')])
     t.equal(await run(`${compose} run --rm -T backup cat /1/f /2/f`), 'one\ntwo')

@@ -265,3 +265,22 @@ t.test('records without users are bounded', async t => {
   const ids = p.world.store.view(tx => tx.list('path').map(({ id }) => id))
   t.same([ids.length, ids.includes('/opt/db')], [1_001, true])
 })
+
+t.test('new paths are created on the node with the other data of their group', async t => {
+  const p = await aPathWorld(t, { 'n3 /opt/files': 'directory' })
+  await p.deploy(
+    DB +
+      service('cache', ['/opt/cache:/data']) +
+      service('app', ['/opt/files:/files'], 'depends_on: [db]') +
+      service(
+        'dump',
+        ['/opt/db:/1:ro', '/opt/cache:/2:ro', '/opt/files:/3:ro'],
+        'depends_on: [app]',
+      ),
+  )
+  await p.world.run(20 * SECOND)
+  t.same(
+    ['db', 'cache', 'app', 'dump'].flatMap(name => p.where(name)),
+    ['n3', 'n3', 'n3', 'n3'],
+  )
+})
