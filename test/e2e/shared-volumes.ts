@@ -86,7 +86,7 @@ export function sharedVolumeTests(t: Test, cluster: Cluster, host: Host): void {
     const path = await file('project', writers() + backup(', profiles: [tools]'))
     const compose = `docker-compose -p project -f ${path}`
     await run(`${compose} up -d`)
-    await Promise.all([readIn('project-db', '/1/f'), readIn('project-app', '/2/f')])
+    await Promise.all([readIn('project.db', '/1/f'), readIn('project.app', '/2/f')])
     t.equal(await run(`${compose} run --rm -T backup cat /1/f /2/f`), 'one\ntwo')
     await run(`${compose} down -v -t 0`)
     await run(`docker run --name a -v /a ${IMAGE} sh -c 'echo one > /a/f'`)

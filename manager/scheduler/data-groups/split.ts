@@ -69,7 +69,7 @@ export function describeSplit(split: SplitData, view: ClusterView): string {
   const remedy =
     commands.length > 0
       ? `to bring it together: ${commands.join(' && ')}`
-      : 'no available node satisfies the constraints and paths of all services that mount these volumes; change those, then use skein volume move'
+      : 'no available node satisfies the constraints and paths of all services that mount these volumes; change those, then move the volumes to one node'
   return `its data is on different nodes (volume ${places.join(', ')}); ${remedy}`
 }
 
