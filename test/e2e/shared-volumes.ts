@@ -89,10 +89,10 @@ export function sharedVolumeTests(t: Test, cluster: Cluster, host: Host): void {
     await Promise.all([readIn('project.db', '/1/f'), readIn('project.app', '/2/f')])
     t.equal(await run(`${compose} run --rm -T backup cat /1/f /2/f`), 'one\ntwo')
     await run(`${compose} down -v -t 0`)
-    await run(`docker run --name a -v /a ${IMAGE} sh -c 'echo one > /a/f'`)
-    await run(`docker run -d --name b -v of-b:/b ${IMAGE} sh -c 'echo two > /b/f; sleep 1000'`)
-    const both = `docker run --rm --volumes-from a --volumes-from b ${IMAGE} cat /a/f /b/f`
+    await run(`docker run --name one -v /a ${IMAGE} sh -c 'echo one > /a/f'`)
+    await run(`docker run -d --name two -v of-b:/b ${IMAGE} sh -c 'echo two > /b/f; sleep 1000'`)
+    const both = `docker run --rm --volumes-from one --volumes-from two ${IMAGE} cat /a/f /b/f`
     t.equal(await run(both), 'one\ntwo')
-    await run('docker rm -fv a b')
+    await run('docker rm -fv one two')
   })
 }

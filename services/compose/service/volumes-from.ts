@@ -1,4 +1,4 @@
-// `volumes_from`: the mounts that a service inherits, and names for the anonymous volumes among them.
+// `volumes_from`: the mounts that a service inherits, and names for their anonymous volumes.
 import { createHash } from 'node:crypto'
 import { type MountInit, MountType } from '../../../proto/index.ts'
 import type { Context } from '../context.ts'

@@ -1,18 +1,18 @@
 // A volume gets its node when a task is assigned, before it has any data. Such a volume must not
 // keep a service from running whose other data is elsewhere, so it gives up its node again.
-import { type Task, TaskState, type Volume } from '../../proto/index.ts'
-import { StatusError } from '../../runtime/errors.ts'
-import { pathsRequest } from '../../services/model/paths-request.ts'
-import { isStandalone, isWanted, observedState } from '../../services/model/task.ts'
-import { askEngineOf } from '../engines/question.ts'
-import type { RelayDeps } from '../engines/relay.ts'
-import { farewell } from '../orchestrator/leaving.ts'
-import { splitOf } from '../scheduler/data-groups/advice.ts'
-import type { PlacedVolume } from '../scheduler/data-groups/split.ts'
-import type { ReadTx, Tx } from '../state/store/types.ts'
-import type { EngineVolume, FindDeps } from './found.ts'
-import { mountedVolumes } from './mounted.ts'
-import { tasksUsing } from './users.ts'
+import { type Task, TaskState, type Volume } from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { pathsRequest } from '../../../services/model/paths-request.ts'
+import { isStandalone, isWanted, observedState } from '../../../services/model/task.ts'
+import { askEngineOf } from '../../engines/question.ts'
+import type { RelayDeps } from '../../engines/relay.ts'
+import { farewell } from '../../orchestrator/leaving.ts'
+import { splitOf } from '../../scheduler/data-groups/advice.ts'
+import type { PlacedVolume } from '../../scheduler/data-groups/split.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import type { EngineVolume, FindDeps } from '../../volumes/found.ts'
+import { mountedVolumes } from '../../volumes/mounted.ts'
+import { tasksUsing } from '../../volumes/users.ts'
 
 const AUTHOR = { author: 'loop:volumes', ownUse: true }
 

@@ -2,7 +2,7 @@
 // Method: a store in memory; nodes are duplexes that respond for their engines as the test says.
 import t from 'tap'
 import { createMemoryStore } from '../../../manager/state/store/memory-proposer.ts'
-import { releaseEmptyVolumes } from '../../../manager/volumes/release.ts'
+import { releaseEmptyVolumes } from '../../../manager/controlapi/volume/release.ts'
 import { type InitOf, make } from '../../../proto/codec.ts'
 import { type StreamFrame, type StreamRequest, TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
