@@ -67,7 +67,7 @@ export function writtenPaths(root: Reader, options: ComposeOptions): readonly st
       const source = item.isMap ? (item.get('source')?.text() ?? '') : short
       const isReadOnly = item.isMap
         ? item.get('read_only')?.boolean() === true
-        : optionText.split(',').includes('ro')
+        : isReadOnlyBy(optionText.split(','))
       if (isReadOnly || !/^[./~]/.test(source)) return []
       return item.attempt<string[]>([], () => [resolvePath(source, options, item)])
     })
@@ -97,11 +97,12 @@ function shortForm(reader: Reader, context: Context): MountInit {
   const [first = '', second, ...optionTexts] = parts
   if (second === undefined) return { type: MountType.VOLUME, target: containerPath(first) }
   const options = optionTexts.flatMap(each => each.split(','))
+  const source = sourceOf(first, reader, context)
   const mount: MountInit = {
-    ...sourceOf(first, reader, context),
+    ...source,
     target: containerPath(second),
-    readOnly: options.includes('ro'),
-    volumeNoCopy: options.includes('nocopy'),
+    readOnly: isReadOnlyBy(options),
+    volumeNoCopy: source.type === MountType.VOLUME && options.includes('nocopy'),
     bindPropagation: options.find(option => PROPAGATION.test(option)) ?? '',
   }
   for (const option of options) {
@@ -111,6 +112,11 @@ function shortForm(reader: Reader, context: Context): MountInit {
       reader.warn(`volume option "${option}" is left out; known: ro, rw, nocopy, rshared, …`)
   }
   return mount
+}
+
+/** The last of `ro` and `rw` counts. */
+function isReadOnlyBy(options: readonly string[]): boolean {
+  return options.lastIndexOf('ro') > options.lastIndexOf('rw')
 }
 
 function sourceOf(source: string, reader: Reader, context: Context): MountInit {
@@ -178,7 +184,8 @@ function longForm(reader: Reader, context: Context): MountInit {
     tmpfsSizeBytes: tmpfs?.get('size')?.bytes() ?? 0,
     tmpfsMode: tmpfs?.get('mode')?.fileMode() ?? 0,
   }
-  if (source === undefined) return { ...common, ...options }
+  const isAnonymous = type === MountType.VOLUME && source?.text() === ''
+  if (source === undefined || isAnonymous) return { ...common, ...options }
   if (type === MountType.BIND)
     return { ...common, ...options, source: resolvePath(source.text(), context.options, source) }
   if (type === MountType.IMAGE) return { ...common, ...options, source: source.text() }

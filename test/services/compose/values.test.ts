@@ -384,3 +384,18 @@ t.test('exponential and repeated expansion is rejected with the limit', async t 
   )
   rejects('include: [i0.yml]', Object.fromEntries(nested), /levels of nested include: at most 100/)
 })
+
+t.test('mount options that contradict each other or do not apply', async t => {
+  const volumes =
+    '["/a:/a:ro,rw", "/b:/b:rw,ro", /c:/c:nocopy, {type: volume, source: "", target: /d}]'
+  const { container } = read([a(`volumes: ${volumes}`)])
+  t.same(
+    container?.mounts.map(({ source, readOnly, volumeNoCopy }) => [source, readOnly, volumeNoCopy]),
+    [
+      ['/a', false, false],
+      ['/b', true, false],
+      ['/c', false, false],
+      ['', false, false],
+    ],
+  )
+})
