@@ -1,4 +1,4 @@
-// Lists a file or directory beside the compose file, if it is small enough to travel with a service.
+// Lists a file or directory beside the compose file, if it is small enough to be carried.
 import { isBelow } from '../../model/carried-files.ts'
 import { normalPath } from '../../model/host-path.ts'
 import type { ComposeOptions, FoundPath } from '../stack.ts'

@@ -64,7 +64,7 @@ export class LateCopies {
     try {
       return this.#carried.copyOf(mount)
     } catch {
-      // Files that this user cannot read, such as a container's data, can still be mounted on a node.
+      // Files that this user cannot read, such as a container's data, can still be bind-mounted.
       return undefined
     }
   }

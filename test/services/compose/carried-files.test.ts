@@ -17,6 +17,8 @@ import { locate } from '../../../services/compose/request/locate.ts'
 import { deployRequest } from '../../../services/compose/request/request.ts'
 import { type Stack, STACK_LABEL } from '../../../services/compose/stack.ts'
 import { PATH_LABEL } from '../../../services/model/project-path.ts'
+import { readServiceSpec } from '../../../services/docker/swarm/read-service.ts'
+import { serviceSpecObject } from '../../../services/docker/swarm/write-service.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { bench, caller } from '../../manager/controlapi/fixture.ts'
@@ -182,6 +184,9 @@ t.test('each task of a global service gets a writable copy, with a warning', asy
   const { deploy, located, mounted } = await cluster()
   const { stack, locations } = await located(dir, GLOBAL)
   t.strictSame(locations, [])
+  const spec = withDefaults(stack.services.get('a') ?? {})
+  const sentBack = readServiceSpec(JSON.parse(JSON.stringify(serviceSpecObject(spec))), spec)
+  t.strictSame(withDefaults(sentBack).task, spec.task, 'a Docker client that sends it back')
   t.strictSame(await mounted(stack), [
     '/a.conf 644 "a" (disk, rw)',
     '/c dir 755 (disk, rw)',

@@ -42,6 +42,7 @@ const mount = fc.oneof(
     target: word.map(name => `/t/${name}`),
     tmpfsSizeBytes: fc.integer({ min: 0, max: 1 << 30 }),
     tmpfsMode: fc.constantFrom(0, 0o700),
+    entries: fc.constantFrom([], [{ path: '.', mode: 0o750 }]),
   }),
 )
 const port = fc.record({
