@@ -46,6 +46,8 @@ const RUN_EARLY = [
   'packages',
   'install',
   'remote',
+  'examples/tomcat',
+  'examples/wordpress',
   'manual',
   'docker/images',
   'docker/image-stores',
