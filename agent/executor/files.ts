@@ -4,28 +4,13 @@ import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Mount, SecretReference } from '../../proto/index.ts'
 import { isLiveFile } from '../../services/model/live-files.ts'
 import { isOnDisk, layOutFiles, writeDirectory } from './directories.ts'
+import type { TaskFile } from './task-file.ts'
 
 /** Default mode of secrets and configs (Swarm row EX-14). */
 const DEFAULT_MODE = 0o444
 const ROOT = { uid: 0, gid: 0, mode: 0o644 }
 /** Directory in the container with the files that change while it runs. */
 const LIVE_DIR = '/run/skein-files'
-
-/** A file for a container, with its content decoded and templates expanded. */
-export interface TaskFile {
-  /** Absolute path in the container. */
-  readonly target: string
-  readonly data: Uint8Array | string
-  readonly uid: number
-  readonly gid: number
-  readonly mode: number
-  /** Whether new content reaches the running container. Default: no. */
-  readonly isLive?: boolean
-  /** Whether it is a config without a template, which cannot include a secret. Default: no. */
-  readonly isPlainConfig?: boolean
-  /** Whether the container may change its copy. Default: no. */
-  readonly isWritable?: boolean
-}
 
 /** A symbolic link in the container. */
 export interface FileLink {

@@ -1,6 +1,7 @@
 import type { Config, Secret, Task } from '../../../proto/index.ts'
 import { type PayloadSources, expandPayload } from '../../../services/template/expand.ts'
-import { type TaskFile, plainFile, referencedFile } from '../files.ts'
+import { plainFile, referencedFile } from '../files.ts'
+import type { TaskFile } from '../task-file.ts'
 import type { TaskObjects } from '../types.ts'
 
 const SECRETS_DIR = '/run/secrets'
