@@ -2,6 +2,7 @@
 // keep a service from running whose other data is elsewhere, so it gives up its node again.
 import { type Task, TaskState, type Volume } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import type { PathFacts } from '../../../runtime/host-paths.ts'
 import { pathsRequest } from '../../../services/model/paths-request.ts'
 import { isStandalone, isWanted, observedState } from '../../../services/model/task.ts'
 import { askEngineOf } from '../../engines/question.ts'
@@ -73,8 +74,8 @@ async function contentOf(
   if (!found) return 'absent'
   if (Object.keys(found.Options ?? {}).length > 0) return 'unknown'
   const request = pathsRequest([found.Mountpoint], { withState: true })
-  const states = (await askEngineOf(deps, nodeId, request)) as Record<string, string> | undefined
-  return states?.[found.Mountpoint] === 'empty' ? 'empty' : 'unknown'
+  const facts = (await askEngineOf(deps, nodeId, request)) as Record<string, PathFacts> | undefined
+  return facts?.[found.Mountpoint]?.state === 'empty' ? 'empty' : 'unknown'
 }
 
 /** Whether tasks were assigned to the node with the volume, and none of them has run. */

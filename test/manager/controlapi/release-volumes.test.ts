@@ -32,7 +32,7 @@ async function release(
     const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
     const isList = request.kind === 'engine' && request.engine.path.startsWith('/volumes')
     const Volumes = content === 'absent' ? null : [{ Name: 'v2', Mountpoint: '/v2' }]
-    const data = Buffer.from(JSON.stringify(isList ? { Volumes } : { '/v2': content }))
+    const data = Buffer.from(JSON.stringify(isList ? { Volumes } : { '/v2': { state: content } }))
     const httpStatus = content === 'failing' ? 500 : 200
     node.send(make(v1.StreamFrame, { streamId: request.id, httpStatus, data, end: true }))
     return manager
