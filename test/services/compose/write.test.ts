@@ -103,6 +103,9 @@ t.test('deploying the written file changes nothing', async t => {
     [],
     text,
   )
-  t.same(warnings, [])
+  t.same(
+    warnings.map(warning => warning.split(';')[0]),
+    ['service shop_agent: each task has its own copy of /etc/agent'],
+  )
   t.equal(steps.length, 12)
 })
