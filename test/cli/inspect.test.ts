@@ -99,6 +99,9 @@ t.test('every field of a mount is shown', async t => {
     bindReadOnlyNonRecursive: true,
     bindReadOnlyForceRecursive: true,
     imageSubpath: 'etc',
+    bindMustExist: true,
+    volumeCreateSubpath: true,
+    entries: [{ path: 'conf.d' }],
   }
   const fields = wireFields('Mount')
   t.same(Object.keys(values).toSorted(), fields.toSorted(), 'the table has every field')

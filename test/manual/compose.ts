@@ -109,6 +109,14 @@ exists under such a name remains in use, and each deploy reports it.
 A service is named \`STACK_SERVICE\` in the cluster. If that has more than 63 characters, its end is replaced with a digest, and the deploy prints
 the result. Other services use the name from the file.
 
+## Volumes of other services
+\`volumes_from\` gives a service the mounts of another one, including those that the other one inherits. Both run on the same
+node. An anonymous volume that is shared in this way becomes a volume of the stack, such as \`shop_app-3f0a71c2-1\`, which
+outlasts updates and \`skein stack rm\`. A \`VOLUME\` of an image is shared only if its service lists the path under \`volumes:\`.
+
+Other anonymous volumes are removed with their task. So a deploy does not replace running tasks only to share their
+anonymous volumes, and prints a warning instead.
+
 ## Ports
 Every node opens each published port and has rules for it, so a range may have 1,000 ports. A service with
 \`network_mode: host\` has all ports of its node.

@@ -34,6 +34,7 @@ export function readMount(
       bindReadOnlyNonRecursive: given.flag('ReadOnlyNonRecursive'),
       bindReadOnlyForceRecursive: given.flag('ReadOnlyForceRecursive'),
       bindCreateSource: given.flag('CreateMountpoint'),
+      bindMustExist: given.optionalFlag('MustExist') ?? mount.bindMustExist,
     }))
     const volume = fields.object('VolumeOptions', given => {
       const driver = given.object('DriverConfig', config => ({
@@ -47,6 +48,7 @@ export function readMount(
         volumeNoCopy: given.flag('NoCopy'),
         volumeLabels: given.map('Labels'),
         volumeSubpath: given.text('Subpath'),
+        volumeCreateSubpath: given.optionalFlag('CreateSubpath') ?? mount.volumeCreateSubpath,
         volumeDriver: '',
         volumeOptions: {},
         ...driver,
@@ -54,12 +56,16 @@ export function readMount(
         ...(locality !== undefined && { volumeLocality: locality }),
       }
     })
-    const tmpfs = fields.object('TmpfsOptions', given => ({
-      tmpfsSizeBytes: given.optionalInteger('SizeBytes') ?? 0,
-      tmpfsMode: given.count('Mode'),
-      // A pair each, or a word alone.
-      tmpfsOptions: given.list('Options', option => [option].flat().join('=')),
-    }))
+    const tmpfs = fields.object('TmpfsOptions', given => {
+      // Only shown: the entries of a directory come from a compose file.
+      given.list('Entries', path => path)
+      return {
+        tmpfsSizeBytes: given.optionalInteger('SizeBytes') ?? 0,
+        tmpfsMode: given.count('Mode'),
+        // A pair each, or a word alone.
+        tmpfsOptions: given.list('Options', option => [option].flat().join('=')),
+      }
+    })
     const image = fields.object('ImageOptions', given => ({ imageSubpath: given.text('Subpath') }))
     return {
       ...mount,
@@ -68,7 +74,8 @@ export function readMount(
       ...(tmpfs ?? NO_TMPFS),
       imageSubpath: '',
       ...image,
-      volumeCreateSubpath: mount.volumeCreateSubpath && (volume?.volumeSubpath ?? '') !== '',
+      volumeCreateSubpath:
+        volume !== undefined && volume.volumeCreateSubpath && volume.volumeSubpath !== '',
     }
   }
   return readObject(value, path, read, unread)

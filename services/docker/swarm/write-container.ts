@@ -60,11 +60,13 @@ function mountObject(mount: Mount): Json {
         ReadOnlyNonRecursive: mount.bindReadOnlyNonRecursive,
         ReadOnlyForceRecursive: mount.bindReadOnlyForceRecursive,
         CreateMountpoint: mount.bindCreateSource,
+        MustExist: mount.bindMustExist,
       }),
       VolumeOptions: omitEmpty({
         NoCopy: mount.volumeNoCopy,
         Labels: mount.volumeLabels,
         Subpath: mount.volumeSubpath,
+        CreateSubpath: mount.volumeCreateSubpath,
         DriverConfig: omitEmpty({ Name: mount.volumeDriver, Options: mount.volumeOptions }),
         Locality: mount.volumeLocality === 1 ? 'preferred' : '',
         Exclusive: mount.volumeExclusive,
@@ -74,6 +76,7 @@ function mountObject(mount: Mount): Json {
         SizeBytes: mount.tmpfsSizeBytes,
         Mode: mount.tmpfsMode,
         Options: mount.tmpfsOptions.map(option => option.split('=')),
+        Entries: mount.entries.map(({ path }) => path),
       }),
     }),
   }

@@ -39,7 +39,13 @@ t.test('the command of a Redis Cluster', async t => {
     { target: 53, published: 0, protocol: 1 },
   ])
   t.equal(run.spec.restartPolicy, 'on-failure:3')
-  t.same(run.binds, ['/mydata/data', '/mydata/redis.conf'])
+  t.same(
+    run.binds.map(({ source, readOnly }) => [source, readOnly]),
+    [
+      ['/mydata/data', false],
+      ['/mydata/redis.conf', true],
+    ],
+  )
   t.same(run.volumes, ['logs'])
   t.match(run.config, { Cmd: body.Cmd, HostConfig: { Binds: body.HostConfig.Binds } })
   t.same(run.config['ExposedPorts'], { '6379/tcp': {}, '53/udp': {} })

@@ -46,7 +46,7 @@ t.test('sizes are binary whatever the unit is called', async t => {
     '1.5k': 1536,
   }
   for (const [text, bytes] of Object.entries(table)) t.equal(parseBytes(text), bytes, text)
-  for (const text of ['', 'm', '-1m', '1 x', '1mm', '9999p', '1.m'])
+  for (const text of ['', 'm', '-1m', '1 x', '1mm', '9999p', '.m'])
     t.throws(() => parseBytes(text), { code: 'InvalidArgument' }, text)
 })
 
