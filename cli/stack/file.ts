@@ -8,6 +8,7 @@ import { derivedName } from '../../services/compose/file/project-name.ts'
 import type { ComposeOptions, ComposeText, Stack } from '../../services/compose/stack.ts'
 import type { Tree } from '../../services/compose/file/tree.ts'
 import { decodeText } from '../../services/format/text-file.ts'
+import { isObjectName } from '../../services/model/names.ts'
 import type { Api } from '../connection.ts'
 import type { Context } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
@@ -164,7 +165,8 @@ export function checkedTree(files: ComposeFiles): {
   readonly tree: Tree
   readonly warnings: readonly string[]
 } {
-  const options = { defaultName: 'stack', ...namedOptions(files, undefined) }
+  const { defaultName = '', ...named } = namedOptions(files, undefined)
+  const options = { ...named, defaultName: isObjectName(defaultName) ? defaultName : 'stack' }
   const { stack, tree } = parseProject(files.files, options)
   return { tree, warnings: stack.warnings }
 }

@@ -1,4 +1,4 @@
-import type { Mount, ServiceSpec } from '../../../proto/index.ts'
+import type { DirectoryEntry, Mount, ServiceSpec } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { MOUNT_TYPES } from '../../model/words.ts'
@@ -56,16 +56,13 @@ export function readMount(
         ...(locality !== undefined && { volumeLocality: locality }),
       }
     })
-    const tmpfs = fields.object('TmpfsOptions', given => {
-      // Only shown: the entries of a directory come from a compose file.
-      given.list('Entries', path => path)
-      return {
-        tmpfsSizeBytes: given.optionalInteger('SizeBytes') ?? 0,
-        tmpfsMode: given.count('Mode'),
-        // A pair each, or a word alone.
-        tmpfsOptions: given.list('Options', option => [option].flat().join('=')),
-      }
-    })
+    const tmpfs = fields.object('TmpfsOptions', given => ({
+      tmpfsSizeBytes: given.optionalInteger('SizeBytes') ?? 0,
+      tmpfsMode: given.count('Mode'),
+      // A pair each, or a word alone.
+      tmpfsOptions: given.list('Options', option => [option].flat().join('=')),
+      entries: given.has('Entries') ? given.objects('Entries', readEntry) : mount.entries,
+    }))
     const image = fields.object('ImageOptions', given => ({ imageSubpath: given.text('Subpath') }))
     return {
       ...mount,
@@ -98,6 +95,17 @@ export function withKeptSubpaths(spec: ServiceSpec, before: ServiceSpec | null):
     return { ...mount, volumeSubpath, volumeCreateSubpath }
   })
   return { ...spec, task: { ...task, container: { ...task.container, mounts } } }
+}
+
+function readEntry(fields: Fields): DirectoryEntry {
+  return {
+    path: fields.text('Path'),
+    uid: fields.count('UID'),
+    gid: fields.count('GID'),
+    mode: fields.count('Mode'),
+    linkTarget: fields.text('LinkTarget'),
+    isFile: fields.flag('IsFile'),
+  }
 }
 
 const NO_BIND = {

@@ -76,7 +76,10 @@ function mountObject(mount: Mount): Json {
         SizeBytes: mount.tmpfsSizeBytes,
         Mode: mount.tmpfsMode,
         Options: mount.tmpfsOptions.map(option => option.split('=')),
-        Entries: mount.entries.map(({ path }) => path),
+        Entries: mount.entries.map(({ path, uid, gid, mode, linkTarget, isFile }) => ({
+          Path: path,
+          ...omitEmpty({ UID: uid, GID: gid, Mode: mode, LinkTarget: linkTarget, IsFile: isFile }),
+        })),
       }),
     }),
   }
