@@ -89,6 +89,10 @@ function tooManyAtOnce(
   const taken = new Set<number>()
   for (const { before, after } of changes) {
     if (before || !after || after.specVersion !== service.meta?.specVersion) continue
+    // The update left this slot when its first new task ended; the restart policy retries it.
+    const isRetry = (other: Task): boolean =>
+      other.specVersion === after.specVersion && observedState(other) > TaskState.RUNNING
+    if (slotOf(after, state).some(isRetry)) continue
     const replaced = slotOf(after, state).some(other => {
       const was = told.get(other.id) ?? other
       const node = state.nodes.get(was.nodeId)

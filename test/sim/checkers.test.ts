@@ -41,6 +41,38 @@ t.test('two slots may be replaced at once only when their joined containers end'
   t.equal(judge(TaskState.RUNNING), 'service web: 2 slots are updated at once, not 1')
 })
 
+t.test('the restart of a failed successor does not count as a further updated slot', async t => {
+  const base = aService('web', { replicated: { replicas: 2 }, update: { parallelism: 1 } })
+  const service = { ...base, meta: make(v1.Meta, { specVersion: 2 }) }
+  const task = (id: string, slot: number, specVersion: number, state: TaskState): Task =>
+    make(v1.Task, {
+      id,
+      slot,
+      specVersion,
+      serviceId: service.id,
+      nodeId: 'n1',
+      desiredState: TaskState.RUNNING,
+      status: { state },
+    })
+  const old = [1, 2].map(slot => task(`old${slot}`, slot, 1, TaskState.RUNNING))
+  const added = [1, 2].map(slot => task(`new${slot}`, slot, 2, TaskState.NEW))
+  const judge = (failedVersion: number): string | undefined => {
+    const tasks = [...old, task('failed', 1, failedVersion, TaskState.FAILED), ...added]
+    return brokenPromise(
+      added.map(after => ({ kind: 'task', before: undefined, after })),
+      {
+        services: new Map([[service.id, service]]),
+        nodes: new Map([['n1', aNode('n1')]]),
+        tasks: new Map(tasks.map(each => [each.id, each])),
+        works: () => true,
+        leastReplicas: () => 2,
+      },
+    )
+  }
+  t.equal(judge(2), undefined)
+  t.equal(judge(1), 'service web: 2 slots are updated at once, not 1')
+})
+
 /** Task a on n1 and task b on n2, both of the same slot in the first run of a job. */
 function firstRun() {
   const faults: string[] = []

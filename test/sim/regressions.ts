@@ -28,4 +28,10 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'simulation: an engine began to hang after the storm and never recovered',
     test: 'test/sim/cluster.test.ts',
   },
+  {
+    seed: 46463533,
+    stormMs: 20_000,
+    found: 'checker: the restart of a failed successor was counted as a further updated slot',
+    test: 'test/sim/checkers.test.ts',
+  },
 ]
