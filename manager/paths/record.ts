@@ -6,7 +6,7 @@ import type { BoundPath } from '../../services/model/host-path.ts'
 import { mayWrite } from '../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { isPortable, ownCopy } from './home.ts'
-import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
+import { isPerNode, pathsOfContainer, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
 
 const { MISSING } = v1.PathCopy.State
 
@@ -15,9 +15,11 @@ export function recordsPaths(tx: ReadTx): boolean {
   return mayWrite(tx.list('cluster')[0], HOST_PATHS_FORMAT)
 }
 
-/** The paths that tie the task to its node. */
+/** The paths that tie the task to its node, including writable files that travel with it. */
 export function claimedPaths(task: Task): readonly BoundPath[] {
-  return isPerNode(task) ? [] : pathsOfTask(task).filter(({ writes }) => writes)
+  if (isPerNode(task)) return []
+  const paths = task.engine ? pathsOfContainer(task.engine.config) : pathsOfTask(task)
+  return paths.filter(({ writes }) => writes)
 }
 
 /**
@@ -26,13 +28,14 @@ export function claimedPaths(task: Task): readonly BoundPath[] {
  */
 export function recordPaths(tx: Tx, task: Task, nodeId: string): readonly string[] {
   const paths = pathsOfTask(task)
-  if (paths.length === 0 || !recordsPaths(tx)) return []
+  const claimed = claimedPaths(task)
+  if (paths.length + claimed.length === 0 || !recordsPaths(tx)) return []
   const isNew = ({ path, mayCreate }: BoundPath): boolean => {
     const copy = copyOn(tx, path, nodeId)
     return mayCreate && (!copy || (copy.users.length > 0 ? !copy.existed : copy.state === MISSING))
   }
   const created = paths.filter(isNew).map(({ path }) => path)
-  for (const { path } of claimedPaths(task))
+  for (const { path } of claimed)
     changeCopies(tx, path, copies => withUser(copies, userOf(task), nodeId))
   return created
 }

@@ -6,7 +6,6 @@ import type { ClusterView } from './cluster-view.ts'
 import { companionNodes } from './data-groups/containers.ts'
 import type { Filter } from './filters/filter.ts'
 import { filtersFor } from './filters.ts'
-import { preferredForPaths } from './filters/host-paths.ts'
 import type { NodeInfo, Placement } from './node-info.ts'
 import { capacityFilters } from './filters/capacity-filters.ts'
 import { dataGroupFilter } from './filters/data-group.ts'
@@ -62,7 +61,7 @@ export function placeGroup(
 /** Places a task with requirements of its own. Nodes with data of its volumes come first. */
 export function placeOne(task: Task, view: ClusterView, options: PlaceOptions): Placed {
   const companions = companionNodes(task, view, options.nowMs)
-  for (const nodeId of [...preferredNodes(task, view), ...companions, ...preferredForPaths(task)]) {
+  for (const nodeId of [...preferredNodes(task, view), ...companions]) {
     const info = view.nodes.get(nodeId)
     if (!info || !passes(filtersFor(task, view, options.addresses), info, options)) continue
     return { assigned: [assign(task, info, view)], unplaced: [] }

@@ -5,6 +5,7 @@ import { objectOf, writtenBody } from '../../services/docker/containers/run-body
 import {
   declaresAnonymousVolume,
   type RunVolume,
+  runTargets,
   runVolumes,
 } from '../../services/docker/containers/run-volumes.ts'
 import { taskName } from '../../services/model/task.ts'
@@ -78,6 +79,16 @@ export function hasAnonymousVolumes(config: Uint8Array | undefined): boolean {
   } catch {
     // The agent reports the invalid body.
     return false
+  }
+}
+
+/** Where a `docker run` container has mounts, sorted. */
+export function mountTargets(config: Uint8Array): readonly string[] {
+  try {
+    return runTargets(writtenBody(JSON.parse(new TextDecoder().decode(config))))
+  } catch {
+    // The agent reports the invalid body.
+    return []
   }
 }
 

@@ -2,7 +2,6 @@
 // stored with it.
 import type { Node, Task } from '../../../proto/index.ts'
 import { HOST_PATHS_FORMAT } from '../../../proto/log-format.ts'
-import { satisfies } from '../../../manager/orchestrator/constraints.ts'
 import type { Need } from '../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../services/docker/containers/read-run.ts'
 import { type BoundPath, boundPaths } from '../../../services/model/host-path.ts'
@@ -33,16 +32,12 @@ export interface Binds {
   readonly isRecorded: boolean
 }
 
-/**
- * A small file of this host is stored with the container if it is read-only, or if the container
- * cannot run on a node that has it.
- * @param cluster.others what else the container needs
- */
+/** A small file of this host is stored with the container, unless all nodes have the path. */
 export async function bindsFor(
   backend: Backend,
   { version, signal }: Call,
   run: RunRequest,
-  { nodes, others }: { readonly nodes: readonly Node[]; readonly others: readonly Need[] },
+  nodes: readonly Node[],
 ): Promise<Binds> {
   const paths = boundPaths(run.binds)
   if (paths.length === 0) return { needs: [], files: [], newPaths: [], isRecorded: true }
@@ -52,18 +47,15 @@ export async function bindsFor(
     backend.control.getCluster({}),
   ])
   const answers = asked.answers.filter(({ status }) => status === 200)
-  const canRun = (node: Node): boolean =>
-    satisfies(run.constraints, node) && others.every(({ nodeIds }) => nodeIds.has(node.id))
   const needs: Need[] = []
   const files: Binds['files'][number][] = []
   const newPaths: string[] = []
-  for (const { path, writes } of paths) {
+  for (const { path } of paths) {
     const having = answers.filter(({ json }) => kindAt(json, path) !== '')
     if (having.length === 0 && answers.length > 0) newPaths.push(path)
     if (having.length === 0 || having.length === nodes.length) continue
     const isFile = having.every(({ json }) => kindAt(json, path) === 'file')
-    const stays = writes && having.some(({ node }) => canRun(node))
-    const file = isFile && !stays ? await backend.hostFiles.read(path, FILE_MAX_BYTES) : undefined
+    const file = isFile ? await backend.hostFiles.read(path, FILE_MAX_BYTES) : undefined
     if (file) files.push({ path, ...file })
     else needs.push({ what: path, nodeIds: new Set(having.map(({ node }) => node.id)) })
   }

@@ -29,16 +29,15 @@ export async function placementFor(
 ): Promise<Placement> {
   const { nodes } = await backend.control.listNodes({})
   const names = new Map(nodes.map(node => [node.id, hostnameOf(node)]))
-  const [image, volumes, beside] = await Promise.all([
+  const [image, volumes, beside, { needs: paths, ...binds }] = await Promise.all([
     imageNeed(backend, call, run.image, nodes),
     volumeNeeds(backend, run.volumes, nodes),
     Promise.all(run.beside.map(name => besideNeed(backend, call, name))),
+    bindsFor(backend, call, run, nodes),
   ])
-  const others = [...image, ...beside, ...volumes]
-  const { needs: paths, ...binds } = await bindsFor(backend, call, run, { nodes, others })
   // Data is included only to reject an impossible container at once. It becomes no constraint,
   // because the scheduler follows it when it moves.
-  constraintsFor([...others, ...paths], names)
+  constraintsFor([...image, ...beside, ...volumes, ...paths], names)
   const needs = [...image, ...beside, ...(binds.isRecorded ? [] : paths)]
   return { constraints: constraintsFor(needs, names), ...binds }
 }

@@ -4,8 +4,9 @@ import type { Task } from '../../../proto/index.ts'
 import { isSystemPath } from '../../../services/model/host-path.ts'
 import { createdAtMs, hasProcess, isStandalone } from '../../../services/model/task.ts'
 import { COMPOSE_LABEL } from '../../dispatcher/project.ts'
+import { claimedPaths } from '../../paths/record.ts'
 import { pathsOfTask } from '../../paths/task-paths.ts'
-import { hasAnonymousVolumes, mountedVolumes } from '../../volumes/mounted.ts'
+import { hasAnonymousVolumes, mountedVolumes, mountTargets } from '../../volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 /**
@@ -21,19 +22,23 @@ export function companionNodes(task: Task, view: ClusterView, nowMs: number): re
   const clientNodeId = task.engine?.clientNodeId ?? ''
   const hasRoom = (nodeId: string): boolean => (view.nodes.get(nodeId)?.fullness ?? 1) < 1
   if (project === undefined) {
+    const hasNoReplica = (nodeId: string): boolean =>
+      !view
+        .containers()
+        .some(other => view.nodeOf(other.id)?.id === nodeId && isReplica(other, task))
     // Its paths mean the directories of its client's node.
-    if (bindsData(task)) return []
+    if (bindsData(task)) return [clientNodeId].filter(hasNoReplica)
     const isRelated = (other: Task): boolean =>
       projectOf(other) === undefined &&
       other.engine?.clientNodeId === clientNodeId &&
       (nowMs - createdAtMs(other) < SUCCESSION_MS || !hasProcess(other))
-    return newestWithData(view, isRelated).filter(hasRoom)
+    return newestWithData(view, isRelated).filter(hasRoom).filter(hasNoReplica)
   }
   return [
     ...newestWithData(view, other => projectOf(other) === project),
     ...nodesOfVolumes(project, view),
     // A later container of the project may bind a directory of the client's node.
-    ...[clientNodeId].filter(hasRoom),
+    ...[clientNodeId].filter(nodeId => bindsData(task) || hasRoom(nodeId)),
   ]
 }
 
@@ -52,6 +57,29 @@ function newestWithData(view: ClusterView, matches: (task: Task) => boolean): re
   return node ? [node.id] : []
 }
 
+/**
+ * Whether a container that has not exited is of the task's kind: the same image, with data at the
+ * same places. Such containers, like the members of a database cluster, are meant to spread.
+ */
+function isReplica(other: Task, task: Task): boolean {
+  return (
+    other.id !== task.id &&
+    other.status?.container?.state !== 'exited' &&
+    other.spec?.container?.image === task.spec?.container?.image &&
+    targetsOf(other) === targetsOf(task)
+  )
+}
+
+/** Parsing a container's create body is slow. */
+const targets = new WeakMap<Uint8Array, string>()
+
+function targetsOf({ engine }: Task): string {
+  if (!engine) return ''
+  const known = targets.get(engine.config) ?? mountTargets(engine.config).join('\n')
+  targets.set(engine.config, known)
+  return known
+}
+
 /** A project's volumes outlast its containers. */
 function nodesOfVolumes(project: string, view: ClusterView): readonly string[] {
   return [...view.volumes.all()]
@@ -68,5 +96,5 @@ function hasData(task: Task): boolean {
 }
 
 function bindsData(task: Task): boolean {
-  return pathsOfTask(task).some(({ path }) => !isSystemPath(path))
+  return [...pathsOfTask(task), ...claimedPaths(task)].some(({ path }) => !isSystemPath(path))
 }

@@ -30,12 +30,6 @@ export function hasHostPaths(task: Task): boolean {
   return pathsOfTask(task).length > 0
 }
 
-/** A container's paths mean the files of its client's node, where that node can run it. */
-export function preferredForPaths(task: Task): readonly string[] {
-  const nodeId = task.engine?.clientNodeId ?? ''
-  return nodeId !== '' && hasHostPaths(task) ? [nodeId] : []
-}
-
 /** The nodes that have all volumes of the task; undefined when none of them has data. */
 function nodesOfVolumes(task: Task, view: ClusterView): readonly string[] | undefined {
   return mountedVolumes(task)

@@ -47,6 +47,16 @@ export function declaresAnonymousVolume(body: JsonObject): boolean {
   return Object.keys(objectOf(body, 'Volumes')).length > 0 || mounts.some(isAnonymous)
 }
 
+/** The paths in the container of all its volumes and bind mounts, sorted. */
+export function runTargets(body: JsonObject): readonly string[] {
+  const host = objectOf(body, 'HostConfig')
+  return [
+    ...textsOf(host, 'Binds').map(bind => bind.split(':')[1] ?? bind),
+    ...listOf(host, 'Mounts').map(given => textOf(asObject(given, 'HostConfig.Mounts'), 'Target')),
+    ...Object.keys(objectOf(body, 'Volumes')),
+  ].toSorted()
+}
+
 function asObject(value: unknown, path: string): JsonObject {
   if (typeof value === 'object' && value !== null) return value as JsonObject
   throw wrong(path, 'must be an object')

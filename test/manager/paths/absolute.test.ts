@@ -245,12 +245,22 @@ t.test(
     const p = await aPathWorld(t, { 'n1 /home': 'directory', 'n2 /home': 'directory' })
     t.equal(await run(p, 'files', '/home:/d', 'n1'), 'n1')
     t.equal(await run(p, 'own', '/home/a/data:/d', 'n2'), 'n2')
-    t.equal(await run(p, 'shared', '/home/b/data:/d', 'n3'), 'n1')
+    t.equal(await run(p, 'shared', '/home/b/data:/b', 'n3'), 'n1')
     await removeContainer(p.deps, { id: 'files', force: true }, 'test')
     await p.world.run(SECOND / 2)
     t.equal(await run(p, 'later', '/home/c/data:/d', 'n3'), 'n3')
   },
 )
+
+t.test('containers of one kind spread, as the members of a database cluster', async t => {
+  const p = await aPathWorld(t)
+  const nodes: string[] = []
+  for (const at of [1, 2, 3, 4, 5, 6]) nodes.push(await run(p, `r${at}`, `/srv/${at}:/data`, 'n2'))
+  t.same([nodes[0], nodes.toSorted()], ['n2', NODES.flatMap(id => [id, id])])
+  const q = await aPathWorld(t)
+  for (const at of [1, 2, 3]) await run(q, `r${at}`, `data-${at}:/data`, 'n2')
+  t.same([1, 2, 3].flatMap(at => q.where(`r${at}`)).toSorted(), NODES)
+})
 
 t.test('records without users are bounded', async t => {
   const p = await aPathWorld(t)
