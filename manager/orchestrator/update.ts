@@ -89,7 +89,13 @@ export function settleSlot(draft: Draft, slot: Slot): void {
     return
   }
   // Until the other nodes have the new task in their tables, they send to the old one.
-  if (isRunning(keep) && !draft.serves(keep)) return
+  if (isRunning(keep) && !draft.serves(keep)) {
+    // An outdated task without a node serves nobody, and would only start to be replaced.
+    for (const task of live)
+      if (observedState(task) < TaskState.ASSIGNED && draft.isDirty(task))
+        draft.supersede(task, keep)
+    return
+  }
   const staysToo = current ? [] : clean
   for (const task of live)
     if (task !== keep && !staysToo.includes(task)) draft.supersede(task, keep)

@@ -34,4 +34,10 @@ export const REGRESSIONS: readonly Regression[] = [
     found: 'checker: the restart of a failed successor was counted as a further updated slot',
     test: 'test/sim/checkers.test.ts',
   },
+  {
+    seed: 847173819,
+    stormMs: 20_000,
+    found: 'an outdated successor stayed pending beside a running task that did not serve',
+    test: 'test/manager/orchestrator/outdated-successor.test.ts',
+  },
 ]
