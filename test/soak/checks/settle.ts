@@ -16,7 +16,7 @@ export async function takeBaseline(
   daemon: Daemon,
   onError: (error: Error) => void,
 ): Promise<Sample> {
-  await untilNetworksExpired(daemon).catch(onError)
+  await untilExpired(daemon).catch(onError)
   const endMs = performance.now() + SETTLE_LIMIT_MS
   let previous = await takeSample(daemon)
   for (;;) {
@@ -31,7 +31,7 @@ export async function takeBaseline(
 /** The first sample that is back at the baseline, or the last within the time limit. */
 export async function takeFinalSample(daemon: Daemon, baseline: Sample): Promise<Sample> {
   // The comparison reports a network that stays.
-  await untilNetworksExpired(daemon).catch(() => undefined)
+  await untilExpired(daemon).catch(() => undefined)
   const endMs = performance.now() + SETTLE_LIMIT_MS
   for (;;) {
     await sleep(PAUSE_MS)
@@ -43,16 +43,20 @@ export async function takeFinalSample(daemon: Daemon, baseline: Sample): Promise
 const differences = (before: Sample, after: Sample): readonly string[] =>
   baselineChecks(before, after).flatMap(({ problems }) => problems)
 
-/** A node keeps a network for a while after its last use. Only the base service's must remain. */
-async function untilNetworksExpired(daemon: Daemon): Promise<void> {
+/**
+ * A node keeps a network, and the record of a seeded volume, for a while after their last use. Only
+ * the base service's network must remain.
+ */
+async function untilExpired(daemon: Daemon): Promise<void> {
   await until(
     async () => {
       const { gauges } = await scrape(daemon)
       const ingress = total(gauges, 'skein_network_addresses_used', '"ingress"')
-      if (ingress === 0 && total(gauges, 'skein_overlay_networks') === 1) return true
+      const seeds = total(gauges, 'skein_resource_in_use', '"volume_seeds"')
+      if (ingress + seeds === 0 && total(gauges, 'skein_overlay_networks') === 1) return true
       return sleep(2_000, false)
     },
     GATEWAY_IDLE_MS / 2,
-    () => `${daemon.host.name} keeps an overlay network that no container uses`,
+    () => `${daemon.host.name} keeps an overlay network or a seed that nothing uses`,
   )
 }
