@@ -1,6 +1,6 @@
 // The rule for one host path: on which nodes a task may use it. Pure.
 import { type PathCopy, v1 } from '../../proto/index.ts'
-import { type BoundPath, isSystemPath } from '../../services/model/host-path.ts'
+import { type BoundPath, isSystemPath, isVolatile } from '../../services/model/host-path.ts'
 import { serviceOfUser } from './task-paths.ts'
 
 const { MISSING, EMPTY, CONTENT, NETWORK, SPECIAL } = v1.PathCopy.State
@@ -45,7 +45,10 @@ export function homeOf(copies: readonly PathCopy[], bound: BoundPath, seeker: Se
   const isPlaceholder = !bound.writes && own?.state !== CONTENT && own?.projectPaths.length === 0
   if (isPlaceholder && filled.length > 0) return there(filled)
   if (own && seeker.allows(own.nodeId))
-    return own.state === MISSING && own.existed && !seeker.user.startsWith('/')
+    return own.state === MISSING &&
+      own.existed &&
+      !isVolatile(bound.path) &&
+      !seeker.user.startsWith('/')
       ? { is: 'vanished', nodeId: own.nodeId }
       : there([own])
   if (own?.state === CONTENT)

@@ -2,7 +2,7 @@
 import { make } from '../../proto/codec.ts'
 import { type PathCopy, type Task, v1 } from '../../proto/index.ts'
 import { HOST_PATHS_FORMAT } from '../../proto/log-format.ts'
-import type { BoundPath } from '../../services/model/host-path.ts'
+import { type BoundPath, isVolatile } from '../../services/model/host-path.ts'
 import { mayWrite } from '../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { isPortable, ownCopy } from './home.ts'
@@ -32,7 +32,8 @@ export function recordPaths(tx: Tx, task: Task, nodeId: string): readonly string
   if (paths.length + claimed.length === 0 || !recordsPaths(tx)) return []
   const isNew = ({ path, mayCreate }: BoundPath): boolean => {
     const copy = copyOn(tx, path, nodeId)
-    return mayCreate && (!copy || (copy.users.length > 0 ? !copy.existed : copy.state === MISSING))
+    if (!copy || isVolatile(path)) return mayCreate
+    return mayCreate && (copy.users.length > 0 ? !copy.existed : copy.state === MISSING)
   }
   const created = paths.filter(isNew).map(({ path }) => path)
   for (const { path } of claimed)

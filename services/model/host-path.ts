@@ -23,13 +23,18 @@ const ON_EVERY_HOST =
   /^\/(?:|dev|dev\/shm|etc|etc\/(?:hostname|hosts|passwd|group|resolv\.conf)|tmp|var|(?:var\/)?run(?:\/docker\.sock|\/skein(?:\/.*)?)?|(?:proc|sys|var\/lib\/docker)(?:\/.*)?)$/
 /** Paths that describe or serve the host, on the hosts that have them. */
 const OF_THE_SYSTEM =
-  /^\/(?:etc\/(?:localtime|timezone|machine-id|os-release)|(?:dev|(?:var\/)?run|(?:usr\/)?lib\/modules|usr\/share\/zoneinfo)(?:\/.*)?)$/
-/** Removable disks are mounted here, among the system's runtime files. */
-const MEDIA = /^\/run\/media\//
+  /^\/(?:etc\/(?:localtime|timezone|machine-id|os-release)|(?:dev|(?:usr\/)?lib\/modules|usr\/share\/zoneinfo)(?:\/.*)?)$/
+/** Paths that a reboot may remove. Removable disks are mounted below /run/media. */
+const VOLATILE = /^\/(?:tmp|(?:var\/)?run(?!\/media\/))\//
 
 /** Whether the path belongs to the host's system: any node's own copy is as good as another's. */
 export function isSystemPath(path: string): boolean {
-  return ON_EVERY_HOST.test(path) || (OF_THE_SYSTEM.test(path) && !MEDIA.test(path))
+  return ON_EVERY_HOST.test(path) || OF_THE_SYSTEM.test(path)
+}
+
+/** Whether the path is created again when it has disappeared, because hosts do not keep it. */
+export function isVolatile(path: string): boolean {
+  return VOLATILE.test(path)
 }
 
 /** Whether `path` is `directory` or lies below it. */

@@ -73,6 +73,18 @@ t.test('a path is created again only after its service was removed', async t => 
   t.same(p.having('/opt/db'), p.where('db'))
 })
 
+t.test('directories below /run and /tmp are shared, and created again after a reboot', async t => {
+  const p = await aPathWorld(t)
+  const paths = ['/run/mysqld:/run/mysqld', '/tmp/cache:/cache']
+  await p.deploy(service('db', paths) + service('web', paths.slice(0, 1)))
+  const nodes = p.where('db')
+  t.same(p.where('web'), nodes)
+  p.disk.clear()
+  await p.deploy(service('db', paths, 'user: "7"'))
+  await p.world.run(15 * SECOND)
+  t.same([p.where('db'), p.having('/run/mysqld'), p.having('/tmp/cache')], [nodes, nodes, nodes])
+})
+
 t.test('a constraint that excludes the data waits until the data is copied', async t => {
   const p = await aPathWorld(t, { 'n1 /opt/db': 'directory' })
   const { warnings } = await p.deploy(service('db', ['/opt/db:/data'], constrained('n2')))
