@@ -90,7 +90,7 @@ export function settleSlot(draft: Draft, slot: Slot): void {
   }
   // Until the other nodes have the new task in their tables, they send to the old one.
   if (isRunning(keep) && !draft.serves(keep)) {
-    // An outdated task without a node serves nobody, and would only start to be replaced.
+    // An outdated task without a node handles no traffic, and would only start to be replaced.
     for (const task of live)
       if (observedState(task) < TaskState.ASSIGNED && draft.isDirty(task))
         draft.supersede(task, keep)

@@ -70,7 +70,7 @@ export function homeOnNode(
   return bound.mayCreate ? { is: 'open', nodeIds: [] } : { is: 'missing' }
 }
 
-/** Whether nodes share the path's content, or it has none, so that nobody has to stay with it. */
+/** Whether the path is on a shared file system or is a special file, so that it pins no task. */
 export function isPortable({ state }: PathCopy): boolean {
   return state === NETWORK || state === SPECIAL
 }

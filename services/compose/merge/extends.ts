@@ -56,7 +56,7 @@ class ExtendsResolver {
     this.#findings = findings
   }
 
-  /** Follows the chain to its end or to a resolved service, then merges on the way back. */
+  /** Follows the chain to its end or to a resolved service, then merges in reverse order. */
   resolve(start: Link): Tree {
     const chain = new Map<Entry, Link>()
     let base: Resolved | undefined

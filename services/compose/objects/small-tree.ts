@@ -34,7 +34,7 @@ export interface SmallTree {
 /**
  * @param copyLinks whether `files` also has what links lead to, for agents that do not create links
  * @returns undefined when the path is missing or too large, or has a socket or device; with
- * `copyLinks` also when a link leads nowhere
+ * `copyLinks`, a dangling link has the same result
  */
 export function smallTree(
   root: string,
