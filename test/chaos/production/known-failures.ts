@@ -1,0 +1,41 @@
+// The combinations in which Skein is known to break a promise. The production scenario and the
+// simulation report these violations without failing, unless they run with --strict.
+
+export const PROMISES = [
+  'data is kept',
+  'healthy work is left alone',
+  'requests are served',
+  'status is true',
+  'stacks are isolated',
+] as const
+export type PromiseName = (typeof PROMISES)[number]
+
+interface KnownFailure {
+  readonly id: string
+  readonly promise: PromiseName
+  readonly summary: string
+}
+
+export const KNOWN_FAILURES = [
+  {
+    id: 'restart-after-absence',
+    promise: 'healthy work is left alone',
+    summary: 'a task is stopped when its node returns, although no replacement has taken over',
+  },
+  {
+    id: 'down-node-cut-off',
+    promise: 'requests are served',
+    summary: 'a reachable task gets no traffic while its agent cannot reach the leader',
+  },
+  {
+    id: 'unreachable-backend',
+    promise: 'requests are served',
+    summary: 'nodes keep sending requests to tasks that they cannot reach',
+  },
+] as const satisfies readonly KnownFailure[]
+export type KnownFailureId = (typeof KNOWN_FAILURES)[number]['id']
+
+export function describeKnownFailures(): string {
+  const lines = KNOWN_FAILURES.map(({ id, promise, summary }) => `  ${id} (${promise}): ${summary}`)
+  return ['known failures:', ...lines].join('\n')
+}
