@@ -23,6 +23,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   backup: '10.80.10',
   maintain: '10.80.223',
   chaos: '10.80.11',
+  production: '10.80.230',
   docker: '10.80.12',
   load: '10.80.14',
   containers: '10.80.15',
