@@ -9,15 +9,14 @@ import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
 import { VERSION } from '../../daemon/version.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import type { Host } from '../lab/lab.ts'
-import { releaseFile } from '../released/releases.ts'
+import { FIRST_RELEASE, PREVIOUS_RELEASE, RELEASES, releaseFile } from '../released/releases.ts'
 import { until } from '../support/cluster.ts'
 import { DebianHost } from '../support/debian-host.ts'
 import { labFor } from '../support/e2e.ts'
 import { ManualPage } from '../support/manual-page.ts'
 import { builtPackages, renamedPackage } from '../support/packages.ts'
 
-const FIRST = releaseFile('3f04f90', 'program.tar.xz')
-const SECOND = releaseFile('4986d8ef', 'program.tar.xz')
+const FIRST = releaseFile(FIRST_RELEASE.commit, 'program.tar.xz')
 /** A systemd unit that an operator has customized. */
 const UNIT = `[Service]
 ExecStart=/usr/bin/env skein daemon --log-level warn
@@ -39,8 +38,10 @@ const key = await first.run(`mkdir -p .ssh; ssh-keygen -q -t ed25519 -N '' -f .s
 await Promise.all([second.startSshd(key), third.startSshd(key)])
 const container = (): Promise<string> =>
   h2.docker('ps', '-q', '--no-trunc', '--filter', 'label=io.skein.service.name=web')
+const upgradeOrderFrom = (version: string): RegExp =>
+  new RegExp(String.raw`1\. h1 \(leader\): ${version} .*\n2\. h2 \(worker\): ${version} `)
 
-t.test('upgrades the first release to this version by way of the second release', async t => {
+t.test('upgrades the first release to this version by way of each later release', async t => {
   const installFirstRelease = async (host: DebianHost): Promise<void> => {
     await host.addNode()
     await host.run(`apt install ${DEPENDS.filter(name => name !== 'libatomic1').join(' ')}`)
@@ -62,29 +63,34 @@ t.test('upgrades the first release to this version by way of the second release'
 
   await first.run(page.typed('tar -xf skein-*.tar.xz'))
   const check = page.typed('skein-*/lib/skein/deploy/skein upgrade --check')
-  await t.rejects(
-    first.run(check),
-    /h1 is running version 0\.1\.0/,
-    'a minor version cannot be skipped',
-  )
-  for (const host of [first, second]) {
-    await host.outside(`cd ${host.files}/usr/lib/node_modules/skein
-      rm -r dist && tar -xf ${SECOND}`)
-    await host.run('systemctl restart skein')
+  let running = FIRST_RELEASE.version
+  let blocked = ''
+  for (const { version, commit } of RELEASES.slice(1)) {
+    await t.rejects(
+      first.run(check),
+      new RegExp(`h1 is running version ${running}`),
+      `version ${version} cannot be skipped`,
+    )
+    for (const host of [first, second]) {
+      await host.outside(`cd ${host.files}/usr/lib/node_modules/skein
+        rm -r dist && tar -xf ${releaseFile(commit, 'program.tar.xz')}`)
+      await host.run('systemctl restart skein')
+    }
+    blocked = await until(
+      async () => {
+        const output = await first.run(`${check} --ssh-user admin || true`)
+        return upgradeOrderFrom(version).test(output) && output
+      },
+      30_000,
+      () => `the nodes do not report version ${version}`,
+    )
+    running = version
   }
-  const blocked = await until(
-    async () => {
-      const output = await first.run(`${check} --ssh-user admin || true`)
-      return /h1 \(leader\): 0\.2\.0.*\n.*h2 \(worker\): 0\.2\.0/.test(output) && output
-    },
-    30_000,
-    () => 'the nodes do not report version 0.2.0',
-  )
   t.match(blocked, /h2: missing dependencies: libatomic\.so\.1; run: apt install libatomic1/)
   await second.run('apt install libatomic1')
   const checked = await first.run(check)
   t.match(checked, /can read the cluster state \(index \d+\): .*2 nodes, 1 service/)
-  t.match(checked, /1\. h1 \(leader\): 0\.2\.0 → .*\n2\. h2 \(worker\)/)
+  t.match(checked, upgradeOrderFrom(PREVIOUS_RELEASE.version))
   t.match(
     await first.run(page.typed('skein-*/lib/skein/deploy/skein upgrade')),
     /All reachable nodes/,

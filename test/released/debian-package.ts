@@ -15,6 +15,17 @@ cp "$3" "$lib/bin/node"
 dpkg-deb --root-owner-group -Znone --build "$stage" "$0"
 rm -r "$stage"`
 
+const SPLIT = `stage=$(mktemp -d)
+trap 'rm -r "$stage"' EXIT
+dpkg-deb -R "$0" "$stage"
+tar -cJf "$1/program.tar.xz" -C "$stage/usr/lib/skein" dist deploy/skein deploy/firewall package.json
+tar -cJf "$1/debian.tar.xz" -C "$stage" DEBIAN etc lib usr/bin`
+
+/** Writes the two archives from which releasedPackage() assembles the package `file` to `dir`. */
+export async function recordPackage(file: string, dir: string): Promise<void> {
+  await runOk(['sh', '-ec', SPLIT, file, dir], { timeoutMs: 300_000 })
+}
+
 /** @returns the path of the package, which is written to `dir` */
 export async function releasedPackage(release: string, dir: string): Promise<string> {
   const file = join(dir, `skein_${release}.deb`)

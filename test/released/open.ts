@@ -13,6 +13,7 @@ import {
 import { readAddresses } from '../../daemon/host/stored-addresses.ts'
 import { readRestoration, seedRestored } from '../../daemon/node/restoring.ts'
 import { agentDir } from '../../daemon/member/agent-runtime.ts'
+import { buildRouteTable } from '../../manager/nodes/routes/table.ts'
 import { RaftMember } from '../../manager/state/raft/member.ts'
 import { KINDS } from '../../services/kinds/descriptors.ts'
 import { systemClock } from '../../runtime/clock.ts'
@@ -54,7 +55,10 @@ export async function readRestored(backup: Uint8Array, dataDir: string): Promise
   return readStore(dataDir, restoration.header.clusterId, address)
 }
 
-/** Waits until the single manager is leader and has applied its log, then lists all objects. */
+/**
+ * Waits until the single manager is leader and has applied its log, then lists all objects and what
+ * the leader would send to the proxies.
+ */
 async function readStore(dataDir: string, clusterId: string, address: string): Promise<object> {
   const place = { fs: systemFs, dataDir, random: systemRandom }
   const known = await existingMember(place)
@@ -76,10 +80,14 @@ async function readStore(dataDir: string, clusterId: string, address: string): P
   try {
     await leading(member)
     refuseErrors(log)
-    return member.store.view(tx => ({
-      store: Object.fromEntries(KINDS.map(kind => [kind, tx.list(kind)])),
-      events: member.store.events,
-    }))
+    return member.store.view(tx => {
+      const { routes, certificates } = buildRouteTable(tx)
+      return {
+        store: Object.fromEntries(KINDS.map(kind => [kind, tx.list(kind)])),
+        events: member.store.events,
+        proxy: { routes: [...routes.values()], certificates: [...certificates.values()] },
+      }
+    })
   } finally {
     await member.stop()
   }

@@ -2,22 +2,35 @@
 // Method: load the files that test/released/record.ts recorded for each release, using the same
 // code as the daemon.
 import { execFileSync } from 'node:child_process'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import { Restic } from '../../agent/volumes/restic/restic.ts'
+import { VERSION } from '../../daemon/version.ts'
+import type { CertificateEntry, RouteEntry } from '../../proto/index.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { ensurePackages } from '../lab/install.ts'
 import { readDataDir, readRestored } from './open.ts'
 import { losses, plain } from './plain.ts'
-import { RELEASES, releaseFile } from './releases.ts'
+import { PREVIOUS_RELEASE, RELEASES, releaseFile } from './releases.ts'
 import { surface } from './surface.ts'
 
+interface StoredRecord {
+  readonly id: string
+  readonly backup?: { readonly setId?: string }
+}
+
 interface Objects {
-  readonly store: Readonly<Record<string, readonly { readonly id: string }[]>>
+  readonly store: Readonly<Record<string, readonly StoredRecord[]>>
   readonly events: unknown
+}
+
+interface ProxyEntries {
+  readonly routes: readonly RouteEntry[]
+  readonly certificates: readonly CertificateEntry[]
 }
 
 /** Events are rendered again when the log is replayed, so they use the current wording. */
@@ -29,14 +42,35 @@ const REWORDED: readonly (readonly [RegExp, string])[] = [
   [/, before its successor runs: /g, '; stopping before its replacement starts: '],
 ]
 
+/** A restored cluster uses a volume's latest backup, which may be newer than the recorded one. */
+const afterRestore = (volume: StoredRecord): object =>
+  volume.backup?.setId ? { ...volume, backup: { ...volume.backup, snapshot: 'latest' } } : volume
+
 function directory(t: Test): string {
   const path = mkdtempSync(join(tmpdir(), 'skein-released-'))
   t.teardown(() => rmSync(path, { recursive: true }))
   return path
 }
 
-t.ok(RELEASES.length > 0, 'at least one release is recorded')
-for (const release of RELEASES) {
+function unpackState(t: Test, release: string): string {
+  const dataDir = directory(t)
+  // Each archive has one top-level directory: `.` or `skein`.
+  const archive =
+    readdirSync(releaseFile(release, '.')).find(name => name.startsWith('state.tar.')) ?? ''
+  execFileSync('tar', ['-xf', releaseFile(release, archive), '--strip-components=1', '-C', dataDir])
+  return dataDir
+}
+
+t.test('every recorded release is listed, and this build is the next minor version', async t => {
+  const recorded = readdirSync(import.meta.dirname, { withFileTypes: true })
+    .filter(entry => entry.isDirectory())
+    .map(({ name }) => name)
+  t.strictSame(RELEASES.map(({ commit }) => commit).toSorted(), recorded.toSorted())
+  const [major, minor] = PREVIOUS_RELEASE.version.split('.')
+  t.ok(VERSION.startsWith(`${major}.${Number(minor) + 1}.`), VERSION)
+})
+
+for (const { commit: release } of RELEASES) {
   const path = (name: string): string => releaseFile(release, name)
   const recorded = JSON.parse(readFileSync(path('objects.json'), 'utf8')) as Objects
   const events = REWORDED.reduce(
@@ -46,16 +80,13 @@ for (const release of RELEASES) {
   const stored: Objects = { ...recorded, events: JSON.parse(events) as unknown }
 
   t.test(`the data directory of ${release} opens with every object unchanged`, async t => {
-    const dataDir = directory(t)
-    // Each archive has one top-level directory: `.` or `skein`.
-    const archive = readdirSync(path('.')).find(name => name.startsWith('state.tar.')) ?? ''
-    execFileSync('tar', ['-xf', path(archive), '--strip-components=1', '-C', dataDir])
-    t.same(losses(stored, plain(await readDataDir(dataDir))), [])
+    t.same(losses(stored, plain(await readDataDir(unpackState(t, release)))), [])
   })
 
   t.test(`restoring a backup from ${release} preserves every object other than nodes`, async t => {
     const restored = plain(await readRestored(readFileSync(path('cluster.backup')), directory(t)))
-    const { node: nodes = [], ...objects } = stored.store
+    const { node: nodes = [], volume = [], ...others } = stored.store
+    const objects = { ...others, ...(volume.length > 0 && { volume: volume.map(afterRestore) }) }
     t.same(losses(objects, (restored as Objects).store), [])
     const known = (restored as Objects).store['node']?.map(({ id }) => id) ?? []
     t.equal(known.length, nodes.length + 1, 'the restoring host is added as a new node')
@@ -78,17 +109,40 @@ for (const release of RELEASES) {
   })
 }
 
-t.test('the volume backup of 4986d8ef is restored with its content', async t => {
-  await ensurePackages(['restic'])
-  const [unpacked, target] = [directory(t), directory(t)]
-  const archive = releaseFile('4986d8ef', 'volume-backups.tar.xz')
-  execFileSync('tar', ['-xf', archive, '-C', unpacked])
-  const restic = new Restic(
-    { commands: hostCommands, clock: systemClock },
-    { repository: join(unpacked, 'skein-backups/shop_data'), environment: {} },
-    new AbortController().signal,
-  )
-  t.ok((await restic.list()).length > 0, 'the backup is listed as verified')
-  await restic.restore(await restic.find(''), target)
-  t.equal(readFileSync(join(target, 'f'), 'utf8').trim(), 'precious')
+t.test('the routes of cc283915 reach the proxies with their certificates and users', async t => {
+  const backup = readFileSync(releaseFile('cc283915', 'cluster.backup'))
+  const opened = await readDataDir(unpackState(t, 'cc283915'))
+  for (const state of [opened, await readRestored(backup, directory(t))]) {
+    const { routes, certificates } = (state as { readonly proxy: ProxyEntries }).proxy
+    t.strictSame(
+      routes.map(({ route, ownerName }) => [route?.host, ownerName, route?.basicAuth?.users]),
+      [
+        ['web.test', 'web', undefined],
+        ['staff.test', 'web', ['ada:$apr1$hqFFioTc$j/JLen1P9DEaeApCm21KJ/']],
+      ],
+    )
+    t.strictSame(certificates.map(({ name }) => name).toSorted(), ['staff.test', 'web.test'])
+    for (const { name, pem } of certificates) {
+      const certificate = new X509Certificate(pem)
+      t.equal(certificate.checkHost(name), name)
+      t.ok(certificate.checkPrivateKey(createPrivateKey(pem)), `the key of ${name} matches`)
+    }
+  }
 })
+
+// The first release had no volume backups.
+for (const { commit } of RELEASES.slice(1))
+  t.test(`the volume backup of ${commit} is restored with its content`, async t => {
+    await ensurePackages(['restic'])
+    const [unpacked, target] = [directory(t), directory(t)]
+    const archive = releaseFile(commit, 'volume-backups.tar.xz')
+    execFileSync('tar', ['-xf', archive, '-C', unpacked])
+    const restic = new Restic(
+      { commands: hostCommands, clock: systemClock },
+      { repository: join(unpacked, 'skein-backups/shop_data'), environment: {} },
+      new AbortController().signal,
+    )
+    t.ok((await restic.list()).length > 0, 'the backup is listed as verified')
+    await restic.restore(await restic.find(''), target)
+    t.equal(readFileSync(join(target, 'f'), 'utf8').trim(), 'precious')
+  })

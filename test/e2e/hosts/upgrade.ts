@@ -1,27 +1,31 @@
 // Upgrades a cluster from the previous release with apt, one host at a time, as docs/upgrade.md
-// describes. No firewall runs, because that release cannot resolve names behind one.
+// describes.
 import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import type { Machine } from '../../lab/vm/machine.ts'
 import { type Client, outside } from '../../load/clients.ts'
 import { releasedPackage } from '../../released/debian-package.ts'
+import { PREVIOUS_RELEASE } from '../../released/releases.ts'
 import { until } from '../../support/cluster.ts'
 import { crossUrls, deployShop, shopWorks, untilServing } from './shop.ts'
 import { SLOW_MS, type Site } from './site.ts'
 
-const PREVIOUS_RELEASE = '4986d8ef'
 /** For each machine. Serving a request takes several processes, which are slow to emulate. */
 const LOAD = { perSecond: 0.5, streamSeconds: 0 }
 
 export async function upgradeStep(t: Test, site: Site): Promise<void> {
-  const previous = await releasedPackage(PREVIOUS_RELEASE, site.lab.client.dir)
+  const previous = await releasedPackage(PREVIOUS_RELEASE.commit, site.lab.client.dir)
   await site.renew()
   await site.upload(previous)
   await site.both(machine => site.install(machine))
   await site.formCluster()
   await deployShop(site)
   await untilServing(site)
-  t.same(await site.both(runningVersion), ['0.2.0', '0.2.0'], 'the previous release is running')
+  t.same(
+    await site.both(runningVersion),
+    [PREVIOUS_RELEASE.version, PREVIOUS_RELEASE.version],
+    'the previous release is running',
+  )
   const before = await site.both(containers)
   await site.upload()
 
