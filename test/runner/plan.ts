@@ -32,23 +32,11 @@ const FILES_PER_JOB = 40
 const WAITING_UNITS = /^test\/(daemon|cli)\//
 
 /**
- * Test files that must run alone. The end-to-end scenarios measure how quickly the cluster
- * recovers, except for `hosts`, whose two emulated machines use a core each. The one-year
- * simulation uses both cores, and could exceed its timeout at idle priority.
+ * Test files that must run alone. They inject faults and expect the cluster to recover within its
+ * default timeouts, except for `hosts`, whose two emulated machines use a core each.
  */
-const RUN_ALONE = [
-  'chaos',
-  'failure',
-  'load',
-  'https',
-  'ports',
-  'hosts',
-  'test/sim/year.slow.test.ts',
-]
-/**
- * Test files that run only two at a time, because each keeps one core busy. The slowest is listed
- * first.
- */
+const RUN_ALONE = ['production', 'chaos', 'failure', 'load', 'https', 'ports', 'hosts']
+/** Test files that run only two at a time, because each keeps one core busy. */
 const RUN_PAIRED = [
   'soak',
   'docker/containers',
@@ -59,7 +47,6 @@ const RUN_PAIRED = [
   'lab',
   'membership',
   'wal',
-  'local-networks',
 ]
 /**
  * All other files are mostly idle, and run three at a time. The files listed here start first
@@ -87,6 +74,8 @@ const RUN_EARLY = [
   'how-to/deliver',
   'executor',
   'image',
+  'upgrade',
+  'failover',
 ]
 const ORDER = [...RUN_ALONE, ...RUN_PAIRED, ...RUN_EARLY]
 
@@ -95,13 +84,12 @@ const ORDER = [...RUN_ALONE, ...RUN_PAIRED, ...RUN_EARLY]
  */
 export function planJobs(files: readonly string[]): readonly Job[] {
   const units = files.filter(file => tierOf(file) === 'unit')
-  const simulations = files.filter(file => isSimulation(file) && !RUN_ALONE.includes(file))
-  const others = files.filter(file => !units.includes(file) && !simulations.includes(file))
+  const ordered = files.filter(file => !units.includes(file)).toSorted((a, b) => rank(a) - rank(b))
+  const simulations = ordered.filter(isSimulation)
+  const others = ordered.filter(file => !isSimulation(file))
   return [
     ...groups(units).map(group => ({ files: group, weight: SHARED, timeoutMs: 180_000 })),
-    ...others
-      .toSorted((a, b) => rank(a) - rank(b))
-      .map(file => ({ files: [file], weight: weightOf(file), timeoutMs: timeoutOf(file) })),
+    ...others.map(file => ({ files: [file], weight: weightOf(file), timeoutMs: timeoutOf(file) })),
     ...simulations.map(file => ({ files: [file], weight: 0, timeoutMs: 3_000_000 })),
   ]
 }

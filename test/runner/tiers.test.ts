@@ -81,9 +81,12 @@ t.test('jobs share the machine according to their weight', async t => {
     ['cli/a'],
     'a job does not start ahead of an earlier queued job',
   )
-  t.strictSame(startedTogether([...light, 'sim/year.slow']), ['sim/year.slow'])
   const simulations = ['sim/a', 'sim/b', 'sim/c']
   t.strictSame(startedTogether(['e2e/failure', ...simulations]), ['e2e/failure', 'sim/a', 'sim/b'])
+  t.strictSame(startedTogether([...light, 'e2e/production', 'sim/year.slow']), [
+    'e2e/production',
+    'sim/year.slow',
+  ])
 })
 
 t.test('the concurrency limit applies to all jobs', async t => {
