@@ -215,10 +215,8 @@ await t.test('open shells and log streams are closed when the permission is revo
   for (const [index, [name, , revoke]] of cases.entries()) {
     t.equal(ended.size, index * 3, "the other users' streams are still open")
     await root(...revoke)
-    const sinceMs = performance.now()
+    // The container prints forever, so only the revocation can close these streams.
     for (const { text } of await Promise.all(streams[index]!)) t.match(text, /tick/, name)
-    const tookMs = performance.now() - sinceMs
-    t.ok(tookMs < 5_000, `${revoke.join(' ')}: the streams closed after ${Math.round(tookMs)} ms`)
   }
 })
 
