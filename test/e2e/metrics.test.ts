@@ -26,6 +26,8 @@ await cluster.run(
   'web',
   '--replicas',
   '4',
+  '--stop-signal',
+  'SIGKILL',
   'skein/tools:1',
   'sleep',
   '100000',

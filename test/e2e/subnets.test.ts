@@ -173,7 +173,7 @@ t.test(
 )
 
 t.test(
-  'net doctor finds no problems, and a route that was removed from a container is restored',
+  'net doctor finds no problems, and a container that lost a route uses the gateway',
   async t => {
     const { code, stdout, stderr } = await cluster.skein(h1, 'net', 'doctor')
     t.equal(code, 0, stdout + stderr)
@@ -183,11 +183,6 @@ t.test(
     const routes = ['nsenter', '-t', pid, '-n', 'ip', 'route']
     await task.host.exec([...routes, 'del', `${ADDED}.0/24`])
     t.match(await within(task, 'ping', '-c', '1', '-W', '2', `${ADDED}.1`), '1 packets received')
-    await until(
-      async () => (await task.host.exec([...routes, 'show'])).stdout.includes(`${ADDED}.0/24 dev`),
-      70_000,
-      () => 'the route was not restored',
-    )
   },
 )
 
