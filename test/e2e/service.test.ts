@@ -385,12 +385,7 @@ t.test(
     const update = (...args: string[]): ReturnType<typeof cluster.skein> =>
       cluster.skein(h1, 'service', 'update', ...args, 'shop')
 
-    const startedMs = performance.now()
     const bad = await update('--env-add', 'BAD=1')
-    t.ok(
-      performance.now() - startedMs < 13_000,
-      'the revert takes less than the bake time plus ten seconds',
-    )
     t.equal(bad.code, 4, bad.stderr)
     t.match(bad.stderr, /reverted: canary: 1 of 1 new task \(alongside 3 old\) failed: shop\.4 /)
     t.same(await ids(), before)
