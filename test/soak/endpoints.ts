@@ -9,6 +9,17 @@ import { HTTP_PATHS } from '../../daemon/api/monitoring/server.ts'
 import { METHODS } from '../../daemon/api/rpc/rules.ts'
 import { systemClock } from '../../runtime/clock.ts'
 
+/** The proxy has no fixed routes, so these are the cases that the soak test must cover. */
+const PROXY_CASES = [
+  'page',
+  'basic auth',
+  'missing password',
+  'forward auth',
+  'redirect to HTTPS',
+  'unknown host',
+  'route change',
+]
+
 /**
  * Returns the Docker API routes on the cluster socket, and the routes that exist only on the
  * node-local socket.
@@ -32,5 +43,6 @@ export function allEndpoints(): readonly string[] {
     ...Object.keys(METHODS).map(name => `rpc ${name}`),
     ...Object.keys({ ...pages, ...LOGIN_ROUTES, ...SOCKETS }).map(route => `console ${route}`),
     ...HTTP_PATHS.map(path => `metrics GET ${path}`),
+    ...PROXY_CASES.map(name => `proxy ${name}`),
   ]
 }

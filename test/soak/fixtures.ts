@@ -4,7 +4,8 @@ import { CredentialKind, TaskState } from '../../proto/index.ts'
 import { builderNode } from '../../services/docker/images/builder.ts'
 import { until } from '../support/cluster.ts'
 import type { Testbed } from './bed/testbed.ts'
-import { type Clients, clientsOf, localRpc } from './clients/clients.ts'
+import { type ClientAccess, type Clients, clientsOf, localRpc } from './clients/clients.ts'
+import { SERVE, SITES, baseRoutes, untilStatus } from './sites.ts'
 
 export const IMAGE = 'skein/tools:1'
 /**
@@ -28,8 +29,7 @@ export interface BaseTask {
   readonly containerId: string
 }
 
-export interface Fixtures {
-  readonly token: string
+export interface Fixtures extends ClientAccess {
   readonly tasks: readonly BaseTask[]
   /** The node that builds images. */
   readonly builderId: string
@@ -64,9 +64,17 @@ export async function createWorld(bed: Testbed): Promise<World> {
     await control.createConfig({ spec: { annotations, data } })
     await control.createVolume({ spec: { annotations } })
     await control.deployStack({ name: BASE, services: [idleService(`${BASE}_idle`)] })
-    const container = { image: IMAGE, command: ['sh', '-c', `echo ${GREETING}; ${SLEEP}`] }
+    const container = {
+      image: IMAGE,
+      command: ['sh', '-c', `${SERVE}; echo ${GREETING}; ${SLEEP}`],
+    }
     await control.createService({
-      spec: { annotations, global: {}, task: { container, networks: [{ target: BASE }] } },
+      spec: {
+        annotations,
+        global: {},
+        routes: baseRoutes(BASE),
+        task: { container, networks: [{ target: BASE }] },
+      },
     })
     const tasks = await until(
       async () => {
@@ -78,12 +86,21 @@ export async function createWorld(bed: Testbed): Promise<World> {
       60_000,
       () => 'the base service did not start on every node',
     )
-    const clients = connectAll(bed, token)
+    const siteRootPem = await until(
+      async () => (await control.getCluster({})).cluster?.siteAuthority?.certificatePem,
+      30_000,
+      () => 'the cluster has no site authority',
+    )
+    const clients = connectAll(bed, { token, siteRootPem })
+    for (const { proxyHttps } of clients)
+      for (const host of Object.values(SITES))
+        await untilStatus(proxyHttps, host, host === SITES.staff ? 401 : 200)
     return {
       bed,
       clients,
       fixtures: {
         token,
+        siteRootPem,
         builderId: builderNode((await control.listNodes({})).nodes)?.id ?? '',
         asset: await findAsset(clients),
         tasks: tasks.map(({ id, nodeId, status }) => ({
@@ -98,12 +115,12 @@ export async function createWorld(bed: Testbed): Promise<World> {
   }
 }
 
-export function connectAll({ daemons, rootPem }: Testbed, token: string): World['clients'] {
+export function connectAll({ daemons, rootPem }: Testbed, access: ClientAccess): World['clients'] {
   const [first, second, third] = daemons
   return [
-    clientsOf(first, rootPem, token),
-    clientsOf(second, rootPem, token),
-    clientsOf(third, rootPem, token),
+    clientsOf(first, rootPem, access),
+    clientsOf(second, rootPem, access),
+    clientsOf(third, rootPem, access),
   ]
 }
 

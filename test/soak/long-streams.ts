@@ -19,7 +19,7 @@ export interface LongStreams {
  * longest relay path.
  */
 export async function openLongStreams({ bed, fixtures }: World): Promise<LongStreams> {
-  const clients = connectAll(bed, fixtures.token)
+  const clients = connectAll(bed, fixtures)
   const [, { docker, https, rpc, remoteRpc }, other] = clients
   const container =
     fixtures.tasks.find(({ nodeId }) => nodeId === other.daemon.nodeId)?.containerId ?? ''

@@ -29,6 +29,7 @@ import { FULL_RELAYED, type SoakPlan, planOf, quotasOf } from './plan.ts'
 import { Progress } from './progress.ts'
 import { CONTAINER_SCENARIOS } from './scenarios/containers.ts'
 import { DATA_SCENARIOS } from './scenarios/data.ts'
+import { PROXY_RELOAD } from './scenarios/proxy.ts'
 import { SERVICE_SCENARIOS } from './scenarios/services.ts'
 import { Tally } from './tally.ts'
 
@@ -90,9 +91,9 @@ export async function runSoak(lab: Lab, options: SoakOptions): Promise<SoakRepor
     random: systemRandom,
     quotas: quotasOf(drills, callLimit(limits)),
     paceMs: plan.paceMs,
-    // Run the service scenarios first, so that the networks they used can expire while the other
-    // scenarios run.
-    scenarios: [...SERVICE_SCENARIOS, ...CONTAINER_SCENARIOS, ...DATA_SCENARIOS],
+    // Run the service scenarios early, so that the networks they used can expire while the other
+    // scenarios run. The reload precedes them, because it discards whatever a worker has leaked.
+    scenarios: [PROXY_RELOAD, ...SERVICE_SCENARIOS, ...CONTAINER_SCENARIOS, ...DATA_SCENARIOS],
   })
   const progress = new Progress({ daemons, initial, tally, log })
   try {

@@ -2,12 +2,13 @@
 // its engine through a proxy that mocks some requests.
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { ensurePackages } from '../../lab/install.ts'
 import type { Host, Lab } from '../../lab/lab.ts'
 import { Cluster, until } from '../../support/cluster.ts'
 import { cappedLimits } from '../limits.ts'
 import type { SidecarConfig } from './sidecar.ts'
 
-const PORTS = { rpc: 2377, https: 2443, metrics: 9477 } as const
+const PORTS = { rpc: 2377, https: 2443, metrics: 9477, proxyHttp: 80, proxyHttps: 443 } as const
 type SocketName = keyof typeof PORTS | 'control' | 'docker' | 'engine' | 'node' | 'probe'
 
 /** A daemon under test. */
@@ -31,6 +32,7 @@ export interface Testbed {
 
 /** @param limit the reduced value to use for the daemons' call limits */
 export async function startTestbed(lab: Lab, limit: number): Promise<Testbed> {
+  await ensurePackages(['haproxy'])
   await startSidecar(lab)
   for (const host of lab.hosts) mkdirSync(tempDirOf(host))
   const cluster = await Cluster.up(lab, {
@@ -130,6 +132,8 @@ function daemonOn(cluster: Cluster, host: Host, nodeId: string): Daemon {
       rpc: socketOf(host, 'rpc'),
       https: socketOf(host, 'https'),
       metrics: socketOf(host, 'metrics'),
+      proxyHttp: socketOf(host, 'proxyHttp'),
+      proxyHttps: socketOf(host, 'proxyHttps'),
     },
     dataDir: join(host.dir, 'skein'),
     tempDir: tempDirOf(host),

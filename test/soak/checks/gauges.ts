@@ -10,6 +10,7 @@ const VARYING: Readonly<Record<string, RegExp>> = {
     /^(nodejs_eventloop_lag_\w+|skein_raft_leader_last_contact_seconds|skein_cluster_backup_timestamp_seconds)$/,
   'position in the Raft log, or size of its tail':
     /^skein_(raft_((applied|commit|last|snapshot)_index|log_entries|(log|snapshot)_size_bytes)|cluster_state_index)$/,
+  'response times of past requests': /^skein_route_response_(max|mean)_seconds$/,
   'free space of a shared disk': /^skein_(agent|raft)_disk_free_bytes$/,
 }
 

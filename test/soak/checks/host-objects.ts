@@ -61,7 +61,7 @@ export async function hostObjects(daemon: Daemon): Promise<Inventory> {
   }
 }
 
-const linesOf = (text: string): readonly string[] =>
+export const linesOf = (text: string): readonly string[] =>
   text
     .split('\n')
     .map(line => line.trim().replace(/\s+/g, ' '))

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Daemon } from '../bed/testbed.ts'
-import { childProcesses, probe } from './process-objects.ts'
+import { childProcesses, descriptorsOf, probe } from './process-objects.ts'
 
 const PROGRAM = `
 process.stdin.on('end', () => process.exit()).once('data', () => {
@@ -45,4 +45,5 @@ t.test('finds leaked memory, timers, descriptors and child processes', async t =
   t.ok(after.heapBytes - before.heapBytes > 3_000_000)
   t.strictSame(childProcesses(pid), ['cat'])
   t.ok(after.descriptors.includes('/dev/zero'))
+  t.ok(descriptorsOf(pid).includes('/dev/zero'), 'the descriptor is also found without the probe')
 })

@@ -1,5 +1,5 @@
 // Reads a daemon's heap, timers, file descriptors and child processes.
-import { readFileSync, readdirSync } from 'node:fs'
+import { readFileSync, readdirSync, readlinkSync } from 'node:fs'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { Daemon } from '../bed/testbed.ts'
@@ -29,6 +29,12 @@ export async function probe({ sockets }: Daemon, snapshotFile?: string): Promise
 
 /** Command lines of all descendants of a process. */
 export function childProcesses(pid: number): readonly string[] {
+  return descendantsOf(pid).map(
+    child => readOrEmpty(`/proc/${child}/cmdline`).replaceAll('\0', ' ').trim() || '(zombie)',
+  )
+}
+
+export function descendantsOf(pid: number): readonly number[] {
   const parents = readdirSync('/proc')
     .filter(name => /^\d+$/.test(name))
     // According to proc_pid_stat(5), the state and parent PID follow the parenthesized process
@@ -41,9 +47,24 @@ export function childProcesses(pid: number): readonly string[] {
     ])
   const below = (parent: string): readonly string[] =>
     parents.flatMap(([child = '', its]) => (its === parent ? [child, ...below(child)] : []))
-  return below(String(pid)).map(
-    child => readOrEmpty(`/proc/${child}/cmdline`).replaceAll('\0', ' ').trim() || '(zombie)',
+  return below(String(pid)).map(Number)
+}
+
+/** The targets of the links in /proc/PID/fd, without those that close while they are listed. */
+export function descriptorsOf(pid: number): readonly string[] {
+  const dir = `/proc/${pid}/fd`
+  return unlessGone(() => readdirSync(dir)).flatMap(fd =>
+    unlessGone(() => [readlinkSync(`${dir}/${fd}`)]),
   )
+}
+
+function unlessGone(read: () => readonly string[]): readonly string[] {
+  try {
+    return read()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
+    throw error
+  }
 }
 
 /** Removes the inode numbers from descriptors, and describes TCP and UDP sockets by their port. */

@@ -2,6 +2,7 @@ import type { Daemon } from '../bed/testbed.ts'
 import { type Inventory, hostObjects } from './host-objects.ts'
 import { type Metrics, scrape } from './metrics.ts'
 import { type ProbeResult, childProcesses, describeDescriptors, probe } from './process-objects.ts'
+import { proxyObjects } from './proxy-objects.ts'
 
 /** A snapshot of the state of one daemon and its host. */
 export interface Sample extends Metrics, Omit<ProbeResult, 'descriptors'> {
@@ -22,6 +23,6 @@ export async function takeSample(daemon: Daemon): Promise<Sample> {
     children,
     ...probed,
     ...metrics,
-    objects: await hostObjects(daemon),
+    objects: { ...(await hostObjects(daemon)), ...(await proxyObjects(daemon, metrics)) },
   }
 }

@@ -6,6 +6,7 @@ import { until } from '../../support/cluster.ts'
 import type { Daemon } from '../bed/testbed.ts'
 import { baselineChecks } from './baseline.ts'
 import { scrape, total } from './metrics.ts'
+import { hasRetiredServers } from './proxy-objects.ts'
 import { type Sample, takeSample } from './sample.ts'
 
 const PAUSE_MS = 4_000
@@ -50,19 +51,19 @@ const differences = (before: Sample, after: Sample): readonly string[] =>
   baselineChecks(before, after).flatMap(({ problems }) => problems)
 
 /**
- * Waits until only the base service's network remains. A node keeps networks, and its records of
- * seeded volumes, for a while after their last use.
+ * Waits until only the base service's network and the ingress network remain. A node keeps
+ * networks, proxy servers and its records of seeded volumes for a while after their last use.
  */
 async function untilExpired(daemon: Daemon): Promise<void> {
   await until(
     async () => {
       const { gauges } = await scrape(daemon)
-      const ingress = total(gauges, 'skein_network_addresses_used', '"ingress"')
       const seeds = total(gauges, 'skein_resource_in_use', '"volume_seeds"')
-      if (ingress + seeds === 0 && total(gauges, 'skein_overlay_networks') === 1) return true
+      const networks = total(gauges, 'skein_overlay_networks')
+      if (seeds === 0 && networks === 2 && !(await hasRetiredServers(daemon))) return true
       return sleep(2_000, false)
     },
     GATEWAY_IDLE_MS / 2,
-    () => `${daemon.host.name} still has an unused overlay network or volume seed`,
+    () => `${daemon.host.name} still has an unused overlay network, proxy server or volume seed`,
   )
 }

@@ -20,6 +20,9 @@ export interface Clients {
   /** A client for the HTTPS listener that sends no token. */
   readonly browser: HttpClient
   readonly metrics: HttpClient
+  /** Clients for the node's proxy. A request's `host` header selects the route. */
+  readonly proxyHttp: HttpClient
+  readonly proxyHttps: HttpClient
   /** A gRPC client for the local socket. */
   readonly rpc: RpcClient
   /** gRPC over HTTPS, with a token. */
@@ -30,12 +33,22 @@ export interface Clients {
   readonly joinerRpc: RpcClient
 }
 
+export interface ClientAccess {
+  readonly token: string
+  /** The root certificate of the routed host names. */
+  readonly siteRootPem: string
+}
+
 export function localRpc({ sockets }: Daemon): RpcClient {
   const credentials = ChannelCredentials.createInsecure()
   return new RpcClient({ socketPath: sockets.control, credentials })
 }
 
-export function clientsOf(daemon: Daemon, rootPem: string, token: string): Clients {
+export function clientsOf(
+  daemon: Daemon,
+  rootPem: string,
+  { token, siteRootPem }: ClientAccess,
+): Clients {
   const { sockets } = daemon
   const secureContext = createSecureContext({ ca: rootPem })
   const tls = { secureContext, checkServerIdentity }
@@ -56,6 +69,11 @@ export function clientsOf(daemon: Daemon, rootPem: string, token: string): Clien
     }),
     browser: new HttpClient({ socketPath: sockets.https, tls }),
     metrics: new HttpClient({ socketPath: sockets.metrics }),
+    proxyHttp: new HttpClient({ socketPath: sockets.proxyHttp }),
+    proxyHttps: new HttpClient({
+      socketPath: sockets.proxyHttps,
+      tls: { secureContext: createSecureContext({ ca: siteRootPem }) },
+    }),
     rpc: localRpc(daemon),
     remoteRpc: new RpcClient({
       socketPath: sockets.https,

@@ -6,6 +6,7 @@ import { ENGINE_CALLS } from './docker-engines.ts'
 import { SHADOWED, wildcardDrills } from './docker-wildcards.ts'
 import type { Drill } from './drill.ts'
 import { LARGE_BODIES } from './large-bodies.ts'
+import { PROXY_DRILLS } from './proxy.ts'
 import { RPC_CALLS } from './rpc-calls.ts'
 import { RPC_CYCLES } from './rpc-cycles.ts'
 
@@ -18,6 +19,7 @@ export function allDrills(): readonly Drill[] {
     ...RPC_CYCLES,
     ...CONSOLE_DRILLS,
     ...LARGE_BODIES,
+    ...PROXY_DRILLS,
   ]
 }
 

@@ -143,7 +143,6 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Control.createBackupTarget', 'InvalidArgument', { name: 'cluster' }),
   rejected('Control.removeBackupTarget', 'NotFound', { name: 'unknown' }),
   rejected('Control.renewCertificate', 'NotFound', { name: 'unknown.test' }),
-  rejected('Control.removeCertificate', 'NotFound', { name: 'unknown.test' }),
   rejected('Control.prepareSeed', 'NotFound', {
     spec: { annotations: { name: 'seeded' } },
     nodeId: 'unknown',

@@ -3,14 +3,17 @@
 import assert from 'node:assert'
 import { until } from '../../support/cluster.ts'
 import { BASE, IMAGE, SLEEP } from '../fixtures.ts'
+import { SERVE, untilStatus } from '../sites.ts'
 import { type Scenario, skein, untilTasksGone, withCleanUp } from './scenario.ts'
 
+const SITE = 'stack.test'
 const COMPOSE = `
 services:
   web:
     image: ${IMAGE}
-    command: ['sh', '-c', 'echo serving; ${SLEEP}']
+    command: ['sh', '-c', '${SERVE}; echo serving; ${SLEEP}']
     ports: ['8080:80']
+    x-skein: { routes: [${SITE}] }
     secrets: [${BASE}]
     deploy:
       replicas: 2
@@ -31,6 +34,7 @@ const deploy: Scenario = {
       async () => {
         await skein(turn, 'service', 'scale', `${service}=2`)
         await skein(turn, 'service', 'update', '--image', 'skein/tools:2', service)
+        for (const { proxyHttps } of turn.clients) await untilStatus(proxyHttps, SITE, 200)
         assert.match(await skein(turn, 'logs', service), /serving/)
         await via.rpc.control.checkNetworks({})
         await via.rpc.control.explainPath({ from: turn.task.id, to: BASE })
