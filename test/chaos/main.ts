@@ -1,82 +1,110 @@
-// npm run chaos -- [--scenario NAME] [--seconds N] [--seed S]
-// managers (default): three real managers undergo kills, pauses, partitions, a full disk and clock
-// jumps.
-// idle: connections to a service stay idle for N seconds (default: 35 minutes).
-// schedule: a job runs every five seconds while leaders are killed.
-// volumes: the volume of a PostgreSQL server under pgbench load moves between hosts.
-// volume-faults: agents, engines and the leader are killed at random points during volume moves.
-// volume-orders: docker, Compose and skein use volumes in random order, three volumes at a time.
-// failover: the host of a PostgreSQL server under pgbench load loses power, --rounds times.
+// `npm run chaos`: runs one scenario on real hosts, and exits with 1 if it fails.
 import { parseArgs } from 'node:util'
 import { runFailover } from './failover.ts'
 import { runIdle } from './idle.ts'
+import { PRODUCTION_FLAGS, planOf } from './production/command.ts'
+import { describeProduction } from './production/report.ts'
+import { runProduction } from './production/run.ts'
 import { describe, runChaos } from './run.ts'
 import { runSchedule } from './schedule.ts'
-import { runVolumeFaults } from './volume-faults.ts'
+import { runVolumeFence } from './volume-fence.ts'
 import { runVolumeOrders } from './volume-orders.ts'
 import { runVolumes } from './volumes.ts'
 
-const SECONDS = {
-  // This value is unused, because the failover scenario runs for a number of rounds instead.
-  failover: '10',
-  managers: '600',
-  idle: '2100',
-  schedule: '600',
-  volumes: '240',
-  'volume-faults': '600',
-  'volume-orders': '1200',
-}
-const isScenario = (text: string): text is keyof typeof SECONDS => text in SECONDS
+const USAGE = `usage: npm run chaos -- [--scenario NAME] [--seed S] [--seconds N] [--lab NAME]
+  managers       (default) kills, pauses and partitions managers, fills a disk and shifts clocks
+  production     checks the five promises while two teams use a cluster and faults occur
+                 [--steps N] [--only KIND,...] [--replay FILE] [--strict] [--keep]
+  idle           leaves connections to a service idle, by default for 35 minutes
+  schedule       runs a job every five seconds while leaders are killed
+  volumes        measures the downtime of PostgreSQL under pgbench load while its volume moves
+  volume-fence   isolates a node whose task holds an exclusive volume
+  volume-orders  uses volumes with docker, Compose and skein in random order
+  failover       measures the failover of PostgreSQL under pgbench load [--rounds R]`
 
-const { values } = parseArgs({
-  options: {
-    scenario: { type: 'string', default: 'managers' },
-    seconds: { type: 'string' },
-    rounds: { type: 'string', default: '10' },
-    seed: { type: 'string', default: String(1 + Math.floor(Math.random() * 1_000_000)) },
-  },
-})
-const { scenario } = values
-const seconds = Number(values.seconds ?? (isScenario(scenario) ? SECONDS[scenario] : ''))
-const seed = Number(values.seed)
-const rounds = Number(values.rounds)
-if (!isScenario(scenario) || !(seconds >= 10) || !(rounds >= 1) || !Number.isSafeInteger(seed)) {
-  console.error(
-    'usage: npm run chaos -- [--scenario managers|idle|schedule|volumes|volume-faults|volume-orders|failover] [--seconds N] [--rounds R] [--seed S]',
-  )
-  console.error('N must be at least 10')
+const FLAGS = {
+  scenario: { type: 'string', default: 'managers' },
+  seconds: { type: 'string' },
+  rounds: { type: 'string', default: '10' },
+  seed: { type: 'string', default: String(1 + Math.floor(Math.random() * 1_000_000)) },
+  lab: { type: 'string', default: 'chaos' },
+  help: { type: 'boolean', short: 'h' },
+  ...PRODUCTION_FLAGS,
+} as const
+
+function reject(reason: string): never {
+  console.error(`${reason}\n${USAGE}`)
   process.exit(125)
 }
+
+function orReject<T>(parse: () => T): T {
+  try {
+    return parse()
+  } catch (error) {
+    return reject((error as Error).message)
+  }
+}
+
+function integer(flag: string, text: string, minimum: number): number {
+  const value = Number(text)
+  if (Number.isSafeInteger(value) && value >= minimum) return value
+  return reject(`--${flag} must be an integer of at least ${minimum}`)
+}
+
+function finish(text: string, failures: readonly string[]): never {
+  console.log(text)
+  process.exit(failures.length > 0 ? 1 : 0)
+}
+
+const { values } = orReject(() => parseArgs({ options: FLAGS }))
+if (values.help) finish(USAGE, [])
+const seed = integer('seed', values.seed, 0)
 const log = (line: string): void => console.error(line)
-if (scenario === 'idle') {
-  const failures = await runIdle({ seconds, lab: 'chaos', log })
-  console.log(failures.length === 0 ? 'no connection was lost' : failures.join('\n'))
-  process.exit(failures.length > 0 ? 1 : 0)
+const common = { seed, lab: values.lab, log }
+const lasting = (seconds: string) => ({
+  ...common,
+  seconds: integer('seconds', values.seconds ?? seconds, 10),
+})
+const summarize = (summary: string, failures: readonly string[]): never =>
+  finish([summary, ...failures].join('\n'), failures)
+
+const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
+  async managers() {
+    const report = await runChaos(lasting('600'))
+    finish(describe(report), report.failures)
+  },
+  async production() {
+    const plan = orReject(() => planOf(seed, values))
+    const report = await runProduction(plan, { ...values, log })
+    finish(describeProduction(report), report.failures)
+  },
+  async idle() {
+    const failures = await runIdle(lasting('2100'))
+    finish(failures.join('\n') || 'no connection was lost', failures)
+  },
+  async schedule() {
+    const { failures, ...counts } = await runSchedule(lasting('600'))
+    summarize(JSON.stringify(counts), failures)
+  },
+  async volumes() {
+    const { text, failures } = await runVolumes(lasting('240'))
+    summarize(text, failures)
+  },
+  async 'volume-fence'() {
+    const { rounds, failures } = await runVolumeFence(lasting('240'))
+    summarize(`${rounds} rounds`, failures)
+  },
+  async 'volume-orders'() {
+    const { rounds, failures } = await runVolumeOrders(lasting('1200'))
+    summarize(`${rounds} rounds`, failures)
+  },
+  async failover() {
+    const rounds = integer('rounds', values.rounds, 1)
+    const { text, failures } = await runFailover({ ...common, rounds })
+    summarize(text, failures)
+  },
 }
-if (scenario === 'schedule') {
-  const { failures, ...counts } = await runSchedule({ seconds, lab: 'chaos', log })
-  console.log([JSON.stringify(counts), ...failures].join('\n'))
-  process.exit(failures.length > 0 ? 1 : 0)
-}
-if (scenario === 'volumes') {
-  const { text, failures } = await runVolumes({ seconds, lab: 'chaos', log })
-  console.log([text, ...failures].join('\n'))
-  process.exit(failures.length > 0 ? 1 : 0)
-}
-if (scenario === 'failover') {
-  log(`seed ${seed}`)
-  const { text, failures } = await runFailover({ rounds, seed, lab: 'chaos-failover', log })
-  console.log([text, ...failures].join('\n'))
-  process.exit(failures.length > 0 ? 1 : 0)
-}
-if (scenario === 'volume-faults' || scenario === 'volume-orders') {
-  log(`seed ${seed}`)
-  const run = scenario === 'volume-faults' ? runVolumeFaults : runVolumeOrders
-  const { rounds, failures } = await run({ seconds, seed, lab: 'chaos', log })
-  console.log([`${rounds} rounds`, ...failures].join('\n'))
-  process.exit(failures.length > 0 ? 1 : 0)
-}
-log(`chaos for ${seconds} s, seed ${seed}`)
-const report = await runChaos({ seconds, seed, lab: 'chaos', log })
-console.log(describe(report))
-process.exit(report.failures.length > 0 ? 1 : 0)
+
+const scenario = SCENARIOS[values.scenario] ?? reject(`unknown scenario "${values.scenario}"`)
+log(values.replay === undefined ? `seed ${seed}` : `replaying ${values.replay}`)
+await scenario()

@@ -3,8 +3,8 @@
 import { randomBelow, type Random } from '../../runtime/random.ts'
 import type { Host } from '../lab/lab.ts'
 import { type Cluster, until } from '../support/cluster.ts'
-import { areReady, cutOffWriter } from './volume-fence.ts'
-import { homesOf, linesOn, playRounds, type VolumeReport, type VolumeRun } from './volume-data.ts'
+import { areReady } from './volume-fence.ts'
+import { homesOf, linesOn } from './volume-data.ts'
 
 export const VICTIMS = ['agent of the source', 'engine of the target', 'leader'] as const
 export type Victim = (typeof VICTIMS)[number]
@@ -14,8 +14,6 @@ export const WRITER =
   'i=$(wc -l < /data/log || echo 0); while :; do i=$((i+1)); echo $i >> /data/log; sleep 0.02; done'
 
 const DOWN_MS = 1_000
-/** A round that isolates a node takes two minutes, so only a few rounds do this. */
-const FENCE_EVERY = 10
 const REST_MS = 180_000
 
 /** A single-task service that runs the WRITER script on a volume. */
@@ -23,23 +21,6 @@ export interface WriterService {
   readonly cluster: Cluster
   readonly service: string
   readonly volume: string
-}
-
-/** Creates a lab and repeatedly moves a volume, injecting one fault per move. */
-export function runVolumeFaults(run: VolumeRun): Promise<VolumeReport> {
-  const begin = async (cluster: Cluster): Promise<void> => {
-    const mount = ['--mount', 'type=volume,source=db-data,target=/data']
-    const options = ['--name', 'db', '--stop-signal', 'SIGKILL', ...mount]
-    const program = ['skein/tools:1', 'sh', '-c', WRITER]
-    await cluster.run(cluster.firstHost(), 'service', 'create', ...options, ...program)
-  }
-  return playRounds(run, begin, async (cluster, random, round) => {
-    if (round % FENCE_EVERY === 1) return cutOffWriter(cluster, `fence-${round}`)
-    const victim = VICTIMS[randomBelow(random, VICTIMS.length)] ?? 'leader'
-    const writing = { cluster, service: 'db', volume: 'db-data' }
-    const found = await moveUnderFault(writing, victim, random)
-    return found.map(fault => `${victim}: ${fault}`)
-  })
 }
 
 /** Returns the host that is running the writer task. */

@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Cluster, until } from '../support/cluster.ts'
+import { playRounds, type VolumeReport, type VolumeRun } from './volume-data.ts'
 
 /** The managers release the volume one minute after losing contact with the node. */
 const ELSEWHERE_MS = 240_000
@@ -14,11 +15,18 @@ const ELSEWHERE_MS = 240_000
 const WRITER =
   'while :; do read up idle < /proc/uptime; echo "$NODE $up" >> /shared/$NAME; sleep 0.1; done'
 
+export function runVolumeFence(run: VolumeRun): Promise<VolumeReport> {
+  const begin = (): Promise<void> => Promise.resolve()
+  return playRounds(run, begin, (cluster, _random, round) =>
+    cutOffWriter(cluster, `fence-${round}`),
+  )
+}
+
 /**
  * @returns the problems found; empty if the old task and its replacement never wrote at the same
  * time
  */
-export async function cutOffWriter(cluster: Cluster, name: string): Promise<readonly string[]> {
+async function cutOffWriter(cluster: Cluster, name: string): Promise<readonly string[]> {
   const { lab } = cluster
   const via = cluster.firstHost()
   const shared = join(via.dir, 'shared')

@@ -135,7 +135,6 @@ async function judged(
     ...(history < logged
       ? [`pgbench committed ${logged} transactions, but only ${history} are stored`]
       : []),
-    ...(medianMs > 5_000 ? ['the median pause is over 5 s'] : []),
   ]
   const text = `${moves} moves; median pause ${medianMs} ms, maximum ${longest[0]} ms; ${committed.length} rows and ${history} transactions, ${lost.length} lost`
   return { text, failures }

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { LabError } from './errors.ts'
-import { hostEnv, holderOf, spawnInHost, tail } from './holder.ts'
+import { enter, hostEnv, holderOf, spawnInHost, tail } from './holder.ts'
 import type { HostLayout, LabRecord } from './layout.ts'
 import { type ProcessId, identify, isRunning, signal } from './processes.ts'
 import { run, runOk } from './run.ts'
@@ -52,6 +52,17 @@ export function engineCommand(host: HostLayout, record: LabRecord): readonly str
 
 function engineEnv(host: HostLayout): Record<string, string> {
   return { DOCKER_SERVICE_PREFER_OFFLINE_IMAGE: '1', ...host.engine?.env }
+}
+
+/**
+ * Mounts a disk image on the engine's data directory, and formats it on first use. Only the host
+ * sees the mount, and the kernel releases the loop device when the host is powered off.
+ */
+export async function mountDisk(host: HostLayout, sizeMiB: number): Promise<void> {
+  const script = `[ -e disk.img ] || mke2fs -q -t ext4 -m 0 -O ^has_journal disk.img ${sizeMiB}M
+mkdir -p data
+mount -o loop,nobarrier,noinit_itable disk.img data`
+  await runOk(enter(host, ['sh', '-ec', script], host.dir))
 }
 
 /**

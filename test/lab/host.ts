@@ -189,6 +189,8 @@ export class Host {
     writeFileSync(join(etc, 'hostname'), `${this.name}\n`)
     const { pid } = await holder.powerOn(this.#layout)
     await plugIn(switchLayout(this.#record), this.#layout, pid)
+    const { engineDiskMiB } = this.#record
+    if (this.#layout.engine && engineDiskMiB) await engine.mountDisk(this.#layout, engineDiskMiB)
     await this.startEngine()
   }
 

@@ -52,6 +52,7 @@ const PROGRAMS = {
   'qemu-system-x86': 'qemu-system-x86_64',
   'qemu-utils': 'qemu-img',
   e2fsprogs: 'mke2fs',
+  git: 'git',
 } as const
 
 export type Package = keyof typeof PROGRAMS
@@ -81,6 +82,7 @@ const SPECIAL: readonly Package[] = [
   'qemu-system-x86',
   'qemu-utils',
   'e2fsprogs',
+  'git',
 ]
 
 /** Packages to install from backports, because their newer versions are several times faster. */

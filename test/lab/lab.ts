@@ -61,7 +61,10 @@ export interface UpOptions {
    * @default false
    */
   readonly vm?: boolean
-  /** Size of each virtual machine's disk for /var/lib/docker. @default 8192 */
+  /**
+   * Size of a separate disk for each engine's data. By default, virtual machines get 8192 MiB and
+   * namespaces use this machine's disk. For namespaces, it requires `images: false`.
+   */
   readonly engineDiskMiB?: number
   /** Receives a progress message for each step. */
   readonly log?: (line: string) => void
@@ -329,6 +332,7 @@ async function createRecord(
     engines,
     client: isFetched || vm ? await clientBuild(log) : undefined,
     storageDriver: await pickStorageDriver(dir),
+    engineDiskMiB: options.engineDiskMiB,
     vm,
   }
   writeFileSync(layout.recordFile(name), JSON.stringify(record))

@@ -29,6 +29,8 @@ export interface LabRecord {
    */
   readonly client?: ClientBuild | undefined
   readonly storageDriver: 'overlay2' | 'vfs'
+  /** Set if each engine keeps its data on a separate disk of this size. */
+  readonly engineDiskMiB?: number | undefined
   /** Set if the hosts are virtual machines. The client host is always a namespace. */
   readonly vm?: MachineSettings | undefined
 }

@@ -112,7 +112,7 @@ export async function rootfs(): Promise<readonly RootfsEntry[]> {
  * Returns a program's shared libraries, its dynamic loader, and the name service libraries that are
  * loaded at run time.
  */
-async function libraries(file: string): Promise<readonly string[]> {
+export async function libraries(file: string): Promise<readonly string[]> {
   const found = (await runOk(['ldd', file])).match(/(?<=\s)\/\S+/g) ?? []
   const libc = found.find(path => basename(path) === 'libc.so.6')
   if (libc === undefined)

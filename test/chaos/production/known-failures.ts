@@ -1,5 +1,7 @@
 // The combinations in which Skein is known to break a promise. The production scenario and the
 // simulation report these violations without failing, unless they run with --strict.
+import type { Episode, Violation } from './oracle/episode.ts'
+import type { App, Step } from './plan.ts'
 
 export const PROMISES = [
   'data is kept',
@@ -14,6 +16,10 @@ interface KnownFailure {
   readonly id: string
   readonly promise: PromiseName
   readonly summary: string
+  /** Whether a violation in the production scenario is a case of this failure. */
+  readonly explains?: (violation: Violation, episode: Episode) => boolean
+  /** The combinations that the scenario does not draw, because it could not continue after them. */
+  readonly avoids?: (app: App, step?: Step) => boolean
 }
 
 export const KNOWN_FAILURES = [
@@ -38,4 +44,14 @@ export type KnownFailureId = (typeof KNOWN_FAILURES)[number]['id']
 export function describeKnownFailures(): string {
   const lines = KNOWN_FAILURES.map(({ id, promise, summary }) => `  ${id} (${promise}): ${summary}`)
   return ['known failures:', ...lines].join('\n')
+}
+
+const ALL: readonly KnownFailure[] = KNOWN_FAILURES
+
+export function knownFailureOf(violation: Violation, episode: Episode): string | undefined {
+  return ALL.find(({ explains }) => explains?.(violation, episode))?.id
+}
+
+export function isAvoided(app: App, step?: Step): boolean {
+  return ALL.some(({ avoids }) => avoids?.(app, step))
 }

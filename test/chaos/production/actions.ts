@@ -1,0 +1,189 @@
+// What users do, through the public commands and APIs only. Each action records in the episode what
+// the user asked for, because the promises have exceptions for that.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Episode } from './oracle/episode.ts'
+import type { Oracle } from './oracle/oracle.ts'
+import { type Action, type App, canScaleOut, NODES, serviceOf } from './plan.ts'
+import { greetingOf } from './project.ts'
+import type { Site } from './site.ts'
+import { type Team, WAIT } from './team.ts'
+
+export interface StepContext {
+  readonly site: Site
+  readonly team: Team
+  readonly app: App
+  readonly episode: Episode
+  readonly oracle: Oracle
+}
+
+/** @returns whether Skein accepted and completed the action */
+export function perform(action: Action, context: StepContext): Promise<boolean> {
+  return HANDLERS[action.do](context, action as never)
+}
+
+const HANDLERS: {
+  readonly [A in Action as A['do']]: (context: StepContext, action: A) => Promise<boolean>
+} = {
+  deploy: ({ team, episode }, { from }) => team.deploy(episode, team.live, from),
+
+  edit: ({ team, episode, app }, { from, part }) =>
+    team.deploy(episode, team.with(app, { [part]: team.nextVersion() }), from),
+
+  async 'edit-in-console'({ team, episode, app }) {
+    const { code, stdout } = await team.console(`/api/stack/${team.stack}`)
+    if (code !== 0) return false
+    // The generated file describes what is running, including changes made outside a deploy.
+    const file = (JSON.parse(stdout) as { text: string }).text
+    const environment = team.nextVersion()
+    const text = file.replace(greetingOf(app), greetingOf({ ...app, environment }))
+    return team.apply(episode, team.with(app, { environment }), () =>
+      team.console('/api/stack', { name: team.stack, text, dryRun: false }),
+    )
+  },
+
+  async 'run-locally'({ site, team, episode, app }) {
+    await team.commit(team.live)
+    const up = `docker compose up -d --build --scale ${app.name}=1 ${app.name}`
+    const use = 'until grep -qs ready /tmp/ready; do sleep 1; done; echo 0 >> ${DATA:-/tmp}/records'
+    const exec = `timeout 60 docker compose exec -T ${app.name} sh -c '${use}'`
+    await site.attempt(site.laptop, `cd ${team.dir} && ${up} && ${exec}`)
+    await site.run(site.laptop, `cd ${team.dir} && docker compose down`)
+    const isDeployed = await team.deploy(episode, team.live, 'laptop')
+    await site.run(site.laptop, `cd ${team.dir} && rm -rf ./*-data/*`)
+    return (await team.deploy(episode, team.live, 'laptop')) && isDeployed
+  },
+
+  async 'ship-bad-version'(context, { flaw, unnoticedSeconds }) {
+    const { team, episode, app, oracle } = context
+    const good = team.revisions.at(-1)
+    const part = flaw === 'bad-settings' ? 'settings' : 'code'
+    // Skein can protect the remaining replicas only from a flaw that it can detect.
+    if (app.replicas === 1 || !app.hasHealthCheck) episode.stopped.add(app.id)
+    await team.deploy(episode, team.with(app, { [part]: team.nextVersion(), flaw }), 'laptop')
+    await sleep(unnoticedSeconds * 1_000)
+    await oracle.checkStatus(episode)
+    team.revisions = team.revisions.filter(({ apps }) => !apps.some(each => each.flaw))
+    return rollBack(context, good)
+  },
+
+  async 'roll-back'(context) {
+    const { team, app } = context
+    const part = app.config === 'none' ? 'environment' : 'settings'
+    const target = team.revisions.at(-2) ?? team.revisions.at(-1)
+    if (team.revisions.length < 2)
+      await perform({ do: 'edit', app: app.id, from: 'laptop', part }, context)
+    return rollBack(context, target)
+  },
+
+  async restart({ team, episode, app, oracle }, { via }) {
+    episode.changed.add(app.id)
+    const id = serviceOf(app)
+    if (via === 'cli') return (await team.skein(`service update --force ${WAIT} ${id}`)).code === 0
+    const read = await team.console('/api/call/Control/getService', { id })
+    if (read.code !== 0) return false
+    const { spec, meta } = JSON.parse(read.stdout).service
+    spec.task.forceUpdate += 1
+    const old = oracle.containers.running(app.id)
+    const request = { id, spec, specVersion: meta.specVersion }
+    if ((await team.console('/api/call/Control/updateService', request)).code !== 0) return false
+    return oracle.containers.untilStopped(old)
+  },
+
+  async rename({ team, episode, app }, { prune }) {
+    const name = `${app.name.replace(/\d+$/, '')}${team.nextVersion()}`
+    const apps = team.with(app, { name, port: app.port && app.port + 1 })
+    if (!prune) await team.deploy(episode, apps, 'laptop')
+    return team.deploy(episode, apps, 'laptop', '--prune')
+  },
+
+  async scale({ team, episode, app }) {
+    const scale = async (replicas: number): Promise<boolean> => {
+      const { code } = await team.skein(`service scale ${WAIT} ${serviceOf(app)}=${replicas}`)
+      if (code === 0) team.live = team.with(app, { replicas })
+      return code === 0
+    }
+    if (canScaleOut(app) && app.replicas === 1) return scale(3)
+    episode.changed.add(app.id)
+    if (canScaleOut(app)) return scale(1)
+    episode.removed.add(app.id)
+    return (await scale(0)) && scale(1)
+  },
+
+  async 'remove-and-redeploy'({ team, episode }, { from }) {
+    const apps = team.live
+    if ((await team.skein(`stack rm ${team.stack}`)).code !== 0) return false
+    team.live = []
+    team.revisions = []
+    return team.deploy(episode, apps, from)
+  },
+
+  async prune({ site, oracle, app }) {
+    const node = site.cluster.lab.host(oracle.containers.nodeOf(app.id))
+    await site.run(node, 'docker system prune --all --volumes --force')
+    return (await site.attempt(site.manager, 'skein volume prune --all --force')).code === 0
+  },
+
+  async drain({ site, episode, oracle, app }) {
+    const node = oracle.containers.nodeOf(app.id)
+    episode.drained = node
+    const drain = `skein node drain --move-data ${WAIT} ${node}`
+    const { code } = await site.attempt(site.manager, drain)
+    if (code !== 0) await site.attempt(site.manager, `skein node drain --cancel ${node}`)
+    await site.run(site.manager, `skein node update --availability active ${node}`)
+    return code === 0
+  },
+
+  async move(context) {
+    const { site, episode, oracle, app } = context
+    const from = oracle.containers.nodeOf(app.id)
+    const to = NODES.findLast(node => node !== from)
+    episode.changed.add(app.id)
+    episode.moved.add(app.id)
+    const command = `skein volume move ${await volumeOf(context)} --to ${to}`
+    return (await site.attempt(site.manager, command)).code === 0
+  },
+
+  'back-up': backUp,
+
+  async restore(context, { snapshot }) {
+    const { team, episode, oracle, app } = context
+    if (!(await backUp(context))) return false
+    const volume = await volumeOf(context)
+    const backup = (await oracle.checkBackups(app, volume)).at(snapshot === 'newest' ? 0 : -1)
+    if (!backup) return false
+    episode.changed.add(app.id)
+    episode.moved.add(app.id)
+    const { code, stderr } = await team.skein(`volume restore ${volume} --snapshot ${backup.id}`)
+    if (code === 0) episode.restored.set(app.id, { fromMs: backup.atMs, toMs: Date.now() })
+    else oracle.report({ check: 'restore-failed', app, evidence: stderr.trim() })
+    return code === 0
+  },
+}
+
+async function rollBack(
+  { team, episode }: StepContext,
+  target: Team['revisions'][number] | undefined,
+): Promise<boolean> {
+  if (!target) return false
+  for (const app of team.live) if (app.image === 'built') episode.changed.add(app.id)
+  return team.apply(episode, target.apps, () =>
+    team.skein(`stack rollback --to ${target.number} ${WAIT} ${team.stack}`),
+  )
+}
+
+async function backUp(context: StepContext): Promise<boolean> {
+  const { team, oracle, app } = context
+  const volume = await volumeOf(context)
+  const settings = app.protection === 'none' ? ' --to cluster --pause --keep 100' : ''
+  if ((await team.skein(`volume backup ${volume}${settings}`)).code !== 0) return false
+  await oracle.checkBackups(app, volume)
+  return true
+}
+
+/** Finds the application's data in `skein volume ls`. */
+async function volumeOf({ site, app }: StepContext): Promise<string> {
+  const named = `${app.stack}_${app.id}`
+  if (app.storage === 'volume') return named
+  const names = ((await site.query('volume ls')) ?? []).map(row => row['Name'] ?? '')
+  return names.find(name => name.includes(`${app.id}-data`) && !name.includes('-before-')) ?? named
+}

@@ -1,0 +1,51 @@
+// The options of `npm run chaos -- --scenario production`.
+import { readFileSync } from 'node:fs'
+import { ACTIONS, drawPlan } from './draw.ts'
+import { FAULTS, type Plan, type Step } from './plan.ts'
+
+export const PRODUCTION_FLAGS = {
+  steps: { type: 'string', default: '20' },
+  only: { type: 'string' },
+  replay: { type: 'string' },
+  strict: { type: 'boolean', default: false },
+  keep: { type: 'boolean', default: false },
+} as const
+
+interface Flags {
+  readonly steps: string
+  readonly only?: string | undefined
+  readonly replay?: string | undefined
+  readonly strict: boolean
+}
+
+/** @throws an error that names the invalid option */
+export function planOf(seed: number, { steps, only, replay, strict }: Flags): Plan {
+  if (replay !== undefined) return readPlan(replay)
+  if (!/^[1-9]\d{0,3}$/.test(steps)) throw new Error('--steps must be a number from 1 to 9999')
+  const groups: Record<string, readonly Step['do'][]> = { actions: ACTIONS, faults: FAULTS }
+  const kinds = only?.split(',').flatMap(name => groups[name] ?? requireKind(name))
+  return drawPlan({ seed, steps: Number(steps), only: kinds, strict })
+}
+
+export function readPlan(file: string): Plan {
+  try {
+    const plan = JSON.parse(readFileSync(file, 'utf8').trim()) as Plan
+    if (!plan.stacks || !Array.isArray(plan.apps) || !Array.isArray(plan.steps))
+      throw new Error('a plan must have "apps", "stacks" and "steps"')
+    for (const step of plan.steps) {
+      requireKind(step.do)
+      if (!plan.apps.some(({ id }) => id === step.app))
+        throw new Error(`unknown application "${step.app}"`)
+    }
+    return plan
+  } catch (cause) {
+    throw new Error(`cannot replay ${file}: ${(cause as Error).message}`, { cause })
+  }
+}
+
+function requireKind(name: string): Step['do'] {
+  const kinds = [...ACTIONS, ...FAULTS]
+  const kind = kinds.find(each => each === name)
+  if (!kind) throw new Error(`unknown step "${name}" (valid steps: ${kinds.join(', ')})`)
+  return kind
+}

@@ -1,0 +1,147 @@
+// Generates a plan from a seed. This module has no side effects.
+import { randomBelow, seededRandom } from '../../../runtime/random.ts'
+import { isAvoided } from './known-failures.ts'
+import {
+  type Action,
+  type App,
+  canScaleOut,
+  FAULTS,
+  type FaultName,
+  hasProjectFiles,
+  type Origin,
+  type Plan,
+  type StackName,
+  type Step,
+} from './plan.ts'
+
+export interface DrawOptions {
+  readonly seed: number
+  readonly steps: number
+  /** The kinds of steps to draw. @default all */
+  readonly only?: readonly Step['do'][] | undefined
+  /** Whether to include the combinations that are known to fail. */
+  readonly strict?: boolean
+}
+
+type Choose = <const T>(...choices: readonly T[]) => T
+
+const ORIGINS: readonly Origin[] = ['laptop', 'laptop', 'teammate', 'node']
+const hasVolume = ({ storage }: App): boolean => storage === 'volume' || storage === 'relative'
+
+/** Draws the parameters of each action, or returns false if it does not suit the application. */
+const PARAMETERS: {
+  readonly [A in Action as A['do']]: (app: App, choose: Choose) => Omit<A, 'do' | 'app'> | false
+} = {
+  deploy: (_, choose) => ({ from: choose('teammate', 'node') }),
+  edit: ({ program, config }, choose) => ({
+    from: choose(...ORIGINS),
+    part: choose(
+      program === 'web' ? 'code' : 'environment',
+      config === 'none' ? 'environment' : 'settings',
+    ),
+  }),
+  'edit-in-console': () => ({}),
+  'run-locally': () => ({}),
+  'ship-bad-version': (app, choose) =>
+    app.program === 'web' && {
+      flaw: choose('crash', 'wrong-port', hasProjectFiles(app) ? 'bad-settings' : 'crash'),
+      unnoticedSeconds: choose(0, 35),
+    },
+  'roll-back': () => ({}),
+  restart: (_, choose) => ({ via: choose('cli', 'console') }),
+  rename: (_, choose) => ({ prune: choose(true, false) }),
+  scale: () => ({}),
+  'remove-and-redeploy': (_, choose) => ({ from: choose(...ORIGINS) }),
+  prune: () => ({}),
+  drain: () => ({}),
+  move: app => hasVolume(app) && {},
+  'back-up': app => hasVolume(app) && {},
+  restore: (app, choose) => hasVolume(app) && { snapshot: choose('oldest', 'newest') },
+}
+export const ACTIONS = Object.keys(PARAMETERS) as readonly Action['do'][]
+
+/** Every kind of step is drawn once before any is repeated. */
+export function drawPlan({ seed, steps: count, only, strict = false }: DrawOptions): Plan {
+  const random = seededRandom(seed)
+  const choose: Choose = (...choices) => choices[randomBelow(random, choices.length)] as never
+  const app = (stack: StackName, name: string, port: number, fixed: Partial<App> = {}): App => {
+    const drawn = drawApp(choose, { stack, name, port, ...fixed })
+    return strict || !isAvoided(drawn) ? drawn : app(stack, name, port, fixed)
+  }
+  const storage = choose('volume', 'relative')
+  const apps = [
+    app('shop', 'db', 5432, { ...POSTGRES, storage }),
+    app('shop', 'web', 8100, { storage: 'none', hasRoute: true }),
+    app('blog', 'site', 8200),
+    app('blog', 'api', 8300),
+  ]
+  const stack = (): Plan['stacks'][StackName] => ({
+    from: choose(...ORIGINS),
+    isGit: choose(true, true, false),
+  })
+  const stacks = { shop: stack(), blog: stack() }
+
+  const steps: Step[] = []
+  let bag: Step['do'][] = []
+  // The limit ends the loop if no selected kind suits these applications.
+  for (let draws = 0; steps.length < count && draws < count * 10; draws++) {
+    if (bag.length === 0) bag = [...(only ?? [...ACTIONS, ...FAULTS])]
+    const [kind = 'deploy'] = bag.splice(randomBelow(random, bag.length), 1)
+    const candidates = apps.flatMap(app => {
+      const step = isFaultName(kind) ? drawFault(kind, app, choose) : drawAction(kind, app, choose)
+      return step && (strict || !apps.some(each => isAvoided(each, step))) ? [step] : []
+    })
+    if (candidates.length > 0) steps.push(choose(...candidates))
+  }
+  return { apps, stacks, steps }
+}
+
+const POSTGRES = {
+  program: 'postgres',
+  image: 'pulled',
+  isRoot: true,
+  startSeconds: 0,
+  hasRoute: false,
+} as const
+
+function drawApp(choose: Choose, fixed: Partial<App> & Pick<App, 'stack' | 'name' | 'port'>): App {
+  const app: App = {
+    id: `${fixed.stack}-${fixed.name}`,
+    program: 'web',
+    storage: choose('none', 'volume', 'relative', 'relative', 'absolute', 'image'),
+    config: choose('none', 'read-only', 'writable', 'site'),
+    image: choose('built', 'pulled'),
+    isRoot: choose(true, false),
+    replicas: choose(1, 3),
+    startSeconds: choose(0, 0, 6),
+    hasHealthCheck: choose(true, false),
+    hasRoute: choose(true, false),
+    protection: choose('none', 'backups', 'failover'),
+    code: 1,
+    settings: 1,
+    environment: 1,
+    ...fixed,
+  }
+  return {
+    ...app,
+    replicas: canScaleOut(app) ? app.replicas : 1,
+    port: app.hasRoute ? choose(0, app.port) : app.port,
+    protection: app.storage === 'volume' ? app.protection : 'none',
+  }
+}
+
+const isFaultName = (kind: string): kind is FaultName => FAULTS.includes(kind as FaultName)
+
+function drawAction(kind: Action['do'], app: App, choose: Choose): Action | false {
+  const parameters = PARAMETERS[kind](app, choose)
+  return parameters && ({ do: kind, app: app.id, ...parameters } as Action)
+}
+
+function drawFault(kind: FaultName, app: App, choose: Choose): Step {
+  const fault = { do: kind, app: app.id }
+  if (kind === 'container-crash') return { ...fault, seconds: 0 }
+  if (kind === 'power-cut' && app.protection === 'failover') return { ...fault, seconds: 90 }
+  const seconds = kind === 'network-pause' ? choose(1, 3, 5, 8, 20, 60) : choose(2, 8, 20, 20, 40)
+  const action = drawAction(choose('restart', 'edit', 'move'), app, choose)
+  return { ...fault, seconds, ...(action && choose(true, false, false) && { meanwhile: action }) }
+}

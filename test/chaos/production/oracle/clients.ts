@@ -1,0 +1,121 @@
+// Clients on the outside host that use every application through every node, all the time. Requests
+// to an application that stores data write numbered records.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { join } from 'node:path'
+import type { Host } from '../../../lab/lab.ts'
+import { type App, hostNameOf } from '../plan.ts'
+import type { Period, Request } from './episode.ts'
+
+/** Each tick sends one request to every route and port, through the next node in turn. */
+const TICK_MS = 150
+/** A query starts two processes, so only one tick in this many sends one. */
+const TICKS_PER_QUERY = 4
+
+interface Response extends Period {
+  readonly id: number
+  readonly body: string
+  readonly error: string
+}
+
+export interface ClientOptions {
+  readonly outside: Host
+  readonly nodes: readonly Host[]
+  readonly psql: string
+  /** Returns the applications that should be running. */
+  readonly apps: () => readonly App[]
+}
+
+export function entrancesOf({ hasRoute, port }: App): readonly Request['via'][] {
+  return (['route', 'port'] as const).filter(via => (via === 'route' ? hasRoute : port > 0))
+}
+
+export class Clients {
+  /** The finished requests, in the order of their completion. */
+  readonly requests: Request[] = []
+  /** The authority that signs the routes' certificates. It is created with the first route. */
+  ca = ''
+  readonly #records = new Map<string, Map<number, number>>()
+  readonly #options: ClientOptions
+  readonly #child: ChildProcess
+  readonly #waiting = new Map<number, (response: Response) => void>()
+  readonly #open = new Set<Promise<void>>()
+  readonly #timer = setInterval(() => this.#tick(), TICK_MS)
+  #ticks = 0
+  #lastId = 0
+
+  constructor(options: ClientOptions) {
+    this.#options = options
+    const { outside, psql } = options
+    const program = join(import.meta.dirname, 'client-process.mjs')
+    const [file = '', ...args] = outside.command([process.execPath, program, psql])
+    this.#child = spawn(file, args, {
+      env: outside.env(),
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    })
+    this.#child.on('message', (response: Response) => {
+      this.#waiting.get(response.id)?.(response)
+      this.#waiting.delete(response.id)
+    })
+  }
+
+  /** The application's acknowledged records, with the time of each acknowledgement. */
+  recordsOf({ id }: App): Map<number, number> {
+    const records = this.#records.get(id) ?? new Map<number, number>()
+    this.#records.set(id, records)
+    return records
+  }
+
+  /** Reads the records through the application. @returns undefined if no node serves it */
+  async read(app: App): Promise<ReadonlySet<number> | undefined> {
+    const call =
+      app.program === 'web' ? { path: '/cgi-bin/records' } : { sql: 'select id from records' }
+    for (const node of this.#options.nodes) {
+      const { body, error } = await this.#send(app, node, app.port > 0 ? 'port' : 'route', call)
+      if (error === '') return new Set(body.split('\n').map(Number))
+    }
+    return undefined
+  }
+
+  /** Waits for the requests that are in flight now. */
+  async flush(): Promise<void> {
+    await Promise.all(this.#open)
+  }
+
+  stop(): void {
+    clearInterval(this.#timer)
+    this.#child.kill()
+  }
+
+  #tick(): void {
+    const { nodes, apps } = this.#options
+    const node = nodes[++this.#ticks % nodes.length]
+    for (const app of apps()) {
+      if (!node || (app.program === 'postgres' && this.#ticks % TICKS_PER_QUERY > 0)) continue
+      for (const via of entrancesOf(app)) {
+        const request = this.#use(app, node, via).finally(() => this.#open.delete(request))
+        this.#open.add(request)
+      }
+    }
+  }
+
+  async #use(app: App, node: Host, via: Request['via']): Promise<void> {
+    const record = ++this.#lastId
+    const write =
+      app.program === 'web'
+        ? { method: 'POST', path: `/cgi-bin/records?${record}` }
+        : { sql: `insert into records values (${record}) returning 'stored'` }
+    const call = app.storage === 'none' ? { path: '/' } : write
+    const { fromMs, toMs, body, error } = await this.#send(app, node, via, call)
+    this.requests.push({ app: app.id, node: node.name, via, fromMs, toMs, error })
+    if (body === 'stored\n') this.recordsOf(app).set(record, toMs)
+  }
+
+  #send(app: App, { address }: Host, via: Request['via'], call: object): Promise<Response> {
+    const id = ++this.#lastId
+    const target = via === 'route' ? { hostName: hostNameOf(app), ca: this.ca } : { port: app.port }
+    return new Promise(resolve => {
+      this.#waiting.set(id, resolve)
+      this.#child.send({ id, address, ...target, ...call })
+    })
+  }
+}

@@ -1,0 +1,130 @@
+// Goal: the oracle reports each broken promise, and accepts only the promises' stated exceptions.
+// Method: pass written-out observations to the checks. Times are in seconds.
+import { readdirSync, readFileSync } from 'node:fs'
+import { join, relative, resolve } from 'node:path'
+import t from 'tap'
+import type { App, FaultName } from '../plan.ts'
+import { checkRecords, checkWriters } from './data.ts'
+import { type Container, Episode, type Request, type Violation } from './episode.ts'
+import { checkHealthyWork } from './healthy-work.ts'
+import { checkRequests } from './requests.ts'
+import { checkReports, type Query } from './status.ts'
+
+const DB = {
+  id: 'db',
+  stack: 'shop',
+  name: 'db',
+  program: 'postgres',
+  storage: 'volume',
+  protection: 'none',
+  replicas: 1,
+} as App
+const WEB: App = { ...DB, program: 'web', storage: 'none', replicas: 3 }
+
+const period = (from: number, to: number) => ({ fromMs: from * 1_000, toMs: to * 1_000 })
+const checksOf = (violations: readonly Violation[]) => violations.map(({ check }) => check)
+
+function container(node: string, from = 0, to = Infinity): Container {
+  return { app: 'db', node, alive: period(from, to), healthy: [period(from, to)] } as Container
+}
+
+function failure(at: number, rest: Partial<Request> = {}): Request {
+  return { app: 'db', node: 'h1', via: 'port', error: 'refused', ...period(at, at), ...rest }
+}
+
+/** A step that begins at second 100, optionally with a fault on h3. */
+function episode(kind?: FaultName, to = 160): Episode {
+  const result = new Episode(undefined, [], 100_000)
+  if (kind)
+    result.fault = { kind, node: 'h3', peer: 'h2', revertedMs: to * 1_000, ...period(100, to) }
+  return result
+}
+
+t.test('data is kept', async t => {
+  const lost = (app: App, step: Episode, at: number, events: Record<string, string>[] = []) =>
+    checksOf(checkRecords(app, step, [[7, at * 1_000]], events))
+  t.strictSame(lost(DB, episode(), 50), ['records-lost'])
+
+  const restore = episode()
+  restore.restored.set('db', period(60, 110))
+  t.strictSame(lost(DB, restore, 70), [], 'written after the restored backup')
+  t.strictSame(lost(DB, restore, 50), ['records-lost'], 'written before the backup')
+  t.strictSame(lost(DB, restore, 120), ['records-lost'], 'written after the restore')
+
+  const guarded: App = { ...DB, protection: 'failover' }
+  const event = { Action: 'failover', Name: 'shop_db', Cause: 'backup from 1970-01-01T00:01:00Z;' }
+  t.strictSame(lost(guarded, episode('power-cut'), 70, [event]), [])
+  t.strictSame(lost(guarded, episode('power-cut'), 50, [event]), ['records-lost'])
+  t.strictSame(lost(guarded, episode('power-cut'), 70), ['records-lost'], 'without an event')
+
+  const writers = (app: App, stop: number) =>
+    checksOf(checkWriters(app, episode(), [container('h1', 0, stop), container('h2', 110)], 2e5))
+  t.strictSame(writers(DB, 115), ['second-writer'])
+  t.strictSame(writers(DB, 110), [])
+  t.strictSame(writers({ ...WEB, storage: 'relative' }, 115), [], 'declared replicas')
+})
+
+t.test('healthy work is left alone', async t => {
+  const stopped = (app: App, step: Episode, ...others: Container[]) =>
+    checksOf(checkHealthyWork(app, step, [container('h3', 0, 130), ...others]))
+  const pause = episode('network-pause', 105)
+  t.strictSame(stopped(DB, episode()), ['container-stopped'])
+  t.strictSame(stopped(DB, pause, container('h3', 131)), ['container-stopped'])
+  t.strictSame(stopped(WEB, pause, container('h1', 104)), [], 'a replacement has taken over')
+  t.strictSame(stopped(DB, episode('power-cut')), [])
+  t.strictSame(stopped({ ...DB, protection: 'failover' }, pause), ['container-stopped'])
+  t.strictSame(stopped({ ...DB, protection: 'failover' }, episode('network-pause')), [], 'a fence')
+  const edit = episode()
+  edit.changed.add('db')
+  t.strictSame(stopped(DB, edit), [])
+})
+
+t.test('requests are served', async t => {
+  const fails = (app: App, step: Episode, request: Request, ...containers: Container[]) =>
+    checkRequests(app, step, [request], containers).length > 0
+  t.ok(fails(DB, episode('daemon-stopped'), failure(120), container('h3')))
+  t.notOk(fails(DB, episode('daemon-stopped'), failure(103), container('h3')), 'first seconds')
+  t.ok(fails(DB, episode('link-cut'), failure(120), container('h3')))
+  t.notOk(fails(DB, episode('link-cut'), failure(120, { node: 'h2' }), container('h3')))
+  t.notOk(fails(WEB, episode('overlay-blocked'), failure(120), container('h3')))
+  t.ok(fails(WEB, episode('overlay-blocked'), failure(120), container('h3'), container('h2')))
+  t.ok(fails(WEB, episode('quorum-lost'), failure(120, { node: 'h3' }), container('h3')))
+
+  const update = [container('h1', 0, 119), container('h1', 127)]
+  t.ok(fails(WEB, episode(), failure(120), ...update), 'a planned change')
+  t.notOk(fails(DB, episode(), failure(120), ...update), 'a sole replica without a route')
+  t.ok(fails(DB, episode(), failure(120, { via: 'route' }), ...update), 'not held by the route')
+  t.notOk(fails(DB, episode(), failure(120, { via: 'route', toMs: 125_000 }), ...update))
+})
+
+t.test('status is true', async t => {
+  const reported = async (running: Container, times: number[], Replicas: string, Part: string) => {
+    const row = { Name: 'shop_db', Replicas, Status: 'Ready' }
+    const query = async () => [{ ...row, Slots: [], Routes: [{ Problems: [{ Part }] }] }]
+    const observed = { containers: [running], requests: times.map(at => failure(at)) }
+    return checksOf(await checkReports(DB, observed, query as Query, () => 140_000))
+  }
+  t.strictSame(await reported(container('h3', 0, 100), [], '1/1', 'dns'), ['false-replicas'])
+  t.strictSame(await reported(container('h3', 0, 100), [], '0/1', 'dns'), [])
+  t.strictSame(await reported(container('h3', 0, 120), [], '1/1', 'dns'), [], 'less than 30 s')
+  const times = [105, 115, 125, 135]
+  t.strictSame(await reported(container('h3'), times, '1/1', 'dns'), ['unreported-failure'])
+  t.strictSame(await reported(container('h3'), times, '1/1', 'tasks'), [])
+  t.strictSame(await reported(container('h3'), times.slice(1), '1/1', 'dns'), [])
+})
+
+t.test('the oracle imports nothing from the product, directly or indirectly', async t => {
+  const dir = import.meta.dirname
+  const files = new Set(readdirSync(dir).map(name => join(dir, name)))
+  for (const file of files)
+    for (const [, path = ''] of readFileSync(file, 'utf8').matchAll(
+      /^import (?!type )[^']*'(\.[^']+)'/gm,
+    ))
+      files.add(resolve(file, '..', path))
+  const paths = [...files].map(file => relative(join(dir, '../../../..'), file))
+  t.ok(paths.includes('test/lab/processes.ts'), 'imports are followed')
+  t.strictSame(
+    paths.filter(path => !path.startsWith('test/')),
+    [],
+  )
+})

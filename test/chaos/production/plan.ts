@@ -1,0 +1,100 @@
+// A plan describes one run as plain data, so that it can be saved as JSON and replayed.
+
+export const NODES = ['h1', 'h2', 'h3'] as const
+export const STACKS = ['shop', 'blog'] as const
+export type StackName = (typeof STACKS)[number]
+
+/** One version of an application. */
+export interface App {
+  /** Identifies the application and its data, even after its service is renamed. */
+  readonly id: string
+  readonly stack: StackName
+  readonly name: string
+  readonly program: 'postgres' | 'web'
+  readonly storage: 'none' | 'volume' | 'relative' | 'absolute' | 'image'
+  /** `site` is a read-only directory with many files. */
+  readonly config: 'none' | 'read-only' | 'writable' | 'site'
+  readonly image: 'built' | 'pulled'
+  readonly isRoot: boolean
+  readonly replicas: number
+  readonly startSeconds: number
+  readonly hasHealthCheck: boolean
+  readonly hasRoute: boolean
+  /** The published port, or 0. */
+  readonly port: number
+  readonly protection: 'none' | 'backups' | 'failover'
+  /** The versions of the image, the configuration file and the environment. */
+  readonly code: number
+  readonly settings: number
+  readonly environment: number
+  readonly flaw?: Flaw
+}
+
+export type Flaw = 'crash' | 'wrong-port' | 'bad-settings'
+export type Part = 'code' | 'settings' | 'environment'
+/** `teammate` is a fresh clone that belongs to another user ID. */
+export type Origin = 'laptop' | 'teammate' | 'node'
+
+/** Every action applies to one application, or to its stack or node. */
+export type Action = { readonly app: string } & (
+  | { readonly do: 'deploy'; readonly from: Origin }
+  | { readonly do: 'edit'; readonly from: Origin; readonly part: Part }
+  | { readonly do: 'edit-in-console' }
+  | { readonly do: 'run-locally' }
+  | { readonly do: 'ship-bad-version'; readonly flaw: Flaw; readonly unnoticedSeconds: number }
+  | { readonly do: 'roll-back' }
+  | { readonly do: 'restart'; readonly via: 'cli' | 'console' }
+  | { readonly do: 'rename'; readonly prune: boolean }
+  | { readonly do: 'scale' }
+  | { readonly do: 'remove-and-redeploy'; readonly from: Origin }
+  | { readonly do: 'prune' }
+  | { readonly do: 'drain' }
+  | { readonly do: 'move' }
+  | { readonly do: 'back-up' }
+  | { readonly do: 'restore'; readonly snapshot: 'oldest' | 'newest' }
+)
+
+export const FAULTS = [
+  'network-pause',
+  'link-cut',
+  'overlay-blocked',
+  'daemon-stopped',
+  'daemon-killed',
+  'engine-frozen',
+  'engine-dead',
+  'container-crash',
+  'disk-nearly-full',
+  'reboot',
+  'power-cut',
+  'quorum-lost',
+] as const
+export type FaultName = (typeof FAULTS)[number]
+
+export interface Fault {
+  readonly do: FaultName
+  /** The fault affects a node that runs this application. `quorum-lost` affects the other two. */
+  readonly app: string
+  readonly seconds: number
+  readonly meanwhile?: Action
+}
+
+export type Step = Action | Fault
+
+export interface Plan {
+  readonly apps: readonly App[]
+  readonly stacks: Readonly<Record<StackName, { readonly from: Origin; readonly isGit: boolean }>>
+  readonly steps: readonly Step[]
+}
+
+export const isFault = (step: Step): step is Fault => 'seconds' in step
+export const serviceOf = ({ stack, name }: App): string => `${stack}_${name}`
+export const hostNameOf = ({ stack, name }: App): string => `${name}.${stack}.test`
+export const containerPortOf = ({ program }: App): number => (program === 'web' ? 8080 : 5432)
+export const dataDirOf = ({ program }: App): string =>
+  program === 'web' ? '/data' : '/var/lib/postgresql/data'
+export const hasProjectFiles = ({ config }: App): boolean =>
+  config === 'read-only' || config === 'site'
+
+/** Whether several replicas would see the same records. */
+export const canScaleOut = ({ program, storage }: App): boolean =>
+  program === 'web' && storage !== 'volume' && storage !== 'image'

@@ -1,0 +1,90 @@
+// The files of a stack's project directory, as a team would write them.
+import { stringify } from 'yaml'
+import { type App, containerPortOf, dataDirOf, hostNameOf } from './plan.ts'
+
+const BACKUP = { to: 'cluster', every: '5m', mode: 'pause', keep: 100 }
+const POLICIES = {
+  none: null,
+  backups: { 'x-skein': { backup: BACKUP } },
+  failover: { 'x-skein': { backup: BACKUP, failover: { after: '1m' } } },
+}
+
+export const imageOf = (app: App, registry: string): string =>
+  `${registry}/${app.program === 'web' ? `${app.stack}/${app.id}` : 'postgres'}:${app.code}`
+
+/** The value of GREETING, which identifies the version of the environment. */
+export const greetingOf = ({ id, environment }: App): string => `${id}-hello-${environment}`
+
+export const absolutePathOf = ({ id }: App): string => `/opt/${id}`
+
+/** @returns the content of each file by its relative path */
+export function projectFiles(apps: readonly App[], registry: string): Map<string, string> {
+  const services = Object.fromEntries(apps.map(app => [app.name, serviceSection(app, registry)]))
+  const volumes = apps
+    .filter(app => app.storage === 'volume')
+    .map(app => [app.id, POLICIES[app.protection]])
+  const compose = { services, ...(volumes.length > 0 && { volumes: Object.fromEntries(volumes) }) }
+  return new Map([
+    ['compose.yaml', stringify(compose, { nullStr: '', aliasDuplicateObjects: false })],
+    ['.gitignore', '*-data/*\n!.gitkeep\n'],
+    ...apps.flatMap(app => Object.entries(appFiles(app, registry))),
+  ])
+}
+
+function appFiles(app: App, registry: string): Record<string, string> {
+  const { id, flaw = '' } = app
+  const [inCode, inSettings] = flaw === 'bad-settings' ? ['', `FLAW=${flaw}\n`] : [flaw, '']
+  const dockerfile = [
+    `FROM ${registry}/base:1`,
+    'COPY code /app/',
+    ...(app.storage === 'image' ? ['VOLUME /data'] : []),
+    ...(app.isRoot ? [] : ['USER app']),
+  ]
+  const isWeb = app.program === 'web'
+  return {
+    ...(isWeb && {
+      [`${id}/Dockerfile`]: `${dockerfile.join('\n')}\n`,
+      [`${id}/code`]: `CODE=${app.code}\nFLAW=${inCode}\n`,
+    }),
+    ...(app.config !== 'none' && {
+      [`${id}-config/settings`]: `SETTINGS=${app.settings}\n${inSettings}`,
+    }),
+    ...(isWeb && app.isRoot && app.storage === 'relative' && { [`${id}-data/.gitkeep`]: '' }),
+  }
+}
+
+function serviceSection(app: App, registry: string): object {
+  const { id } = app
+  const dataDir = dataDirOf(app)
+  const data = {
+    none: [],
+    image: [],
+    volume: [`${id}:${dataDir}`],
+    relative: [`./${id}-data:${dataDir}`],
+    absolute: [`${absolutePathOf(app)}:${dataDir}`],
+  }[app.storage]
+  const config = {
+    none: [],
+    'read-only': [`./${id}-config/settings:/etc/app/settings:ro`],
+    writable: [`./${id}-config/settings:/etc/app/settings`],
+    site: [`./${id}-config:/etc/app:ro`],
+  }[app.config]
+  const volumes = [...data, ...config]
+  const test =
+    app.program === 'web' ? 'wget -qO /dev/null http://127.0.0.1:8080/' : 'pg_isready -h 127.0.0.1'
+  return {
+    ...(app.image === 'built' ? { build: `./${id}` } : { image: imageOf(app, registry) }),
+    restart: 'unless-stopped',
+    environment: {
+      APP: id,
+      GREETING: greetingOf(app),
+      START_SECONDS: app.startSeconds,
+      ...(app.storage !== 'none' && { DATA: dataDir }),
+    },
+    ...(app.port > 0 && { ports: [`${app.port}:${containerPortOf(app)}`] }),
+    ...(volumes.length > 0 && { volumes }),
+    ...(app.hasHealthCheck && { healthcheck: { test, interval: '3s', retries: 8 } }),
+    ...(app.replicas !== 1 && { deploy: { replicas: app.replicas } }),
+    ...(app.hasRoute && { 'x-skein': { routes: [hostNameOf(app)] } }),
+  }
+}

@@ -1,0 +1,135 @@
+// The production scenario: two teams use a cluster while faults occur, and an oracle checks the
+// five promises. @see docs/contributing/production-scenario.md
+import { join } from 'node:path'
+import { testedEngines } from '../../lab/engine-build.ts'
+import { Lab } from '../../lab/lab.ts'
+import { postgresPath } from '../postgres.ts'
+import { perform } from './actions.ts'
+import { inject } from './faults.ts'
+import { knownFailureOf } from './known-failures.ts'
+import { Episode } from './oracle/episode.ts'
+import { Oracle } from './oracle/oracle.ts'
+import { type App, isFault, NODES, type Plan, STACKS, type Step } from './plan.ts'
+import { absolutePathOf } from './project.ts'
+import { describeFinding, type ProductionReport, saveEvidence, shortfallsOf } from './report.ts'
+import { Site } from './site.ts'
+import { Team } from './team.ts'
+
+export const PRODUCTION_PACKAGES = [
+  'docker-registry',
+  'e2fsprogs',
+  'git',
+  'postgresql',
+  'restic',
+  'rsync',
+] as const
+
+export interface ProductionOptions {
+  readonly lab: string
+  readonly subnet?: string
+  /** Whether known failures fail the run. */
+  readonly strict?: boolean
+  /** Whether to leave the lab running if the run fails. */
+  readonly keep?: boolean
+  readonly log: (line: string) => void
+}
+
+/** @throws if the lab cannot be created. Failures of the cluster are returned in the report. */
+export async function runProduction(
+  plan: Plan,
+  options: ProductionOptions,
+): Promise<ProductionReport> {
+  const { lab: name, subnet, log } = options
+  const [bin = ''] = (await postgresPath(PRODUCTION_PACKAGES, log)).split(':')
+  await (await Lab.attach(name).catch(() => undefined))?.down()
+  const machines = { hosts: NODES.length + 1, engine: testedEngines(), engineDiskMiB: 4096 }
+  const lab = await Lab.up({ ...machines, name, images: false, ...(subnet && { subnet }) })
+  let isKept = false
+  try {
+    const site = await Site.up(lab, bin)
+    const report = await play(plan, site, join(bin, 'psql'), options)
+    if (report.failures.length === 0) return report
+    isKept = options.keep === true
+    return { ...report, evidenceDir: await saveEvidence(plan, report, site) }
+  } finally {
+    if (!isKept) await lab.down()
+  }
+}
+
+async function play(
+  plan: Plan,
+  site: Site,
+  psql: string,
+  { strict, log }: ProductionOptions,
+): Promise<ProductionReport> {
+  const teams = STACKS.map(stack => new Team(site, stack, plan.stacks[stack].isGit))
+  const apps = (): readonly App[] => teams.flatMap(team => team.live)
+  const clients = { outside: site.cluster.lab.client, nodes: site.nodes, psql, apps }
+  const oracle = new Oracle(clients, command => site.query(command))
+  const failures: string[] = []
+  const known: string[] = []
+  const outcomes: { step: Step; isDone: boolean }[] = []
+  let played = 0
+  try {
+    for (const [number, step] of [undefined, ...plan.steps].entries()) {
+      played = number
+      const title = `step ${number}: ${step ? JSON.stringify(step) : 'first deploy'}`
+      site.note(title)
+      const episode = new Episode(step, apps(), Date.now())
+      if (step) outcomes.push({ step, isDone: await take(step, teams, { site, episode, oracle }) })
+      else await deployAll(plan, site, teams, episode)
+      if (!step) oracle.clients.ca = await site.run(site.manager, 'skein certificate authority')
+      const violations = await oracle.judge(episode)
+      const seconds = Math.round((Date.now() - episode.fromMs) / 1_000)
+      log(`${title} (${seconds} s${outcomes.at(-1)?.isDone === false ? ', rejected' : ''})`)
+      for (const violation of violations) {
+        const id = knownFailureOf(violation, episode)
+        const finding = describeFinding(number, violation, id)
+        if (!id || !known.includes(id)) log(finding)
+        if (id) known.push(id)
+        if (!id || strict) failures.push(finding)
+      }
+      // Later steps would report the same broken application again.
+      const isBroken = violations.some(({ check }) => /not-recovered|wrong-version/.test(check))
+      if (isBroken || (failures.length > 0 && !strict)) break
+    }
+  } catch (error) {
+    failures.push(`step ${played} could not be completed: ${(error as Error).message}`)
+  } finally {
+    await oracle.stop()
+  }
+  const { verified, connections } = oracle
+  const activity = { outcomes, requests: oracle.clients.requests, verified, connections }
+  if (failures.length === 0) failures.push(...shortfallsOf(plan, activity))
+  const containers = oracle.containers.all
+  return { ...activity, containers, played, failures, known, journal: site.journal }
+}
+
+async function deployAll(
+  plan: Plan,
+  site: Site,
+  teams: readonly Team[],
+  episode: Episode,
+): Promise<void> {
+  for (const app of plan.apps.filter(({ storage }) => storage === 'absolute'))
+    await site.run(site.cluster.lab.host('h3'), `install -d -o 2000 ${absolutePathOf(app)}`)
+  const deploys = teams.map(team => {
+    const apps = plan.apps.filter(({ stack }) => stack === team.stack)
+    return team.deploy(episode, apps, plan.stacks[team.stack].from)
+  })
+  if ((await Promise.all(deploys)).includes(false)) throw new Error('the first deploy failed')
+}
+
+function take(
+  step: Step,
+  teams: readonly Team[],
+  shared: { readonly site: Site; readonly episode: Episode; readonly oracle: Oracle },
+): Promise<boolean> {
+  for (const team of teams) {
+    const app = team.live.find(({ id }) => id === step.app)
+    if (!app) continue
+    const context = { ...shared, team, app }
+    return isFault(step) ? inject(step, context) : perform(step, context)
+  }
+  throw new Error(`${step.app} is not deployed`)
+}
