@@ -165,6 +165,7 @@ async function rollBack(
   target: Team['revisions'][number] | undefined,
 ): Promise<boolean> {
   if (!target) return false
+  // The revisions can have different builds of the same code.
   for (const app of team.live) if (app.image === 'built') episode.changed.add(app.id)
   return team.apply(episode, target.apps, () =>
     team.skein(`stack rollback --to ${target.number} ${WAIT} ${team.stack}`),

@@ -1,6 +1,5 @@
 // The production scenario: two teams use a cluster while faults occur, and an oracle checks the
 // five promises. @see docs/contributing/production-scenario.md
-import { join } from 'node:path'
 import { testedEngines } from '../../lab/engine-build.ts'
 import { Lab } from '../../lab/lab.ts'
 import { postgresPath } from '../postgres.ts'
@@ -47,7 +46,7 @@ export async function runProduction(
   let isKept = false
   try {
     const site = await Site.up(lab, bin)
-    const report = await play(plan, site, join(bin, 'psql'), options)
+    const report = await play(plan, site, options)
     if (report.failures.length === 0) return report
     isKept = options.keep === true
     return { ...report, evidenceDir: await saveEvidence(plan, report, site) }
@@ -59,12 +58,11 @@ export async function runProduction(
 async function play(
   plan: Plan,
   site: Site,
-  psql: string,
   { strict, log }: ProductionOptions,
 ): Promise<ProductionReport> {
   const teams = STACKS.map(stack => new Team(site, stack, plan.stacks[stack].isGit))
   const apps = (): readonly App[] => teams.flatMap(team => team.live)
-  const clients = { outside: site.cluster.lab.client, nodes: site.nodes, psql, apps }
+  const clients = { outside: site.cluster.lab.client, nodes: site.nodes, apps }
   const oracle = new Oracle(clients, command => site.query(command))
   const failures: string[] = []
   const known: string[] = []

@@ -7,9 +7,7 @@ import { type App, hostNameOf } from '../plan.ts'
 import type { Period, Request } from './episode.ts'
 
 /** Each tick sends one request to every route and port, through the next node in turn. */
-const TICK_MS = 150
-/** A query starts two processes, so only one tick in this many sends one. */
-const TICKS_PER_QUERY = 4
+const TICK_MS = 250
 
 interface Response extends Period {
   readonly id: number
@@ -20,7 +18,6 @@ interface Response extends Period {
 export interface ClientOptions {
   readonly outside: Host
   readonly nodes: readonly Host[]
-  readonly psql: string
   /** Returns the applications that should be running. */
   readonly apps: () => readonly App[]
 }
@@ -45,9 +42,9 @@ export class Clients {
 
   constructor(options: ClientOptions) {
     this.#options = options
-    const { outside, psql } = options
+    const { outside } = options
     const program = join(import.meta.dirname, 'client-process.mjs')
-    const [file = '', ...args] = outside.command([process.execPath, program, psql])
+    const [file = '', ...args] = outside.command([process.execPath, program])
     this.#child = spawn(file, args, {
       env: outside.env(),
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -89,8 +86,8 @@ export class Clients {
   #tick(): void {
     const { nodes, apps } = this.#options
     const node = nodes[++this.#ticks % nodes.length]
+    if (!node) return
     for (const app of apps()) {
-      if (!node || (app.program === 'postgres' && this.#ticks % TICKS_PER_QUERY > 0)) continue
       for (const via of entrancesOf(app)) {
         const request = this.#use(app, node, via).finally(() => this.#open.delete(request))
         this.#open.add(request)

@@ -8,7 +8,7 @@ import { identify, isRunning } from '../../../lab/processes.ts'
 import { waitFor } from '../../../lab/wait.ts'
 import type { Container } from './episode.ts'
 
-const ENGINE_POLL_MS = 500
+const ENGINE_POLL_MS = 700
 const KERNEL_POLL_MS = 100
 
 export const isHealthy = ({ healthy }: Container): boolean => healthy.at(-1)?.toMs === Infinity
