@@ -13,10 +13,12 @@ import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import { isBetweenRuns, isJob } from '../../services/model/service.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
-import { astray } from './astray.ts'
+import { astray } from './promises/astray.ts'
+import { misreportedContainer } from './promises/status.ts'
 import { isStopped, undecided } from './canaries.ts'
 import type { World } from './cluster.ts'
 import { cutOff } from './cut-off.ts'
+import { unfinishedDrain } from './drains.ts'
 import { drawLosses, failOver } from './failover.ts'
 import { removeAll } from './farewell.ts'
 import { hangOn } from './hanging.ts'
@@ -53,7 +55,7 @@ export async function calm(world: World, nemesis: Nemesis, workload: Workload): 
   if (world.seed % 4 === 1) await cutOff(world)
   if (world.seed % 10 === 2) await loseWriter(world)
   await settle(world)
-  promises(world, workload)
+  checkAcknowledged(world, workload)
   if (world.seed % 10 === 7) await updateUnconfirmed(world)
   if (world.seed % 20 === 4) await failOver(world, nemesis, drawLosses(world))
   if (world.traits.clocksTick) await removeAll(world)
@@ -87,6 +89,7 @@ export async function settle(world: World): Promise<void> {
   if (problem === undefined && world.timeline.monotonic() - sinceMs >= CONVERGE_MS)
     problem = 'it does not come to rest: the store keeps changing'
   if (problem !== undefined) throw new Error(`${CONVERGE_MS / 1000} s after the storm: ${problem}`)
+  world.promises.settled()
   for (const { host, manager } of world.running()) {
     if (!manager) continue
     world.history.compare(host, manager.store)
@@ -114,7 +117,7 @@ export function unsettled(world: World): string | undefined {
     const left = !invariants.services.has(task.serviceId)
     if (left) return `task ${taskName(task)} (${task.id}) of a removed service is still there`
   }
-  return engines(world) ?? tables(world)
+  return misreportedContainer(world) ?? unfinishedDrain(world) ?? tables(world)
 }
 
 function unserved(world: World, service: Service): string | undefined {
@@ -206,26 +209,6 @@ function hasTask(world: World, service: Service, node: Node): boolean {
   )
 }
 
-/** Checks that the running containers on every host match the tasks in the store. */
-function engines(world: World): string | undefined {
-  for (const host of world.hosts) {
-    for (const { taskId, phase, name } of host.engine.containers.values()) {
-      const task = world.invariants.tasks.get(taskId)
-      if (!task) return `container ${name} on ${host.id} belongs to no task`
-      const state = observedState(task)
-      if ((phase === 'running') !== (state === TaskState.RUNNING))
-        return `container ${name} on ${host.id} is ${phase}, its task ${state}`
-    }
-  }
-  for (const task of world.invariants.tasks.values()) {
-    if (observedState(task) !== TaskState.RUNNING) continue
-    const host = world.hosts.find(({ id }) => id === task.nodeId)
-    if (!host?.engine.containers.has(task.id))
-      return `task ${taskName(task)} (${task.id}) is RUNNING without a container on ${task.nodeId}`
-  }
-  return undefined
-}
-
 /**
  * Checks that every node with an address on a network has an exact, up-to-date list of that
  * network's endpoints. A node has an address on every network that its tasks use.
@@ -269,7 +252,7 @@ function tables(world: World): string | undefined {
 /**
  * Checks that no acknowledged write is lost, unless a failed update was rolled back automatically.
  */
-function promises(world: World, workload: Workload): void {
+function checkAcknowledged(world: World, workload: Workload): void {
   const byName = new Map<string, Service>()
   for (const service of world.invariants.services.values())
     byName.set(service.spec?.annotations?.name ?? '', service)

@@ -6,10 +6,10 @@ import { make } from '../../proto/codec.ts'
 import { type Node, NodeState, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { SimClock } from '../../runtime/clock.ts'
 import { aNode, aService } from '../manager/world.ts'
-import { FakeExecutor } from '../support/fake-executor.ts'
-import { brokenPromise, type TaskChange } from './availability.ts'
+import { brokenPromise, type TaskChange } from './promises/availability.ts'
 import type { World } from './cluster.ts'
 import { endEarly } from './early-ends.ts'
+import { SimEngine } from './engine.ts'
 import type { Host } from './host.ts'
 import { SecondRuns } from './second-runs.ts'
 import { Volumes, mountsOf } from './volumes.ts'
@@ -92,7 +92,7 @@ function firstRun() {
   const nodes = new Map<string, Node>(['n1', 'n2'].map(id => [id, aNode(id)]))
   const tasks = new Map<string, Task>()
   const checker = new SecondRuns({ tasks, nodes }, what => faults.push(what))
-  const host = { engine: new FakeExecutor(new SimClock(0)) } as Host
+  const host = { engine: new SimEngine(new SimClock(0)) } as Host
   const put = (id: string, state: TaskState): void => {
     const nodeId = id === 'a' ? 'n1' : 'n2'
     const init = { id, nodeId, serviceName: 'job', slot: 1, desiredState: TaskState.COMPLETE }
@@ -140,7 +140,7 @@ t.test(
     const judge = (desiredState: TaskState): readonly string[] => {
       const faults: string[] = []
       const volumes = new Volumes(what => faults.push(what))
-      const host = { id: 'n1', engine: new FakeExecutor(new SimClock(0)) } as Host
+      const host = { id: 'n1', engine: new SimEngine(new SimClock(0)) } as Host
       const spec = { container: { mounts: mountsOf('s00', 'replicated') } }
       const writer = (id: string): Task =>
         make(v1.Task, { id, serviceId: id, serviceName: 's00', slot: 1, spec })
@@ -162,7 +162,7 @@ t.test(
 t.test('does not make an engine hang after fault injection has ended', async t => {
   const hangs = (calm: boolean): boolean => {
     const timers: (() => void)[] = []
-    const engine = new FakeExecutor(new SimClock(0))
+    const engine = new SimEngine(new SimClock(0))
     const calls = t.capture(engine, 'setHanging')
     const world = {
       // With this seed, engines hang when a container exits early.

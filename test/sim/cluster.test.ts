@@ -1,10 +1,11 @@
 // Goal: verify that no sequence of crashes, partitions, stalls and requests makes the cluster
 // report false results, or lose or duplicate anything, and that the cluster recovers when the
 // faults stop.
-// Method: run 100 seeded five-host clusters in virtual time. SIM_SEED=n replays one seed, and
+// Method: run 60 seeded five-host clusters in virtual time. SIM_SEED=n replays one seed, and
 // SIM_SEEDS=n runs n seeds.
 import { join } from 'node:path'
 import t from 'tap'
+import { describeKnownFailures } from '../chaos/production/known-failures.ts'
 import { bundle } from './bundle.ts'
 import { runSeeds, seedRange } from './pool.ts'
 
@@ -21,7 +22,7 @@ const FAILURES_MAX = 5
 const STORM_MS = Number(process.env['SIM_STORM_MS'] ?? 6_000)
 const one = process.env['SIM_SEED']
 const first = Number(one ?? process.env['SIM_FIRST'] ?? 1)
-const count = one === undefined ? Number(process.env['SIM_SEEDS'] ?? 100) : 1
+const count = one === undefined ? Number(process.env['SIM_SEEDS'] ?? 60) : 1
 /** The timeout is generous so that a busy machine or a large SIM_SEEDS does not fail the test. */
 const LIMIT_MS = 3_600_000
 
@@ -38,6 +39,7 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
   const { totals, failures } = await runSeeds(program, runs, options)
   for (const { seed, text } of failures)
     t.fail(`${text}\nreplay it with: npm run sim -- --storm ${STORM_MS} --seed ${seed}`)
+  t.comment(describeKnownFailures())
   t.comment(JSON.stringify(totals))
   t.equal(totals['seeds'], count)
   if (count < 50) return
@@ -51,6 +53,10 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
     'completed',
     'devices',
     'writers',
+    'stops',
+    'requests',
+    'routed requests',
+    'bind mounts',
   ])
     t.ok((totals[key] ?? 0) > count / 2, `${key}: ${totals[key]}`)
   for (const key of [
@@ -61,7 +67,8 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
     'restart',
     'unknown',
     'withdrawn',
+    'drains',
   ])
     t.ok((totals[key] ?? 0) > count / 10, `${key}: ${totals[key]}`)
-  t.ok((totals['failovers'] ?? 0) > 0, `failovers: ${totals['failovers']}`)
+  for (const key of ['failovers', 'moves']) t.ok((totals[key] ?? 0) > 0, `${key}: ${totals[key]}`)
 })

@@ -5,9 +5,10 @@ import { make } from '../../proto/codec.ts'
 import { NodeAvailability, NodeRole, NodeState, v1, type Node } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import type { LogFields, Level, Log } from '../../runtime/log.ts'
+import type { LogFields, Level } from '../../runtime/log.ts'
 import { type Random, randomBelow, seededRandom } from '../../runtime/random.ts'
 import { initialObjects } from '../../daemon/node/initial-state.ts'
+import { Disks } from './disks.ts'
 import { endEarly, falselyCompleted } from './early-ends.ts'
 import { History, mix } from './history.ts'
 import { Hooks } from './hooks.ts'
@@ -20,7 +21,9 @@ import { SecondRuns } from './second-runs.ts'
 import { OLD_SERVICE, burdens, snapshotEntries } from './sizes.ts'
 import { Timeline, apart } from './time.ts'
 import { Told } from './told.ts'
-import { Traffic } from './traffic.ts'
+import { describeChange, SimLog } from './trace.ts'
+import { Promises } from './promises/promises.ts'
+import { Traffic } from './promises/traffic.ts'
 
 const HOSTS = 5
 const MANAGERS = 3
@@ -47,6 +50,8 @@ export interface WorldOptions {
   readonly trace?: (line: string) => void
   /** Number of log entries between snapshots. The default is derived from the seed. */
   readonly snapshotEntries?: number
+  /** If true, known failures also fail the run. */
+  readonly strict?: boolean
 }
 
 export class World {
@@ -60,6 +65,8 @@ export class World {
   readonly history: History
   readonly told = new Told()
   readonly traffic: Traffic
+  readonly disks = new Disks()
+  readonly promises: Promises
   readonly hooks = new Hooks(this)
   readonly secondRuns: SecondRuns
   /** True once fault injection and client requests have stopped. */
@@ -84,15 +91,17 @@ export class World {
     })
     const fail = (what: string): void => this.fail(what)
     this.invariants = new Invariants({ nowMs: () => timeline.now(), fail })
+    this.promises = new Promises(this, options.strict ?? false)
     this.secondRuns = new SecondRuns(this.invariants, fail)
     const { tasks, networks } = this.invariants
     const works = (nodeId: string): boolean => this.invariants.works(nodeId)
-    const sessionOf = (host: Host): string => this.#sessionOf(host)
+    const sessionOf = (host: Host): string => this.sessionOf(host)
     this.traffic = new Traffic({ tasks, networks, works, sessionOf, fail })
     this.history = new History({
       fail,
       changed: (change, version) => {
         this.invariants.changed(change)
+        this.promises.changed(change)
         this.told.changed(change, version)
         if (change.kind === 'task') this.traffic.task(change.before, change.after, this.hosts)
         if (change.kind === 'task') this.secondRuns.task(change.after)
@@ -128,9 +137,10 @@ export class World {
       proxies: (host, addresses) => this.traffic.proxies(host, addresses),
       stops: (host, taskId) => {
         this.traffic.stops(taskId, host.id)
+        this.promises.stops(host, taskId)
         this.secondRuns.stops(taskId, timeline.monotonic())
       },
-      data: this.invariants.volumes.data,
+      disks: this.disks,
       fail,
     }
     for (let number = 1; number <= HOSTS; number++) this.addHost(number)
@@ -146,6 +156,7 @@ export class World {
     host.engine.watch(taskId => {
       if (taskId === undefined) return
       this.invariants.engine(host, this.hosts, taskId)
+      this.promises.containerChanged(host, taskId)
       this.traffic.runs(host)
       this.hooks.watch(host, taskId)
       this.secondRuns.runs(host, taskId)
@@ -213,7 +224,8 @@ export class World {
     return leading.toSorted((a, b) => term(b) - term(a))[0]
   }
 
-  #sessionOf(host: Host): string {
+  /** Returns the ID of the host's session with the leader, or '' if it has no working session. */
+  sessionOf(host: Host): string {
     const leader = this.leader()
     const isCut =
       !leader ||
@@ -336,50 +348,4 @@ export function joined(host: Host): Node {
     role: host.raftId === 0 ? NodeRole.WORKER : NodeRole.MANAGER,
     status: { state: NodeState.UNKNOWN },
   })
-}
-
-function describeChange(change: Parameters<Invariants['changed']>[0], version: number): string {
-  const { kind, before, after } = change
-  const what = !before ? 'new' : !after ? 'gone' : 'changed'
-  const head = `v${version} ${kind} ${(after ?? before)?.id} ${what}`
-  if (change.kind === 'task' && change.after) {
-    const { serviceName, slot, nodeId, desiredState, status, networks } = change.after
-    const at = networks.map(({ address }) => address).join()
-    return `${head}: ${serviceName}.${slot} on ${nodeId || '-'} ${status?.state}→${desiredState} ${at} ${status?.error ?? ''}`
-  }
-  if (change.kind === 'node' && change.after)
-    return `${head}: state ${change.after.status?.state} availability ${change.after.spec?.availability} ${change.after.status?.message}`
-  if (change.kind === 'service' && change.after) {
-    const { spec, updateStatus, blockedBy } = change.after
-    const replicas = spec?.mode === 'replicated' ? spec.replicated.replicas : 'global'
-    return `${head}: ${spec?.annotations?.name} ${replicas} ${spec?.task?.container?.env[0]} update ${updateStatus?.state ?? '-'} ${blockedBy}`
-  }
-  return head
-}
-
-class SimLog implements Log {
-  readonly #sink: (level: Level, message: string, fields: LogFields) => void
-  readonly #fields: LogFields
-
-  constructor(
-    sink: (level: Level, message: string, fields: LogFields) => void,
-    fields: LogFields = {},
-  ) {
-    this.#sink = sink
-    this.#fields = fields
-  }
-
-  debug(): void {}
-  info(message: string, fields?: LogFields): void {
-    this.#sink('info', message, { ...this.#fields, ...fields })
-  }
-  warn(message: string, fields?: LogFields): void {
-    this.#sink('warn', message, { ...this.#fields, ...fields })
-  }
-  error(message: string, fields?: LogFields): void {
-    this.#sink('error', message, { ...this.#fields, ...fields })
-  }
-  child(fields: LogFields): Log {
-    return new SimLog(this.#sink, { ...this.#fields, ...fields })
-  }
 }

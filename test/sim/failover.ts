@@ -1,17 +1,18 @@
 // Tests a service with failover volumes whose host is lost several times. Meanwhile the leader
 // changes, the destination node fails, or the lost host returns. volumes.ts checks that there are
-// never two writers, and failover-data.ts checks that each writer has the correct data.
+// never two writers, and promises/data.ts checks that each writer has the correct data.
 import { make } from '../../proto/codec.ts'
 import { MountType, v1, type Volume } from '../../proto/index.ts'
 import { FENCED_AFTER_MS } from '../../services/model/fencing.ts'
 import { Client } from './client.ts'
 import type { World } from './cluster.ts'
 import { finished, runningTask, serviceOf } from './episode.ts'
-import { FAILOVER_SERVICE, FAILOVER_VOLUMES } from './failover-data.ts'
 import type { Host } from './host.ts'
 import { takesTasks } from './invariants.ts'
 import type { Nemesis } from './nemesis.ts'
 
+const FAILOVER_SERVICE = 'ledger'
+const FAILOVER_VOLUMES = ['ledger-data', 'ledger-log']
 const ROUNDS = 2
 /**
  * Long enough for two successive leaders to wait out the fencing period, and for a failed restore

@@ -3,7 +3,6 @@
 import { MemoryFs as RaftDisk } from 'raft-ts/testing'
 import { Registry } from 'prom-client'
 import { Agent } from '../../agent/agent.ts'
-import type { Controller, Executor } from '../../agent/executor/types.ts'
 import { AgentMetrics } from '../../agent/metrics.ts'
 import { Manager, type ManagerHandlers } from '../../manager/manager.ts'
 import type { ManagerDisk } from '../../manager/api/cluster/self-report.ts'
@@ -16,10 +15,10 @@ import { StatusError } from '../../runtime/errors.ts'
 import { type Fs, MemoryFs } from '../../runtime/fs.ts'
 import type { Log } from '../../runtime/log.ts'
 import { type Random, randomBelow, seededRandom } from '../../runtime/random.ts'
-import { FakeExecutor } from '../support/fake-executor.ts'
 import { Balancer } from './balancer.ts'
 import { devicesOf } from './devices.ts'
-import type { FailoverData } from './failover-data.ts'
+import type { Disks } from './disks.ts'
+import { mortalExecutor, SimEngine } from './engine.ts'
 import type { Network, Party, Service } from './network.ts'
 import { SimNetworks } from './networks.ts'
 import { SimProxy, SimProxyDriver } from './proxy.ts'
@@ -36,7 +35,6 @@ const NO_DISK: ManagerDisk = {
 export const CLUSTER_ID = 'sim'
 const GIB = 2 ** 30
 const AGENT_DISK_MS = 3
-const NETWORKS_TIMEOUT_MS = 30_000
 /** Segments are small so that the Raft log has several of them even in a short run. */
 const SEGMENT_BYTES = 64 * 1024
 
@@ -58,7 +56,7 @@ export interface HostDeps {
   proxies(host: Host, addresses: readonly string[]): void
   /** Called just before a container is asked to stop. */
   stops(host: Host, taskId: string): void
-  readonly data: FailoverData
+  readonly disks: Disks
   fail(what: string): void
 }
 
@@ -77,7 +75,7 @@ export class Host {
   readonly address: string
   /** The host's Raft ID, or 0 if the host is not a manager. */
   readonly raftId: number
-  readonly engine: FakeExecutor
+  readonly engine: SimEngine
   readonly balancer: Balancer
   readonly proxy: SimProxy
   readonly raftDisk: RaftDisk
@@ -96,6 +94,7 @@ export class Host {
   diskFactor = 1
   /** While true, attempts to program the kernel's network rules are blocked. */
   isKernelStuck = false
+  powerCuts = 0
 
   constructor(number: number, isManager: boolean, deps: HostDeps) {
     const { timeline, random, raft } = deps
@@ -106,7 +105,7 @@ export class Host {
     this.raftId = isManager ? number : 0
     this.#skewMs = randomBelow(random, 400) - 200
     this.dataPathAddress = `10.0.0.${number}`
-    this.engine = new FakeExecutor(timeline, {
+    this.engine = new SimEngine(timeline, {
       times: {
         prepareMs: randomBelow(random, 300),
         startMs: randomBelow(random, 120),
@@ -217,7 +216,8 @@ export class Host {
       managers: this.#deps.managerAddresses,
       connect: address => network.dial(party, address, 'Dispatcher.session'),
       openStream: address => network.dial(party, address, 'Dispatcher.stream'),
-      volumeOrder: (...order) => this.#deps.data.serve({ hostId: this.id, clock }, ...order),
+      engineCall: (call, stream) => this.#deps.disks.inspect(this.id, call, stream),
+      volumeOrder: (...order) => this.#deps.disks.serve({ hostId: this.id, clock }, ...order),
       host: async () => ({
         hostname: this.id,
         dataPathAddress: this.dataPathAddress,
@@ -245,6 +245,7 @@ export class Host {
 
   /** Stops the daemon and all containers immediately, without notifying other hosts. */
   cutPower(): void {
+    this.powerCuts += 1
     this.#deps.network.hostDown(this.id)
     this.kill()
     this.engine.setUp(false)
@@ -290,48 +291,4 @@ function serve(
   if (service === 'Raft.messages') handlers.Raft.messages(any as never, caller)
   else if (service === 'Dispatcher.session') handlers.Dispatcher.session(any as never, caller)
   else handlers.Dispatcher.stream(any as never, caller)
-}
-
-/**
- * Wraps the engine for one daemon process. Operations in progress continue after the daemon dies,
- * but their results are not delivered.
- */
-function mortalExecutor(
-  engine: FakeExecutor,
-  life: Life,
-  networks: SimNetworks,
-  stops: (taskId: string) => void,
-): Executor {
-  const mortal =
-    <A extends unknown[], R>(call: (...args: A) => Promise<R>) =>
-    (...args: A): Promise<R> =>
-      life.ended ? new Promise<never>(() => undefined) : life.guard(call(...args))
-  return {
-    controller(task, objects): Controller {
-      const controller = engine.controller(task, objects)
-      return {
-        observe: mortal(() => controller.observe()),
-        missing: () => controller.missing(),
-        prepare: mortal(async signal => {
-          await networks.prepare(task, NETWORKS_TIMEOUT_MS)
-          return controller.prepare(signal)
-        }),
-        start: mortal(() => controller.start()),
-        stop: mortal(graceMs => {
-          stops(task.id)
-          return controller.stop(graceMs)
-        }),
-        release: mortal(() => controller.release()),
-        remove: mortal(() => controller.remove()),
-      }
-    },
-    list: mortal(() => engine.list()),
-    discard: mortal(id => engine.discard(id)),
-    setAside: mortal(id => engine.setAside(id)),
-    watch: listener => engine.watch(taskId => life.run(() => listener(taskId))),
-    cleanUp: mortal(() => engine.cleanUp()),
-    checkResponsive: mortal(() => engine.checkResponsive()),
-    describe: mortal(() => engine.describe()),
-    logs: (task, query, signal) => engine.logs(task, query, signal),
-  }
 }

@@ -23,7 +23,7 @@ import {
   taskName,
 } from '../../services/model/task.ts'
 import { Addresses } from './addresses.ts'
-import { brokenPromise, type TaskChange } from './availability.ts'
+import { brokenPromise, type TaskChange } from './promises/availability.ts'
 import { deviceFault } from './devices.ts'
 import { same } from './history.ts'
 import type { Host } from './host.ts'
@@ -123,6 +123,7 @@ export class Invariants {
       put(this.networks, change.before, change.after)
       this.#networksTouched = true
     } else if (change.kind === 'volume') this.volumes.changed(change.before, change.after)
+    else if (change.kind === 'path') this.volumes.hostPath = change.after
   }
 
   works(nodeId: string): boolean {

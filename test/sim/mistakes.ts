@@ -4,6 +4,7 @@ import { ENDPOINTS } from './mistakes/endpoints.ts'
 import { FAILOVER } from './mistakes/failover.ts'
 import { NODES } from './mistakes/nodes.ts'
 import { ORCHESTRATOR } from './mistakes/orchestrator.ts'
+import { PROMISES } from './mistakes/promises.ts'
 import { ROLLOUTS } from './mistakes/rollouts.ts'
 import { SCHEDULER } from './mistakes/scheduler.ts'
 import { STORE } from './mistakes/store.ts'
@@ -20,4 +21,5 @@ export const MISTAKES: readonly Mistake[] = [
   ...NODES,
   ...ROLLOUTS,
   ...FAILOVER,
+  ...PROMISES,
 ]

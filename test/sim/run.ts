@@ -21,16 +21,18 @@ export interface Report {
 export interface RunOptions {
   readonly trace?: (line: string) => void
   readonly stormMs?: number
+  /** If true, known failures also fail the run. */
+  readonly strict?: boolean
   /** A scenario to run instead of random faults. */
   readonly scenario?: ScenarioName | undefined
 }
 
 /** @throws Error if an invariant is violated or the cluster does not converge */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<Report> {
-  const { trace, stormMs = STORM_MS } = options
+  const { trace, stormMs = STORM_MS, strict = false } = options
   const scenario: Scenario | undefined = options.scenario && SCENARIOS[options.scenario]
   const traits = scenario && { clocksTick: false, isHeavy: false, ...scenario.traits }
-  const world = new World({ seed, ...(trace && { trace }), ...(traits && { traits }) })
+  const world = new World({ seed, strict, ...(trace && { trace }), ...(traits && { traits }) })
   return supervised(world, async () => {
     const startMs = world.timeline.monotonic()
     await world.boot()
@@ -45,7 +47,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
         withdrawn: world.traffic.withdrawn,
         writers: world.invariants.volumes.writers,
         cutOff: world.invariants.volumes.cutOff,
-        failovers: world.invariants.volumes.data.failovers,
+        ...world.promises.stats,
+        moves: world.disks.moves,
         hooks: world.hooks.count,
         'second runs': world.secondRuns.count,
         terms: world.invariants.terms,

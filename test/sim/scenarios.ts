@@ -1,9 +1,10 @@
 import { NETWORKS } from './scenarios/networks.ts'
 import { ROUTES } from './scenarios/routes.ts'
+import { SICK_NODES } from './scenarios/sick-nodes.ts'
 import { VOLUMES } from './scenarios/volumes.ts'
 import { WORKLOADS } from './scenarios/workloads.ts'
 
 /** All scripted scenarios, keyed by name. */
-export const SCENARIOS = { ...WORKLOADS, ...NETWORKS, ...ROUTES, ...VOLUMES }
+export const SCENARIOS = { ...WORKLOADS, ...NETWORKS, ...ROUTES, ...VOLUMES, ...SICK_NODES }
 
 export type ScenarioName = keyof typeof SCENARIOS

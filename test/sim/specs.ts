@@ -1,7 +1,7 @@
 // Generates random service specs.
 import { make } from '../../proto/codec.ts'
-import type { ServiceSpec, ServiceSpecInit } from '../../proto/index.ts'
-import { PublishMode, UpdateFailureAction, UpdateOrder, v1 } from '../../proto/index.ts'
+import type { ServiceSpec, ServiceSpecInit, WebRouteInit } from '../../proto/index.ts'
+import { PublishMode, RouteTls, UpdateFailureAction, UpdateOrder, v1 } from '../../proto/index.ts'
 import { numberToIp, parseCidr } from '../../services/net/ip.ts'
 import { canaryOf } from './canaries.ts'
 import type { World } from './cluster.ts'
@@ -64,7 +64,7 @@ export function drawSpec(
   const addresses = network ? drawAddresses(world, network, isGlobal) : []
   const mounts = mountsOf(name, mode)
   // Two tasks in the same slot cannot share a fixed address, and must not share the slot's data.
-  const isAlone = addresses.length > 0 || keepsData(name)
+  const isAlone = addresses.length > 0 || mounts.some(({ volumeExclusive }) => !volumeExclusive)
   // Services with mounts get no rollout phases, because a migration hook would write to the volume
   // at the same time as the task that mounts it.
   const hasPhases = mode === 'replicated' && mounts.length === 0
@@ -98,10 +98,16 @@ export function drawSpec(
           rollback: drawUpdate(world, true, isAlone),
         }),
     endpoint: { ports: drawPorts(world) },
+    routes: !isJob && world.chance(0.3) ? [routeTo(`${name}.test`)] : [],
     ...(isScheduled(world.seed, name) && SCHEDULE),
     ...(rollout && { rollout }),
   } as ServiceSpecInit
   return make(v1.ServiceSpec, init)
+}
+
+/** Returns a route without TLS, because generating keys would make the run nondeterministic. */
+export function routeTo(host: string): WebRouteInit {
+  return { host, path: '/', port: 8080, tls: RouteTls.TLS_OFF }
 }
 
 /** Returns the same spec with a different replica count. */
@@ -126,6 +132,7 @@ export function joining(spec: ServiceSpec, other: string): ServiceSpec {
     ...spec,
     task: { ...task, container, networks: [] },
     endpoint: spec.endpoint && { ...spec.endpoint, ports: [] },
+    routes: [],
     update: spec.update && { ...spec.update, ...alone },
     rollback: spec.rollback && { ...spec.rollback, ...alone },
   }

@@ -1,13 +1,20 @@
-// Volume invariants: every container that mounts a volume sees its data, and two containers never
-// write to it concurrently.
-import { type MountInit, MountType, type Task, type Volume } from '../../proto/index.ts'
+// The mounts of the simulated services, and the check that two containers never write to the same
+// data concurrently. promises/data.ts checks the content that they find.
+import {
+  type HostPath,
+  type MountInit,
+  MountType,
+  type Task,
+  type Volume,
+} from '../../proto/index.ts'
 import { hasExclusiveVolume } from '../../services/model/fencing.ts'
 import { isTerminal, isDesired, observedState } from '../../services/model/task.ts'
-import { FAILOVER_SERVICE, FailoverData } from './failover-data.ts'
 import type { Host } from './host.ts'
 
 export const LOCAL_SERVICE = 's00'
 export const EXCLUSIVE_SERVICE = 's01'
+/** The replicas of this service share a host path, in which each slot has its own files. */
+export const BIND_SERVICE = 's10'
 
 /**
  * Returns true for the first service of the first simulated user, under any name that the service
@@ -25,6 +32,8 @@ const isShared = (service: string): boolean => ownerOf(service) === EXCLUSIVE_SE
 
 export function mountsOf(service: string, mode: string | undefined): readonly MountInit[] {
   if (keepsData(service)) return [slotVolume(service)]
+  if (ownerOf(service) === BIND_SERVICE && mode === 'replicated')
+    return [{ type: MountType.BIND, source: `/srv/${BIND_SERVICE}`, target: '/data' }]
   if (!isShared(service) || mode !== 'replicated') return []
   return [{ ...slotVolume(service), volumeOptions: { type: 'nfs' }, volumeExclusive: true }]
 }
@@ -54,34 +63,32 @@ export class Volumes {
    * the same volume when the task was created.
    */
   readonly #sharers = new Map<string, readonly string[]>()
-  /**
-   * For each volume, the host that holds its data, which is the first host on which a container
-   * wrote to it.
-   */
-  readonly #filled = new Map<string, string>()
+  /** The managers' record of the host path. */
+  hostPath: HostPath | undefined
   /** Number of containers that wrote to a volume. */
   writers = 0
   /** Number of hosts that were partitioned while one of their tasks had an exclusive volume. */
   cutOff = 0
 
-  /** The data of failover volumes, which can move between nodes. */
-  readonly data: FailoverData
-
   constructor(fail: (what: string) => void) {
     this.#fail = fail
-    this.data = new FailoverData(fail)
+  }
+
+  all(): readonly Volume[] {
+    return [...this.#volumes.values()]
   }
 
   named(name: string): Volume | undefined {
     return this.#volumes.get(name)
   }
 
-  /**
-   * Returns the node that holds the task's volume, or undefined if the task can run on any node.
-   */
+  /** Returns the node that holds the task's data, or undefined if the task can run on any node. */
   homeOf(task: Task): string | undefined {
-    const volume = this.#volumes.get(writtenBy(task) ?? '')
-    return volume?.copies[0]?.nodeId
+    if (task.spec?.container?.mounts[0]?.type !== MountType.BIND)
+      return this.#volumes.get(writtenBy(task) ?? '')?.copies[0]?.nodeId
+    const copies = this.hostPath?.copies ?? []
+    const own = copies.find(({ users }) => users.includes(`${task.serviceName}.${task.slot}`))
+    return (own ?? copies.find(({ users }) => users.length > 0) ?? copies[0])?.nodeId
   }
 
   /**
@@ -132,7 +139,7 @@ export class Volumes {
     const name = (after ?? before)?.spec?.annotations?.name ?? ''
     if (after) this.#volumes.set(name, after)
     else this.#volumes.delete(name)
-    const earlier = ownerOf(name) === FAILOVER_SERVICE ? [] : (before?.copies ?? [])
+    const earlier = before?.move ? [] : (before?.copies ?? [])
     const nodes = new Set([...earlier, ...(after?.copies ?? [])].map(c => c.nodeId))
     if (nodes.size > 1) this.#fail(`volume ${name} has copies on ${[...nodes].join(' and ')}`)
   }
@@ -142,13 +149,6 @@ export class Volumes {
     const name = this.#written.get(taskId)
     if (name === undefined) return
     this.writers += 1
-    const failsOver = ownerOf(name) === FAILOVER_SERVICE
-    if (failsOver) this.data.runs(host.id)
-    const home =
-      failsOver || this.isExclusive(taskId) ? host.id : (this.#filled.get(name) ?? host.id)
-    this.#filled.set(name, home)
-    if (home !== host.id)
-      this.#fail(`task ${taskId} finds volume ${name} empty on ${host.id}: its data is on ${home}`)
     for (const other of hosts)
       for (const { taskId: id, phase } of other.engine.containers.values())
         if (

@@ -1,9 +1,10 @@
 // Simulated users. Each user sends one request at a time to create, update or remove services and
-// networks, or to change node availability, and records which requests were acknowledged.
+// networks, or to drain or change nodes, and records which requests were acknowledged.
 import { make } from '../../proto/codec.ts'
 import { NodeAvailability, type Service, type ServiceSpec, v1 } from '../../proto/index.ts'
 import { Client } from './client.ts'
 import type { World } from './cluster.ts'
+import { drawDrain } from './drains.ts'
 import { type KnownNetwork, drawMode, drawSpec, joining, rescaled, revisionOf } from './specs.ts'
 
 const OWNERS = 3
@@ -27,7 +28,7 @@ export interface Belief {
 
 export class Workload {
   readonly beliefs: Belief[] = []
-  readonly stats = { done: 0, refused: 0, unknown: 0 }
+  readonly stats = { done: 0, refused: 0, unknown: 0, drains: 0 }
   readonly #world: World
   readonly #networks: KnownNetwork[] = []
   #revision = 0
@@ -143,6 +144,7 @@ export class Workload {
       if (dice < 0.25) await this.#createNetwork(client)
       else if (dice < 0.35) await this.#removeNetwork(client)
       else if (dice < 0.42) await this.#growNetwork(client)
+      else if (dice < 0.62) await this.#drain(client)
       else await this.#changeNode(client)
     }
   }
@@ -181,6 +183,13 @@ export class Workload {
     if (outcome.is !== 'refused') this.#networks.shift()
   }
 
+  async #drain(client: Client): Promise<void> {
+    const request = drawDrain(this.#world)
+    const outcome = await client.call((control, caller) => control.drainNode(request, caller))
+    this.#judge(outcome.is, `drain ${JSON.stringify(request)}`, outcome)
+    if (outcome.is === 'done') this.stats.drains += 1
+  }
+
   async #changeNode(client: Client): Promise<void> {
     const world = this.#world
     const { id } = world.pick(world.hosts)
@@ -194,7 +203,7 @@ export class Workload {
       : {
           ...spec,
           availability: isActive
-            ? world.pick([NodeAvailability.DRAIN, NodeAvailability.DRAIN, NodeAvailability.PAUSE])
+            ? world.pick([NodeAvailability.DRAIN, NodeAvailability.PAUSE])
             : NodeAvailability.ACTIVE,
         }
     const request = { id, specVersion: meta?.specVersion ?? 0, spec: next }

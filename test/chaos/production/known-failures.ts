@@ -38,6 +38,16 @@ export const KNOWN_FAILURES = [
     promise: 'requests are served',
     summary: 'nodes keep sending requests to tasks that they cannot reach',
   },
+  {
+    id: 'dead-engine-shown-running',
+    promise: 'status is true',
+    summary: 'a dead container is shown as running while its engine does not respond',
+  },
+  {
+    id: 'global-update-skips-node',
+    promise: 'status is true',
+    summary: 'a global update completes while a paused or absent node runs the old revision',
+  },
 ] as const satisfies readonly KnownFailure[]
 export type KnownFailureId = (typeof KNOWN_FAILURES)[number]['id']
 

@@ -1,6 +1,6 @@
 // Scenarios that test the removal of stopping tasks from the nodes' proxies.
-import { RouteTls, type ServiceSpecInit, UpdateOrder } from '../../../proto/index.ts'
-import { DIGEST } from '../specs.ts'
+import { type ServiceSpecInit, UpdateOrder } from '../../../proto/index.ts'
+import { DIGEST, routeTo } from '../specs.ts'
 import { replicated, type Scenario, type Stage } from './stage.ts'
 
 const SITE = 'shop.test'
@@ -11,8 +11,7 @@ const SLOW_PROXY_MS = 2_000
 function routed(replicas: number, version = 1): ServiceSpecInit {
   return {
     ...replicated(replicas, { container: { image: `web:${version}${DIGEST}` } }),
-    // Without TLS, because generating keys would make the run nondeterministic.
-    routes: [{ host: SITE, path: '/', port: 8080, tls: RouteTls.TLS_OFF }],
+    routes: [routeTo(SITE)],
     update: { order: UpdateOrder.START_FIRST, parallelism: 1 },
   }
 }

@@ -1,13 +1,7 @@
 // Helpers that scenarios use to control a cluster. They reuse the client, fault injector and final
 // checks of the randomized runs.
 import { make } from '../../../proto/codec.ts'
-import {
-  NodeAvailability,
-  type ServiceSpecInit,
-  type Task,
-  type TaskSpecInit,
-  v1,
-} from '../../../proto/index.ts'
+import { type ServiceSpecInit, type Task, type TaskSpecInit, v1 } from '../../../proto/index.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { settle } from '../calm.ts'
 import { Client, type Request } from '../client.ts'
@@ -75,11 +69,9 @@ export class Stage {
     return { networks: [{ target: network?.id ?? '' }] }
   }
 
-  async drain({ id }: Host): Promise<void> {
-    const node = this.world.invariants.nodes.get(id)
-    const spec = make(v1.NodeSpec, { ...node?.spec, availability: NodeAvailability.DRAIN })
-    const request = { id, specVersion: node?.meta?.specVersion ?? 0, spec }
-    await this.#call((control, caller) => control.updateNode(request, caller))
+  async drain({ id }: Host, { moveData = false } = {}): Promise<void> {
+    const request = { id, moveData, cancel: false }
+    await this.#call((control, caller) => control.drainNode(request, caller))
   }
 
   /** Returns the first task of the service whose desired state is running. */

@@ -2,7 +2,7 @@
 import { cutOff } from '../cut-off.ts'
 import { failOver } from '../failover.ts'
 import { loseWriter } from '../lost-writer.ts'
-import { EXCLUSIVE_SERVICE, LOCAL_SERVICE, mountsOf } from '../volumes.ts'
+import { BIND_SERVICE, EXCLUSIVE_SERVICE, LOCAL_SERVICE, mountsOf } from '../volumes.ts'
 import { replicated, type Scenario, type Stage } from './stage.ts'
 
 async function write(stage: Stage, name: string): Promise<void> {
@@ -20,6 +20,18 @@ export const VOLUMES = {
       await stage.remove(LOCAL_SERVICE)
       await stage.drain(home)
       await write(stage, LOCAL_SERVICE)
+    },
+  },
+  'drained-path': {
+    async play(stage) {
+      await write(stage, BIND_SERVICE)
+      await stage.drain(stage.hostOf(stage.task(BIND_SERVICE)))
+    },
+  },
+  'drain-with-data': {
+    async play(stage) {
+      await write(stage, LOCAL_SERVICE)
+      await stage.drain(stage.hostOf(stage.task(LOCAL_SERVICE)), { moveData: true })
     },
   },
   'lost-writer': { play: ({ world }) => loseWriter(world) },

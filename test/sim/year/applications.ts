@@ -107,6 +107,7 @@ export async function uninstall(user: Operator): Promise<void> {
   await removeSecretsAndConfigs(user)
   await user.call((api, caller) => api.removeNetwork({ id: 'backend' }, caller))
   await user.call((api, caller) => api.removeVolume({ id: 'db', force: false, nodeId: '' }, caller))
+  user.world.promises.volumeRemoved('db')
 }
 
 /**

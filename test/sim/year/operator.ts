@@ -3,7 +3,7 @@
 import type { Manager } from '../../../manager/manager.ts'
 import type { ReadTx, Synchronous } from '../../../manager/state/store/types.ts'
 import type { Caller, HandlersOf } from '../../../proto/service.ts'
-import { astray } from '../astray.ts'
+import { astray } from '../promises/astray.ts'
 import { unsettled } from '../calm.ts'
 import { Client } from '../client.ts'
 import type { World } from '../cluster.ts'

@@ -1,7 +1,7 @@
 // Availability guarantees during planned changes: an update replaces no more slots at a time than
 // its parallelism allows; a drain or the cleanup after an update never stops the last running task
 // of a slot; scaling down stops no more tasks than requested; and a slot is filled only once.
-import type { StoreChange } from '../../manager/state/store/types.ts'
+import type { StoreChange } from '../../../manager/state/store/types.ts'
 import {
   type Node,
   NodeAvailability,
@@ -9,12 +9,12 @@ import {
   type Service,
   type Task,
   TaskState,
-} from '../../proto/index.ts'
-import { matchesAll } from '../../services/constraint/match.ts'
-import { parseConstraint } from '../../services/constraint/parse.ts'
-import { exclusiveReason } from '../../services/model/task-shutdown.ts'
-import { effectiveService } from '../../services/model/rollout.ts'
-import { isRunnable, observedState, taskName } from '../../services/model/task.ts'
+} from '../../../proto/index.ts'
+import { matchesAll } from '../../../services/constraint/match.ts'
+import { parseConstraint } from '../../../services/constraint/parse.ts'
+import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
+import { effectiveService } from '../../../services/model/rollout.ts'
+import { isRunnable, observedState, taskName } from '../../../services/model/task.ts'
 
 export type TaskChange = Extract<StoreChange, { kind: 'task' }>
 

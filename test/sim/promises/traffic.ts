@@ -2,18 +2,18 @@
 // keep running until no load balancer sends it new connections, and no load balancer may send it
 // connections afterwards. The only exceptions are nodes that did not acknowledge the task's removal
 // from load balancing within the guaranteed timeout.
-import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../services/model/task-withdrawal.ts'
-import { type Network, type Task, TaskState } from '../../proto/index.ts'
+import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
+import { type Network, type Task, TaskState } from '../../../proto/index.ts'
 import {
   isRunnable,
   isStandalone,
   isDesired,
   observedState,
   taskName,
-} from '../../services/model/task.ts'
-import { placeOf } from './balancer.ts'
-import { isMigration } from './hooks.ts'
-import type { Host } from './host.ts'
+} from '../../../services/model/task.ts'
+import { placeOf } from '../balancer.ts'
+import { isMigration } from '../hooks.ts'
+import type { Host } from '../host.ts'
 
 /** Maximum difference between the clocks of two leaders. */
 const SKEW_MS = 400

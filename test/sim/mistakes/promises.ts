@@ -1,0 +1,41 @@
+import { edit, type Mistake } from './mistake.ts'
+
+/** Bugs that lose data or stop healthy work. */
+export const PROMISES: readonly Mistake[] = [
+  {
+    name: 'a task is scheduled on a node that does not have its host path',
+    scenario: 'drained-path',
+    reports: /finds path .* empty/,
+    edits: [
+      edit(
+        'manager/data/paths/placement.ts',
+        'if (!context.paths.isEnabled) return []',
+        'return []',
+      ),
+    ],
+  },
+  {
+    name: 'a volume move is committed without its final copy pass',
+    scenario: 'drain-with-data',
+    reports: /finds volume .* empty/,
+    edits: [
+      edit(
+        'manager/data/volumes/move/step.ts',
+        "if (!progress.isSettled) return { do: 'copy', last: true }",
+        "return { do: 'commit' }",
+      ),
+    ],
+  },
+  {
+    name: 'a change to a node evicts tasks that still fit on it',
+    scenario: 'restarted-daemon',
+    reports: /is stopped, although no user asked for it/,
+    edits: [
+      edit(
+        'manager/workloads/orchestrator/enforcer.ts',
+        'if (!fitsService || !fits(need, left))',
+        'if (fitsService)',
+      ),
+    ],
+  },
+]

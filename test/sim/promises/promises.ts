@@ -1,0 +1,95 @@
+// Passes the events of a simulated cluster to the checkers of the five promises, and counts the
+// violations that are known failures.
+import type { StoreChange } from '../../../manager/state/store/types.ts'
+import type { KnownFailureId, PromiseName } from '../../chaos/production/known-failures.ts'
+import type { World } from '../cluster.ts'
+import type { Host } from '../host.ts'
+import { DataIsKept } from './data.ts'
+import { entrancesOf } from './entrances.ts'
+import { HealthyWorkIsLeftAlone } from './healthy-work.ts'
+import { StacksAreIsolated } from './isolation.ts'
+import { replicaOf, type ReportViolation, runningReplicas } from './observer.ts'
+import { RequestsAreServed } from './requests.ts'
+import { StatusIsTrue } from './status.ts'
+
+const SECOND_MS = 1_000
+
+export class Promises {
+  readonly #world: World
+  readonly #isStrict: boolean
+  readonly #known = new Set<KnownFailureId>()
+  readonly #data: DataIsKept
+  readonly #work: HealthyWorkIsLeftAlone
+  readonly #requests: RequestsAreServed
+  readonly #status: StatusIsTrue
+  readonly #isolation: StacksAreIsolated
+
+  /** @param isStrict whether known failures also fail the run */
+  constructor(world: World, isStrict: boolean) {
+    this.#world = world
+    this.#isStrict = isStrict
+    this.#data = new DataIsKept(world, this.#reporter('data is kept'))
+    this.#work = new HealthyWorkIsLeftAlone(world, this.#reporter('healthy work is left alone'))
+    this.#requests = new RequestsAreServed(world, this.#work, this.#reporter('requests are served'))
+    this.#status = new StatusIsTrue(world, this.#reporter('status is true'))
+    this.#isolation = new StacksAreIsolated(world, this.#reporter('stacks are isolated'))
+    world.timeline.after(SECOND_MS, () => this.#sample())
+  }
+
+  /** Counts of what was checked, and 1 for each known failure that occurred, keyed by its ID. */
+  get stats(): Readonly<Record<string, number>> {
+    const known = Object.fromEntries([...this.#known].map(id => [id, 1]))
+    return { ...this.#data.stats, ...this.#work.stats, ...this.#requests.stats, ...known }
+  }
+
+  #reporter(promise: PromiseName): ReportViolation {
+    return (evidence, known) => {
+      const text = `broken promise "${promise}": ${evidence}${known ? ` (known: ${known})` : ''}`
+      if (known === undefined || this.#isStrict) return this.#world.fail(text)
+      if (!this.#known.has(known)) this.#world.trace(text)
+      this.#known.add(known)
+    }
+  }
+
+  changed(change: StoreChange): void {
+    this.#work.changed(change)
+    if (change.kind !== 'service' || !change.after) return
+    this.#isolation.servicesChanged()
+    this.#status.serviceChanged(change.after)
+  }
+
+  /** Called when an engine reports that a container has started or exited. */
+  containerChanged(host: Host, taskId: string): void {
+    const replica = replicaOf(host, taskId)
+    if (!replica) return
+    for (const checker of [this.#data, this.#work, this.#requests, this.#isolation])
+      checker.started(replica)
+  }
+
+  /** Called when an agent is about to stop or remove a container. */
+  stops(host: Host, taskId: string): void {
+    const replica = replicaOf(host, taskId)
+    if (!replica) return
+    this.#work.stops(replica)
+    this.#data.write(replica)
+  }
+
+  /** Called when a user has removed a volume. */
+  volumeRemoved(name: string): void {
+    this.#data.removed(name)
+  }
+
+  /** Called when the cluster has converged. */
+  settled(): void {
+    this.#data.settled()
+    this.#status.settled()
+  }
+
+  #sample(): void {
+    const [entrances, replicas] = [entrancesOf(this.#world), runningReplicas(this.#world)]
+    this.#isolation.sample(entrances, replicas)
+    this.#requests.sample(entrances, replicas)
+    this.#status.sample(replicas)
+    this.#world.timeline.after(SECOND_MS, () => this.#sample())
+  }
+}
