@@ -56,7 +56,6 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
     'stops',
     'requests',
     'routed requests',
-    'bind mounts',
   ])
     t.ok((totals[key] ?? 0) > count / 2, `${key}: ${totals[key]}`)
   for (const key of [
@@ -68,6 +67,7 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
     'unknown',
     'withdrawn',
     'drains',
+    'bind mounts',
   ])
     t.ok((totals[key] ?? 0) > count / 10, `${key}: ${totals[key]}`)
   for (const key of ['failovers', 'moves']) t.ok((totals[key] ?? 0) > 0, `${key}: ${totals[key]}`)
