@@ -35,7 +35,7 @@ const PACKAGES: Readonly<Record<string, readonly Package[]>> = {
   'test/manual/site/site.': ['chromium'],
   'test/e2e/': [...LAB_PACKAGES, 'restic', 'rsync'],
   'test/e2e/how-to/deliver.': ['prometheus'],
-  'test/e2e/production.': ['postgresql'],
+  'test/e2e/production.': ['e2fsprogs', 'git', 'postgresql'],
   'test/e2e/total-loss.': ['postgresql'],
 }
 /** Additional packages for the end-to-end tests that `npm test` does not run. */

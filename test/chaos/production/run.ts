@@ -14,7 +14,7 @@ import { describeFinding, type ProductionReport, saveEvidence, shortfallsOf } fr
 import { Site } from './site.ts'
 import { Team } from './team.ts'
 
-export const PRODUCTION_PACKAGES = [
+const PRODUCTION_PACKAGES = [
   'docker-registry',
   'e2fsprogs',
   'git',
@@ -60,7 +60,9 @@ async function play(
   site: Site,
   { strict, log }: ProductionOptions,
 ): Promise<ProductionReport> {
-  const teams = STACKS.map(stack => new Team(site, stack, plan.stacks[stack].isGit))
+  const teams = STACKS.filter(stack => plan.apps.some(app => app.stack === stack)).map(
+    stack => new Team(site, stack, plan.stacks[stack].isGit),
+  )
   const apps = (): readonly App[] => teams.flatMap(team => team.live)
   const clients = { outside: site.cluster.lab.client, nodes: site.nodes, apps }
   const oracle = new Oracle(clients, command => site.query(command))

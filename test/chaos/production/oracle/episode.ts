@@ -54,6 +54,8 @@ export class Episode {
   readonly moved = new Set<string>()
   /** A deploy changed these applications, but the history shows no new revision. */
   readonly unrecorded = new Set<string>()
+  /** The oracle has seen new containers of these applications. */
+  readonly started = new Set<string>()
   /** The writes that the user discarded by restoring a backup. */
   readonly restored = new Map<string, Period>()
   /** The containers that the fault itself killed. */

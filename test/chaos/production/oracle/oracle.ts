@@ -82,6 +82,8 @@ export class Oracle {
     this.report(...isolation.violations)
     for (const app of this.#apps()) {
       const containers = this.containers.all.filter(each => each.app === app.id)
+      if (containers.some(({ alive }) => alive.fromMs >= episode.fromMs))
+        episode.started.add(app.id)
       const requests = this.clients.requests.filter(
         each => each.app === app.id && each.toMs >= episode.fromMs,
       )
