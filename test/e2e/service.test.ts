@@ -385,7 +385,8 @@ t.test(
     const update = (...args: string[]): ReturnType<typeof cluster.skein> =>
       cluster.skein(h1, 'service', 'update', ...args, 'shop')
 
-    const bad = await update('--env-add', 'BAD=1')
+    // The command would time out if the revert waited for the end of the bake time.
+    const bad = await update('--env-add', 'BAD=1', '--bake', '1h')
     t.equal(bad.code, 4, bad.stderr)
     t.match(bad.stderr, /reverted: canary: 1 of 1 new task \(alongside 3 old\) failed: shop\.4 /)
     t.same(await ids(), before)
