@@ -3,7 +3,6 @@
 // Method: use three hosts whose conntrack entries expire within seconds, three tasks that report
 // their clients' addresses, idle clients and an external client.
 import t from 'tap'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Host } from '../lab/host.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
@@ -19,7 +18,7 @@ import {
 } from '../support/flow.ts'
 
 const CONNTRACK_TIMEOUT_S = 5
-const IDLE_S = 25
+const IDLE_S = 3 * CONNTRACK_TIMEOUT_S
 const IMAGE = 'skein/tools:1'
 const TIMEOUTS = ['established', 'close_wait'].map(
   state => `net.netfilter.nf_conntrack_tcp_timeout_${state}=${CONNTRACK_TIMEOUT_S}`,
@@ -134,26 +133,22 @@ t.test('idle connections can still be used after a long time', async t => {
 })
 
 t.test('datagrams from one source port go to another task when their task exits', async t => {
-  const seconds = 14
-  const sending = flow<{ names: string[]; longestMs: number }>(
-    client,
-    `datagrams ${h1.address}:7000 ${seconds}`,
-    seconds,
-  )
-  // The test does not know which task receives the datagrams, so it kills each in turn. The first
-  // task has restarted before the last one is killed.
-  for (const host of lab.hosts) {
-    await sleep(3_000)
-    await host.docker('kill', await flowOn(host))
-  }
-  const { names, longestMs } = await sending
-  t.ok(names.length > 1, names.join())
-  t.comment(`the longest gap between responses was ${longestMs} ms`)
+  const responder = (): Promise<string> => flow(client, `datagrams ${h1.address}:7000 7100`)
+  const ids = await Promise.all(lab.hosts.map(flowOn))
+  const first = await responder()
+  t.equal(await responder(), first, 'the datagrams stay with one task')
+  const home = lab.hosts[ids.indexOf(first)]
+  if (!home) throw new Error(`expected a response from one of ${ids.join()}, got ${first}`)
+  // A replacement would have the same address, and so hide a stale conntrack entry.
+  await cluster.run(h1, 'node', 'update', '--availability', 'pause', home.name)
+  await home.docker('kill', first)
+  const next = await responder()
+  t.ok(next !== first && ids.includes(next), `another task responds: ${next}`)
+  await cluster.run(h1, 'node', 'update', '--availability', 'active', home.name)
 })
 
 interface Watched {
   readonly ended: string
-  readonly afterMs: number
 }
 const entrance = h1.address
 /**
@@ -192,10 +187,8 @@ t.test('removing a task closes its open connections', async t => {
   await untilAllTasksListen()
   const watched = await Promise.all([7000, 7002].map(watch))
   await cluster.run(h1, 'service', 'update', '--force', '--update-parallelism', '3', FLOW)
-  for (const { ended, afterMs } of (await Promise.all(watched.map(({ all }) => all))).flat()) {
+  for (const { ended } of (await Promise.all(watched.map(({ all }) => all))).flat())
     t.match(ended, /^(end|ECONNRESET|EPIPE)$/)
-    t.comment(`${ended} after ${afterMs} ms`)
-  }
 })
 
 t.test(
@@ -215,30 +208,31 @@ t.test(
         text.split(',').flatMap(each => (each === '' ? [] : [each.split('=')])),
       )
     }
-    await docker(`create --detach --name auto -p 80 -p 90 ${IMAGE} sleep 100000`)
-    await until(
-      async () => (await ports())['90'],
-      10_000,
-      () => 'no port was assigned',
-    )
-    const first = await ports()
-    for (const change of [
-      '--env-add A=1',
-      '--publish-add 8',
-      '--publish-rm 90',
-      '--image skein/tools:2',
-    ]) {
-      await docker(`update --detach --no-resolve-image ${change} auto`)
-      await sleep(500)
-      t.equal((await ports())['80'], first['80'], change)
+    /** Runs a command, and waits until exactly these target ports are published. */
+    const portsAfter = async (line: string, targets: string): Promise<Record<string, string>> => {
+      await docker(line)
+      return until(
+        async () => {
+          const found = await ports()
+          return Object.keys(found).join() === targets && found
+        },
+        10_000,
+        async () => `after ${line}, the ports are ${JSON.stringify(await ports())}`,
+      )
     }
-    await docker('update --detach --publish-add 90 auto')
-    await docker('update --detach --publish-rm 90 --publish-rm 80 auto')
-    await sleep(500)
-    t.same(Object.keys(await ports()), ['8'])
-    await docker('rollback --detach auto')
-    await sleep(500)
-    t.match(await ports(), { 80: first['80'] })
+    const create = `create --detach --name auto -p 80 -p 90 ${IMAGE} sleep 100000`
+    const first = await portsAfter(create, '80,90')
+    const update = 'update --detach --no-resolve-image'
+    for (const [change, targets] of Object.entries({
+      '--env-add A=1': '80,90',
+      '--publish-add 8': '8,80,90',
+      '--publish-rm 90': '8,80',
+      '--image skein/tools:2': '8,80',
+      '--publish-add 90': '8,80,90',
+    }))
+      t.equal((await portsAfter(`${update} ${change} auto`, targets))['80'], first['80'], change)
+    await portsAfter(`${update} --publish-rm 90 --publish-rm 80 auto`, '8')
+    t.equal((await portsAfter('rollback --detach auto', '8,80,90'))['80'], first['80'])
   },
 )
 

@@ -35,7 +35,7 @@ const WAITING_UNITS = /^test\/(daemon|cli)\//
  * Test files that must run alone. They inject faults and expect the cluster to recover within its
  * default timeouts, except for `hosts`, whose two emulated machines use a core each.
  */
-const RUN_ALONE = ['production', 'chaos', 'failure', 'load', 'https', 'ports', 'hosts']
+const RUN_ALONE = ['production', 'chaos', 'failure', 'load', 'https', 'hosts']
 /** Test files that run only two at a time, because each keeps one core busy. */
 const RUN_PAIRED = [
   'soak',
@@ -76,6 +76,7 @@ const RUN_EARLY = [
   'image',
   'upgrade',
   'failover',
+  'ports',
 ]
 const ORDER = [...RUN_ALONE, ...RUN_PAIRED, ...RUN_EARLY]
 

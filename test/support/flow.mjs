@@ -1,7 +1,7 @@
 // Server and clients for the e2e tests of published ports. They cover idle TCP connections and UDP
 // datagrams sent from a fixed port.
 // Usage: node flow.mjs serve | idle ADDRESS COUNT SECONDS | watch ADDRESS COUNT | later ADDRESS
-// SECONDS | datagrams ADDRESS SECONDS
+// SECONDS | datagrams ADDRESS SOURCE_PORT
 // ADDRESS is HOST:PORT.
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
@@ -99,14 +99,14 @@ async function watch(count) {
   process.exit()
 }
 
-/** Reports how a connection ended, and how long after its last response. */
+/** Reports how a connection ended. */
 function watched(socket) {
   let lastMs = Date.now()
   return new Promise(resolve => {
     const end = ended => {
       clearInterval(timer)
       socket.destroy()
-      resolve({ ended, afterMs: Date.now() - lastMs })
+      resolve({ ended })
     }
     const timer = setInterval(() => {
       if (Date.now() - lastMs > ANSWER_MS) end('silence')
@@ -132,24 +132,17 @@ async function later(seconds) {
 }
 
 /**
- * Sends a datagram from a fixed port every 20 ms. Prints the servers that responded and the longest
- * gap between responses.
+ * Sends a datagram from a fixed port every 20 ms, which keeps its conntrack entry alive. Prints the
+ * first response, or `silence` on a timeout.
  */
-async function datagrams(seconds) {
-  const socket = createSocket('udp4')
-  const names = []
-  let [lastMs, longestMs] = [undefined, 0]
-  socket.on('message', data => {
-    const name = String(data)
-    if (names.at(-1) !== name) names.push(name)
-    longestMs = Math.max(longestMs, Date.now() - (lastMs ?? Date.now()))
-    lastMs = Date.now()
-  })
+async function datagrams(sourcePort) {
+  const socket = createSocket('udp4').bind(sourcePort)
+  await once(socket, 'listening')
   // Ignore errors, because the port may briefly be unreachable.
   socket.on('error', () => undefined)
-  for (const endMs = Date.now() + seconds * 1000; Date.now() < endMs; await sleep(20))
-    socket.send('who?', port, host)
-  say({ names, longestMs })
+  setInterval(() => socket.send('who?', port, host), 20)
+  const response = new Promise(resolve => socket.once('message', resolve))
+  say(String(await Promise.race([response, sleep(ANSWER_MS, 'silence')])))
   process.exit()
 }
 
