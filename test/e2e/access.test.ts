@@ -55,7 +55,16 @@ t.test('enforces the roles of remote users', async t => {
   await cluster.run(h1, 'service', 'create', '--name', 'bank', ...env, IMAGE, 'sleep', '1000')
 
   await t.test('limits a deployer to one stack', async t => {
-    const run = ['--stop-signal', 'SIGKILL', ...env, IMAGE, 'sleep', '1000']
+    const run = [
+      '--stop-signal',
+      'SIGKILL',
+      '--update-monitor',
+      '200ms',
+      ...env,
+      IMAGE,
+      'sleep',
+      '1000',
+    ]
     await allowed('dev', 'service', 'create', '--name', 'shop', ...run)
     await allowed('dev', 'run', '-d', '--name', 'shop-tool', IMAGE, 'sleep', '1000')
     t.equal(await allowed('dev', 'exec', 'shop-tool', 'echo', 'hello'), 'hello')

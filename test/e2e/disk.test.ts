@@ -13,7 +13,8 @@ import { labFor } from '../support/e2e.ts'
 const MIB = 1024 * 1024
 const DISK_MIB = 160
 const IMAGE_MIB = 5
-const DEPLOYS = 50
+/** Together, the images are larger than the disk. */
+const DEPLOYS = 36
 const REVISIONS = 3
 
 const lab = await labFor(t, 'disk', 2, { engine: ['28', '29'] })

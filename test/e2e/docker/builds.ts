@@ -7,7 +7,7 @@ import type { Host } from '../../lab/lab.ts'
 import type { Cluster } from '../../support/cluster.ts'
 
 const IMAGE = 'skein/tools:1'
-const QUICK = '--stop-signal SIGKILL --update-monitor 200ms'
+const QUICK = '--stop-signal SIGKILL --update-monitor 200ms --update-parallelism 0'
 
 /**
  * Runs a script on a host, with the newest docker CLI pointed at the cluster socket.
@@ -143,7 +143,10 @@ services:
     volumes: ["./conf:/conf:ro"]
     tmpfs: ["/scratch:exec,size=1m,uid=5"]
     logging: { options: { max-size: 1m } }
-    deploy: { replicas: ${hosts.length}, placement: { max_replicas_per_node: 1 } }
+    deploy:
+      replicas: ${hosts.length}
+      placement: { max_replicas_per_node: 1 }
+      update_config: { parallelism: 0, monitor: 200ms }
 `,
     )
     await typed(h1, `${deploy} ${dir}/stack.yml`)

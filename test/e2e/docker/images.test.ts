@@ -31,6 +31,7 @@ const IMAGE = 'skein/tools:1'
  * convergence before all nodes are updated.
  */
 const SPREAD = '--replicas 3 --replicas-max-per-node 1'
+const AT_ONCE = '--update-parallelism 0 --rollback-parallelism 0'
 const QUICK = '--stop-signal SIGKILL --update-monitor 200ms --rollback-monitor 200ms'
 
 /**
@@ -96,7 +97,7 @@ t.test('services run with their creator’s credentials', async t => {
   const file = join(h2.dir, 'private.yml')
   writeFileSync(
     file,
-    `services: { three: { image: "${three}", command: sleep 1000, deploy: { mode: global } } }\n`,
+    `services: { three: { image: "${three}", command: sleep 1000, deploy: { mode: global, update_config: { monitor: 200ms } } } }\n`,
   )
   await run(`docker stack deploy --detach=false --with-registry-auth -c ${file} st`)
   for (const names of await onEach('ps', '--format', '{{.Names}}'))
@@ -125,7 +126,9 @@ t.test("without valid credentials, the command fails and shows the registry's er
 
 t.test('a new password is used for later pulls without replacing any task', async t => {
   const image = await pushed('changing')
-  await run(`docker service create --with-registry-auth --name changing ${image} sleep 1000`)
+  await run(
+    `docker service create --with-registry-auth --name changing ${QUICK} ${image} sleep 1000`,
+  )
   const before = await run('docker service ps -q --no-trunc changing')
   registry.setPassword('another-word-9')
   t.match(await login(registry.password), { code: 0 })
@@ -184,7 +187,7 @@ t.test(
     }
     const tasks = () => run('docker service ps -q --filter desired-state=running app')
     await build('1')
-    await run(`docker service create --name app ${SPREAD} ${QUICK} app:1 sleep 1000`)
+    await run(`docker service create --name app ${SPREAD} ${QUICK} ${AT_ONCE} app:1 sleep 1000`)
     t.equal(await texts(), '1,1,1')
     await build('2')
     await run('docker service update --force app')
