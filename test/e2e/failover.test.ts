@@ -2,8 +2,8 @@
 // node, with everything that was committed before its last backup. A node that cannot reach the
 // managers stops the containers that use a volume with a failover policy. A user can force a
 // failover that the managers consider unsafe.
-// Method: runs one round of `npm run chaos -- --scenario failover`, then runs commands on two
-// hosts.
+// Method: runs one round of `npm run chaos -- --scenario failover`, and runs commands on two
+// hosts of a second lab.
 import t from 'tap'
 import { runFailover } from '../chaos/failover.ts'
 import { ensurePackages } from '../lab/install.ts'
@@ -13,7 +13,9 @@ import { clusterFor, subnetOf } from '../support/e2e.ts'
 const LIMIT_MS = 900_000
 const STEP_MS = 120_000
 
-t.setTimeout(2 * LIMIT_MS)
+t.setTimeout(LIMIT_MS)
+// Both tests spend most of their time waiting for a lease to expire.
+t.jobs = 2
 
 t.test('a database survives the loss of its host', { timeout: LIMIT_MS }, async t => {
   const log = (line: string): void => t.comment(line)
@@ -24,7 +26,7 @@ t.test('a database survives the loss of its host', { timeout: LIMIT_MS }, async 
 
 t.test('a container is fenced, and moves on a forced failover', { timeout: LIMIT_MS }, async t => {
   await ensurePackages(['restic'])
-  const cluster = await clusterFor(t, 'failover', { hosts: 2, managers: 1 })
+  const cluster = await clusterFor(t, 'fence', { hosts: 2, managers: 1 })
   const [h1, h2] = [cluster.lab.host('h1'), cluster.lab.host('h2')]
   const skein = (line: string): Promise<string> => cluster.run(h1, ...line.split(' '))
   const running = (host: typeof h1): Promise<string> => host.docker('ps', '-q', '-f', 'name=box')

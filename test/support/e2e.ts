@@ -40,6 +40,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   requests: '10.80.162',
   holders: '10.80.145',
   failover: '10.80.155',
+  fence: '10.80.156',
   'in-place': '10.80.154',
   packages: '10.80.35',
   operators: '10.80.34',
