@@ -1,8 +1,13 @@
-// Upgrades a cluster from another release to this build, and downgrades it again, while a service
-// handles requests.
+// Upgrades a cluster from the previous release to this build, and downgrades it again, while
+// services handle requests by name, through a published port and through a route.
 import { join } from 'node:path'
 import type { Host } from '../lab/host.ts'
+import { ensurePackages } from '../lab/install.ts'
 import { type Cluster, until } from '../support/cluster.ts'
+import { untilServed } from '../support/sites.ts'
+import { type Client, overHttps } from './clients.ts'
+import { STEADY_SITE } from './https.ts'
+import { createServer } from './server-service.ts'
 import { Shop, type ShopPlan } from './shop.ts'
 import { Writes } from './writes.ts'
 
@@ -33,6 +38,10 @@ export async function loadWhileUpgrading(
   const managers = hosts.slice(0, MANAGERS)
   const workers = hosts.slice(MANAGERS)
   const shop = await Shop.open(cluster, door, plan)
+  const visitor = await visitSite(cluster, plan).catch(async (error: unknown) => {
+    await shop.stop()
+    throw error
+  })
   const before = await containersOf(hosts)
   const writes = new Writes(cluster, managers)
   let results: Awaited<ReturnType<Shop['stop']>> = []
@@ -66,8 +75,9 @@ export async function loadWhileUpgrading(
       }
     }
   } finally {
+    visitor.stop()
     written = await writes.stop()
-    results = await shop.stop()
+    results = [...(await shop.stop()), await visitor.result]
   }
   const after = new Set(await containersOf(hosts))
   return {
@@ -76,6 +86,19 @@ export async function loadWhileUpgrading(
     replaced: before.filter(container => !after.has(container)),
     writes: written,
   }
+}
+
+/** Creates a routed service, and sends requests and WebSocket messages through every proxy. */
+async function visitSite(cluster: Cluster, { perSecond }: ShopPlan): Promise<Client> {
+  const { lab } = cluster
+  const first = cluster.firstHost()
+  await ensurePackages(['haproxy'])
+  await cluster.run(first, ...createServer('chat', `--route ${STEADY_SITE}:80`))
+  const rootPem = await cluster.run(first, 'certificate', 'authority')
+  await untilServed(lab, `https://${STEADY_SITE}/`, rootPem)
+  const addresses = lab.hosts.map(host => host.address)
+  const sites = { site: STEADY_SITE, steadySite: STEADY_SITE }
+  return overHttps(lab.client, { addresses, rootPem, perSecond, ...sites })
 }
 
 /** Waits until a node is ready again and every manager has caught up with the Raft log. */
