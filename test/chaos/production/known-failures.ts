@@ -49,6 +49,15 @@ export const KNOWN_FAILURES = [
     avoids: (app, step) => app.storage !== 'none' && step?.do === 'rename' && step.app === app.id,
   },
   {
+    id: 'file-owner-restarts',
+    promise: 'healthy work is left alone',
+    summary: "a deploy restarts a service because its read-only files have another user's ID",
+    explains: ({ check, app }, { step }) =>
+      check === 'container-stopped' &&
+      app.config === 'read-only' &&
+      (step?.do === 'run-locally' || (step !== undefined && 'from' in step)),
+  },
+  {
     id: 'directory-not-writable',
     promise: 'requests are served',
     summary: 'a non-root image cannot write to a new ./data directory',
