@@ -10,7 +10,7 @@
  * The latest log format version that this release can read. A node reports this version when it
  * joins, and includes it in its node description. Releases that predate format versions report 0.
  */
-export const LOG_FORMAT = 5
+export const LOG_FORMAT = 6
 
 /**
  * First log format version that omits the fields shared between tasks from each task's log record.
@@ -139,3 +139,9 @@ export const DRAIN_FORMAT = 5
 
 /** First log format version in which stacks keep their compose file. */
 export const STACK_SOURCE_FORMAT = 5
+
+/**
+ * First log format version with bundles of project files, seed versions, data marks, volumes for
+ * bind-mounted paths, and anonymous volumes that outlive their tasks.
+ */
+export const PROJECT_DATA_FORMAT = 6

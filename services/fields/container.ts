@@ -20,6 +20,8 @@ const MOUNT_FIELDS = message<P.Mount>({
   ...plain('bindReadOnlyNonRecursive bindReadOnlyForceRecursive'),
   ...plain('volumeNoCopy volumeLocality volumeSubpath volumeCreateSubpath volumeExclusive'),
   ...plain('tmpfsSizeBytes tmpfsMode tmpfsOptions'),
+  // A bundle is looked up only within the task's stack, and a bind mount requires host access.
+  ...plain('bundle bindVolume'),
   volumeLabels: LABELS,
   volumeDriver: VOLUME_DRIVER,
   volumeOptions: VOLUME_OPTIONS,

@@ -52,7 +52,7 @@ const BACKUP = message<P.VolumeBackup>({
   ...status('knownRepositories'),
   ...plain('newRepository'),
   ...status('setId capturedAtMs pausedMs'),
-  ...plain('beforeService'),
+  ...plain('beforeService withContent'),
 })
 
 export const CLUSTER = message<P.Cluster>({
@@ -101,7 +101,7 @@ export const NODE = message<P.Node>({
 
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
-  ...status('message rollout runs images'),
+  ...status('message rollout runs images keptVolumes contentProblem'),
   ...each('spec previousSpec', SERVICE_SPEC),
 })
 
@@ -109,7 +109,7 @@ export const TASK = message<P.Task>({
   ...status('id meta specVersion serviceId slot nodeId serviceName serviceLabels desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),
-  ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts'),
+  ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage'),
   spec: TASK_SPEC,
   volumes: list(VOLUME_SPEC),
   engine: secret<P.EngineContainer>(null as never),
@@ -128,7 +128,7 @@ export const CONFIG = message<P.Config>({ ...status('id meta owner'), spec: CONF
 const FAILOVER = message<P.FailoverPolicy>(plain('afterMs maxAgeMs'))
 
 export const VOLUME = message<P.Volume>({
-  ...status('lastFailover failoverObstacle policyStack'),
+  ...status('lastFailover failoverObstacle policyStack marks dataId directory seed'),
   failover: FAILOVER,
   ...status('id meta owner copies firstUsedAtMs lastMove leftovers'),
   spec: VOLUME_SPEC,
@@ -166,7 +166,7 @@ export const REVISION = message<P.Revision>({
   ...status('sourceId'),
   spec: SERVICE_SPEC,
   stack: message<P.StackContent>({
-    ...status('name payloads'),
+    ...status('name payloads seedVersions'),
     services: list(SERVICE_SPEC),
     networks: list(NETWORK_SPEC),
     volumes: list(
@@ -199,4 +199,4 @@ export const CREDENTIAL = message<P.Credential>({
   secretHash: secret(NO_BYTES),
 })
 
-export const HOST_PATH = message<P.HostPath>(status('id meta copies surveyedAtMs'))
+export const HOST_PATH = message<P.HostPath>(status('id meta copies surveyedAtMs marks'))

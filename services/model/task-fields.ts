@@ -33,6 +33,7 @@ export const TASK_FIELDS = {
   refreshedAtMs: 29,
   newPaths: 30,
   routePorts: 140,
+  storage: 220,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
 
 export const STATUS_FIELDS = {
@@ -47,6 +48,7 @@ export const STATUS_FIELDS = {
   monitoring: 9,
   filesVersion: 10,
   reason: 11,
+  anonymousVolumes: 12,
 } satisfies Numbers<TaskStatus>
 
 type Numbers<T> = Readonly<Record<keyof T, number>>
@@ -116,6 +118,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     refreshedAtMs: task.refreshedAtMs,
     newPaths: task.newPaths,
     routePorts: task.routePorts,
+    storage: task.storage,
   }
 }
 
@@ -133,5 +136,6 @@ export function copyOfStatus(status: TaskStatus): Mutable<TaskStatus> {
     monitoring: status.monitoring,
     filesVersion: status.filesVersion,
     reason: status.reason,
+    anonymousVolumes: status.anonymousVolumes,
   }
 }

@@ -102,6 +102,8 @@ t.test('every field of a mount is shown', async t => {
     bindMustExist: true,
     volumeCreateSubpath: true,
     entries: [{ path: 'conf.d' }],
+    bundle: 'ab12',
+    bindVolume: 'shop_path-data',
   }
   const fields = wireFields('Mount')
   t.same(Object.keys(values).toSorted(), fields.toSorted(), 'the table has every field')

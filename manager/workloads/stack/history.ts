@@ -126,6 +126,7 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
       spec: volume.spec,
       ...policyOf(volume),
     })),
+    seedVersions: {},
   }
 }
 

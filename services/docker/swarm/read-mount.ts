@@ -41,6 +41,7 @@ export function readMount(fields: JsonFieldReader, before: readonly Mount[]): Mo
       bindReadOnlyForceRecursive: given.flag('ReadOnlyForceRecursive'),
       bindCreateSource: given.flag('CreateMountpoint'),
       bindMustExist: given.optionalFlag('MustExist') ?? kept.bindMustExist,
+      bindVolume: given.text('Volume') || kept.bindVolume,
     })),
     ...fields.section('VolumeOptions', given => readVolumeOptions(given, kept)),
     ...fields.section('TmpfsOptions', given => ({
@@ -49,6 +50,7 @@ export function readMount(fields: JsonFieldReader, before: readonly Mount[]): Mo
       // Each tmpfs option is either a key-value pair or a single flag.
       tmpfsOptions: given.list('Options', option => [option].flat().join('=')),
       entries: given.has('Entries') ? given.objects('Entries', readEntry) : kept.entries,
+      bundle: given.text('Bundle') || kept.bundle,
     })),
     imageSubpath: fields.section('ImageOptions', given => given.text('Subpath')),
   }

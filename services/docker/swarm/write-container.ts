@@ -61,6 +61,7 @@ function mountObject(mount: Mount): Json {
         ReadOnlyForceRecursive: mount.bindReadOnlyForceRecursive,
         CreateMountpoint: mount.bindCreateSource,
         MustExist: mount.bindMustExist,
+        Volume: mount.bindVolume,
       }),
       VolumeOptions: omitEmpty({
         NoCopy: mount.volumeNoCopy,
@@ -75,6 +76,7 @@ function mountObject(mount: Mount): Json {
       TmpfsOptions: omitEmpty({
         SizeBytes: mount.tmpfsSizeBytes,
         Mode: mount.tmpfsMode,
+        Bundle: mount.bundle,
         Options: mount.tmpfsOptions.map(option => option.split('=')),
         Entries: mount.entries.map(({ path, uid, gid, mode, linkTarget, isFile }) => ({
           Path: path,

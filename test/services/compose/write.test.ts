@@ -31,7 +31,7 @@ import { aPathWorld, service } from '../../manager/data/paths/path-world.ts'
 const NOT_IN_COMPOSE = {
   'set by a deploy, and kept by the next': `ContainerSpec.imageId ContainerSpec.imageContent
     ContainerSpec.imageDigest ContainerSpec.imagePlatforms ContainerSpec.imageEmulated
-    PullOptions.registryAuth
+    PullOptions.registryAuth Mount.bundle Mount.bindVolume
     Placement.platforms Platform.architecture Platform.os TaskSpec.forceUpdate`,
   'only in the Docker API': `ServiceSpec.explicitZeroWindow ServiceSpec.explicitZeroWindow=0
     ServiceSpec.networksBesideTask RestartPolicy.delayNs RestartPolicy.windowNs UpdateConfig.delayNs
