@@ -17,7 +17,9 @@ import {
 import { withSourcePositions } from '../../../services/compose/request/error-positions.ts'
 import { deployRequest, requireAtomicSupport } from '../../../services/compose/request/request.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
-import { locatePaths, pathWarnings, seedsOf, withSeeded } from '../../stack/paths.ts'
+import { locatePaths, pathWarnings } from '../../stack/paths.ts'
+import { seedWarnings, withSeeded } from '../../stack/seed/report.ts'
+import { seedsOf } from '../../stack/seed/seeds.ts'
 import { seedVolumes } from '../../stack/seed/seed-volumes.ts'
 import { ignoredPolicies, printWarnings } from '../../stack/warnings.ts'
 import { projectDirectory } from '../../../services/compose/reader/path.ts'
@@ -138,7 +140,8 @@ export async function deploy(
   const warnings = [
     ...response.warnings,
     ...ignoredPolicies(stack, response.steps),
-    ...(await pathWarnings(api, located, seeded)),
+    ...seedWarnings(seeded),
+    ...(await pathWarnings(api, located)),
   ]
   await showDeploy(context, api, stack.name, { ...response, steps, warnings }, flags)
 }
