@@ -1,5 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import {
+  type Mount,
   type Task,
   type TaskSpec,
   TaskState,
@@ -10,7 +11,6 @@ import { type Clock, sleep } from '../../../runtime/clock.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { StatusError, hasCode, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
-import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
 import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
@@ -36,13 +36,13 @@ import { probedHealth } from './health.ts'
 import { LifecycleHooks } from './lifecycle-hooks.ts'
 import type { LocalNetworks } from './local-networks.ts'
 import { chosenMacs } from './macs.ts'
-import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
 import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
 import { boundPorts, routablePorts } from './ports.ts'
 import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.ts'
 import type { Processes } from './processes.ts'
 import { type Subpaths, subpathMounts } from './subpaths.ts'
 import type { TaskImage, TaskImages } from './task-images.ts'
+import { prepareMounts, type TaskMountDeps } from './task-mounts.ts'
 import { prepareNetworks } from './task-networks.ts'
 
 /**
@@ -83,7 +83,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
   changed(): void
 }
 
-export type TaskDeps = ControllerDeps & { readonly hostPaths: Pick<HostPaths, 'create'> }
+export type TaskDeps = ControllerDeps & TaskMountDeps
 
 /**
  * Controls one task's container on a Docker Engine. The container's name is unique to the task, so
@@ -127,6 +127,8 @@ export class DockerController implements Controller {
    * adopts that container.
    */
   #isNew: boolean
+  /** The container's mounts, once this agent process has prepared them. */
+  #mounts: readonly Mount[] | undefined
 
   constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
     this.#task = task
@@ -246,26 +248,13 @@ export class DockerController implements Controller {
     requireRunnable(image, spec, this.#objects.node().description)
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
     const allFiles = [...payloads, ...resolv]
-    const files = await this.#deps.files.write(task.id, allFiles, spec.mounts, spec.usernsMode)
-    if (!existing) {
-      // Order matters: the first create call sets a volume's options, and later calls just return
-      // the existing volume.
-      const created = task.volumes.map(createdVolumeBody)
-      for (const volume of [...created, ...volumeBodies(spec.mounts)])
-        await adapter.createVolume(volume).catch(failAs('mount'))
-      for (const path of createdSources(task, spec.mounts)) await this.#deps.hostPaths.create(path)
-    }
+    const mounts = (this.#mounts = await prepareMounts(this.#deps, task, image.mounts, signal))
+    const files = await this.#deps.files.write(task.id, allFiles, mounts, spec.usernsMode)
     signal.throwIfAborted()
-    const container = { ...spec, mounts: image.mounts }
+    const container = { ...spec, mounts }
     const body = createBody(
       { ...task, spec: { ...task.spec, container } },
-      {
-        clusterId,
-        networking,
-        files,
-        apiVersion,
-        image: image.reference,
-      },
+      { clusterId, networking, files, apiVersion, image: image.reference },
     )
     const create = (given: typeof body): Promise<string> => this.#create(given, spec)
     const id =
@@ -281,7 +270,7 @@ export class DockerController implements Controller {
     const { adapter, networks, log } = this.#deps
     // A task's container is never started a second time.
     if (!(await this.#isFresh())) return
-    if (this.#hasSubpaths) await this.#provideSubpaths().catch(failAs('mount'))
+    await this.#provideMounts().catch(failAs('mount'))
     try {
       await adapter.start(this.#name)
     } catch (error) {
@@ -299,13 +288,16 @@ export class DockerController implements Controller {
   }
 
   get #hasSubpaths(): boolean {
-    return subpathMounts(this.#task.spec?.container?.mounts ?? []).length > 0
+    return subpathMounts(this.#mounts ?? this.#task.spec?.container?.mounts ?? []).length > 0
   }
 
-  async #provideSubpaths(): Promise<void> {
+  async #provideMounts(): Promise<void> {
     const { adapter, subpaths } = this.#deps
     const task = { ...this.#task, spec: expandTask(this.#task, this.#objects.node()) }
-    await subpaths.provide(task.id, subpathMounts(containerSpec(task).mounts))
+    const { signal } = new AbortController()
+    this.#mounts ??= await prepareMounts(this.#deps, task, containerSpec(task).mounts, signal)
+    if (!this.#hasSubpaths) return
+    await subpaths.provide(task.id, subpathMounts(this.#mounts))
     // Create the symbolic links only at this point, because the engine has to mount the container's
     // volumes to write the links.
     await adapter.link(this.#name, liveLinks(payloadFiles(task, this.#objects)))
