@@ -23,6 +23,7 @@ import { usedKeys } from './objects/used-keys.ts'
 import { readVolumes } from './objects/volumes.ts'
 import { backupSecretKeys } from './x-skein/volume-policy.ts'
 import { type ComposeProject, readProject } from './merge/whole-tree.ts'
+import { readPathSettings } from './x-skein/paths.ts'
 import { certificateKeys } from './x-skein/routes.ts'
 
 /** Like parseComposeFiles(), but for a single file. */
@@ -151,6 +152,7 @@ function readStack(
     volumes: context.volumes,
     builds: readBuilds(context),
     hostPaths: context.hostPaths,
+    pathSettings: readPathSettings(root.get('x-skein')?.get('paths'), context),
     places: placesOf(root, context),
   }
 }

@@ -96,6 +96,14 @@ export interface HostPath {
   readonly target: string
 }
 
+/** An entry of the top-level `x-skein.paths` section. */
+export interface PathSettings {
+  /** Whether the path is data or project files. By default, this depends on how it is mounted. */
+  readonly kind?: 'data' | 'files'
+  /** Whether a deploy replaces the files in the data with the client's versions. */
+  readonly sync: boolean
+}
+
 /** A `build:` section. */
 export interface ComposeBuild {
   /** The service's name as written in the compose file. */
@@ -135,6 +143,8 @@ export interface Stack {
   readonly volumes: ReadonlyMap<string, DeclaredObject<VolumeDeclaration>>
   readonly builds: readonly ComposeBuild[]
   readonly hostPaths: readonly HostPath[]
+  /** The settings in `x-skein.paths`, keyed by HostPath.name. */
+  readonly pathSettings: ReadonlyMap<string, PathSettings>
   /**
    * Source positions of services, networks, secrets and configs, keyed by kind and name in the
    * cluster (for example `service shop_web`).

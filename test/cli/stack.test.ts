@@ -139,6 +139,7 @@ t.test('rejects an oversized stack and reports its size and a workaround', async
       isAtomic: false,
       builds: [],
       hostPaths: [],
+      pathSettings: new Map(),
       warnings: [],
     }
   }

@@ -15,6 +15,7 @@ import { cell, table } from './table.ts'
 export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
   '': tables.FILE,
   'x-skein': tables.FILE_EXTRA,
+  'x-skein.paths.PATH': tables.PATH_EXTRA,
   'include[]': tables.INCLUDE,
   'services.NAME': tables.SERVICE,
   'services.NAME.extends': tables.EXTENDS,
