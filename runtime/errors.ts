@@ -51,6 +51,7 @@ export const TASK_FAILURES = [
  */
 export const REASONS = [
   'busy',
+  'data-missing',
   'holder-unreachable',
   'name-taken',
   'needs-force',

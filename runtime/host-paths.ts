@@ -1,6 +1,7 @@
 // Inspects and creates the source paths of bind mounts on a host.
 import * as fs from 'node:fs/promises'
 import { posix } from 'node:path'
+import { ignoreErrors } from './fs.ts'
 import { type PathKind, systemHostFiles } from './host-files.ts'
 
 /** `empty` means an empty directory. `network` means that the path is on a network file system. */
@@ -15,15 +16,28 @@ export interface PathFacts {
   readonly identity: string
 }
 
+/** Describes a path in terms that stay the same after a reboot, unlike device numbers. */
+export interface PathIdentity {
+  readonly state: PathState
+  /** INODE:BIRTH_TIME of a regular file or directory, and otherwise empty. */
+  readonly file: string
+  /** The mount points that contain the path, outermost first. */
+  readonly mountPoints: readonly string[]
+}
+
 export interface HostPaths {
   /** Returns the path's file type, following symbolic links. */
   kind(path: string): Promise<PathKind>
   /** Returns information about the path, following symbolic links. */
   facts(path: string): Promise<PathFacts>
+  identify(path: string): Promise<PathIdentity>
+  /** Returns the path at which this process can open the host's file. */
+  locate(path: string): Promise<string>
   /**
-   * Creates a directory and its parents, as Docker Engine does. Does nothing if the path exists.
+   * Creates a directory and its parents, as Docker Engine does.
+   * @returns false if the path already exists
    */
-  create(path: string): Promise<void>
+  create(path: string): Promise<boolean>
 }
 
 const NETWORK_TYPE =
@@ -51,13 +65,30 @@ export function systemHostPaths(root = '/'): HostPaths {
       return { state, identity: await identityOf(here).catch(() => '') }
     },
 
+    async identify(path) {
+      const real = await resolved(root, path)
+      const here = posix.join(root, real)
+      const kind = await systemHostFiles.kind(here)
+      // Open the directory before reading the mount table, because that triggers an automount.
+      const state = kind === 'directory' && (await isEmpty(here)) ? 'empty' : kind
+      const table = (await fs.readFile(mountTable, 'utf8').catch(ignoreErrors('ENOENT'))) ?? ''
+      const mountPoints = mountsAround(table, real).map(({ point }) => point)
+      if (kind === '' || kind === 'other') return { state, file: '', mountPoints }
+      const { ino, birthtimeNs } = await fs.stat(here, { bigint: true })
+      const file = `${ino}:${birthtimeNs}`
+      return { state: isOnNetwork(table, real) ? 'network' : state, file, mountPoints }
+    },
+
+    locate: async path => posix.join(root, await resolved(root, path)),
+
     async create(path) {
       const real = posix.join(root, await resolved(root, path))
-      if ((await systemHostFiles.kind(real)) !== '') return
+      if ((await systemHostFiles.kind(real)) !== '') return false
       const first = await fs.mkdir(real, { recursive: true, mode: 0o755 })
       // Set the mode explicitly, because the daemon's umask could deny access to container users.
       for (let at = real; first && at.length >= first.length; at = posix.dirname(at))
         await fs.chmod(at, 0o755)
+      return true
     },
   }
 }
@@ -68,7 +99,12 @@ export function systemHostPaths(root = '/'): HostPaths {
  * ones
  */
 export function isOnNetwork(table: string, path: string): boolean {
-  let innermost = { length: -1, type: '' }
+  return NETWORK_TYPE.test(mountsAround(table, path).at(-1)?.type ?? '')
+}
+
+/** Returns the mounts that contain `path`, outermost first. */
+function mountsAround(table: string, path: string): readonly { point: string; type: string }[] {
+  const mounts: { point: string; type: string }[] = []
   for (const line of table.split('\n')) {
     const [own = '', type = ''] = line.split(' - ')
     const point = (own.split(' ')[4] ?? '').replaceAll(/\\([0-7]{3})/g, (_, octal: string) =>
@@ -76,10 +112,9 @@ export function isOnNetwork(table: string, path: string): boolean {
     )
     const isAround =
       point === '/' || point === path || (point !== '' && path.startsWith(`${point}/`))
-    if (isAround && point.length >= innermost.length)
-      innermost = { length: point.length, type: type.split(' ')[0] ?? '' }
+    if (isAround) mounts.push({ point, type: type.split(' ')[0] ?? '' })
   }
-  return NETWORK_TYPE.test(innermost.type)
+  return mounts.toSorted((a, b) => a.point.length - b.point.length)
 }
 
 /**

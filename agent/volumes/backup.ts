@@ -10,7 +10,9 @@ import type {
   VolumeReport,
 } from '../../proto/index.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import type { HostPaths } from '../../runtime/host-paths.ts'
 import { runBefore } from './before-command.ts'
+import { requireData } from './marks.ts'
 import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
 import { tagValue } from './restic/snapshots.ts'
 import { Restic } from './restic/restic.ts'
@@ -38,7 +40,9 @@ const LAST_PASS_FACTOR = 3
 /** Number of volumes that the final backup pass reads concurrently. */
 const CONCURRENT_READS = 4
 
-export interface BackupDeps extends TransferDeps, SuspensionDeps {}
+export interface BackupDeps extends TransferDeps, SuspensionDeps {
+  readonly hostPaths: HostPaths
+}
 
 export interface BackupSet {
   readonly id: string
@@ -81,12 +85,17 @@ export async function backupVolumes(
 ): Promise<readonly Partial<VolumeReport>[]> {
   const { clock } = deps
   const orderedAtMs = clock.monotonic()
+  const requireMember = ({ volume, order }: BackupMember): Promise<void> =>
+    requireData(deps, order?.directory || volume, order?.dataMark)
+  await forEach(members, requireMember)
   const opened = await forEach(members, member => open(deps, member, signal))
   await forEach(opened, ({ volume, order }) => runBefore(deps, volume, order, signal))
   const atMs = clock.monotonic()
   const live = await forEach(opened, each => readLive(deps, each, id))
   const capture = await readFinalPass(deps, { reads: live, atMs, pausedMs: 0 }, signal, onPhase)
   await forEach(capture.reads, ({ restic, reading }) => restic.verify(reading.snapshot))
+  // Accepting a snapshot deletes older ones, and the data may have disappeared during the backup.
+  await forEach(members, requireMember)
   return forEach(capture.reads, async ({ volume, restic, reading, backup, knownRepositories }) => ({
     ...(await restic.accept(reading, backup)),
     volume,

@@ -15,6 +15,7 @@ import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { type AgentFrameStream, reply } from '../reply.ts'
 import { type BackupDeps, backupVolumes, listBackups } from './backup.ts'
+import { checkData, requireData } from './marks.ts'
 import { probeStorage } from './probe.ts'
 import { changedVolume, cleanUpLeftover } from './leftover.ts'
 import { restoreVolume } from './restore.ts'
@@ -99,6 +100,7 @@ export class VolumeOrders {
     // Listing a repository does not interfere with other work on the volume.
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
+    else if (order.kind === 'check') report({ checked: await checkData(this.#deps, order.check) })
     else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })
     else if (order.kind === 'serve')
       await this.#held.serve(order.serve, abort.signal, link => report({ link }))
@@ -134,6 +136,7 @@ export class VolumeOrders {
   async #do(order: VolumeOrder, signal: AbortSignal, report: Report): Promise<void> {
     const { volume, moveId } = order
     if (order.kind === 'offer') {
+      await requireData(this.#deps, order.offer.directory || volume, order.offer.dataMark)
       const offered = await offerVolume(this.#deps, volume, order.offer)
       report({ offer: offered.offer })
       await new Promise<void>(resolve => onAbort(signal, resolve))

@@ -269,6 +269,7 @@ export class AgentRuntime {
     const deps = { clock, fs, links, ...dirs, volumes, hostFiles, commands: hostCommands }
     const orders = new VolumeOrders({
       ...deps,
+      hostPaths: systemHostPaths(config.hostRoot),
       claimed: new Set(),
       registry: this.#options.registry,
       pinDirectory: systemPinDirectory,

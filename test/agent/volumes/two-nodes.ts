@@ -14,6 +14,7 @@ import { hostCommands } from '../../../agent/tools/commands.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { systemFs } from '../../../runtime/fs.ts'
 import { systemHostFiles } from '../../../runtime/host-files.ts'
+import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { systemLargeFiles } from '../../../runtime/large-files.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
@@ -58,6 +59,7 @@ export function directoryNode(root: string, nodeId: string, links: VolumeLinks):
     clock: systemClock,
     fs: systemFs,
     hostFiles: systemHostFiles,
+    hostPaths: systemHostPaths(),
     commands: hostCommands,
     links,
     registry: new Registry(),

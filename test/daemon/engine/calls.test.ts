@@ -23,16 +23,17 @@ import type { Caller } from '../../../proto/service.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import type { HostPaths } from '../../../runtime/host-paths.ts'
+import { type HostPaths, systemHostPaths } from '../../../runtime/host-paths.ts'
 import { seededRandom } from '../../../runtime/random.ts'
 import { until } from '../node-fixture.ts'
 
 const clock = systemClock
 const caller: Caller = { nodeId: 'm1', role: 'manager', address: '127.0.0.1:1' }
 const hostPaths: HostPaths = {
+  ...systemHostPaths(),
   kind: async path => (path === '/srv/data' ? 'directory' : path === '/etc/conf' ? 'file' : ''),
   facts: async () => ({ state: '', identity: '' }),
-  create: async () => undefined,
+  create: async () => false,
 }
 const never = new AbortController().signal
 

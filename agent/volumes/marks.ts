@@ -1,0 +1,112 @@
+// Recognizes the data of a volume or host path, so that nothing uses an empty stand-in for it. A
+// mark is never stored inside the data: applications may empty their directory, and `initdb`
+// rejects a directory that contains a file.
+import { posix } from 'node:path'
+import pLimit from 'p-limit'
+import type { CheckData, DataMark } from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import type { Fs } from '../../runtime/fs.ts'
+import type { HostFiles } from '../../runtime/host-files.ts'
+import type { HostPaths } from '../../runtime/host-paths.ts'
+import { newId, type Random } from '../../runtime/random.ts'
+import { dataName } from '../../services/model/missing-data.ts'
+import type { LocalEngineVolume } from './engine-volumes.ts'
+
+export interface DataMarkDeps {
+  readonly volumes: {
+    inspect(
+      name: string,
+    ): Promise<Pick<LocalEngineVolume, 'driver' | 'options' | 'path'> | undefined>
+  }
+  readonly fs: Pick<Fs, 'read' | 'write'>
+  readonly hostFiles: Pick<HostFiles, 'kind'>
+  readonly hostPaths: Pick<HostPaths, 'identify'>
+}
+
+type Finding = Pick<DataMark, 'mark' | 'missing'>
+
+/** Requests from an old and a new leader must not give one volume two marks. */
+const marking = pLimit(1)
+
+/**
+ * Checks that the data that has this mark is still there. Does nothing if there is no mark.
+ * @param source a volume name or an absolute host path
+ * @throws StatusError FailedPrecondition with the reason `data-missing`
+ */
+export async function requireData(
+  deps: DataMarkDeps,
+  source: string,
+  mark: string | undefined,
+): Promise<void> {
+  if (!mark) return
+  const { missing } = await compare(deps, source, mark)
+  if (missing === '') return
+  const message = `the data of ${dataName(source)} is missing: ${missing}`
+  throw new StatusError('FailedPrecondition', message, { reason: 'data-missing' })
+}
+
+/**
+ * Compares data with its mark, or marks it if the request has no mark. The resulting mark is empty
+ * if there is nothing to mark.
+ */
+export async function checkData(
+  deps: DataMarkDeps & { readonly random: Random },
+  { source, mark }: CheckData,
+): Promise<DataMark> {
+  if (mark !== '' || source.startsWith('/'))
+    return { nodeId: '', ...(await compare(deps, source, mark)) }
+  return { nodeId: '', mark: await markVolume(deps, source), missing: '' }
+}
+
+/** Returns the path of the mark file, which is next to a volume's data directory. */
+export function markPath(dataPath: string): string {
+  return `${posix.dirname(dataPath)}/.skein-mark`
+}
+
+async function compare(deps: DataMarkDeps, source: string, mark: string): Promise<Finding> {
+  if (source.startsWith('/')) return comparePath(deps, source, mark)
+  const volume = await deps.volumes.inspect(source)
+  if (!volume) return { mark, missing: 'Docker Engine no longer has the volume' }
+  if ((await deps.hostFiles.kind(volume.path)) !== 'directory')
+    return { mark, missing: "the volume's directory does not exist" }
+  const isSame = (await readMark(deps, volume.path)) === mark
+  return { mark, missing: isSame ? '' : 'the volume was removed and created again' }
+}
+
+/** A path's mark has the form INODE:BIRTH_TIME:MOUNT_POINT. */
+async function comparePath(deps: DataMarkDeps, path: string, mark: string): Promise<Finding> {
+  const { state, file, mountPoints } = await deps.hostPaths.identify(path)
+  const current = { mark: file && `${file}:${mountPoints.at(-1) ?? '/'}`, missing: '' }
+  if (mark === '' || current.mark === mark) return current
+  const [inode, birthTime, ...rest] = mark.split(':')
+  // Without a birth time, the inode may belong to another file system.
+  if (file === `${inode}:${birthTime}` && birthTime !== '0') return current
+  const mountPoint = rest.join(':')
+  if (mountPoint !== '/' && !mountPoints.includes(mountPoint))
+    return { mark, missing: `nothing is mounted at ${mountPoint}` }
+  if (state === '') return { mark, missing: 'the path does not exist' }
+  if (state === 'empty') return { mark, missing: 'a different, empty directory is in its place' }
+  // The user has copied the data back, or an editor has replaced the file.
+  return current
+}
+
+async function markVolume(
+  deps: DataMarkDeps & { readonly random: Random },
+  name: string,
+): Promise<string> {
+  const volume = await deps.volumes.inspect(name)
+  if (volume?.driver !== 'local' || 'device' in volume.options) return ''
+  // A daemon that runs in a container may not see the engine's data directory.
+  if ((await deps.hostFiles.kind(volume.path)) !== 'directory') return ''
+  return marking(async () => {
+    const existing = await readMark(deps, volume.path)
+    if (existing !== '') return existing
+    const mark = newId(deps.random)
+    await deps.fs.write(markPath(volume.path), mark)
+    return mark
+  })
+}
+
+async function readMark({ fs }: DataMarkDeps, dataPath: string): Promise<string> {
+  return new TextDecoder().decode(await fs.read(markPath(dataPath)))
+}

@@ -1,0 +1,35 @@
+// Reads and changes the marks of a volume or host path. See DataMark.
+import type { DataMark, Volume } from '../../../proto/index.ts'
+import { directoryOn } from '../../../services/model/bound-volume.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+
+interface Marked {
+  readonly marks: readonly DataMark[]
+}
+
+export function findMark(data: Marked | undefined, nodeId: string): DataMark | undefined {
+  return data?.marks.find(mark => mark.nodeId === nodeId)
+}
+
+/** Returns the mark that the node must find, or '' if the data has no mark there. */
+export function markOn(data: Marked | undefined, nodeId: string): string {
+  return findMark(data, nodeId)?.mark ?? ''
+}
+
+/** Like markOn(), but a volume that was just created for a host path has the path's mark. */
+export function expectedMark(tx: ReadTx, volume: Volume, nodeId: string): string {
+  const directory = directoryOn(volume, nodeId)
+  return markOn(volume, nodeId) || (directory ? markOn(tx.get('path', directory), nodeId) : '')
+}
+
+export function marksExcept({ marks }: Marked, ...nodeIds: readonly string[]): readonly DataMark[] {
+  return marks.filter(({ nodeId }) => !nodeIds.includes(nodeId))
+}
+
+/** Returns the host path that has the volume's data on the node, or else the volume's name. */
+export function markedSource(volume: Volume, nodeId: string): string {
+  const { o: flags = '', device = '' } = volume.spec?.options ?? {}
+  const isBind = device.startsWith('/') && flags.split(',').some(flag => /^r?bind$/.test(flag))
+  return directoryOn(volume, nodeId) ?? (isBind ? device : nameOf(volume))
+}
