@@ -60,9 +60,15 @@ export interface Api {
    * Streams a backup file in chunks. The stream ends or throws under the same conditions as
    * watch().
    */
-  backup(request: { readonly stale: boolean }, signal: AbortSignal): AsyncIterable<BackupChunk>
+  backup(
+    request: { readonly stale: boolean; readonly content?: boolean },
+    signal: AbortSignal,
+  ): AsyncIterable<BackupChunk>
   /** Sends a whole backup file to the daemon. Rejects with StatusError. */
-  restore(backup: Uint8Array, target: UploadTarget): Promise<RestoreResponse>
+  restore(
+    backup: Uint8Array | AsyncIterable<Uint8Array>,
+    target: UploadTarget,
+  ): Promise<RestoreResponse>
   /**
    * Sends a request to the cluster's Docker API and returns the response as a stream. Rejects with
    * StatusError. The timeout `limitMs` covers both the request and the response. By default there

@@ -19,6 +19,8 @@ export interface UploadTarget {
    * that is.
    */
   readonly node?: string
+  /** True if the upload is the backup's content file instead of its state. */
+  readonly content?: boolean
 }
 
 /** One chunk of an upload. `last` marks the final chunk. */
@@ -34,7 +36,7 @@ export interface UploadChunk extends UploadTarget {
  */
 export async function upload<Answer>(
   stream: Duplex<Answer, UploadChunk>,
-  bytes: Uint8Array,
+  file: Uint8Array | AsyncIterable<Uint8Array>,
   target: UploadTarget,
   clock: Clock,
 ): Promise<Answer> {
@@ -50,12 +52,16 @@ export async function upload<Answer>(
     })
   })
   response.catch(() => undefined)
-  let at = 0
-  do {
-    const data = bytes.subarray(at, at + CHUNK_BYTES)
-    at += CHUNK_BYTES
-    stream.send({ ...target, data, last: at >= bytes.length })
-    while (!ended && stream.backlog >= MAX_BACKLOG) await sleep(clock, FULL_PAUSE_MS)
-  } while (!ended && at < bytes.length)
+  // Each chunk is held back until it is known whether it is the last.
+  let held: Uint8Array | undefined
+  for await (const piece of file instanceof Uint8Array ? [file] : file) {
+    for (let at = 0; at < piece.length; at += CHUNK_BYTES) {
+      if (held) stream.send({ ...target, data: held, last: false })
+      held = piece.subarray(at, at + CHUNK_BYTES)
+      while (!ended && stream.backlog >= MAX_BACKLOG) await sleep(clock, FULL_PAUSE_MS)
+      if (ended) return response
+    }
+  }
+  stream.send({ ...target, data: held ?? new Uint8Array(), last: true })
   return response
 }

@@ -12,7 +12,7 @@ import {
   type RepositoryResponse,
   STATE_REPOSITORY,
 } from '../services/model/backup-repository.ts'
-import { listStates, STATE_FILE } from './member/state-repository.ts'
+import { listStates, STATE_FILE, downloadContent } from './member/state-repository.ts'
 
 /**
  * Maximum backup size. A larger file would exceed the maximum string length when encoded in base64.
@@ -26,7 +26,9 @@ async function main(): Promise<void> {
   dropOverrides(request.environment)
   const { restic, backups } = await open(request, stop.signal)
   const fetched =
-    request.snapshot === undefined ? {} : await download(restic, choose(backups, request.snapshot))
+    request.snapshot === undefined
+      ? {}
+      : await download(restic, choose(backups, request.snapshot), request.contentFile)
   process.stdout.write(JSON.stringify({ backups, ...fetched } satisfies RepositoryResponse))
 }
 
@@ -37,7 +39,9 @@ async function main(): Promise<void> {
 async function download(
   restic: Restic,
   { id }: VolumeSnapshot,
+  contentFile: string | undefined,
 ): Promise<Pick<RepositoryResponse, 'fetched'>> {
+  if (contentFile !== undefined) await downloadContent(restic, id, contentFile)
   const file = await restic.readFile(id, STATE_FILE, MAX_BACKUP_BYTES)
   return { fetched: { id, base64: file.toString('base64') } }
 }

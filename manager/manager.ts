@@ -25,6 +25,8 @@ import type { ControlDeps } from './api/deps.ts'
 import { type ManagerGroupStatus, getManagerStatus } from './api/cluster/manager-status.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
+import { locateBundle } from './nodes/content/bundles.ts'
+import { ContentKeeper } from './nodes/content/loop.ts'
 import { ImageRemovals } from './nodes/engines/image-removal.ts'
 import { imageHandler } from './nodes/engines/images.ts'
 import { engineHandlers } from './nodes/engines/relay.ts'
@@ -205,7 +207,8 @@ export class Manager {
       onServed: (listener: () => void) =>
         this.#term?.dispatcher.onApplied(listener) ?? (() => undefined),
     }
-    const sendImage = imageHandler({ ...deps, openStream, removals: new ImageRemovals(control) })
+    const removals = new ImageRemovals(control)
+    const sendImage = imageHandler({ ...deps, openStream, removals, locateBundle })
     return {
       Access: accessHandlers({ ...deps, current: control.current }),
       CA: caHandlers({
@@ -296,6 +299,8 @@ export class Manager {
     const { loops, dispatcher, addresses } = leaderLoops(deps)
     const role = new RoleLoop(loopDeps(deps), this.#raftGroup())
     const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
+    const current = (): Promise<void> => this.#member.readIndex()
+    const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
     const optional = [
       save && clusterBackups(loopDeps(deps), save),
       internet && acmeCertificates({ ...loopDeps(deps), internet, openStream }),
@@ -305,7 +310,7 @@ export class Manager {
       dispatcher,
       addresses,
       role,
-      loops: [...loops, role, ...optional.filter(loop => loop !== undefined)],
+      loops: [...loops, role, content, ...optional.filter(loop => loop !== undefined)],
     }
     this.#term = term
     this.#log.info('became the leader', { term: number })

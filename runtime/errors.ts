@@ -52,6 +52,7 @@ export const TASK_FAILURES = [
 export const REASONS = [
   'busy',
   'data-missing',
+  'content-unavailable',
   'holder-unreachable',
   'name-taken',
   'needs-force',

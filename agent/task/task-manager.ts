@@ -300,7 +300,8 @@ export class TaskManager {
     } catch (thrown) {
       if (this.#abortPrepare?.signal.aborted) return
       const error = toStatusError(thrown)
-      if (error.reason === 'rate-limited') return this.#waitForRegistry(error)
+      if (error.reason === 'rate-limited' || error.reason === 'content-unavailable')
+        return this.#waitForContent(error)
       log.warn('task action failed', { action, error: error.message, attempt: this.#attempts })
       if (shouldRetry(action, error, this.#attempts)) {
         this.#note(error.message)
@@ -313,10 +314,10 @@ export class TaskManager {
     }
   }
 
-  /** A rate limit does not fail the task, because its replacement would have to wait as well. */
-  #waitForRegistry({ message, retryInMs = 0 }: StatusError): void {
+  /** The task does not fail, because its replacement would have to wait as well. */
+  #waitForContent({ message, reason, retryInMs = 0 }: StatusError): void {
     this.#attempts = 0
-    this.#note(`waiting: ${message}`, 'rate-limited')
+    this.#note(`waiting: ${message}`, reason)
     this.#retryInMs = Math.min(Math.max(retryInMs, RETRY_MS), RATE_LIMITED_RETRY_MS)
   }
 

@@ -13,6 +13,7 @@ export function scheduleText(backup: VolumeBackup, nowMs: number): string {
     `Repository:    ${repository.replace(/(:\/\/[^/:@]*):[^/@]*@/, '$1:***@')}`,
     `Secret:        ${secret}`,
     `Schedule:      ${every}, keeping ${keep > 0 ? keep : 'all'}${runId ? '; a backup is running' : ''}`,
+    ...(backup.withContent === true ? ['Includes:      built images and project files'] : []),
     `Last success:  ${success}${late ? ' (late)' : ''}`,
     `Last error:    ${backup.error || 'none since the last success'}`,
     '',

@@ -47,12 +47,14 @@ export function withSource(command: Command): Command {
 
 /**
  * Reads the backup that the arguments specify.
+ * @param contentFile where to download the images and project files of a scheduled backup
  * @throws Failure unless exactly one source is specified and it is readable
  */
 export async function readSource(
   context: CommandContext,
   file: string | undefined,
   flags: SourceFlags,
+  contentFile?: string,
 ): Promise<Uint8Array> {
   const { from, snapshot = 'latest' } = flags
   if (from === undefined) {
@@ -66,7 +68,7 @@ export async function readSource(
   if (file !== undefined) throw usage('specify either a file or --from, not both')
   if (!/^([\da-f]{1,64}|latest)$/.test(snapshot))
     throw usage(`--snapshot: "${snapshot}" is not a snapshot id`)
-  const { backups, fetched } = await readRepository(context, from, flags, snapshot)
+  const { backups, fetched } = await readRepository(context, from, flags, { snapshot, contentFile })
   const backup = backups.find(({ id }) => id === fetched?.id)
   if (!fetched || !backup) throw new Failure('the repository returned no backup')
   const age = ago(backup.atMs, context.clock.now()).toLowerCase()
@@ -80,7 +82,7 @@ export async function listSource(
   from: string,
   flags: SourceFlags,
 ): Promise<readonly VolumeSnapshot[]> {
-  return (await readRepository(context, from, flags, undefined)).backups
+  return (await readRepository(context, from, flags, {})).backups
 }
 
 /**
@@ -96,7 +98,7 @@ async function readRepository(
   context: CommandContext,
   from: string,
   { secretFile }: SourceFlags,
-  snapshot: string | undefined,
+  wanted: Pick<RepositoryRequest, 'snapshot' | 'contentFile'>,
 ): Promise<RepositoryResponse> {
   if (secretFile === undefined)
     throw usage(
@@ -109,7 +111,7 @@ async function readRepository(
   if (!environment['RESTIC_PASSWORD'])
     throw new Failure(`${secretFile} does not contain a RESTIC_PASSWORD=… line`)
   const location = locationOf(isRemoteLocation(from.trim()) ? from : resolve(from))
-  const request: RepositoryRequest = { location, environment, snapshot }
+  const request: RepositoryRequest = { location, environment, ...wanted }
   const args = [`${context.programDir}/dist/daemon/read-repository.js`]
   const output = await context.runProgram(process.execPath, args, JSON.stringify(request), LIMIT_MS)
   return JSON.parse(output) as RepositoryResponse

@@ -36,6 +36,7 @@ export function prettyService(service: Service, networkName: (id: string) => str
     ['Replicas', desiredReplicas(spec)],
     ['Schedule', scheduleEntries(service)],
     ['Blocked by', service.blockedBy],
+    ['Missing copies', service.contentProblem ?? undefined],
     [
       'UpdateStatus',
       updateStatus === null || updateStatus.state === 0

@@ -6,7 +6,7 @@ import { onAbort } from '../../runtime/abort.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { readBody } from '../../runtime/read-body.ts'
-import type { EngineResponseHead } from './frames.ts'
+import type { EngineResponseHead } from '../../proto/frame-stream.ts'
 
 /** Size limit for a response that is read into memory. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024

@@ -16,7 +16,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError, hasCode, toStatusError } from '../../runtime/errors.ts'
 import { errorIn } from '../../services/docker/images/progress.ts'
-import { FrameStream, type EngineFrames } from './frames.ts'
+import { FrameStream, type EngineFrames } from '../../proto/frame-stream.ts'
 import { requestEngine } from './http.ts'
 
 /** A transfer is aborted if no data arrives for this long, including time spent queued. */
@@ -67,31 +67,35 @@ export async function transferImage(
         cancel = clock.after(STALL_MS, giveUp)
       }),
     )
-    const request = {
-      method: 'POST',
-      path: '/images/load?quiet=1',
-      headers: { 'content-type': 'application/x-tar' },
-    }
-    const { status: taken, output } = await requestEngine(
-      socketPath,
-      request,
-      aborter.signal,
-      archive,
-    )
-    const responseText = await textOf(output)
-    const error = errorIn(responseText)
-    if (taken !== 200 || error !== undefined)
-      throw new StatusError(
-        'Unavailable',
-        `Docker Engine on this node failed to load the image: ${error ?? taken}`,
-      )
-    return /Loaded image ID: (sha256:[0-9a-f]{64})/.exec(responseText)?.[1] ?? ''
+    return await loadImage(socketPath, archive, aborter.signal)
   } catch (error) {
     throw stream.errored ?? error
   } finally {
     cancel()
     stream.destroy()
   }
+}
+
+/** @returns the image ID, or an empty string if the archive has a name for the image */
+export async function loadImage(
+  socketPath: string,
+  archive: Readable,
+  signal: AbortSignal,
+): Promise<string> {
+  const request = {
+    method: 'POST',
+    path: '/images/load?quiet=1',
+    headers: { 'content-type': 'application/x-tar' },
+  }
+  const { status: taken, output } = await requestEngine(socketPath, request, signal, archive)
+  const responseText = await textOf(output)
+  const error = errorIn(responseText)
+  if (taken !== 200 || error !== undefined)
+    throw new StatusError(
+      'Unavailable',
+      `Docker Engine on this node failed to load the image: ${error ?? taken}`,
+    )
+  return /Loaded image ID: (sha256:[0-9a-f]{64})/.exec(responseText)?.[1] ?? ''
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { duplexPair } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { LeaderView } from '../api/rpc/leader-proxy.ts'
-import type { EngineFrames } from './frames.ts'
+import type { EngineFrames } from '../../proto/frame-stream.ts'
 
 /** Maximum time to wait for a leader. */
 const WAIT_MS = 5_000

@@ -1,14 +1,17 @@
 // The server side of engine calls. It reads a manager's request from stream frames and forwards it
 // to the engine's socket.
 import { pipeline } from 'node:stream/promises'
+import type { BundleStore } from '../../agent/bundles/store.ts'
 import type { ImageTracker } from '../../agent/disk/tracker.ts'
 import type { EngineCall } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
+import { BUNDLES_ROUTE } from '../../services/model/bundle-transfer.ts'
+import { serveBundles } from './bundles.ts'
 import { NODE_FORWARD_ROUTE } from '../../services/docker/port-forward.ts'
 import { PATHS_ROUTE } from '../../services/model/paths-request.ts'
-import { FrameStream, type EngineFrames } from './frames.ts'
+import { FrameStream, type EngineFrames } from '../../proto/frame-stream.ts'
 import { type EngineHttpResponse, requestEngine } from './http.ts'
 import { hostPathsResponse } from './paths.ts'
 import type { PortForwarder } from './port-forward.ts'
@@ -19,6 +22,8 @@ export interface EngineServerDeps {
   readonly hostPaths: HostPaths
   /** If undefined, port forwarding requests are rejected. */
   readonly ports?: PortForwarder
+  /** If undefined, requests for bundles are rejected. */
+  readonly bundles?: BundleStore
   /** Records the images that calls add to the engine. */
   readonly tracker?: Pick<ImageTracker, 'observe'>
 }
@@ -65,12 +70,13 @@ export async function serveEngineCall(
 function respond(
   call: EngineCall,
   stream: FrameStream,
-  { socketPath, ports }: EngineServerDeps,
+  { socketPath, ports, bundles }: EngineServerDeps,
   signal: AbortSignal,
 ): Promise<EngineHttpResponse> {
   const { method, path, headers, upgrade } = call
   const request = { method, path, headers, upgrade }
   if (ports && path.startsWith(NODE_FORWARD_ROUTE)) return ports.serve(request, signal)
+  if (bundles && path.startsWith(BUNDLES_ROUTE)) return serveBundles(bundles, call, stream)
   if (!SERVED.test(path)) {
     const message = `requests to ${path.slice(0, 100)} cannot be forwarded to a node's engine`
     throw new StatusError('PermissionDenied', message)

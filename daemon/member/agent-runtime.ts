@@ -7,6 +7,7 @@ import type { Registry } from 'prom-client'
 import { nodeFs } from 'raft-ts/storage'
 import type { NodeProblem } from '../../agent/readiness.ts'
 import { Agent, type AgentDeps } from '../../agent/agent.ts'
+import { BundleStore } from '../../agent/bundles/store.ts'
 import { EngineStorage, engineDirectories } from '../../agent/disk/engine-storage.ts'
 import { DiskKeeper } from '../../agent/disk/keeper.ts'
 import { Engine } from '../../agent/executor/docker/engine.ts'
@@ -48,7 +49,7 @@ import { isTerminal, observedState } from '../../services/model/task.ts'
 import { parseNodeGeneric } from '../../services/resource/generic.ts'
 import { clearEngine } from './clear-engine.ts'
 import type { Dialer } from './dialer.ts'
-import type { EngineFrames } from '../engine/frames.ts'
+import type { EngineFrames } from '../../proto/frame-stream.ts'
 import { type ImageDeps, transferImage, claimImage, reviewRemoval } from '../engine/image.ts'
 import { PortForwarder } from '../engine/port-forward.ts'
 import { serveEngineCall } from '../engine/serve.ts'
@@ -129,6 +130,7 @@ export class AgentRuntime {
     this.#networks = this.#buildNetworks()
     this.disk = this.#buildDiskKeeper()
     const { tracker } = this.disk
+    const bundles = new BundleStore(options, config.dataDir)
     this.#executor = new DockerExecutor({
       docker: this.#docker,
       clock,
@@ -182,6 +184,7 @@ export class AgentRuntime {
           clock,
           hostPaths: systemHostPaths(config.hostRoot),
           ports,
+          bundles,
           tracker,
         }),
       volumeOrder: this.#volumeOrder(),

@@ -23,7 +23,7 @@ import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { isHostReachable } from '../../runtime/reachability.ts'
 import { ResumedLogs } from '../api/rpc/resumed-logs.ts'
 import { Dialer } from './dialer.ts'
-import type { EngineFrames } from '../engine/frames.ts'
+import type { EngineFrames } from '../../proto/frame-stream.ts'
 import { framesToLeader } from '../engine/leader.ts'
 import { healthHandlers } from '../api/rpc/health.ts'
 import { managerDisk } from './manager-disk.ts'
@@ -39,7 +39,9 @@ import { certificateIdentifier } from '../api/rpc/peer.ts'
 import { addService, createRpcServer, type RpcOptions } from '../api/rpc/server.ts'
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import type { NodeDeps } from './options.ts'
-import { removeStaleBackups, stateSaver } from './save-state.ts'
+import { backupOf } from '../api/local/backup.ts'
+import { exportContent } from './backup-content.ts'
+import { type BackupStreams, removeStaleBackups, stateSaver } from './save-state.ts'
 import { internetClient } from './internet.ts'
 import { httpsSigners } from './signers.ts'
 import { stateLister } from './state-repository.ts'
@@ -141,8 +143,12 @@ export class ManagerRuntime {
    */
   static async start(options: ManagerRuntimeOptions): Promise<ManagerRuntime> {
     const { metrics, clock, config } = options
-    await removeStaleBackups(config.runDir)
-    const save = stateSaver(() => manager, config.runDir, clock)
+    await removeStaleBackups(config)
+    const streams: BackupStreams = {
+      state: () => backupOf(manager, { stale: false, clock }),
+      content: signal => exportContent(managing, options, signal),
+    }
+    const save = stateSaver(streams, config, clock)
     const own = { observer: metrics.observer, save, listSaved: stateLister(clock) }
     const manager: Manager = await Manager.open({ ...managerOptions(options), ...own })
     metrics.show(manager.member)

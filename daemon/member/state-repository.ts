@@ -1,17 +1,22 @@
 // Reads the repository that holds the scheduled backups of a cluster's state.
+import { writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { abortAfter } from '../../runtime/deadline.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import type { ResticLocation } from '../../agent/volumes/restic/process.ts'
 import { Restic } from '../../agent/volumes/restic/restic.ts'
+import { tagValue } from '../../agent/volumes/restic/snapshots.ts'
 import type { ListSavedStates } from '../../manager/api/deps.ts'
 import type { VolumeSnapshot } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { StatusError, toStatusError } from '../../runtime/errors.ts'
 
 /** The name of the backup file inside each restic snapshot. */
 export const STATE_FILE = 'skein.bak'
 /** The restic tag that distinguishes cluster state snapshots from volume snapshots. */
 export const STATE_TAG = 'cluster'
+/** Precedes the URL-encoded path of the content file, in a snapshot that has one. */
+export const CONTENT_TAG = 'content='
 /**
  * Timeout for listing backups. Followers time out a forwarded call that takes much longer than
  * this.
@@ -24,6 +29,28 @@ export async function listStates(restic: Restic): Promise<readonly VolumeSnapsho
     .filter(({ tags }) => tags.includes(STATE_TAG))
     .map(({ id, time }) => ({ id, atMs: Date.parse(time), setId: '' }))
     .toReversed()
+}
+
+/** Creates `target` if the backup has a content file. */
+export async function downloadContent(restic: Restic, id: string, target: string): Promise<void> {
+  const path = tagValue((await restic.find(id)).tags, CONTENT_TAG)
+  if (path === undefined) return
+  const file = await open(target, 'wx', 0o600)
+  let failure: StatusError | undefined
+  // Synchronous writes keep restic from sending faster than the disk can write.
+  const write = (chunk: Buffer): void => {
+    try {
+      if (!failure) writeFileSync(file.fd, chunk)
+    } catch (error) {
+      failure = toStatusError(error)
+    }
+  }
+  try {
+    await restic.dumpFile(id, decodeURIComponent(path), write)
+  } finally {
+    await file.close()
+  }
+  if (failure) throw failure.withMessage(`cannot write ${target}: ${failure.message}`)
 }
 
 /**

@@ -18,6 +18,8 @@ import {
 import { connectContainer, disconnectContainer } from './container/networks.ts'
 import { getObject, listObjects } from './objects.ts'
 import { createConfig, createSecret, removePayload, updatePayload } from './payload.ts'
+import { BundleUploads } from '../nodes/content/uploads.ts'
+import { putBundle } from './stack/bundle.ts'
 import { locatePaths } from './stack/paths.ts'
 import { listEvents } from './watch/events.ts'
 import { finishUpgrade } from '../nodes/role/finish-upgrade.ts'
@@ -74,6 +76,7 @@ export function controlHandlers(
   shared: ControlDeps & { readonly registry: Registry },
 ): HandlersOf<'Control'> {
   const watches = new ResourcePool(shared.registry, 'watches')
+  const uploads = new BundleUploads()
   // Serializes calls that depend on objects they read but do not write (such as the service that
   // owns a port, or the services attached to a network), because the store detects only conflicting
   // writes to the same object.
@@ -157,6 +160,7 @@ export function controlHandlers(
     removeConfig: serialized((deps, request) => removePayload(deps, 'config', request)),
 
     locatePaths: call(locatePaths),
+    putBundle: call((deps, request) => putBundle(deps, request, uploads)),
     deployStack: serialized(deployStack),
     listStackRevisions: read(listStackRevisions),
     getStackSource: read(getStackSource),

@@ -36,7 +36,7 @@ const REQUESTED_BACKUP = message<P.RequestedBackup>({
   ...status('id startedAtMs ended error snapshot totalBytes addedBytes newRepository'),
   extra: message<P.ExtraBackup>({
     repository: REPOSITORY,
-    ...plain('secret keep pause stop before beforeService confined'),
+    ...plain('secret keep pause stop before beforeService confined withContent'),
   }),
 })
 

@@ -30,6 +30,8 @@ export interface RepositoryRequest {
   readonly environment: Readonly<Record<string, string>>
   /** The backup to fetch: an ID prefix, or `latest`. If undefined, the backups are only listed. */
   readonly snapshot?: string | undefined
+  /** The file to create for the backup's images and project files, if it has any. */
+  readonly contentFile?: string | undefined
 }
 
 export interface RepositoryResponse {

@@ -103,6 +103,8 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'issue-failed': 'could not be issued',
   'renew-failed': 'could not be renewed',
   'finish-upgrade': 'upgrade finished',
+  'copies-missing': 'image or project files have too few copies',
+  'copies-complete': 'image and project files have all copies',
   'backup-failed': 'backup failed',
   'backup-late': 'backup is overdue',
   'backup-copies-missing': 'backup has too few copies',

@@ -13,6 +13,6 @@ t.test('removes the copies of interrupted backups and nothing else', async t => 
     'backup-file': '',
     files: {},
   })
-  await removeStaleBackups(runDir)
+  await removeStaleBackups({ runDir, dataDir: runDir })
   t.same(readdirSync(runDir).toSorted(), ['backup-file', 'backup-manual', 'files'])
 })

@@ -140,6 +140,11 @@ export class Restic {
     return restoreSnapshot(this.#restic, snapshot, directory)
   }
 
+  /** Streams one file of a snapshot. Does not need write access. */
+  async dumpFile(snapshot: string, name: string, onOutput: (chunk: Buffer) => void): Promise<void> {
+    await this.#restic.run(['dump', '--no-lock', snapshot, `/${name}`], { onOutput })
+  }
+
   /**
    * Reads one file of a snapshot into memory. Does not need write access.
    * @throws StatusError ResourceExhausted if the file is larger than `maxBytes`
@@ -151,7 +156,7 @@ export class Restic {
       bytes += chunk.length
       if (bytes <= maxBytes) chunks.push(chunk)
     }
-    await this.#restic.run(['dump', '--no-lock', snapshot, `/${name}`], { onOutput })
+    await this.dumpFile(snapshot, name, onOutput)
     if (bytes <= maxBytes) return Buffer.concat(chunks)
     throw new StatusError(
       'ResourceExhausted',

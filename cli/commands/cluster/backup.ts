@@ -1,14 +1,15 @@
 import { Command } from 'commander'
 import { type BackupHeader, readBackup } from '../../../proto/backup-file.ts'
+import {
+  type BackupWithContent,
+  noteOmittedContent,
+  withBackup,
+  writeContent,
+} from '../../backup/content.ts'
 import { objectsText, openBackup } from '../../backup/open.ts'
 import { clusterBackup } from '../../backup/operation.ts'
 import { keepCount, printWarnings, settingsUpdate } from '../../backup/settings.ts'
-import {
-  readSource,
-  requireNoSourceFlags,
-  type SourceFlags,
-  withSource,
-} from '../../backup/source.ts'
+import { requireNoSourceFlags, type SourceFlags, withSource } from '../../backup/source.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
@@ -24,6 +25,8 @@ interface BackupFlags extends SourceFlags {
   readonly secret?: string
   readonly newRepository?: boolean
   readonly detach?: boolean
+  readonly withContent?: boolean
+  readonly withoutContent?: boolean
 }
 
 /**
@@ -63,10 +66,21 @@ export function command(context: CommandContext): Command {
       '--new-repository',
       'initialize a new repository if the previous one was deleted or replaced',
     )
+    .option(
+      '--with-content',
+      'also back up the built images and project files that services currently use',
+    )
+    .option(
+      '--without-content',
+      'remove --with-content from the schedule, or verify only the state',
+    )
     .option('-d, --detach', 'exit immediately instead of waiting for the backup to finish')
   return withSource(backup).action(
     async (file: string | undefined, source: string | undefined, flags: BackupFlags) => {
-      if (file === 'verify') return verify(context, await readSource(context, source, flags))
+      if (flags.withContent === true && (flags.withoutContent === true || flags.stale === true))
+        throw usage('--with-content cannot be combined with --without-content or --stale')
+      if (file === 'verify')
+        return withBackup(context, source, flags, read => verify(context, read))
       if (source !== undefined) throw usage('too many arguments: specify only one backup file')
       if (flags.from !== undefined)
         throw usage(
@@ -74,12 +88,14 @@ export function command(context: CommandContext): Command {
         )
       requireNoSourceFlags(flags)
       const { settings, update } = settingsOf(flags)
-      if (file !== undefined && settings !== null)
+      if (file !== undefined && update.fields.some(field => field !== 'withContent'))
         throw usage('specify either a backup file or repository options such as --to, not both')
       const api = await context.connect()
-      if (file !== undefined) return writeFile(context, api, file, flags.stale ?? false)
+      if (file !== undefined) return writeFiles(context, api, file, flags)
       const { cluster, runId, warnings } = await api.control.backupCluster({ settings, update })
       printWarnings(context, warnings)
+      if (!(settings?.withContent ?? cluster?.backup?.withContent))
+        await noteOmittedContent(context, api)
       if (flags.detach === true) return
       const operation = clusterBackup(api, cluster?.backup ?? null, runId)
       context.stdout.write(`${await waitForOperation(context, operation)}\n`)
@@ -87,16 +103,31 @@ export function command(context: CommandContext): Command {
   )
 }
 
-async function verify(context: CommandContext, bytes: Uint8Array): Promise<void> {
-  const { header, objects } = await openBackup(context, bytes)
+async function verify(
+  context: CommandContext,
+  { state, content }: BackupWithContent,
+): Promise<void> {
+  const { header, objects } = await openBackup(context, state)
   const { clusterName, clusterId, index, createdAtMs, skeinVersion } = header
   context.stdout.write(
     `Backup of cluster ${clusterName} (${clusterId}), created at ${new Date(createdAtMs).toISOString()} by version ${skeinVersion}, index ${index}.\n` +
       `Version ${context.version} can read this backup: ${objectsText(objects)}.\n`,
   )
+  if (content) context.stdout.write(`The backup includes ${content.summary}.\n`)
 }
 
-async function writeFile(
+async function writeFiles(
+  context: CommandContext,
+  api: Api,
+  file: string,
+  { stale = false, withContent = false }: BackupFlags,
+): Promise<void> {
+  await writeState(context, api, file, stale)
+  if (withContent) await writeContent(context, api, file)
+  else if (!stale) await noteOmittedContent(context, api)
+}
+
+async function writeState(
   context: CommandContext,
   api: Api,
   file: string,
@@ -127,8 +158,9 @@ async function writeFile(
 function settingsOf(flags: BackupFlags): ReturnType<typeof settingsUpdate> {
   const { to, every, keep, secret } = flags
   const everyMs = durationMs('--every', every)
+  const withContent = flags.withoutContent === true ? false : flags.withContent
   return settingsUpdate(
-    { repository: to, everyMs, keep: keepCount(keep), secret },
+    { repository: to, everyMs, keep: keepCount(keep), secret, withContent },
     flags.newRepository,
   )
 }

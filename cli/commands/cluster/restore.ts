@@ -1,9 +1,16 @@
 import { Command } from 'commander'
-import { readSource, type SourceFlags, withSource } from '../../backup/source.ts'
+import { readBackup } from '../../../proto/backup-file.ts'
+import { withBackup } from '../../backup/content.ts'
+import { type SourceFlags, withSource } from '../../backup/source.ts'
 import type { CommandContext } from '../../context.ts'
 import { type PlaceFlags, placeOf, withPlace } from '../../flags/place.ts'
 import { restoredText } from '../../output/recovery.ts'
 import { rejoinText } from '../../output/rejoin.ts'
+
+interface RestoreFlags extends SourceFlags, PlaceFlags {
+  readonly node?: string
+  readonly withoutContent?: boolean
+}
 
 /** `cluster restore` restores a cluster from a backup, with this host as its only manager. */
 export function command(context: CommandContext): Command {
@@ -14,16 +21,20 @@ export function command(context: CommandContext): Command {
       '--node <node>',
       'the node in the backup whose data is on this host (default: detected automatically)',
     )
-    .action(
-      async (
-        file: string | undefined,
-        flags: SourceFlags & PlaceFlags & { readonly node?: string },
-      ) => {
-        const bytes = await readSource(context, file, flags)
+    .option('--without-content', "do not import the backup's built images and project files")
+    .action((file: string | undefined, flags: RestoreFlags) =>
+      withBackup(context, file, flags, async ({ state, content }) => {
         const api = await context.connect()
-        const restored = await api.restore(bytes, { ...placeOf(flags), node: flags.node ?? '' })
+        const target = { ...placeOf(flags), node: flags.node ?? '' }
+        // The content goes first, so that the first tasks find it and a failure can be retried.
+        if (content) {
+          readBackup(state)
+          await api.restore(content.read(), { ...target, content: true })
+          context.stdout.write(`Imported ${content.summary}.\n`)
+        }
+        const restored = await api.restore(state, target)
         context.stdout.write(restoredText(restored, context.clock.now()))
         context.stderr.write(rejoinText(restored))
-      },
+      }),
     )
 }

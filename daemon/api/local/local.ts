@@ -6,12 +6,16 @@ import { joinAddress, splitAddress } from '../../../runtime/address.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import type { ManagerRuntime } from '../../member/manager-runtime.ts'
 import type { DaemonConfig } from '../../options.ts'
-import type { EngineFrames } from '../../engine/frames.ts'
+import type { EngineFrames } from '../../../proto/frame-stream.ts'
+import { exportContent, importContent } from '../../member/backup-content.ts'
+import { systemFs } from '../../../runtime/fs.ts'
+import { systemRandom } from '../../../runtime/random.ts'
+import { onFirstMessage, prepend } from '../../../runtime/first-message.ts'
 import { requireSupportedEngine } from '../../engine/supported.ts'
 import { notInCluster } from '../../node/current.ts'
 import type { SkeinNode } from '../../node/node.ts'
 import type { ListenerDeps } from '../deps.ts'
-import { receiveAll, sendAll } from './streams.ts'
+import { receiveAll, sendAll, receiveStream } from './streams.ts'
 import { BUILD, VERSION } from '../../version.ts'
 
 /** Handlers for the Local service. */
@@ -64,28 +68,53 @@ export function localHandlers(
       await node.unlock(request.key)
       return {}
     },
-    backup: ({ stale }, outlet) => {
-      const { manager } = requireManager(node)
-      import('./backup.ts')
-        .then(({ backupOf }) => sendAll(backupOf(manager, { stale, clock }), outlet, clock))
+    backup: ({ stale, content }, outlet) => {
+      const managing = requireManager(node)
+      const closed = new AbortController()
+      outlet.onEnd(() => closed.abort())
+      const open = async (): Promise<AsyncIterable<Uint8Array>> =>
+        content === true
+          ? exportContent(managing, { clock, random: systemRandom }, closed.signal)
+          : (await import('./backup.ts')).backupOf(managing.manager, { stale, clock })
+      open()
+        .then(chunks => sendAll(chunks, outlet, clock))
         .catch((error: unknown) => outlet.end(toStatusError(error)))
     },
-    restore: stream => {
-      receiveAll(stream)
-        .then(({ bytes, first }) => node.restore(bytes, first))
-        .then(
-          ({ restoration, address }) => {
-            const { header, identity, objects, former } = restoration
-            const { nodeId } = identity
-            const returned = former.node !== undefined
-            stream.send({ ...header, nodeId, address, objects, returned, notice: former.notice })
-            stream.end()
-          },
+    restore: stream =>
+      onFirstMessage(stream, (first, rest) => {
+        const restore = first.content === true ? restoreContent : restoreState
+        restore(node, prepend(first, rest), { config, clock }).then(
+          () => stream.end(),
           (error: unknown) => stream.end(toStatusError(error)),
         )
-    },
+      }),
     recover: request => node.recover(request),
   }
+}
+
+type RestoreStream = Parameters<HandlersOf<'Local'>['restore']>[0]
+
+async function restoreState(node: SkeinNode, stream: RestoreStream): Promise<void> {
+  const { bytes, first } = await receiveAll(stream)
+  const { restoration, address } = await node.restore(bytes, first)
+  const { header, identity, objects, former } = restoration
+  const { nodeId } = identity
+  const returned = former.node !== undefined
+  stream.send({ ...header, nodeId, address, objects, returned, notice: former.notice })
+}
+
+async function restoreContent(
+  node: SkeinNode,
+  stream: RestoreStream,
+  { config, clock }: Pick<ListenerDeps, 'clock' | 'config'>,
+): Promise<void> {
+  if (node.membership || node.isLocked)
+    throw new StatusError(
+      'FailedPrecondition',
+      'this node is already part of a cluster; to leave it, run: skein swarm leave',
+    )
+  await importContent({ fs: systemFs, clock }, config, receiveStream(stream))
+  stream.send({})
 }
 
 function httpsApiAddress({ apiListen }: DaemonConfig, address: string): string {

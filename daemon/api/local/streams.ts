@@ -1,4 +1,5 @@
 // Sends and receives backups over the local socket.
+import { Readable } from 'node:stream'
 import type { RestoreChunk } from '../../../proto/index.ts'
 import type { ResponseStream } from '../../../proto/service.ts'
 import { sleep, type Clock } from '../../../runtime/clock.ts'
@@ -72,4 +73,18 @@ export function receiveAll(
       )
     })
   })
+}
+
+/** Returns an upload of any size as a stream, which pauses the sender while it is not read. */
+export function receiveStream(stream: Duplex<RestoreChunk, unknown>): Readable {
+  const upload = new Readable({ read: () => stream.resume?.() })
+  upload.on('error', () => undefined)
+  stream.onMessage(({ data, last }) => {
+    if (!upload.push(data) && !last) stream.pause?.()
+    if (last) upload.push(null)
+  })
+  stream.onEnd(error =>
+    upload.destroy(error ?? new StatusError('Cancelled', 'the client disconnected')),
+  )
+  return upload
 }

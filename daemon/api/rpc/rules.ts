@@ -98,6 +98,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.updateConfig': rule(OPERATORS, ['deploy', 'config']),
   'Control.removeConfig': rule(OPERATORS, ['deploy', 'config']),
   'Control.deployStack': rule(OPERATORS, ['deploy', 'deployed stack']),
+  'Control.putBundle': rule(OPERATORS, ['deploy', 'deployed stack']),
   'Control.locatePaths': rule(OPERATORS, ['deploy', 'located stack']),
   'Control.listStackRevisions': rule(OPERATORS, ['view', 'stack']),
   'Control.getStackSource': rule(OPERATORS, ['view', 'stack']),

@@ -1,6 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import { type Cluster, v1, type VolumeBackup, type VolumeSnapshot } from '../../../proto/index.ts'
-import { CLUSTER_BACKUP_FORMAT } from '../../../proto/log-format.ts'
+import { CLUSTER_BACKUP_FORMAT, PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
@@ -35,9 +35,12 @@ export async function backupCluster(
     requireFormat(cluster, CLUSTER_BACKUP_FORMAT, 'scheduled backups of the cluster')
     const stored = cluster.backup ?? make(v1.VolumeBackup, {})
     const { settings, isExtra } = validateSettings(tx, stored, request)
+    const withContent = settings.withContent === true
+    if (withContent)
+      requireFormat(cluster, PROJECT_DATA_FORMAT, 'scheduled backups with --with-content')
     const backupRequest = { ...run, settings, isExtra, update: request.update ?? null }
     const { backup, runId } = requestBackup(cluster, stored, backupRequest)
-    const after = { ...cluster, backup }
+    const after = { ...cluster, backup: isExtra ? backup : withContentSetting(backup, withContent) }
     tx.update('cluster', after)
     const toCheck = settings.repository === stored.repository ? '' : settings.repository
     return { cluster: after, runId, toCheck }
@@ -63,11 +66,21 @@ export async function listClusterBackups({
   return { backups: await listSaved(location) }
 }
 
+/** Stores the field only if it is true, because log format 5 does not have it. */
+function withContentSetting(backup: VolumeBackup, withContent: boolean): VolumeBackup {
+  const { withContent: _, ...others } = backup
+  return withContent ? { ...others, withContent } : others
+}
+
 function validateSettings(
   tx: ReadTx,
   stored: VolumeBackup,
-  request: SettingsRequest,
+  { settings, update }: SettingsRequest,
 ): ReturnType<typeof mergeSettings> {
+  // All other settings are shared with volume backups.
+  const withContent = settings?.withContent ?? stored.withContent ?? false
+  const fields = update?.fields.filter(field => field !== 'withContent') ?? []
+  const request = { settings, update: update ? { ...update, fields } : null }
   // Cluster backups always require a password, so the stored password secret is the default
   // regardless of the destination.
   const { repository, everyMs, keep, secret = stored.secret } = specifiedSettings(request)
@@ -86,5 +99,5 @@ function validateSettings(
       'InvalidArgument',
       `a cluster backup contains all secrets and the CA key, so it must be encrypted; use --secret NAME with a secret that contains the line ${PASSWORD}=…`,
     )
-  return merged
+  return { ...merged, settings: { ...merged.settings, withContent } }
 }

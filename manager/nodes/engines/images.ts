@@ -47,6 +47,12 @@ export interface ImagesDeps extends AgentStreamDeps {
   readonly registry: Registry
   /** If undefined, requests to remove an image are rejected. */
   readonly removals?: Pick<ImageRemovals, 'review'>
+  /** Authorizes a node's request for a bundle and finds a source. If undefined, it is rejected. */
+  readonly locateBundle?: (
+    deps: ImagesDeps,
+    key: string,
+    nodeId: string,
+  ) => Promise<{ readonly nodeId: string; readonly exportPath: string }>
 }
 
 /**
@@ -81,6 +87,11 @@ export function imageHandler(
     }
   }
 
+  const openExport = (nodeId: string, path: string): Promise<DispatcherFrameStream> => {
+    const engine = make(v1.EngineCall, { method: 'GET', path })
+    return deps.openStream(nodeId, { id: newId(deps.random), kind: 'engine', engine })
+  }
+
   const send = async (
     requested: ImageOrder,
     requester: DispatcherFrameStream,
@@ -100,9 +111,7 @@ export function imageHandler(
     }
     try {
       const path = deps.store.view(tx => exportPath(tx, holder))
-      const engine = make(v1.EngineCall, { method: 'GET', path })
-      const id = newId(deps.random)
-      const responder = await deps.openStream(holder.nodeId, { id, kind: 'engine', engine })
+      const responder = await openExport(holder.nodeId, path)
       relayStreams(requester, responder, deps.clock, release)
     } catch (error) {
       release()
@@ -128,6 +137,10 @@ export function imageHandler(
     if (!first.image)
       throw new StatusError('InvalidArgument', 'the request does not specify an image')
     requester.pause?.()
+    if (first.image.bundle && deps.locateBundle) {
+      const holder = await deps.locateBundle(deps, first.image.bundle, caller.nodeId)
+      return relayStreams(requester, await openExport(holder.nodeId, holder.exportPath), deps.clock)
+    }
     return send(first.image, requester, caller)
   }
 
@@ -200,7 +213,7 @@ interface Source extends ImageHolder {
  * By default, the containerd image store exports the node's own variant of a multi-platform image,
  * and fails if it has only another variant.
  */
-function exportPath(tx: ReadTx, { nodeId, as, image }: Source): string {
+export function exportPath(tx: ReadTx, { nodeId, as, image }: Omit<Source, 'id'>): string {
   const description = tx.get('node', nodeId)?.description
   const path = `/images/${as}/get`
   if (!isContainerdStore(description?.engine?.storageDriver ?? '')) return path

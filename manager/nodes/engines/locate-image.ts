@@ -73,9 +73,9 @@ export async function locateVersion(
   return { usable: copies.filter(isUsable), foreign: copies.filter(copy => !isUsable(copy)) }
 }
 
-function readerOf(deps: AgentStreamDeps, nodeId: string): ImageReader {
+export function readerOf(deps: AgentStreamDeps, nodeId: string, limitMs?: number): ImageReader {
   const get = <T>(path: string): Promise<T | undefined> =>
-    queryEngine(deps, nodeId, path) as Promise<T | undefined>
+    queryEngine(deps, nodeId, path, limitMs) as Promise<T | undefined>
   return {
     inspect: reference => get<InspectedImage>(`/images/${reference}/json`),
     async list() {

@@ -4,6 +4,7 @@ import {
   CARRIED_FILES_FORMAT,
   CRON_SYNTAX_FORMAT,
   SCHEDULES_FORMAT,
+  PROJECT_DATA_FORMAT,
 } from '../../../proto/log-format.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
 import { hasCarriedFileFields } from '../../../services/model/carried-files.ts'
@@ -17,6 +18,7 @@ import { checkBytes, failFor } from '../../../services/spec/check.ts'
 import { credentialsOf, isSameRegistry } from '../../../services/spec/credentials.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
+import { bundlesOf } from '../../../services/model/bundle.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { immediateEndpoint } from '../../allocator/endpoints.ts'
 import { checkPorts } from '../../allocator/ports.ts'
@@ -166,6 +168,8 @@ function checkFormat(tx: ReadTx, spec: ServiceSpec): void {
   const [cluster] = tx.list('cluster')
   if (cluster && hasCarriedFileFields(spec))
     requireFormat(cluster, CARRIED_FILES_FORMAT, 'directory entries and writable configs')
+  if (cluster && bundlesOf(spec.task?.container).length > 0)
+    requireFormat(cluster, PROJECT_DATA_FORMAT, 'large project files')
   const { schedule } = spec
   if (!cluster || !schedule) return
   requireFormat(cluster, SCHEDULES_FORMAT, 'job schedules')

@@ -148,6 +148,7 @@ export const RPC_CALLS: readonly Drill[] = [
     spec: { annotations: { name: 'seeded' } },
     nodeId: 'unknown',
   }),
+  rejected('Control.putBundle', 'InvalidArgument', { name: 'drill' }),
   rejected('Control.readSeed', 'NotFound', { ...unknown, stepId: 'drill', list: {} }),
   rejected('Control.writeSeed', 'NotFound', { ...unknown, stepId: 'drill', apply: {} }),
   rejected('Access.changePassword', 'FailedPrecondition'),

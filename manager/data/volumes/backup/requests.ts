@@ -82,7 +82,8 @@ export function runSettings(backup: VolumeBackup): VolumeBackup {
 
 export function extraBackupOf(settings: VolumeBackup): ExtraBackup {
   const { repository, secret, keep, pause, stop, before, beforeService, confined } = settings
-  return { repository, secret, keep, pause, stop, before, beforeService, confined }
+  const content = settings.withContent === true && { withContent: true }
+  return { repository, secret, keep, pause, stop, before, beforeService, confined, ...content }
 }
 
 /** Ends the current backup run, and records its result for the users who requested it. */

@@ -174,6 +174,9 @@ function emitServiceEvents(
     const [old, size] = [sizeOf(before), sizeOf(after)]
     to.tell(subject, 'update', old === size ? {} : { from: old, to: size })
   }
+  const shortage = after.contentProblem ?? ''
+  if (shortage !== (before.contentProblem ?? ''))
+    to.tell(subject, shortage ? 'copies-missing' : 'copies-complete', { detail: shortage })
   const { updateStatus } = after
   const state = updateStatus?.state ?? UpdateState.UPDATE_NONE
   if (state !== (before.updateStatus?.state ?? UpdateState.UPDATE_NONE) && updateStatus) {

@@ -57,7 +57,7 @@ export const METHOD_ACCESS = byEntry({
   deploy: `
     Control.createService, Control.updateService, Control.removeService, Control.runJob
     Control.decideRollout, Control.pauseUpdate, Control.pinRevision
-    Control.locatePaths, Control.renewCertificate
+    Control.locatePaths, Control.putBundle, Control.renewCertificate
     Control.deployStack, Control.rollBackStack, Control.pinStackRevision, Control.removeStack
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer

@@ -31,6 +31,7 @@ export function examples(name: string): Readonly<Record<string, Json>> {
     CreateCredentialRequest: { spec: { annotations, roles: ['shop'] } },
     DeployStackRequest: stack,
     LocatePathsRequest: { stack },
+    PutBundleRequest: { name: 'shop', index: bytes('x'.repeat(32)) },
     RollBackStackRequest: { revision: 1 },
     PinRevisionRequest: { number: 1 },
     PinStackRevisionRequest: { number: 1 },

@@ -22,7 +22,7 @@ export interface Operation {
 
 /** Maps methods and routes to the kind of object that they operate on. The first match is used. */
 const KINDS: readonly (readonly [RegExp, keyof typeof OBJECTS])[] = [
-  [/stack/i, 'stack'],
+  [/stack|bundle/i, 'stack'],
   [/ \/exec/, 'exec'],
   [/container|ports/i, 'container'],
   [/service|rollout|revision|job|pause|history/i, 'service'],

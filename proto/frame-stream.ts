@@ -1,10 +1,10 @@
 import { Duplex as ByteStream } from 'node:stream'
-import { make } from '../../proto/codec.ts'
-import { type StreamFrame, v1 } from '../../proto/index.ts'
-import { errorFrame, frameError } from '../../proto/status.ts'
-import type { Clock } from '../../runtime/clock.ts'
-import type { Duplex } from '../../runtime/duplex.ts'
-import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import { make } from './codec.ts'
+import { type StreamFrame, v1 } from './index.ts'
+import { errorFrame, frameError } from './status.ts'
+import type { Clock } from '../runtime/clock.ts'
+import type { Duplex } from '../runtime/duplex.ts'
+import { StatusError, toStatusError } from '../runtime/errors.ts'
 
 /**
  * Maximum number of frames pending in the transport. Above this limit, reading from the source

@@ -1,0 +1,129 @@
+// Tracks and repairs the copies of one built image or bundle.
+import type { Node } from '../../../proto/index.ts'
+import { messageOf } from '../../../runtime/errors.ts'
+import { nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
+import { readyNodes } from '../engines/engine-query.ts'
+import {
+  type ContentDeps,
+  type ContentHolder,
+  type StoredContent,
+  exportFrom,
+  findHolders,
+} from './content.ts'
+import { CONTENT_COPIES, copyTargets, hasEnoughCopies } from './placement.ts'
+
+export const RECHECK_MS = 300_000
+/** Lets a new revision's tasks fetch its image first. Unlike a spare copy, theirs has the tag. */
+const FIRST_CHECK_MS = 10_000
+const RETRY_MS = 10_000
+const REPORT_AFTER_MS = 30_000
+
+export class ContentCopies {
+  readonly #deps: ContentDeps
+  readonly #content: StoredContent
+  /** Undefined until the first check. */
+  #holders: readonly ContentHolder[] | undefined
+  #target: Node | undefined
+  /** The numbers of checks and copies since there were last enough copies. */
+  #checks = 0
+  #attempts = 0
+  #failure = ''
+  #shortSinceMs = Infinity
+  #dueMs: number
+
+  constructor(deps: ContentDeps, content: StoredContent) {
+    this.#deps = deps
+    this.#content = content
+    this.#dueMs = deps.clock.monotonic() + FIRST_CHECK_MS
+  }
+
+  /** When the next step is due (monotonic ms). */
+  get dueMs(): number {
+    return this.#dueMs
+  }
+
+  /** When a shortage of copies becomes a problem (monotonic ms). */
+  get reportAtMs(): number {
+    return this.#shortSinceMs + REPORT_AFTER_MS
+  }
+
+  get nextStep(): 'check' | 'copy' {
+    return this.#target ? 'copy' : 'check'
+  }
+
+  /** Empty if there are enough copies, and undefined if it is too early to tell. */
+  get problem(): string | undefined {
+    const { clock, store } = this.#deps
+    const { label } = this.#content
+    if (this.#holders && this.#shortSinceMs === Infinity) return ''
+    if (!this.#holders || clock.monotonic() < this.reportAtMs) return undefined
+    const [holder] = this.#holders
+    if (!holder) return `no ready node has ${label}`
+    const cause =
+      this.#failure ||
+      (this.#attempts > 0 ? 'a second copy is being made' : 'no other node can store a copy')
+    return `only node ${store.view(tx => nodeNameOf(tx, holder.nodeId))} has ${label}: ${cause}`
+  }
+
+  /** Brings the next check forward if a change to these nodes could affect its result. */
+  nodesChanged(nodeIds: ReadonlySet<string>): void {
+    if (!this.#holders) return
+    if (this.#checks === 0 && !this.#holders.some(({ nodeId }) => nodeIds.has(nodeId))) return
+    this.#dueMs = this.#deps.clock.monotonic()
+    this.#checks = Math.min(this.#checks, 1)
+  }
+
+  async check(): Promise<void> {
+    const { store, clock } = this.#deps
+    const content = this.#content
+    const isEnough = (found: readonly ContentHolder[]): boolean =>
+      store.view(tx => hasEnoughCopies(found.flatMap(({ nodeId }) => tx.get('node', nodeId) ?? [])))
+    const dueMs = this.#dueMs
+    const holders = await findHolders(this.#deps, content, isEnough, idsOf(this.#holders ?? []))
+    const nowMs = clock.monotonic()
+    const wanted = Math.min(
+      CONTENT_COPIES,
+      store.view(tx => tx.list('node').length),
+    )
+    const ready = store.view(readyNodes).filter(node => content.canStore(node))
+    const targets = copyTargets(ready, idsOf(holders), content.group)
+    this.#holders = holders
+    this.#target = targets[this.#attempts % targets.length]
+    this.#shortSinceMs = holders.length >= wanted ? Infinity : Math.min(this.#shortSinceMs, nowMs)
+    this.#checks = isEnough(holders) ? 0 : this.#checks + 1
+    if (this.#target) {
+      this.#dueMs = nowMs + backoffMs(this.#attempts)
+      return
+    }
+    this.#attempts = 0
+    this.#failure = ''
+    // If a node changed during this check, the next one is already due.
+    if (this.#dueMs === dueMs)
+      this.#dueMs = nowMs + (this.#checks === 0 ? RECHECK_MS : backoffMs(this.#checks))
+  }
+
+  /** Makes the copy that the last check planned. The next check verifies it. */
+  async copy(signal: AbortSignal): Promise<void> {
+    const target = this.#target
+    const holder = this.#holders?.[this.#attempts % this.#holders.length]
+    if (!target || !holder) return
+    this.#attempts += 1
+    try {
+      await this.#content.load(
+        this.#deps,
+        target.id,
+        exportFrom(this.#deps, holder, signal),
+        signal,
+      )
+    } catch (error) {
+      // Keep the first cause, so that each retry does not rewrite the service.
+      this.#failure ||= `failed to copy to node ${nodeName(target)}: ${messageOf(error).slice(0, 300)}`
+    }
+    this.#target = undefined
+  }
+}
+
+const idsOf = (holders: readonly ContentHolder[]): string[] => holders.map(({ nodeId }) => nodeId)
+
+const backoffMs = (tries: number): number =>
+  tries === 0 ? 0 : Math.min(RECHECK_MS, RETRY_MS * 2 ** (tries - 1))

@@ -1,0 +1,25 @@
+import type { ContainerSpec, ImageVersion, Service } from '../../proto/index.ts'
+import { referenceOf, versionOf } from '../docker/images/version.ts'
+
+export interface BuiltImage {
+  readonly name: string
+  readonly version: ImageVersion
+}
+
+/** Returns the image versions that a container runs or mounts, and that no registry provides. */
+export function builtImagesOf(
+  container: ContainerSpec | null | undefined,
+  service: Service | undefined,
+): BuiltImage[] {
+  if (!container) return []
+  const recorded = (service?.images ?? []).flatMap(({ reference, version }) => {
+    if (!version) return []
+    if (reference === referenceOf(container)) return [{ name: container.image, version }]
+    return container.mounts.some(({ source }) => source === reference)
+      ? [{ name: reference, version }]
+      : []
+  })
+  return [{ name: container.image, version: versionOf(container) }, ...recorded].filter(
+    ({ version }) => version.id !== '' && version.digest === '',
+  )
+}
