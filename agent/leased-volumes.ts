@@ -6,6 +6,9 @@ import type { Node, Task, VolumeLease } from '../proto/index.ts'
 import { equal } from '../runtime/equal.ts'
 import { Loop, type LoopContext } from '../runtime/loop.ts'
 import { objectOf, textsOf, normalizeCreateBody } from '../services/docker/containers/run-body.ts'
+import { isWithin, normalPath } from '../services/model/host-path.ts'
+import { runBinds } from '../services/docker/containers/run-binds.ts'
+import { volumeOfMount } from '../services/model/bound-volume.ts'
 import { runVolumes } from '../services/docker/containers/run-volumes.ts'
 import { expandTask } from '../services/template/expand.ts'
 import type { Storage } from './storage.ts'
@@ -51,10 +54,15 @@ export class LeasedVolumes {
   covers(task: Task, node: Node, tasks: () => readonly Task[]): boolean {
     if (this.#leases.length === 0) return false
     const names = new Set(this.#leases.map(({ volume }) => volume.toLowerCase()))
+    const directories = this.#leases.flatMap(({ directory }) => directory ?? [])
+    const isLeased = (source: string): boolean =>
+      source.startsWith('/')
+        ? directories.some(directory => isWithin(normalPath(source), directory))
+        : names.has(source.toLowerCase())
     const reached = new Set([task])
     for (const each of reached) {
       const { volumes, volumesFrom } = mountsOf(each, node)
-      if (volumes.some(name => names.has(name.toLowerCase()))) return true
+      if (volumes.some(isLeased)) return true
       for (const reference of volumesFrom)
         for (const other of tasks()) if (isContainer(other, reference)) reached.add(other)
     }
@@ -73,6 +81,7 @@ export class LeasedVolumes {
 }
 
 interface Mounts {
+  /** Volume names and host paths. */
   readonly volumes: readonly string[]
   /** Names or IDs of the containers whose volumes the task mounts with `--volumes-from`. */
   readonly volumesFrom: readonly string[]
@@ -82,12 +91,18 @@ function mountsOf(task: Task, node: Node): Mounts {
   try {
     if (!task.engine) {
       const mounts = expandTask(task, node).container?.mounts ?? []
-      return { volumes: mounts.map(({ source }) => source), volumesFrom: [] }
+      return {
+        volumes: mounts.map(mount => volumeOfMount(mount)?.name ?? mount.source),
+        volumesFrom: [],
+      }
     }
     const body = normalizeCreateBody(JSON.parse(new TextDecoder().decode(task.engine.config)))
     const host = objectOf(body, 'HostConfig')
     return {
-      volumes: runVolumes(host).map(({ name }) => name),
+      volumes: [
+        ...runVolumes(host).map(({ name }) => name),
+        ...runBinds(host).map(({ source }) => source),
+      ],
       volumesFrom: textsOf(host, 'VolumesFrom').map(entry => entry.split(':')[0] ?? ''),
     }
   } catch {

@@ -13,6 +13,7 @@ import { nodeEnforcer } from './workloads/orchestrator/enforcer.ts'
 import { orchestrator } from './workloads/orchestrator/orchestrator.ts'
 import { reaper } from './workloads/orchestrator/reaper.ts'
 import { withdrawal } from './workloads/orchestrator/withdrawal.ts'
+import { directoryVolumes } from './data/directories/loop.ts'
 import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/keeper.ts'
@@ -60,6 +61,7 @@ export function leaderLoops(given: LeaderDeps): {
       deployOutcomes(deps, declaredSettings),
       volumeInventory(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
       pathSurveyor(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
+      directoryVolumes(deps, dispatcher),
       rootRotation(deps),
       floatingAssigner(deps),
       certificateKeeper(deps),

@@ -13,6 +13,7 @@ import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { runBefore } from './before-command.ts'
 import { requireData } from './marks.ts'
+import type { LocalEngineVolume } from './engine-volumes.ts'
 import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
 import { tagValue } from './restic/snapshots.ts'
 import { Restic } from './restic/restic.ts'
@@ -54,7 +55,7 @@ interface OpenRepository {
   readonly volume: string
   readonly order: BackupOrder
   readonly backup: VolumeBackup
-  readonly path: string
+  readonly data: LocalEngineVolume
   readonly restic: Restic
   readonly knownRepositories: readonly KnownRepository[]
 }
@@ -113,15 +114,17 @@ async function open(
   if (!order?.backup)
     throw new StatusError('InvalidArgument', 'the backup request does not specify a repository')
   const { backup, environment } = order
-  const { path } = await requireLocalVolume(deps.volumes, volume)
+  const data = await requireLocalVolume(deps.volumes, volume)
   const restic = new Restic(deps, { repository: backup.repository, environment }, signal)
-  return { volume, order, backup, path, restic, knownRepositories: await restic.open(backup) }
+  return { volume, order, backup, data, restic, knownRepositories: await restic.open(backup) }
 }
 
 async function readLive(deps: BackupDeps, opened: OpenRepository, setId: string): Promise<Read> {
-  const { volume, path, restic } = opened
+  const { volume, data, restic } = opened
+  const { path, isHostPath } = data
+  await data.refresh?.()
   const tags = [`volume=${volume}`, `${SET_TAG}${setId}`]
-  const siblings = (await isRecordIncluded(deps, path)) ? [RECORD_DIRECTORY] : []
+  const siblings = !isHostPath && (await isRecordIncluded(deps, path)) ? [RECORD_DIRECTORY] : []
   if (siblings.length > 0) tags.push(SEEDED_TAG)
   const options = { tags, siblings }
   return { ...opened, options, reading: await restic.read(path, options) }
@@ -151,7 +154,8 @@ async function readFinalPass(
   const either = AbortSignal.any([signal, reading.signal])
   const readAgain = async (read: Read): Promise<Read> => {
     const options = { ...read.options, after: read.reading, signal: either }
-    return { ...read, reading: await read.restic.read(read.path, options) }
+    await read.data.refresh?.()
+    return { ...read, reading: await read.restic.read(read.data.path, options) }
   }
   const standstill = { pause, stop, limitMs, signal, onPhase }
   const { result, pausedMs } = await whileQuiesced(deps, standstill, async () => ({

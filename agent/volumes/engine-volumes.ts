@@ -3,7 +3,7 @@ import type Dockerode from 'dockerode'
 import { StatusError } from '../../runtime/errors.ts'
 import type { MountBody } from '../executor/docker/body.ts'
 import { SERVICE_ID, SERVICE_NAME, SUBPATHS } from '../executor/docker/labels.ts'
-import { watchMounts } from './mount-events.ts'
+import { isMountOf, watchMounts } from './mount-events.ts'
 
 /** A volume in the node's engine. */
 export interface LocalEngineVolume {
@@ -13,6 +13,10 @@ export interface LocalEngineVolume {
   readonly path: string
   readonly labels: Readonly<Record<string, string>>
   readonly options: Readonly<Record<string, string>>
+  /** Whether the data is a user's file or directory. Such data has no seed record next to it. */
+  readonly isHostPath?: boolean
+  /** Set if `path` holds a copy of the data. It must be called before each read. */
+  readonly refresh?: () => Promise<void>
 }
 
 /** A running container that mounts a volume. */
@@ -36,7 +40,7 @@ export interface EngineVolumes {
   create(volume: Pick<LocalEngineVolume, 'name' | 'labels' | 'options'>): Promise<LocalEngineVolume>
   /** Removes a volume. Returns false if any container, running or stopped, still references it. */
   remove(name: string): Promise<boolean>
-  /** The running containers that mount the volume. */
+  /** The running containers that mount the volume or, given an absolute path, files within it. */
   running(name: string): Promise<readonly VolumeUser[]>
   /** Returns the paths within the volume that running containers use as subpath mounts. */
   mountedSubpaths(name: string): Promise<readonly string[]>
@@ -79,9 +83,10 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
     return { name, driver, path, labels: { ...Labels }, options: { ...Options } }
   }
   const running = async (name: string): Promise<readonly Dockerode.ContainerInfo[]> => {
-    const containers = await docker.listContainers({ filters: { volume: [name] } })
+    const options = name.startsWith('/') ? {} : { filters: { volume: [name] } }
+    const containers = await docker.listContainers(options)
     // The engine's volume filter also matches substrings of the name.
-    return containers.filter(({ Mounts }) => Mounts.some(mount => mount.Name === name))
+    return containers.filter(({ Mounts }) => Mounts.some(mount => isMountOf(mount, name)))
   }
   return {
     inspect,
@@ -112,7 +117,7 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
         name: Names[0]?.slice(1) ?? Id,
         service: (Labels[SERVICE_ID] ?? '') === '' ? '' : (Labels[SERVICE_NAME] ?? Id),
         state: State,
-        isWriter: Mounts.some(mount => mount.Name === name && mount.RW),
+        isWriter: Mounts.some(mount => isMountOf(mount, name) && mount.RW),
       })),
 
     watchMounts: (names, signal) => watchMounts(docker, names, signal),

@@ -17,6 +17,7 @@ import { type AgentFrameStream, reply } from '../reply.ts'
 import { type BackupDeps, backupVolumes, listBackups } from './backup.ts'
 import { checkData, requireData } from './marks.ts'
 import { probeStorage } from './probe.ts'
+import { withDirectories } from './directories.ts'
 import { changedVolume, cleanUpLeftover } from './leftover.ts'
 import { restoreVolume } from './restore.ts'
 import { copyRepository } from './holder/copy.ts'
@@ -137,10 +138,12 @@ export class VolumeOrders {
     const { volume, moveId } = order
     if (order.kind === 'offer') {
       await requireData(this.#deps, order.offer.directory || volume, order.offer.dataMark)
-      const offered = await offerVolume(this.#deps, volume, order.offer)
-      report({ offer: offered.offer })
-      await new Promise<void>(resolve => onAbort(signal, resolve))
-      return offered.close()
+      return withDirectories(this.#deps, directoriesOf(order), async deps => {
+        const offered = await offerVolume(deps, volume, order.offer)
+        report({ offer: offered.offer })
+        await new Promise<void>(resolve => onAbort(signal, resolve))
+        await offered.close()
+      })
     }
     if (order.kind === 'fetch') {
       const fetch = { volume, moveId, fetch: order.fetch }
@@ -151,7 +154,10 @@ export class VolumeOrders {
       const onPhase = (backupPhase: BackupPhase): void => report({ backupPhase })
       const set = { id: moveId, members: membersOf(order) }
       const deps = { ...this.#deps, onProgress: (copiedBytes: number) => report({ copiedBytes }) }
-      for (const result of await backupVolumes(deps, set, signal, onPhase)) report(result)
+      const results = await withDirectories(deps, directoriesOf(order), reading =>
+        backupVolumes(reading, set, signal, onPhase),
+      )
+      for (const result of results) report(result)
       return
     }
     if (order.kind === 'restore')
@@ -186,4 +192,15 @@ function membersOf(order: VolumeOrder): readonly BackupMember[] {
 
 function volumesOf(order: VolumeOrder): readonly string[] {
   return [...new Set([changedVolume(order), ...membersOf(order).map(({ volume }) => volume)])]
+}
+
+/** Returns the host paths that a request reads in place of engine volumes, by volume name. */
+function directoriesOf(request: VolumeOrder): ReadonlyMap<string, string> {
+  const sources =
+    request.kind === 'offer'
+      ? [{ volume: request.volume, order: request.offer }]
+      : membersOf(request)
+  return new Map(
+    sources.flatMap(({ volume, order }) => (order?.directory ? [[volume, order.directory]] : [])),
+  )
 }

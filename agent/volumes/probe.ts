@@ -8,7 +8,7 @@ const QUICK_MS = 10_000
 type ProbeDeps = Pick<WorkspaceDeps, 'commands' | 'volumes'> & { readonly stateDir: string }
 
 /**
- * Reports whether a directory is on the same filesystem as a volume or as the node's data
+ * Reports whether a directory is on the same filesystem as a volume, a host path or the node's data
  * directory. If no directory is given, reports whether the volume is empty.
  * @throws StatusError if the volume does not exist or its data cannot be read
  */
@@ -16,7 +16,8 @@ export async function probeStorage(
   { commands, volumes, stateDir }: ProbeDeps,
   { volume, directory }: ProbeStorage,
 ): Promise<Partial<VolumeReport>> {
-  const path = volume === '' ? stateDir : (await requireLocalVolume(volumes, volume)).path
+  const isNamed = volume !== '' && !volume.startsWith('/')
+  const path = isNamed ? (await requireLocalVolume(volumes, volume)).path : volume || stateDir
   if (directory === '') {
     const first = ['find', `${path}/`, '-mindepth', '1', '-print', '-quit']
     return { empty: (await runTool(commands, QUICK_MS, first)) === '' }

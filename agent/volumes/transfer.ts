@@ -50,13 +50,14 @@ export async function offerVolume(
     last ? requireUnused(volumes, name) : undefined,
   ])
   const atMs = clock.now() - CLOCK_MARGIN_MS
+  await volume.refresh?.()
   // Flush first, because writes to memory-mapped files only update the modification time when they
   // are flushed. The final copy skips the flush: no later copy will compare modification times, and
   // flushing a busy disk would prolong the downtime.
   if (!last) await runTool(commands, LONG_MS, ['sync', '-f', volume.path])
   const totalBytes = last ? 0 : await sizeOf(deps, volume.path)
   const solid = !last && (await hasNoSparseFiles(deps, volume.path))
-  const seeded = await hasRecord(deps, volume.path)
+  const seeded = !volume.isHostPath && (await hasRecord(deps, volume.path))
   const file = `${deps.runDir}/volumes/${name}.conf`
   await fs.write(file, moduleConfig(volume.path))
   const open = await links.offer(toNodeId, connection => serveRsync(file, connection, !last))

@@ -5,6 +5,7 @@ import { setAsideName } from '../../services/model/set-aside.ts'
 import { backupState } from '../backup/operation.ts'
 import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
+import { leftDirectoryNote } from '../../services/model/bound-volume.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { elapsedText } from '../output/ago.ts'
 import { bytesText } from '../output/pretty.ts'
@@ -25,7 +26,7 @@ export function volumeMove(
       const volume = await currentVolume(api, initial)
       const { move } = volume
       if (move && move.id === initial.move?.id) return moveProgress(move, names)
-      return { result: moveResult(volume, names) }
+      return { result: [moveResult(volume, names), ...directoryNotes(initial, names)].join('\n') }
     },
   }
 }
@@ -74,9 +75,10 @@ export function volumeReplacement(api: Api, initial: Volume): WatchedOperation<r
       const [from, aside] = [names.of(fromNodeId), setAsideName(name, id)]
       const result = [
         `volume ${name} was restored on ${names.of(toNodeId)} from snapshot ${snapshot.slice(0, 8)}`,
-        restore?.homeLost === true
-          ? `if ${from} comes back online, its data will be kept as volume ${aside}`
-          : `the replaced data is kept on ${from} as volume ${aside} until the tasks are healthy`,
+        directoryNotes(initial, names)[0] ??
+          (restore?.homeLost === true
+            ? `if ${from} comes back online, its data will be kept as volume ${aside}`
+            : `the replaced data is kept on ${from} as volume ${aside} until the tasks are healthy`),
       ]
       return { result }
     },
@@ -106,6 +108,11 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
       return { result: `${snapshot} in ${repository}: ${sizes}; verified${rest}` }
     },
   }
+}
+
+/** Says which directory is left behind, given the volume as it was before a move or restore. */
+function directoryNotes({ directory }: Volume, names: NodeNameLookup): readonly string[] {
+  return directory?.nodeId ? [leftDirectoryNote(directory.path, names.of(directory.nodeId))] : []
 }
 
 /** Fetches the volume's current state. @throws Failure if the volume has been removed */

@@ -1,7 +1,7 @@
 // The single point at which writes are authorized. It runs inside the transaction and sees both the
 // stored object and its resolved replacement, regardless of which handler made the change
 // (docs/design/access.md).
-import type { Network, Node, Service, WebRoute } from '../../proto/index.ts'
+import type { Network, Node, Service, Volume, WebRoute } from '../../proto/index.ts'
 import { OWNERS_FORMAT } from '../../proto/log-format.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { FieldPolicy, SpecReference } from '../../services/fields/field.ts'
@@ -10,6 +10,7 @@ import { labelledStack, type OwnedObject, ownerOf } from '../state/owner.ts'
 import { describe, nameOf } from '../state/store/kinds.ts'
 import { mayWrite } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
+import { boundDirectory } from '../../services/model/bound-volume.ts'
 import { claimedOwner, requireName } from './claim.ts'
 import { requireDnsHookAccess } from './dns-hook.ts'
 import { allowsHostName } from './host-names.ts'
@@ -140,6 +141,13 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
   if (owner !== previous) requireName(user, kind, nameOf(kind, requested), owner)
   if (kind === 'network' && (requested as Network).spec?.ingress)
     requireEverywhere(user, 'cluster', `ingress ${what}`)
+  if (kind === 'volume')
+    requireHostAccess(
+      user,
+      directoryAccess(stored as Volume | undefined, requested as Volume),
+      owner,
+      what,
+    )
   const routes = { before: owner === previous ? routesOf(stored) : [], after: routesOf(requested) }
   requireRoutableHosts(tx, user, routes, { what, owner })
   const [before, after] = [declaredAccess(kind, stored), declaredAccess(kind, requested)]
@@ -154,6 +162,15 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
   for (const reference of used) requireReference(tx, user, reference, { what, owner })
   if (!user.rights.allows('host', owner))
     requireHostAccess(user, hostVolumes(tx, used), owner, what)
+}
+
+/** Returns the host path that a change to the volume would make a node read or replace. */
+function directoryAccess(stored: Volume | undefined, requested: Volume): readonly string[] {
+  const path = boundDirectory(requested)
+  const isUsed = (['directory', 'move', 'backup', 'failover'] as const).some(
+    field => requested[field] && !equal(stored?.[field], requested[field]),
+  )
+  return path && isUsed ? [`host path ${path}`] : []
 }
 
 /** Returns the routes of a service or container. Other objects have none. */

@@ -52,6 +52,10 @@ export const TARGETS = {
    */
   'volume or repository': (call: TargetContext, request: ById & { readonly repository: string }) =>
     request.repository === '' ? existing('volume')(call, request) : request,
+  'backup source': (call: TargetContext, request: ById) =>
+    request.id.startsWith('/')
+      ? requireEverywhere(call.person, 'host', 'backing up a host path')
+      : existing('volume')(call, request),
   container,
   /**
    * The error messages of these calls reveal details about the network, so the user must be allowed

@@ -16,7 +16,8 @@ export interface BoundPath {
 export type BindMount = Pick<
   Mount,
   'type' | 'source' | 'readOnly' | 'bindCreateSource' | 'bindMustExist' | 'volumeLocality'
->
+> &
+  Partial<Pick<Mount, 'bindVolume'>>
 
 /** Paths that exist on every Docker host. */
 const ON_EVERY_HOST =
@@ -54,8 +55,8 @@ export function pathsOverlap(a: string, b: string): boolean {
 }
 
 /**
- * Returns the bind mount sources that affect placement. Paths that exist on every host and paths
- * that contain a template are excluded.
+ * Returns the bind mount sources that affect placement. Paths that exist on every host, contain a
+ * template or belong to a volume are excluded.
  * @param createsReadOnly whether to create missing sources of read-only mounts, as Compose does
  */
 export function boundPaths(
@@ -67,7 +68,7 @@ export function boundPaths(
     const { type, source, readOnly, bindCreateSource, bindMustExist } = mount
     if (type !== MountType.BIND || !source.startsWith('/') || source.includes('{{')) continue
     const path = normalPath(source)
-    if (ON_EVERY_HOST.test(path)) continue
+    if (mount.bindVolume || ON_EVERY_HOST.test(path)) continue
     const other = paths.get(path)
     const isOptional = mount.volumeLocality === VolumeLocality.PREFERRED
     const isData = !readOnly && !isSystemPath(path)

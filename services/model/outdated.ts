@@ -2,6 +2,7 @@ import { type Node, type Service, type Task, TaskState } from '../../proto/index
 import { liveIds, withoutLiveFiles } from './live-files.ts'
 import { observedState } from './task.ts'
 import { equal } from '../../runtime/equal.ts'
+import { withoutBindVolumes } from './bound-volume.ts'
 import { nodeMatches } from './task-constraints.ts'
 import { routePortsOf } from '../routes/servers.ts'
 
@@ -35,7 +36,8 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
         : same.container,
   }
   const wanted = { ...want, logDriver: want.logDriver ?? have.logDriver }
-  if (!equal(withoutLiveFiles(comparable), withoutLiveFiles(wanted))) return true
+  const [had, has] = [comparable, wanted].map(spec => withoutBindVolumes(withoutLiveFiles(spec)))
+  if (!equal(had, has)) return true
   if (equal(have.placement, want.placement)) return false
   return node === undefined ? task.nodeId !== '' : !nodeMatches(service, node)
 }

@@ -63,7 +63,7 @@ export function projectMounts(
     const below = pathBelow(location.name, name)
     if (!below || location === base.location) return []
     const shown = posix.join(base.location.path, base.below, below)
-    if (base.location.path !== '' && location.path === shown) return []
+    if (base.location.path !== '' && location.path === shown && !location.movedVolume) return []
     return mountOf(stack, location, '', { ...mount, target: posix.join(mount.target ?? '', below) })
   })
   return [mountOf(stack, base.location, base.below, mount), ...inner]

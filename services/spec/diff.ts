@@ -4,6 +4,7 @@ import { SERVICE_SPEC } from '../fields/specs.ts'
 import { withoutLiveFiles } from '../model/live-files.ts'
 import { equal } from '../../runtime/equal.ts'
 import { withEnumNames } from './enum-fields.ts'
+import { withoutBindVolumes, withPlainBinds } from '../model/bound-volume.ts'
 import { hasSamePorts } from '../routes/servers.ts'
 import { routeId } from '../routes/identity.ts'
 import { isObject } from '../../runtime/json.ts'
@@ -31,8 +32,9 @@ export function diffSpecs(
 ): readonly SpecChange[] {
   const shown = hidesValues ? hidden : redacted
   const changes: SpecChange[] = []
-  const [had, has] = [before, after].map(spec => withKeyedRoutes(shown(SERVICE_SPEC, spec)))
-  collect('', [withKeyedRoutes(before), withKeyedRoutes(after)], [had, has], changes)
+  const [from, to] = [withPlainBinds(before), withPlainBinds(after)]
+  const [had, has] = [from, to].map(spec => withKeyedRoutes(shown(SERVICE_SPEC, spec)))
+  collect('', [withKeyedRoutes(from), withKeyedRoutes(to)], [had, has], changes)
   return changes
 }
 
@@ -50,7 +52,7 @@ export function describeChange({ path, before, after }: SpecChange): string {
  */
 export function replacesTasks(before: ServiceSpec, after: ServiceSpec): boolean {
   const [had, has] = [before.task, after.task].map(
-    task => task && withoutPull(withoutLiveFiles(task)),
+    task => task && withoutPull(withoutBindVolumes(withoutLiveFiles(task))),
   )
   return !equal(had, has) || !hasSamePorts(before, after)
 }

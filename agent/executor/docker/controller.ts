@@ -21,6 +21,7 @@ import { untilAccepted } from '../backlog.ts'
 import { liveLinks, type TaskFiles } from '../files.ts'
 import { ABSENT, type Controller, type Observation, type TaskObjects } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
+import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
 import { containerSpec, createBody, stopTimeoutSeconds } from './convert.ts'
 import { type ContainerCreateDeps, createContainer } from './create.ts'
 import {
@@ -131,7 +132,7 @@ export class DockerController implements Controller {
   #mounts: readonly Mount[] | undefined
 
   constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
-    this.#task = task
+    this.#task = withUnboundMounts(task)
     this.#objects = objects
     this.#deps = deps
     this.#name = containerName(task)
@@ -212,7 +213,7 @@ export class DockerController implements Controller {
 
   amend(task: Task): void {
     this.#olderSpec ??= this.#task.spec
-    this.#task = { ...this.#task, spec: task.spec }
+    this.#task = withUnboundMounts({ ...this.#task, spec: task.spec })
   }
 
   async refresh(): Promise<void> {

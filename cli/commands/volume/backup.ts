@@ -3,11 +3,13 @@ import { keepCount, printWarnings, settingsUpdate } from '../../backup/settings.
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { durationParser, durationMs, wholeNumber } from '../../flags/values.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { volumeBackup } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 
 interface BackupFlags {
+  readonly node?: string
   readonly to?: string
   readonly every?: string
   readonly keep?: string
@@ -31,7 +33,8 @@ interface BackupFlags {
 export function command(context: CommandContext): Command {
   return new Command('backup')
     .description('Back up a volume now, and optionally on a schedule; omitted settings are kept')
-    .argument('<volume>', 'name or ID')
+    .argument('<volume>', 'name or ID, or an absolute path on a node')
+    .option('--node <node>', 'with an absolute path: the node to read it from, if several have it')
     .option(
       '--to <place>',
       'backup destination: "cluster" (other nodes), a backup target, a directory on the volume\'s node, or s3://bucket/path',
@@ -75,13 +78,18 @@ export function command(context: CommandContext): Command {
       const change = settingsOf(flags)
       if (flags.cancel === true && change.settings)
         throw usage('--cancel cannot be combined with flags that change the backup settings')
+      if (flags.cancel === true && id.startsWith('/'))
+        throw usage("--cancel requires the name of the path's volume, which skein volume ls shows")
       const api = await context.connect()
       if (flags.cancel === true) {
         await api.control.cancelVolumeBackup({ id })
         context.stdout.write(`${id}\n`)
         return
       }
-      const { volume, runId, warnings } = await api.control.backupVolume({ id, ...change })
+      const request = { id, ...change, ...(flags.node && { node: flags.node }) }
+      const { volume, runId, warnings } = await api.control.backupVolume(request)
+      if (volume && id.startsWith('/'))
+        context.stderr.write(`${id} is listed as volume ${nameOf(volume)}\n`)
       printWarnings(context, warnings)
       if (!volume || flags.detach === true) {
         context.stdout.write(`${id}\n`)

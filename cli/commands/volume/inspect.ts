@@ -4,6 +4,7 @@ import { timestamp } from '../../../services/docker/json.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { CommandContext } from '../../context.ts'
 import { renderObjects } from '../../output/object.ts'
 import { type VolumeRow, volumeRows } from '../../volume/rows.ts'
@@ -66,6 +67,7 @@ function volumeObject(
       ...(copy.owner !== '' && { Owner: copy.owner }),
       ...(copy.unclaimed && { Unused: true }),
     })),
+    ...(boundDirectory(volume) && { HostPath: boundDirectory(volume) }),
     Services: services,
     Containers: containers,
     ...(move && { Move: { From: node(move.fromNodeId), To: node(move.toNodeId) } }),

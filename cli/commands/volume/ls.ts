@@ -43,7 +43,8 @@ export function command(context: CommandContext): Command {
     })
 }
 
-function setAsideText({ spec }: Volume): string {
+function originText({ spec, directory }: Volume): string {
+  if (directory?.backupOnly) return `(host path ${directory.path})`
   const original = spec?.annotations?.labels[SET_ASIDE_LABEL]
   return original === undefined ? '' : `(set aside from ${original})`
 }
@@ -83,7 +84,7 @@ function fields(
       header: 'USED BY',
       value: ({ services, containers }) => [...services, ...containers].join(', '),
       inTable: ({ volume, services, containers }) =>
-        [...services, ...containers].join(', ') || setAsideText(volume),
+        [...services, ...containers].join(', ') || originText(volume),
     },
     { name: 'Backup', header: 'LAST BACKUP', value: ({ volume }) => backupText(volume, nowMs) },
   ]

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import type { Volume } from '../../../proto/index.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import { referenceTo } from '../../../services/model/node.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { forEach } from '../each.ts'
@@ -25,6 +26,8 @@ export function command(context: CommandContext): Command {
         response.resume()
         const removed = volumes.find(({ spec }) => spec?.annotations?.name === name)
         if (removed?.backup?.holders.length) await noteHeldBackups(context, api, removed)
+        const path = boundDirectory(removed)
+        if (path) context.stderr.write(`The files in ${path} were not deleted.\n`)
         return name
       })
     })

@@ -113,7 +113,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.moveVolume': rule(OPERATORS, ['deploy', 'volume']),
   'Control.cancelVolumeBackup': rule(OPERATORS, ['deploy', 'volume']),
   'Control.cancelVolumeMove': rule(OPERATORS, ['deploy', 'volume']),
-  'Control.backupVolume': rule(OPERATORS, ['deploy', 'volume']),
+  'Control.backupVolume': rule(OPERATORS, ['deploy', 'backup source']),
   'Control.listVolumeBackups': rule(OPERATORS, ['deploy', 'volume or repository']),
   'Control.setVolumeFailover': rule(OPERATORS, ['deploy', 'volume']),
   'Control.failoverVolume': rule(OPERATORS, ['deploy', 'volume']),

@@ -22,6 +22,7 @@ import { portsForNewContainer } from '../../allocator/container-ports.ts'
 import { taskOf } from '../../workloads/containers/reconcile.ts'
 import { removeTasks } from '../../workloads/containers/recreate.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
+import { requireEngineVolume } from '../../data/directories/limits.ts'
 import { pathsOfContainer } from '../../data/paths/task-paths.ts'
 import { findContainer, type ResolvedContainer } from '../../state/resolve-container.ts'
 import type { Tx } from '../../state/store/types.ts'
@@ -70,6 +71,7 @@ export async function createContainer(
   await deps.store.update(tx => {
     checkName(tx, name)
     checkExclusiveLabel(tx, requested)
+    for (const volume of volumes) requireEngineVolume(tx, volume)
     const what = `container ${name}`
     const task = requested.task && resolveTaskReferences(tx, requested.task, what)
     const spec = {

@@ -14,6 +14,7 @@ import { platformCheck, requiredPlatforms } from '../../../services/model/platfo
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { portText } from '../../../services/format/ports.ts'
 import { addressesOf, bindsAllAddresses } from '../../../services/model/port.ts'
+import { directoryAdvice } from '../../data/directories/advice.ts'
 import { overlaps, parseCidr } from '../../../services/net/ip.ts'
 import { traefikRoutes } from '../../../services/routes/labels/traefik.ts'
 import { labelsOf } from '../../nodes/routes/middleware-definitions.ts'
@@ -65,7 +66,7 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
       warnings.push(
         `port ${portText(port)} will be unreachable because no node is on a network that contains ${port.hostIp}`,
       )
-  warnings.push(...volumeAdvice(tx, service), ...pathAdvice(tx, spec))
+  warnings.push(...volumeAdvice(tx, service), ...pathAdvice(tx, spec), ...directoryAdvice(tx, spec))
   return [...warnings, ...splitAdvice(tx, service), ...labelWarnings(tx, spec)]
 }
 

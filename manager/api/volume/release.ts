@@ -61,7 +61,7 @@ export async function releaseEmptyVolumes(
 /** Returns the volume if it is a plain local volume that no container can be writing to. */
 function idleVolume(tx: ReadTx, { name, nodeId }: PlacedVolume): Volume | undefined {
   const [volume] = tx.byName('volume', name)
-  if (!volume || volume.move || volume.backup) return undefined
+  if (!volume || volume.move || volume.backup || volume.directory) return undefined
   if (volume.copies.length !== 1 || volume.copies[0]?.nodeId !== nodeId) return undefined
   const mayWrite = (task: Task): boolean =>
     isStandalone(task) || task.slot === 0 || observedState(task) >= TaskState.STARTING

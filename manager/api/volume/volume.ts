@@ -125,7 +125,9 @@ export async function removeVolume(
     if (left.some(copy => !copy.unclaimed)) return tx.update('volume', { ...volume, copies: left })
     const { services = [], tasks = [], containers = [] } = volumeUses(tx).get(name) ?? {}
     const users = { services: [...services], tasks: [...tasks, ...containers] }
-    if (!request.force) requireUnused(`volume ${name}`, users)
+    // Without the record, services would return to the files that a move left behind.
+    if (!request.force || (volume.directory && users.services.length > 0))
+      requireUnused(`volume ${name}`, users)
     if (left.length > 0) tx.update('volume', { ...volume, copies: left })
     else tx.delete('volume', volume.id)
   })

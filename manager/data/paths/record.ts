@@ -4,6 +4,8 @@ import { type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { HOST_PATHS_FORMAT } from '../../../proto/log-format.ts'
 import { type BoundPath, isVolatile } from '../../../services/model/host-path.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
+import { volumeOfBind } from '../directories/mounts.ts'
+import { directoryOn, withBindVolumes } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { isPortable, ownCopy } from './home.ts'
 import { isPerNode, pathsOfContainer, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
@@ -32,7 +34,14 @@ export function claimedPaths(task: Task): readonly BoundPath[] {
  * Records the task as a user of its paths on the node.
  * @returns the paths that the node may create
  */
-export function recordPaths(tx: Tx, task: Task, nodeId: string): readonly string[] {
+export function recordPaths(tx: Tx, assigned: Task, nodeId: string): readonly string[] {
+  // A volume's directory is also a host path on its node.
+  const spec =
+    assigned.spec &&
+    withBindVolumes(assigned.spec, mount =>
+      directoryOn(volumeOfBind(tx, mount), nodeId) ? '' : mount.bindVolume,
+    )
+  const task = spec === assigned.spec ? assigned : { ...assigned, spec }
   const paths = pathsOfTask(task)
   const claimed = claimedPaths(task)
   if (paths.length + claimed.length === 0 || !recordsPaths(tx)) return []

@@ -5,6 +5,7 @@ import { type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { isStandalone, isDesired } from '../../../services/model/task.ts'
+import { withHostDirectories } from '../directories/mounts.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { isPortable } from './home.ts'
 import { claimedPaths, withUser } from './record.ts'
@@ -107,7 +108,7 @@ function stillMounts(tx: ReadTx, user: string, path: string): boolean {
   const [service] = tx.byName('service', name)
   if (!service?.spec) return false
   const isThis = (bound: { readonly path: string }): boolean => bound.path === path
-  const isDeclared = pathsOfService(service.spec).some(isThis)
+  const isDeclared = pathsOfService(withHostDirectories(tx, service.spec)).some(isThis)
   if (user === name) return isDeclared
   const slot = Number(user.slice(name.length + 1))
   if (isDeclared && slot <= Math.max(1, desiredReplicas(service.spec) ?? 1)) return true

@@ -3,6 +3,7 @@ import { VOLUMES_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { ownerOf } from '../../state/owner.ts'
+import { requireEngineVolume } from '../directories/limits.ts'
 import { foldName } from '../../state/store/kinds.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -19,6 +20,8 @@ export function checkVolumes(
 ): void {
   checkStackVolumes(tx, spec, before)
   const mounts = spec.task?.container?.mounts ?? []
+  for (const { type, source } of mounts)
+    if (type === MountType.VOLUME) requireEngineVolume(tx, source)
   if (mounts.some(mount => mount.volumeExclusive)) requireExclusive(tx)
 }
 

@@ -7,6 +7,7 @@ import { newId, type Random } from '../../../runtime/random.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { isWorkspace } from '../../../services/model/workspace-volume.ts'
 import { queryEngine, readyNodes } from '../../nodes/engines/engine-query.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { OpenStream, AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import type { NodeOrdersDeps } from './node-orders.ts'
@@ -154,6 +155,7 @@ export function isUnrecorded(tx: Pick<Tx, 'byName'>, { nodeId, volume }: FoundVo
   if (ANONYMOUS.test(volume.Name) || isWorkspace(volume.Name)) return false
   const [known] = tx.byName('volume', volume.Name)
   if (!known) return true
+  if (boundDirectory(known)) return false
   const { copies, leftovers, move, spec } = known
   if (isRemote(spec?.driver ?? '', spec?.options ?? {})) return false
   // Data that is still being moved does not count as a copy yet, and data left behind by a move is

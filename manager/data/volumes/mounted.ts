@@ -1,11 +1,4 @@
-import {
-  type Mount,
-  MountType,
-  type Node,
-  type Task,
-  v1,
-  VolumeLocality,
-} from '../../../proto/index.ts'
+import { type Mount, type Node, type Task, v1, VolumeLocality } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { fromBody, objectOf } from '../../../services/docker/containers/run-body.ts'
 import {
@@ -15,6 +8,7 @@ import {
   runVolumes,
   writableSources,
 } from '../../../services/docker/containers/run-volumes.ts'
+import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import { taskName } from '../../../services/model/task.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { expandTask } from '../../../services/template/expand.ts'
@@ -54,7 +48,7 @@ export function mountedVolumes(task: Task): readonly MountedVolume[] {
     if (!isNodeVolume(mount) || source.includes('.Node') || source.includes('.Task.ID')) return []
     return [
       {
-        name: mount.source,
+        name: volumeOfMount(mount)?.name ?? '',
         owner: taskName(task),
         isRequired: mount.volumeLocality === VolumeLocality.REQUIRED,
         driver: mount.volumeDriver,
@@ -83,7 +77,9 @@ export function containerVolumes(config: Uint8Array | undefined): readonly RunVo
 /** Whether the task mounts the volume for writing. */
 export function mayWriteTo(task: Task, volume: string): boolean {
   if (task.engine === null)
-    return expandedMounts(task).some(({ source, readOnly }) => source === volume && !readOnly)
+    return expandedMounts(task).some(
+      mount => volumeOfMount(mount)?.name === volume && !mount.readOnly,
+    )
   return fromBody(task.engine.config, false, body =>
     writableSources(objectOf(body, 'HostConfig')).includes(volume),
   )
@@ -106,15 +102,11 @@ export function mountTargets(config: Uint8Array): readonly string[] {
 export function literalVolumes(mounts: readonly Mount[]): readonly string[] {
   return mounts
     .filter(mount => isNodeVolume(mount) && !mount.source.includes('{{'))
-    .map(({ source }) => source)
+    .flatMap(mount => volumeOfMount(mount)?.name ?? [])
 }
 
 function isNodeVolume(mount: Mount): boolean {
-  return (
-    mount.type === MountType.VOLUME &&
-    mount.source !== '' &&
-    !isRemote(mount.volumeDriver, mount.volumeOptions)
-  )
+  return volumeOfMount(mount) !== undefined && !isRemote(mount.volumeDriver, mount.volumeOptions)
 }
 
 /** Returns the task's mounts with templates expanded. Node fields expand to empty strings. */

@@ -10,6 +10,7 @@ import { OWNERS_FORMAT } from '../../../proto/log-format.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { ownerOf, ownerOfMounted } from '../../state/owner.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { copiesAfter, isHeldForBackup, blockingMove, ownerOn } from './home.ts'
 import { type MountedVolume, mountedVolumes } from './mounted.ts'
@@ -50,7 +51,8 @@ export function createdVolumes(tx: ReadTx, task: Task): VolumeSpec[] {
   return mountedVolumes(task)
     .filter(mounted => !isDescribed(mounted))
     .flatMap(({ name }) => {
-      const spec = tx.byName('volume', name)[0]?.spec
+      const [volume] = tx.byName('volume', name)
+      const spec = boundDirectory(volume) ? undefined : volume?.spec
       const { annotations = null, driver = '', options = {} } = spec ?? {}
       const described = { driver, options, labels: annotations?.labels ?? {} }
       return spec && isDescribed(described) ? [spec] : []

@@ -1,9 +1,10 @@
 // Finds the tasks that mount a volume. The result is checked before the volume is moved or removed,
 // and is shown to users.
-import { MountType, type Node, type Task } from '../../../proto/index.ts'
+import type { Mount, Node, Task } from '../../../proto/index.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isStandalone, isTerminal, observedState, taskName } from '../../../services/model/task.ts'
 import { expandTask } from '../../../services/template/expand.ts'
+import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { literalVolumes, mountedVolumes, volumesOfContainer } from './mounted.ts'
 
@@ -77,17 +78,16 @@ const isLive = (task: Task): boolean => !isTerminal(observedState(task))
  */
 function namesOf(task: Task, node: Node | undefined): readonly string[] {
   if (task.engine !== null) return volumesOfContainer(task).map(({ name }) => name)
-  const isVolume = ({ type, source }: { readonly type: MountType; readonly source: string }) =>
-    type === MountType.VOLUME && source !== ''
   const mounts = task.spec?.container?.mounts ?? []
-  if (!mounts.some(isVolume)) return []
-  if (!mounts.some(({ source }) => source.includes('{{')))
-    return mounts.filter(isVolume).map(({ source }) => source)
+  const names = volumeNames(mounts)
+  if (!names.some(name => name.includes('{{'))) return names
   if (!node) return mountedVolumes(task).map(({ name }) => name)
   try {
-    const expanded = expandTask(task, node).container?.mounts ?? []
-    return expanded.filter(isVolume).map(({ source }) => source)
+    return volumeNames(expandTask(task, node).container?.mounts ?? [])
   } catch {
     return []
   }
 }
+
+const volumeNames = (mounts: readonly Mount[]): readonly string[] =>
+  mounts.flatMap(mount => volumeOfMount(mount)?.name ?? [])

@@ -14,6 +14,7 @@ import { desiredReplicas } from '../../../services/model/service.ts'
 import { containsIpv6, ipv6ToNumber, parseIpv6Cidr } from '../../../services/net/ipv6.ts'
 import { subnetAt, subnetsOf } from '../../../services/net/subnets.ts'
 import { addressFor, ipv6AddressFor } from '../../../services/template/expand.ts'
+import { withDirectoryVolumes } from '../../data/directories/mounts.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import { withExactNames } from './joined.ts'
@@ -28,7 +29,7 @@ import { resolveServiceRoutes } from './routes.ts'
  * message
  */
 export function resolveReferences(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
-  const { task } = spec
+  const { task } = withDirectoryVolumes(tx, spec)
   if (!task) return spec
   const what = `service ${specName(spec)}`
   const rollout = resolveRollout(tx, spec.rollout)

@@ -7,7 +7,7 @@ import type { ClusterView } from '../scheduler/cluster-view.ts'
 export interface DrainAccess {
   /** Whether the user may view every stack. Other users are not given the scheduler's messages. */
   readonly viewsAll: boolean
-  allows(permission: 'view' | 'deploy', kind: Kind, object: StoreObject): boolean
+  allows(permission: 'view' | 'deploy' | 'host', kind: Kind, object: StoreObject): boolean
 }
 
 /** The working state of a drain plan. Planning changes only `view` and `followers`. */

@@ -8,6 +8,7 @@ import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { movedCopies } from '../../data/volumes/move/end.ts'
 import { moveObstacle } from '../../data/volumes/move/request.ts'
 import { isOn, volumesTogether } from '../../data/volumes/together.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
 import { filtersFor } from '../scheduler/filters.ts'
 import { JOINED_SERVICE } from '../scheduler/filters/joined-service.ts'
@@ -29,6 +30,7 @@ export interface VolumeGroupPlan {
 export function volumesOn({ tx, node, access }: DrainDryRun): readonly Volume[] {
   return tx
     .list('volume')
+    .filter(({ directory }) => !directory?.backupOnly)
     .filter(volume => isOn(volume, node.id) && access.allows('view', 'volume', volume))
 }
 
@@ -72,6 +74,8 @@ function planGroup(
   const stay = (obstacle: string) => ({ toNodeId: '', obstacle })
   if (!volumes.every(volume => access.allows('deploy', 'volume', volume)))
     return stay('moving it requires the "deploy" permission for the stacks that use it')
+  if (volumes.some(volume => boundDirectory(volume) && !access.allows('host', 'volume', volume)))
+    return stay('moving a directory of the host requires the "host" permission')
   const restored = volumes.find(({ move }) => move?.restore)
   if (restored) return stay(`volume ${displayName(restored)} is being restored`)
   const [target] = volumes.map(({ move }) => view.nodes.get(move?.toNodeId ?? ''))

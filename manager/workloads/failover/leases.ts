@@ -5,37 +5,48 @@
 import { addTo } from '../../../runtime/collections.ts'
 import type { Node, Volume, VolumeLease } from '../../../proto/index.ts'
 import { nameOf } from '../../state/store/kinds.ts'
+import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 
+export type LeasedData = Omit<VolumeLease, 'id'>
+
 /**
- * Returns the names of leased volumes by node ID. The destination of a move receives the lease
+ * Returns the leased volumes by node ID. The destination of a move receives the lease
  * before the data, so that the volume is protected from its first write on that node.
  */
-export function leasedVolumes(volumes: readonly Volume[]): ReadonlyMap<string, readonly string[]> {
-  const byNode = new Map<string, string[]>()
+export function leasedVolumes(
+  volumes: readonly Volume[],
+): ReadonlyMap<string, readonly LeasedData[]> {
+  const byNode = new Map<string, LeasedData[]>()
   for (const volume of volumes) {
     if (!volume.failover) continue
     const nodeIds = new Set([
       ...homeNodeIds(volume),
       ...(volume.move ? [volume.move.toNodeId] : []),
     ])
-    for (const id of nodeIds) addTo(byNode, id, nameOf('volume', volume))
+    for (const id of nodeIds) {
+      const directory = directoryOn(volume, id)
+      addTo(byNode, id, { volume: nameOf('volume', volume), ...(directory && { directory }) })
+    }
   }
   return byNode
 }
 
-export function hasLeases({ volumeLeases }: Node, names: readonly string[]): boolean {
+export function hasLeases({ volumeLeases }: Node, wanted: readonly LeasedData[]): boolean {
   return (
-    volumeLeases.length === names.length &&
-    volumeLeases.every(({ volume }) => names.includes(volume))
+    volumeLeases.length === wanted.length &&
+    volumeLeases.every(lease => wanted.some(data => isSame(lease, data)))
   )
 }
 
-/** Returns the node with one lease per volume name. Existing leases keep their IDs. */
-export function withLeases(node: Node, names: readonly string[], newId: () => string): Node {
-  const volumeLeases = names.map(
-    (volume): VolumeLease =>
-      node.volumeLeases.find(lease => lease.volume === volume) ?? { id: newId(), volume },
+/** Returns the node with one lease per volume. Unchanged leases keep their IDs. */
+export function withLeases(node: Node, wanted: readonly LeasedData[], newId: () => string): Node {
+  const volumeLeases = wanted.map(
+    (data): VolumeLease =>
+      node.volumeLeases.find(lease => isSame(lease, data)) ?? { id: newId(), ...data },
   )
   return { ...node, volumeLeases }
 }
+
+const isSame = (a: LeasedData, b: LeasedData): boolean =>
+  a.volume === b.volume && a.directory === b.directory

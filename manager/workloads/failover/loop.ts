@@ -9,7 +9,7 @@ import type { StoreChange, ReadTx } from '../../state/store/types.ts'
 import { homeNodeIds, isLost } from '../../data/volumes/restore/state.ts'
 import { volumeUses } from '../../data/volumes/users.ts'
 import { beginFailover, type FailoverPlan, planFailover } from './begin.ts'
-import { hasLeases, leasedVolumes, withLeases } from './leases.ts'
+import { hasLeases, type LeasedData, leasedVolumes, withLeases } from './leases.ts'
 
 /**
  * How often to recheck blocking conditions that the loop does not watch, such as insufficient
@@ -59,7 +59,7 @@ export function volumeFailovers(deps: LoopDeps): LeaderLoop {
 
   const assignLeases = async (
     writer: LoopWriter,
-    leased: ReadonlyMap<string, readonly string[]>,
+    leased: ReadonlyMap<string, readonly LeasedData[]>,
   ): Promise<void> => {
     const outdated = store.view(tx =>
       tx.list('node').filter(node => !hasLeases(node, leased.get(node.id) ?? [])),
@@ -67,8 +67,8 @@ export function volumeFailovers(deps: LoopDeps): LeaderLoop {
     for (const { id } of outdated)
       await writer.one({ kind: 'node', id }, tx => {
         const node = tx.get('node', id)
-        const names = leasedVolumes(tx.list('volume')).get(id) ?? []
-        const next = node && withLeases(node, names, () => newId(random))
+        const wanted = leasedVolumes(tx.list('volume')).get(id) ?? []
+        const next = node && withLeases(node, wanted, () => newId(random))
         if (next) tx.update('node', next)
       })
   }

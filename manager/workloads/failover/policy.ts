@@ -8,6 +8,7 @@ import { isGlobal, desiredReplicas } from '../../../services/model/service.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { policyOf } from '../../../services/model/volume-policy.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
+import { releaseObstacle } from '../../data/directories/limits.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -67,6 +68,10 @@ function backupProblem(tx: ReadTx, { backup }: Volume): string {
 function dataProblem(tx: ReadTx, volume: Volume): string {
   if (isRemote(volume.spec?.driver ?? '', volume.spec?.options ?? {}))
     return 'cannot fail over a volume whose data is not stored on a node; mark the volume as exclusive instead'
+  if (volume.directory?.backupOnly)
+    return 'an absolute path cannot fail over; mount a relative path or a named volume instead'
+  const obstacle = releaseObstacle(volume, tx.get('node', volume.directory?.nodeId ?? ''))
+  if (obstacle !== '') return obstacle
   if (homeNodeIds(volume).length > 1)
     return 'failover requires a single copy of the data, but more than one node has a copy'
   const name = nameOf('volume', volume)

@@ -1,6 +1,7 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { withDirectoryVolumes } from '../../data/directories/mounts.ts'
 import { transition } from './machine.ts'
 
 /**
@@ -15,5 +16,9 @@ export function restored(
 ): Service {
   // Another service may have published the earlier spec's ports in the meantime.
   checkPorts(tx, spec, service.id)
-  return transition(service, { kind: 'rollBack', spec, message }, nowMs)
+  return transition(
+    service,
+    { kind: 'rollBack', spec: withDirectoryVolumes(tx, spec), message },
+    nowMs,
+  )
 }

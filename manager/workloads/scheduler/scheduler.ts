@@ -11,6 +11,7 @@ import { Reconciler } from '../../loops/reconciler.ts'
 import type { BatchResult } from '../../state/store/batch.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import { exclusiveVolumesFree } from '../../data/volumes/exclusive.ts'
+import { withUnboundVolumes } from '../../data/directories/mounts.ts'
 import { createdVolumes, recordVolumes, volumesAllow } from '../../data/volumes/record.ts'
 import { InlinePlacer, type Placer } from './inline-placer.ts'
 import { ClusterView } from './cluster-view.ts'
@@ -161,7 +162,11 @@ export function scheduler(
         const volumesOfTask = createdVolumes(tx, current)
         const newPaths = recordPaths(tx, current, nodeId)
         const known = { ...current, networks, volumes: volumesOfTask, joinedTaskId, newPaths }
-        const written = toAssignedTask(known, placement, clock.now())
+        const written = toAssignedTask(
+          withUnboundVolumes(tx, known, nodeId),
+          placement,
+          clock.now(),
+        )
         tx.update('task', written)
         recordVolumes(tx, written, { volumes, newId: () => newId(random), nowMs: clock.now() })
         return true

@@ -18,6 +18,7 @@ import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import { isUnfinished, rollbackTarget } from '../../../services/model/deploy-outcome.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { NO_POLICY, policyOf } from '../../../services/model/volume-policy.ts'
+import { withPlainBinds } from '../../../services/model/bound-volume.ts'
 import { REVISION_LIMIT, revisionId } from '../revisions/history.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
@@ -134,7 +135,8 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
  * Returns the spec with network IDs replaced by names, because a recreated network has a different
  * ID.
  */
-export function portable(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
+export function portable(tx: ReadTx, stored: ServiceSpec): ServiceSpec {
+  const spec = withPlainBinds(stored)
   if (!spec.task) return spec
   const networks = spec.task.networks.map(each => ({
     ...each,

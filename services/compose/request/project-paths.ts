@@ -72,8 +72,12 @@ export function withLocations(stack: Stack, locations: readonly PathLocation[]):
  */
 export function usedLocations(
   paths: readonly ProjectPath[],
-  locations: readonly PathLocation[],
+  located: readonly PathLocation[],
 ): readonly PathLocation[] {
+  // A moved directory is seeded and listed like any volume. Only its mounts keep the old path.
+  const locations = located.map(({ movedVolume, ...location }) =>
+    movedVolume ? { ...location, volume: movedVolume, path: '' } : location,
+  )
   const nested = paths.flatMap(({ name }) => {
     const found = locationOf(name, locations)
     if (!found || found.below === '' || found.location.path === '') return []

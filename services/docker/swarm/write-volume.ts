@@ -10,6 +10,8 @@ export interface VolumeListEntry {
   readonly name: string
   readonly spec: VolumeSpec | null
   readonly createdAtMs: number
+  /** The host path that has the data, if it is not in an engine volume. */
+  readonly path?: string | undefined
   /** The nodes that hold the volume's data. */
   readonly nodes: readonly { readonly id: string; readonly name: string; readonly isUp: boolean }[]
   /** Names of the services and containers that mount the volume. */
@@ -21,14 +23,14 @@ export interface VolumeListEntry {
  * Builds Docker's JSON for a volume that no engine reports. `Mountpoint` is the default location at
  * which an engine will store the volume's data.
  */
-export function volumeObject({ name, spec, createdAtMs, nodes }: VolumeListEntry): Json {
+export function volumeObject({ name, spec, createdAtMs, nodes, path }: VolumeListEntry): Json {
   const labels = spec?.annotations?.labels ?? {}
   const options = spec?.options ?? {}
   return {
     CreatedAt: timestamp(createdAtMs).replace(/\.\d+/, ''),
     Driver: spec?.driver || 'local',
     Labels: Object.keys(labels).length > 0 ? labels : null,
-    Mountpoint: `/var/lib/docker/volumes/${name}/_data`,
+    Mountpoint: path ?? `/var/lib/docker/volumes/${name}/_data`,
     Name: name,
     Options: Object.keys(options).length > 0 ? options : null,
     Scope: 'local',

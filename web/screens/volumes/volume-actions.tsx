@@ -6,6 +6,7 @@ import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { mayInAnyStack } from '../../live/permissions.ts'
 import { nodeNameOf, nodes, tables } from '../../live/store.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { Action } from '../../parts/action.tsx'
 import { CheckInput, LinesInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
@@ -248,7 +249,12 @@ export function RemoveVolume({
         return `${name}: removed`
       }}
     >
-      <p>The volume’s data will be deleted from all nodes. {backupsAfterRemoval(volume)}</p>
+      <p>
+        {boundDirectory(volume)
+          ? `The files in ${boundDirectory(volume)} are not deleted.`
+          : 'The volume’s data will be deleted from all nodes.'}{' '}
+        {backupsAfterRemoval(volume)}
+      </p>
       {isUnreachable && (
         <CheckInput
           label="Remove even though a node is unreachable"

@@ -9,6 +9,7 @@ import { exactTime, span } from '../../model/time.ts'
 import { Facts } from '../../parts/facts.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { Ago } from '../../parts/time.tsx'
 import { FailOverNow, FailoverPolicyAction } from '../backups/failover.tsx'
 import { isNodeLost, mayRestore, Restore } from '../backups/restore.tsx'
@@ -88,6 +89,7 @@ function ExistingVolume({ volume }: VolumeProps) {
                 <MoveStatus volume={volume} />
               </div>,
             ],
+            ['Host path', boundDirectory(volume) ?? false],
             ['Used by', <VolumeUsedBy key="users" volume={volume} details={details} />],
             ['Size', <VolumeSize key="size" volume={volume} details={details} />],
             ['Driver', spec?.driver || 'local'],

@@ -1,6 +1,7 @@
 import type { VolumeListEntry } from '../../../../services/docker/swarm/write-volume.ts'
 import { nodeName, specName } from '../../../../services/model/object-names.ts'
 import { isUp } from '../engines/request.ts'
+import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import type { Backend } from '../backend.ts'
 
 /**
@@ -14,11 +15,13 @@ export async function knownVolumes({ control }: Backend): Promise<readonly Volum
   ])
   const byId = new Map(nodes.map(node => [node.id, node]))
   const usersOf = new Map(users.map(each => [each.volumeId, each]))
-  return volumes.map(({ id, spec, meta, copies }) => {
+  return volumes.map(volume => {
+    const { id, spec, meta, copies } = volume
     const claimedFirst = copies.toSorted((a, b) => Number(a.unclaimed) - Number(b.unclaimed))
     return {
       name: specName(spec) || id,
       spec,
+      path: boundDirectory(volume),
       createdAtMs: meta?.createdAtMs ?? 0,
       nodes: [...new Set(claimedFirst.map(({ nodeId }) => nodeId))].map(nodeId => {
         const node = byId.get(nodeId)

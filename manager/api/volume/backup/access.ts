@@ -61,6 +61,7 @@ export function authorizeRestore(
   if (!user) return
   if (source)
     requirePermission(user, 'deploy', ownerOf(tx, 'volume', source), `volume ${source.id}`)
+  if (source?.directory?.backupOnly) requireEverywhere(user, 'host', 'restoring a host path')
   if (parseTargetReference(repository)) authorizeTarget(user, repository)
   else if (repository !== '' && repository !== CLUSTER_REPOSITORY)
     requireEverywhere(user, 'host', `restoring from ${CUSTOM_REPOSITORY}`)

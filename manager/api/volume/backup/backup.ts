@@ -15,6 +15,10 @@ import {
   runningExtra,
   waitingRequests,
 } from '../../../data/volumes/backup/requests.ts'
+import { discoverPaths } from '../../../data/paths/survey.ts'
+import { directoryOn } from '../../../../services/model/bound-volume.ts'
+import { requireDirectoryBackup } from '../../../data/directories/limits.ts'
+import { requestedPath, volumeForPath } from './host-path.ts'
 import { backupSet } from '../../../data/volumes/backup/set.ts'
 import {
   mergeSettings,
@@ -40,18 +44,24 @@ import { diskWarnings, passwordWarnings } from './warnings.ts'
  */
 export async function backupVolume(
   deps: ControlDeps,
-  request: SettingsRequest & { readonly id: string },
+  request: SettingsRequest & { readonly id: string; readonly node?: string | undefined },
   caller: Caller,
 ): Promise<{ volume: Volume; runId: string; warnings: readonly string[] }> {
   const run = { runId: newId(deps.random), nowMs: deps.clock.now() }
+  const { id, node = '' } = request
+  const path = requestedPath(id, node)
+  if (path) await discoverPaths(deps, [path])
   const { volume, runId, nodeId, opened } = await deps.store.update(tx => {
-    const volume = tx.resolve('volume', request.id)
+    const volume = path
+      ? volumeForPath(tx, path, { node, id: newId(deps.random), nowMs: run.nowMs })
+      : tx.resolve('volume', id)
     requireFormat(tx.cluster(), VOLUMES_FORMAT, 'volume backups')
     const nodeId = backupHome(volume)
     const stored = volume.backup ?? make(v1.VolumeBackup, {})
     const user = userOf(tx, caller, run.nowMs)
     const { settings, isExtra } = authorizedSettings(tx, user, volume, stored, request)
     const opened = resolveRepository(tx, settings, displayName(volume))
+    requireDirectoryBackup(tx, volume, { ...settings, repository: opened.repository })
     if (settings.repository === CLUSTER_REPOSITORY) {
       requireFormat(tx.cluster(), BACKUP_HOLDERS_FORMAT, 'backups on other nodes')
       requireHolders(tx, volume, nodeId)
@@ -68,9 +78,10 @@ export async function backupVolume(
   if (!opened || opened.repository === CLUSTER_REPOSITORY) return { volume, runId, warnings: [] }
   // Backup targets get no password warning, because the caller does not choose their password.
   const isTarget = parseTargetReference(opened.settings.repository) !== undefined
+  const source = directoryOn(volume, nodeId) ?? displayName(volume)
   const warnings = [
     ...(isTarget ? [] : passwordWarnings(opened.environment)),
-    ...(await diskWarnings(deps, opened.repository, [{ nodeId, volume: displayName(volume) }])),
+    ...(await diskWarnings(deps, opened.repository, [{ nodeId, volume: source }])),
   ]
   return { volume, runId, warnings }
 }

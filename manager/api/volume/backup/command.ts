@@ -5,6 +5,7 @@ import { StatusError } from '../../../../runtime/errors.ts'
 import { hasProcess, isStandalone, isDesired } from '../../../../services/model/task.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { mayWrite, requireFormat } from '../../../state/store/log-format.ts'
+import { bindsWithin } from '../../../data/directories/limits.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { backupHome } from '../../../data/volumes/backup/home.ts'
 import { confinedContainers } from '../../../data/volumes/backup/order.ts'
@@ -44,11 +45,16 @@ function candidates(tx: ReadTx, volume: Volume, isConfined: boolean): readonly T
   if (volume.copies.length === 0) return []
   const [name, nodeId] = [nameOf('volume', volume), backupHome(volume)]
   const allowed = isConfined ? confinedContainers(tx, volume, nodeId) : undefined
-  const tasks = tasksUsing(tx, name, nodeId).filter(
+  const users = volume.directory?.backupOnly
+    ? tx.tasksOnNode(nodeId).filter(task => bindsWithin(task, volume).length > 0)
+    : tasksUsing(tx, name, nodeId)
+  const tasks = users.filter(
     task =>
       (isStandalone(task) ? hasProcess(task) : isDesired(task)) &&
       (allowed?.includes(task.status?.container?.containerId ?? '') ?? true),
   )
-  const writers = tasks.filter(task => mayWriteTo(task, name))
+  const writers = tasks.filter(
+    task => mayWriteTo(task, name) || bindsWithin(task, volume).some(({ writes }) => writes),
+  )
   return writers.length > 0 ? writers : tasks
 }

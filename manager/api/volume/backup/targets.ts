@@ -6,6 +6,7 @@ import { checkObjectName } from '../../../../services/model/names.ts'
 import { matches } from '../../../../services/model/permissions.ts'
 import { isStackPattern } from '../../../access/built-in-roles.ts'
 import { ownerOf } from '../../../state/owner.ts'
+import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { requireFormat } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
@@ -54,7 +55,10 @@ function dataOfNodes(tx: ReadTx): readonly BackedUpData[] {
     tx
       .list('volume')
       .flatMap(volume =>
-        volume.copies.map(({ nodeId }) => [nodeId, nameOf('volume', volume)] as const),
+        volume.copies.map(
+          ({ nodeId }) =>
+            [nodeId, directoryOn(volume, nodeId) ?? nameOf('volume', volume)] as const,
+        ),
       ),
   )
   return tx.list('node').map(({ id }) => ({ nodeId: id, volume: volumes.get(id) ?? '' }))

@@ -10,7 +10,7 @@ const PROBED_MAX = 16
 /** Describes the data that is backed up to a destination. */
 export interface BackedUpData {
   readonly nodeId: string
-  /** The volume name, or an empty string for the node's state directory. */
+  /** The volume name or host path, or an empty string for the node's state directory. */
   readonly volume: string
 }
 

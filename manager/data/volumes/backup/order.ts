@@ -4,6 +4,8 @@ import { BACKUP_TARGETS_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { containerAccessOf } from '../../../access/container-access.ts'
 import { ownerOf } from '../../../state/owner.ts'
+import { directoryOn } from '../../../../services/model/bound-volume.ts'
+import { requireDirectoryBackup } from '../../directories/limits.ts'
 import { foldName, nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
@@ -21,7 +23,10 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
   const { repository, environment } = resolveRepository(tx, volume.backup, name)
   const snapshot = needsRecordedSnapshot(tx, volume) ? volume.backup.snapshot : ''
   const backup = { ...volume.backup, repository, snapshot }
-  if (!backup.confined) return { backup, environment, containerIds: [], link: null }
+  requireDirectoryBackup(tx, volume, backup)
+  const directory = directoryOn(volume, nodeId)
+  const source = directory ? { directory } : {}
+  if (!backup.confined) return { ...source, backup, environment, containerIds: [], link: null }
   // An agent from an earlier release would ignore the container list and run the command in any
   // container.
   if ((tx.get('node', nodeId)?.description?.logFormat ?? 0) < BACKUP_TARGETS_FORMAT)
@@ -30,7 +35,7 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
       `--before requires the "host" permission until the node that holds volume ${name} is upgraded`,
     )
   const containerIds = confinedContainers(tx, volume, nodeId)
-  if (containerIds.length > 0) return { backup, environment, containerIds, link: null }
+  if (containerIds.length > 0) return { ...source, backup, environment, containerIds, link: null }
   throw new StatusError(
     'FailedPrecondition',
     `--before needs a running container of the same stack that mounts volume ${name}; a container with host access requires the "host" permission`,

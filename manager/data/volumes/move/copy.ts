@@ -3,6 +3,7 @@ import type { LoopDeps } from '../../../loops/loop.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { Tx } from '../../../state/store/types.ts'
+import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { INITIAL_PROGRESS, type VolumeMoveProgress } from './step.ts'
 import { isTransient, type NodeOrdersDeps, openOffer, orderNode } from '../node-orders.ts'
 import { orderRestore } from '../restore/order.ts'
@@ -76,10 +77,17 @@ async function copyData(
     const now = tx.get('volume', volume.id)
     if (now?.move?.id === moveId) tx.update('volume', { ...now, move: { ...now.move, ...change } })
   }
-  const offering = { ...order, kind: 'offer', offer: { toNodeId, last } } as const
+  const directory = directoryOn(volume, fromNodeId)
+  const offering = {
+    ...order,
+    kind: 'offer',
+    offer: { toNodeId, ...(directory && { directory }), last },
+  } as const
   const opened = await openOffer(deps, fromNodeId, offering, signal)
   // Scanning for sparse files in the final pass would prolong the downtime.
-  const offer = last ? { ...opened.offer, solid: before.isSolid } : opened.offer
+  const solid = last ? before.isSolid : opened.offer.solid
+  const labels = (directory && volume.spec?.annotations?.labels) || opened.offer.labels
+  const offer = { ...opened.offer, solid, labels }
   const { totalBytes } = offer
   let { isReserved } = before
   try {

@@ -1,5 +1,6 @@
 import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume, type VolumeLeftover, type VolumeMove } from '../../../../proto/index.ts'
+import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import { isRestoreInPlace } from '../restore/state.ts'
 
 const { Kind } = v1.VolumeLeftover
@@ -17,7 +18,8 @@ export function withMoveCommitted(volume: Volume, nowMs: number): Volume {
   return {
     ...withMoveEnded(volume, '', nowMs, [
       { nodeId: toNodeId, kind: Kind.WORKSPACE },
-      { nodeId: fromNodeId, kind: source },
+      // The user's directory is never removed.
+      ...(boundDirectory(volume) ? [] : [{ nodeId: fromNodeId, kind: source }]),
     ]),
     copies: movedCopies(volume, move, nowMs),
   }

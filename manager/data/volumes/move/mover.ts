@@ -19,6 +19,7 @@ import {
   nextMoveStep,
   INITIAL_PROGRESS,
 } from './step.ts'
+import { releaseDirectory } from '../../directories/release.ts'
 import { copyOperation, type MoveJob } from './copy.ts'
 import { type NodeOrdersDeps, withNodes } from '../node-orders.ts'
 import { hasWrongDataOn, isRestoreInPlace } from '../restore/state.ts'
@@ -143,6 +144,7 @@ export function volumeMover(
       for (const other of movingWith(tx, volume.move)) {
         if (other.move) startSuccessors(tx, other.move)
         tx.update('volume', withMoveCommitted(other, nowMs))
+        releaseDirectory(tx, other.id)
       }
     } else endSuccessors(tx, volume, step.error, nowMs)
     const after =
@@ -150,6 +152,7 @@ export function volumeMover(
         ? withMoveCommitted(volume, nowMs)
         : withMoveAborted(volume, step.error, nowMs)
     tx.update('volume', after)
+    if (step.do === 'commit') releaseDirectory(tx, id)
     return after.move ? undefined : after.lastMove
   }
 

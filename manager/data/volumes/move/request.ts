@@ -12,6 +12,7 @@ import { displayName, nodeName } from '../../../../services/model/object-names.t
 import { isStandalone, taskName } from '../../../../services/model/task.ts'
 import { satisfies } from '../../../../services/model/task-constraints.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { releaseObstacle, relocationObstacle } from '../../directories/limits.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing } from '../users.ts'
 import { withMoveAborted } from './end.ts'
@@ -20,7 +21,11 @@ import { endSuccessors } from './successors.ts'
 /** Returns the reason why the volumes cannot move between these nodes, or '' if they can. */
 export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node, to: Node): string {
   for (const volume of volumes) {
-    const obstacle = nodeObstacle(volume, from, to) || taskObstacle(tx, volume, from, to)
+    const obstacle =
+      nodeObstacle(volume, from, to) ||
+      relocationObstacle(tx, volume, to) ||
+      releaseObstacle(volume, from) ||
+      taskObstacle(tx, volume, from, to)
     if (obstacle !== '') return obstacle
   }
   return ''

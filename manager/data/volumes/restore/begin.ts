@@ -6,6 +6,7 @@ import { RESTORE_IN_PLACE_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { requireFormat } from '../../../state/store/log-format.ts'
+import { relocationObstacle } from '../../directories/limits.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { cancelBackups } from '../backup/requests.ts'
 import type { BackupSource } from '../backup/sources.ts'
@@ -56,6 +57,8 @@ export function beginRestore(
         'FailedPrecondition',
         `volume ${name} is already being ${volume.move.restore ? 'restored' : 'moved'}; to cancel, run: skein volume move --cancel ${name}`,
       )
+    const obstacle = relocationObstacle(tx, volume, tx.get('node', plan.toNodeId))
+    if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
     const fromNodeId = homeNodeId(volume)
     const { repository = '', secret = '' } = plan.source ?? volume.backup ?? {}
     const { snapshot = '', holderId = '' } = plan.snapshots?.get(volume.id) ?? {}

@@ -2,6 +2,8 @@
 import { v1, type Volume, type VolumeLeftover } from '../../../../proto/index.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { withMoveEnded, movedCopies } from '../move/end.ts'
+import { boundDirectory } from '../../../../services/model/bound-volume.ts'
+import { releaseDirectory } from '../../directories/release.ts'
 import { blocksTasks, isRestoreInPlace } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
 
@@ -37,10 +39,11 @@ export function commitRestore(
   const left: Pick<VolumeLeftover, 'nodeId' | 'kind'>[] = [
     { nodeId: toNodeId, kind: Kind.WORKSPACE },
   ]
-  if (isElsewhere) left.push({ nodeId: fromNodeId, kind: Kind.SUPERSEDED })
+  const isBound = boundDirectory(volume) !== undefined
+  if (isElsewhere && !isBound) left.push({ nodeId: fromNodeId, kind: Kind.SUPERSEDED })
   // A lost node's data is kept, because it is newer than the backup and no user chose to discard
   // it.
-  const isReplaced = isElsewhere ? restore?.homeLost === false : hasSetAside
+  const isReplaced = isElsewhere ? restore?.homeLost === false : hasSetAside || isBound
   if (isReplaced) left.push({ nodeId: fromNodeId, kind: Kind.REPLACED })
   const { lastMove, leftovers } = withMoveEnded(volume, '', nowMs, left)
   const forgotten = leftovers
@@ -53,6 +56,7 @@ export function commitRestore(
     leftovers: leftovers.filter(each => !forgotten.includes(each)),
     copies: isElsewhere ? movedCopies(volume, move, nowMs) : volume.copies,
   })
+  releaseDirectory(tx, volume.id)
   if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, id)
 }
 

@@ -31,6 +31,7 @@ import {
   stateName,
   taskName,
 } from '../../../../services/model/task.ts'
+import { boundDirectory, leftDirectoryNote } from '../../../../services/model/bound-volume.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { describeLoss } from '../../../../services/model/volume-policy.ts'
 import { nodeStateName, availabilityName } from '../../../../services/model/enum-names.ts'
@@ -351,11 +352,18 @@ function emitVolumeEvents(
     else to.tell(subject, 'restore', way(move, move.restore.reason))
   }
   if (!isEnded) return
+  const left = boundDirectory(before)
+  const note = left ? leftDirectoryNote(left, nodeNameOf(facts, lastMove.fromNodeId)) : ''
   if (lastMove.restored) {
     const { error, reason, snapshot } = lastMove
-    const result = error || reason || `snapshot ${snapshot.slice(0, 8)}`
+    const result = error || (reason || `snapshot ${snapshot.slice(0, 8)}`) + (note && `; ${note}`)
     to.tell(subject, error === '' ? 'restored' : 'restore-failed', way(lastMove, result))
-  } else to.tell(subject, lastMove.error ? 'move-failed' : 'moved', way(lastMove, lastMove.error))
+  } else
+    to.tell(
+      subject,
+      lastMove.error ? 'move-failed' : 'moved',
+      way(lastMove, lastMove.error || note),
+    )
 }
 
 function emitBackupEvents(

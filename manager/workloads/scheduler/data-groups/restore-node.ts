@@ -7,6 +7,7 @@ import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import { ClusterView } from '../cluster-view.ts'
+import { relocationObstacle } from '../../../data/directories/limits.ts'
 import { capacityFilters } from '../filters/capacity-filters.ts'
 import { nodeFilters } from '../filters/node-filters.ts'
 import { boundPorts } from '../host-ports.ts'
@@ -41,7 +42,11 @@ export function chooseRestoreNode(
   const ready = [...view.nodes.values()].filter(
     ({ isReady, node }) => isReady && (options.among?.includes(node.id) ?? true),
   )
-  const problems = ready.map(info => problemOn(info, mounters, view))
+  const problems = ready.map(
+    info =>
+      volumes.map(volume => relocationObstacle(tx, volume, info.node)).find(Boolean) ??
+      problemOn(info, mounters, view),
+  )
   const otherHomes = mounters
     .flatMap(({ task }) => mountedVolumes(task))
     .flatMap(({ name }) => tx.byName('volume', name))
@@ -57,7 +62,10 @@ export function chooseRestoreNode(
     .filter((_, at) => problems[at] === '')
     .toSorted((a, b) => rank(a) - rank(b) || load(a) - load(b))
   if (best) return { nodeId: best.node.id, problem: '' }
-  return { nodeId: '', problem: problems.slice(0, 3).join('; ') || 'no node is available' }
+  return {
+    nodeId: '',
+    problem: [...new Set(problems)].slice(0, 3).join('; ') || 'no node is available',
+  }
 }
 
 /**

@@ -17,6 +17,8 @@ import { isGlobal, isJob, desiredReplicas } from '../../../../services/model/ser
 import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { literalVolumes } from '../../../data/volumes/mounted.ts'
+import { rebindDirectory } from '../../../data/directories/adopt.ts'
+import { withHostDirectories } from '../../../data/directories/mounts.ts'
 import { homeVolume } from '../../../data/volumes/record.ts'
 import { describePath, firstTask, hasOneNode, pathContextOf } from '../../../data/paths/advice.ts'
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
@@ -41,8 +43,9 @@ export interface DeployedPaths {
  * @returns a plan step for each path that holds data
  */
 export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep[] {
-  const { stack, specs, locations, nowMs } = deployed
+  const { stack, locations, nowMs } = deployed
   if (!recordsPaths(tx)) return []
+  const specs = deployed.specs.map(spec => withHostDirectories(tx, spec))
   const paths = new Set(specs.flatMap(dataPaths))
   const before = new Map([...paths].map(path => [path, tx.get('path', path)]))
   const volumes = new Set(
@@ -55,9 +58,11 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
       steps.push(volumeStep(tx, stack, location, { id: newId, nowMs }))
     if (!paths.has(location.path)) continue
     names.set(location.path, location.name)
-    if (tx.get('node', location.nodeId)) pin(tx, deployed, location)
+    if (!tx.get('node', location.nodeId)) continue
+    pin(tx, { ...deployed, specs }, location)
+    rebindDirectory(tx, stack, location, nowMs)
   }
-  chooseHomes(tx, specs, nowMs)
+  chooseHomes(tx, deployed.specs, nowMs)
   const around = pathContextOf(tx)
   for (const path of paths) {
     const users = specs.filter(spec => dataPaths(spec).includes(path))

@@ -8,9 +8,14 @@ import {
   type PathLocation,
   type ProjectPath,
   v1,
+  type Volume,
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
+import { normalPath, pathsOverlap, isWithin } from '../../../../services/model/host-path.ts'
+import { directoriesOf } from '../../../data/directories/mounts.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
+import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import {
   FILE_LABEL,
   locationOf,
@@ -21,7 +26,7 @@ import { stackOf } from '../labels.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
 
-const { MISSING, EMPTY } = v1.PathCopy.State
+const { MISSING, EMPTY, CONTENT } = v1.PathCopy.State
 
 /** Returns the key that identifies a project path in PathCopy.projectPaths. */
 export function projectKey(stack: string, name: string): string {
@@ -38,7 +43,8 @@ export function earlierPaths(
   paths: readonly ProjectPath[],
 ): readonly string[] {
   return [
-    ...recorded(tx, stack).map(({ location }) => location.path),
+    ...recordedLocations(tx, stack).map(({ location }) => location.path),
+    ...directoriesOf(tx, stack).flatMap(volume => boundDirectory(volume) ?? []),
     ...paths.flatMap(path => currentMountSource(tx, stack, path) ?? []),
   ]
 }
@@ -50,15 +56,48 @@ export function knownLocations(tx: ReadTx, request: LocatePathsRequest): readonl
     request.paths.some(
       path => (pathBelow(path.name, name) ?? pathBelow(name, path.name)) !== undefined,
     )
-  const onNodes = recorded(tx, stack)
-    .filter(({ location, copy }) => isKept(tx, request, location, copy))
+  const directories = directoriesOf(tx, stack)
+  const hasVolume = ({ path }: PathLocation): boolean =>
+    directories.some(({ directory }) => directory && isWithin(path, directory.path))
+  const onNodes = recordedLocations(tx, stack)
+    .filter(({ location, copy }) => !hasVolume(location) && isKept(tx, request, location, copy))
     .map(({ location }) => location)
-  const byName = new Map([...volumesOf(tx, stack), ...onNodes].map(each => [each.name, each]))
+  const adopted = directories.map(volume => directoryLocation(tx, request, volume))
+  const byName = new Map(
+    [...volumesOf(tx, stack), ...onNodes, ...adopted].map(each => [each.name, each]),
+  )
   const known = [...byName.values()].filter(isWanted)
   const unrecorded = request.paths
     .filter(({ name }) => !locationOf(name, known))
     .flatMap(path => legacyLocation(tx, request, path) ?? [])
   return [...known, ...unrecorded]
+}
+
+/**
+ * Returns the location of a path that was bound on a node and has a volume. The path follows a
+ * client on a node in two cases: the data has disappeared and the client has it, or nothing writes
+ * to the path and the client has another release of it on the same node.
+ */
+function directoryLocation(tx: ReadTx, request: LocatePathsRequest, volume: Volume): PathLocation {
+  const { paths, clientNodeId } = request
+  const { path = '', nodeId = '' } = volume.directory ?? {}
+  const { [PATH_LABEL]: name = '', [FILE_LABEL]: fileName = '' } =
+    volume.spec?.annotations?.labels ?? {}
+  if (nodeId === '') {
+    const moved = { movedVolume: nameOf(volume), nodeId: homeNodeIds(volume)[0] ?? '', fileName }
+    return make(v1.PathLocation, { name, path, ...moved })
+  }
+  const stateOf = (source: string, on: string): PathCopy['state'] =>
+    tx.get('path', source)?.copies.find(copy => copy.nodeId === on)?.state ?? MISSING
+  const state = stateOf(path, nodeId)
+  const isGone = state === MISSING || state === EMPTY || !tx.get('node', nodeId)
+  const given = paths.find(each => each.name === name)
+  const follows =
+    given?.hasContent &&
+    stateOf(given.source, clientNodeId) === CONTENT &&
+    (isGone || (clientNodeId === nodeId && !isWritten(paths, given)))
+  const place = follows ? { path: given.source, nodeId: clientNodeId } : { path, nodeId }
+  return make(v1.PathLocation, { name, ...place })
 }
 
 function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
@@ -80,18 +119,24 @@ function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
  */
 export function volumeName(stack: string, name: string): string {
   const below = name === '.' ? '' : name.replace(/^\.\//, '')
-  const words = below
-    .toLowerCase()
-    .replaceAll(/[^a-z0-9]+/g, '-')
-    .slice(-NAME_MAX)
-    .replaceAll(/^-|-$/g, '')
+  const words = pathWords(below)
   const suffix = words === below ? '' : createHash('sha256').update(name).digest('hex').slice(0, 6)
   return [`${stack}_path`, words, suffix].filter(Boolean).join('-')
 }
 
 const NAME_MAX = 32
 
-function recorded(
+/** Converts the end of a path to the characters that a volume name may contain. */
+export function pathWords(path: string): string {
+  return path
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9]+/g, '-')
+    .slice(-NAME_MAX)
+    .replaceAll(/^-|-$/g, '')
+}
+
+/** Returns the stack's project paths that the host path records list. */
+export function recordedLocations(
   tx: ReadTx,
   stack: string,
 ): readonly { readonly location: PathLocation; readonly copy: PathCopy }[] {
@@ -110,8 +155,8 @@ function recorded(
 
 /**
  * Whether a path keeps its recorded location. A path stays on its node as long as its data is there
- * or services are waiting for that data. The client's location is used instead if no service writes
- * to the path, or if the data has moved to the client's node.
+ * or services are waiting for that data. A client on a node replaces the location if no service
+ * writes to the path, or if the data has moved to the client's node.
  */
 function isKept(
   tx: ReadTx,
@@ -122,10 +167,11 @@ function isKept(
   const { paths, clientNodeId } = request
   const given = paths.find(({ name }) => name === location.name)
   if (given?.source === location.path && clientNodeId === copy.nodeId) return true
-  if (given?.hasContent && !isWritten(paths, given)) return false
+  const stack = request.stack?.name ?? ''
+  if (given?.hasContent && !isWritten(paths, given))
+    return clientNodeId === '' && currentMountSource(tx, stack, given) === location.path
   const isGone = copy.state === MISSING || copy.state === EMPTY || !tx.get('node', copy.nodeId)
   if (!isGone) return true
-  const stack = request.stack?.name
   const isInUse = copy.users.some(user =>
     tx.byName('service', serviceOfUser(user)).some(service => stackOf(service) === stack),
   )

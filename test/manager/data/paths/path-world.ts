@@ -16,6 +16,7 @@ import {
 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import type { PathState } from '../../../../runtime/host-paths.ts'
+import { withUnboundMounts } from '../../../../services/model/bound-volume.ts'
 import { parseCompose } from '../../../../services/compose/parse.ts'
 import { locate } from '../../../../services/compose/request/locate.ts'
 import { deployRequest } from '../../../../services/compose/request/request.ts'
@@ -135,7 +136,7 @@ export class PathWorld {
    * Simulates the engine: a task fails if its paths are missing, and writes to its writable paths.
    */
   #run(task: Task): TaskState {
-    const mounts = task.spec?.container?.mounts ?? []
+    const mounts = withUnboundMounts(task).spec?.container?.mounts ?? []
     for (const { type, source, readOnly, bindCreateSource } of mounts) {
       if (type !== MountType.BIND) continue
       const key = `${task.nodeId} ${source}`

@@ -114,10 +114,18 @@ t.test('a failed attempt is repeated after a pause', async t => {
 })
 
 t.test('a confirmation does not count for a policy that was removed and set again', async t => {
-  const renew = (node: Node, ...names: string[]): Node => withLeases(node, names, () => 'new')
+  const renew = (node: Node, ...names: string[]): Node =>
+    withLeases(
+      node,
+      names.map(volume => ({ volume })),
+      () => 'new',
+    )
   t.ok(hasConfirmedLease(renew(aHome(), 'db'), 'db'))
   t.notOk(hasConfirmedLease(renew(renew(aHome()), 'db'), 'db'))
   const moving = aMember('db', [], { move: { toNodeId: 'n2' } }).volume
   const without = aMember('x', [], { failover: null }).volume
-  t.same(Object.fromEntries(leasedVolumes([moving, without])), { n1: ['db'], n2: ['db'] })
+  t.same(Object.fromEntries(leasedVolumes([moving, without])), {
+    n1: [{ volume: 'db' }],
+    n2: [{ volume: 'db' }],
+  })
 })

@@ -1,0 +1,120 @@
+// Gives a volume to each relative path that a stack has bound on a node. No task is replaced.
+import { posix } from 'node:path'
+import { make } from '../../../proto/codec.ts'
+import {
+  MountType,
+  type PathLocation,
+  type TaskSpec,
+  v1,
+  type Volume,
+  type VolumeDirectory,
+} from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
+import { isWithin, normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { projectVolume } from '../../../services/model/project-path.ts'
+import { isDesired } from '../../../services/model/task.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { partsOf } from '../../workloads/stack/labels.ts'
+import { recordedLocations, volumeName } from '../../workloads/stack/paths/known-locations.ts'
+import { directoriesOf, linkedService, usesEachNode } from './mounts.ts'
+
+const { EMPTY, CONTENT } = v1.PathCopy.State
+
+/**
+ * Returns the stack's paths that need a volume. A path qualifies only once it exists, because until
+ * then it is unknown whether it is on a network file system.
+ */
+export function adoptablePaths(tx: ReadTx, stack: string): readonly PathLocation[] {
+  const candidates = recordedLocations(tx, stack)
+    .filter(({ copy }) => copy.state === EMPTY || copy.state === CONTENT)
+    .map(({ location }) => ({ ...location, volume: volumeName(stack, location.name) }))
+    .filter(location => isUnclaimed(tx, stack, location) && isUsedOnOneNode(tx, stack, location))
+  return candidates.filter(
+    ({ path }) => !candidates.some(outer => outer.path !== path && isWithin(path, outer.path)),
+  )
+}
+
+/** Whether neither the name nor any of the files belong to another volume. */
+function isUnclaimed(tx: ReadTx, stack: string, { volume, path, nodeId }: PathLocation): boolean {
+  if (tx.byName('volume', volume).length > 0) return false
+  const onNode = tx.list('volume').filter(other => directoryOn(other, nodeId) !== undefined)
+  return ![...onNode, ...directoriesOf(tx, stack)].some(
+    ({ directory }) => directory && !directory.backupOnly && pathsOverlap(directory.path, path),
+  )
+}
+
+function isUsedOnOneNode(tx: ReadTx, stack: string, { path, nodeId }: PathLocation): boolean {
+  const bindsOf = (task: TaskSpec | null) =>
+    (task?.container?.mounts ?? []).filter(
+      ({ type, source }) => type === MountType.BIND && isWithin(normalPath(source), path),
+    )
+  const users = partsOf(tx, 'service', stack).filter(
+    ({ spec }) => spec && bindsOf(spec.task).some(mount => !usesEachNode(spec, mount)),
+  )
+  const tasks = users
+    .flatMap(({ id }) => tx.tasksOfService(id))
+    .filter(task => isDesired(task) && bindsOf(task.spec).length > 0)
+  return users.length > 0 && tasks.every(task => [nodeId, ''].includes(task.nodeId))
+}
+
+/** Creates the volume for one of the adoptablePaths(). */
+export function adoptDirectory(
+  tx: Tx,
+  stack: string,
+  location: PathLocation,
+  { id, nowMs, isFile }: { readonly id: string; readonly nowMs: number; readonly isFile: boolean },
+): void {
+  const { path, nodeId } = location
+  const spec = projectVolume(stack, { ...location, fileName: isFile ? posix.basename(path) : '' })
+  const home = directoryFields(tx, { path, nodeId, backupOnly: false }, nowMs)
+  tx.create('volume', make(v1.Volume, { id, spec, owner: stack, dataId: id, ...home }))
+  linkServices(tx, stack)
+}
+
+/**
+ * Returns the fields of a new volume whose data is at a host path. It inherits the path's mark, so
+ * that data that is already missing is not replaced by a stand-in.
+ */
+export function directoryFields(
+  tx: ReadTx,
+  directory: VolumeDirectory,
+  nowMs: number,
+): Pick<Volume, 'copies' | 'directory' | 'firstUsedAtMs' | 'marks'> {
+  const { path, nodeId } = directory
+  const copies = [make(v1.VolumeCopy, { nodeId, usedAtMs: nowMs })]
+  const marks = (tx.get('path', path)?.marks ?? []).filter(mark => mark.nodeId === nodeId)
+  return { copies, directory, firstUsedAtMs: nowMs, marks }
+}
+
+/**
+ * Points a bound volume at the location that a deploy gives its path, if that location differs.
+ * @throws StatusError FailedPrecondition if the volume is being moved or restored
+ */
+export function rebindDirectory(
+  tx: Tx,
+  stack: string,
+  location: PathLocation,
+  nowMs: number,
+): void {
+  const { name, path, nodeId } = location
+  const volume = directoriesOf(tx, stack).find(each => nameOf(each) === volumeName(stack, name))
+  if (!volume || !boundDirectory(volume) || directoryOn(volume, nodeId) === path) return
+  if (volume.move)
+    throw new StatusError(
+      'FailedPrecondition',
+      `volume ${nameOf(volume)} is being moved or restored; deploy again when that has finished`,
+    )
+  const copies = [make(v1.VolumeCopy, { nodeId, usedAtMs: nowMs })]
+  const directory = make(v1.VolumeDirectory, { path, nodeId })
+  tx.update('volume', { ...volume, copies, directory, marks: [] })
+  linkServices(tx, stack)
+}
+
+function linkServices(tx: Tx, stack: string): void {
+  for (const service of partsOf(tx, 'service', stack)) {
+    const linked = linkedService(tx, service)
+    if (linked !== service) tx.update('service', linked)
+  }
+}

@@ -1,0 +1,84 @@
+// The operations that are not possible while a volume's data is in the user's directory.
+import { type Node, type Task, type Volume, type VolumeBackup } from '../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { boundDirectory, withoutBindVolumes } from '../../../services/model/bound-volume.ts'
+import { type BoundPath, isWithin, normalPath } from '../../../services/model/host-path.ts'
+import { nameOf, nodeName } from '../../../services/model/object-names.ts'
+import { isTerminal, observedState, taskName } from '../../../services/model/task.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { pathsOfTask } from '../paths/task-paths.ts'
+import { isLost } from '../volumes/restore/state.ts'
+
+/** Returns the reason why the node cannot work with the volume, or ''. */
+export function releaseObstacle(volume: Volume, node: Node | undefined): string {
+  if (!volume.directory || !node) return ''
+  if ((node.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT) return ''
+  return `${nodeName(node)} runs a version of Skein that cannot use ${volume.directory.path} as a volume; upgrade the node`
+}
+
+/** Returns the reason why a move or restore cannot put the volume's data on the node, or ''. */
+export function relocationObstacle(tx: ReadTx, volume: Volume, to: Node | undefined): string {
+  const { directory } = volume
+  if (!directory) return ''
+  const name = nameOf(volume)
+  if (directory.backupOnly)
+    return `volume ${name} is the absolute path ${directory.path}, which Skein never moves or replaces; to get a copy of its data, run: skein volume restore ${name} --as NAME`
+  const user = isLost(tx.get('node', directory.nodeId)) ? undefined : otherUser(tx, volume)
+  if (!user) return releaseObstacle(volume, to)
+  return `${taskName(user)} mounts ${directory.path} as a host path, and would keep using the old files of volume ${name}; remove that mount first`
+}
+
+/** @throws StatusError FailedPrecondition if the directory cannot be backed up with the settings */
+export function requireDirectoryBackup(
+  tx: ReadTx,
+  volume: Volume,
+  { stop, repository }: Pick<VolumeBackup, 'stop' | 'repository'>,
+): void {
+  const { directory } = volume
+  if (!directory?.nodeId) return
+  const reject = (problem: string): never => {
+    throw new StatusError('FailedPrecondition', `volume ${nameOf(volume)}: ${problem}`)
+  }
+  const obstacle = releaseObstacle(volume, tx.get('node', directory.nodeId))
+  if (obstacle !== '') reject(obstacle)
+  if (repository.startsWith('/') && isWithin(normalPath(repository), directory.path))
+    reject(`the backup destination is inside ${directory.path}; choose another destination`)
+  if (stop && (directory.backupOnly || otherUser(tx, volume)?.serviceId))
+    reject(`--stop cannot stop tasks that mount ${directory.path} as a host path; use --pause`)
+}
+
+/** @throws StatusError FailedPrecondition if no engine has the volume, because it is a directory */
+export function requireEngineVolume(tx: ReadTx, name: string): void {
+  const path = boundDirectory(tx.byName('volume', name)[0])
+  if (path === undefined) return
+  throw new StatusError(
+    'FailedPrecondition',
+    `the data of volume ${name} is in the host path ${path}; use that path instead of the volume's name`,
+  )
+}
+
+/** Returns the task's bind mounts that are within the volume's directory. */
+export function bindsWithin(task: Task, volume: Volume): readonly BoundPath[] {
+  const directory = boundDirectory(volume)
+  if (directory === undefined) return []
+  const plain = { ...task, spec: task.spec && withoutBindVolumes(task.spec) }
+  return pathsOfTask(plain).filter(({ path }) => isWithin(path, directory))
+}
+
+/**
+ * Finds a task that uses the directory but would not follow the volume. Read-only mounts of a
+ * parent directory from outside the stack are ignored, because monitoring tools have them.
+ */
+function otherUser(tx: ReadTx, { directory, spec }: Volume): Task | undefined {
+  if (!directory?.nodeId) return undefined
+  return tx.tasksOnNode(directory.nodeId).find(task => {
+    if (isTerminal(observedState(task))) return false
+    const isOfStack = task.serviceLabels[STACK_LABEL] === spec?.annotations?.labels[STACK_LABEL]
+    return pathsOfTask(task).some(
+      ({ path, writes }) =>
+        isWithin(path, directory.path) || ((writes || isOfStack) && isWithin(directory.path, path)),
+    )
+  })
+}

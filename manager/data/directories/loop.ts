@@ -1,0 +1,127 @@
+// Creates the volumes for bound relative paths, and keeps Mount.bindVolume up to date.
+import {
+  MountType,
+  type PathLocation,
+  type Service,
+  type Task,
+  type TaskSpec,
+} from '../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { equal } from '../../../runtime/equal.ts'
+import type { PathFacts } from '../../../runtime/host-paths.ts'
+import { newId } from '../../../runtime/random.ts'
+import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { withBindVolumes } from '../../../services/model/bound-volume.ts'
+import { isReady } from '../../../services/model/node.ts'
+import { pathsRequest } from '../../../services/model/paths-request.ts'
+import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
+import { Reconciler } from '../../loops/reconciler.ts'
+import type { LoopWriter } from '../../loops/writer.ts'
+import { queryEngine } from '../../nodes/engines/engine-query.ts'
+import { mayWrite } from '../../state/store/log-format.ts'
+import type { ReadTx, StoreChange } from '../../state/store/types.ts'
+import { stackOf } from '../../workloads/stack/labels.ts'
+import { type NodeOrdersDeps, withNodes } from '../volumes/node-orders.ts'
+import { adoptablePaths, adoptDirectory } from './adopt.ts'
+import { bindVolumeResolver, linkedService } from './mounts.ts'
+
+const RESPONSE_TIMEOUT_MS = 3_000
+const RETRY_MS = 10_000
+
+export function directoryVolumes(
+  deps: LoopDeps,
+  nodes: Pick<NodeOrdersDeps, 'openStream'>,
+): LeaderLoop {
+  const { store, clock, random } = deps
+  const engines = withNodes(deps, nodes)
+
+  const notice = ({ kind, before, after }: StoreChange): boolean => {
+    if (kind === 'cluster') return before?.logFormat !== after?.logFormat
+    if (kind === 'path') return after?.copies.some(copy => copy.projectPaths.length > 0) ?? false
+    if (kind === 'volume') return !equal(before?.directory ?? null, after?.directory ?? null)
+    if (kind === 'service') return before?.spec !== after?.spec && hasBinds(after?.spec?.task)
+    // The task may have been created from a spec that was read before the volume existed.
+    if (kind !== 'task' || before || !after || !(STACK_LABEL in after.serviceLabels)) return false
+    return hasBinds(after.spec) && store.view(tx => linkedTask(tx, after) !== after)
+  }
+
+  /** @returns false if the node has to be queried again */
+  const adopt = async (writer: LoopWriter, stack: string, at: PathLocation): Promise<boolean> => {
+    if (!store.view(tx => isReady(tx.get('node', at.nodeId)))) return false
+    const request = pathsRequest([at.path], { withState: true })
+    const query = queryEngine(engines, at.nodeId, request, RESPONSE_TIMEOUT_MS)
+    const facts = await loop.untilStopped(query.catch(() => undefined))
+    const state = (facts as Record<string, PathFacts> | undefined)?.[at.path]?.state
+    if (state !== 'file' && state !== 'directory' && state !== 'empty') return false
+    const fresh = { id: newId(random), nowMs: clock.now(), isFile: state === 'file' }
+    await writer.one({ kind: 'path', id: at.path }, tx => {
+      if (adoptablePaths(tx, stack).some(each => equal(each, at)))
+        adoptDirectory(tx, stack, at, fresh)
+    })
+    return true
+  }
+
+  const link = async (writer: LoopWriter): Promise<void> => {
+    const services = store.view(tx =>
+      bindingServices(tx).filter(service => linkedService(tx, service) !== service),
+    )
+    await writer.all(services, {
+      subject: ({ id }) => ({ kind: 'service', id }),
+      change(tx, { id }) {
+        const service = tx.get('service', id)
+        if (service) tx.update('service', linkedService(tx, service))
+      },
+    })
+    await writer.all(store.view(unlinkedTasks), {
+      subject: ({ id }) => ({ kind: 'task', id }),
+      change(tx, { id }) {
+        const task = tx.get('task', id)
+        if (task) tx.update('task', linkedTask(tx, task))
+      },
+    })
+  }
+
+  const pass = async (writer: LoopWriter): Promise<number | undefined> => {
+    if (!store.view(tx => mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT))) return undefined
+    const stacks = new Set(store.view(bindingServices).flatMap(service => stackOf(service) ?? []))
+    if (stacks.size === 0) return undefined
+    let isComplete = true
+    for (const stack of stacks)
+      for (const location of store.view(tx => adoptablePaths(tx, stack)))
+        if (!(await adopt(writer, stack, location))) isComplete = false
+    await link(writer)
+    return isComplete ? undefined : clock.now() + RETRY_MS
+  }
+
+  const loop = new Reconciler(deps, { name: 'directories', notice, pass })
+  return loop
+}
+
+function hasBinds(task: TaskSpec | null | undefined): boolean {
+  return task?.container?.mounts.some(({ type }) => type === MountType.BIND) ?? false
+}
+
+function bindingServices(tx: ReadTx): readonly Service[] {
+  return tx
+    .list('service')
+    .filter(
+      each => stackOf(each) && (hasBinds(each.spec?.task) || hasBinds(each.previousSpec?.task)),
+    )
+}
+
+function unlinkedTasks(tx: ReadTx): readonly Task[] {
+  return bindingServices(tx).flatMap(service => {
+    if (!service.spec) return []
+    const volumeOf = bindVolumeResolver(tx, service.spec)
+    return tx
+      .tasksOfService(service.id)
+      .filter(({ spec }) => spec && withBindVolumes(spec, volumeOf) !== spec)
+  })
+}
+
+function linkedTask(tx: ReadTx, task: Task): Task {
+  const declared = tx.get('service', task.serviceId)?.spec
+  if (!declared || !task.spec) return task
+  const spec = withBindVolumes(task.spec, bindVolumeResolver(tx, declared))
+  return spec === task.spec ? task : { ...task, spec }
+}

@@ -1,0 +1,90 @@
+// A PathWorld whose nodes also execute volume requests, with `./data` deployed on n2.
+import type { Test } from 'tap'
+import { backupVolume } from '../../../../manager/api/volume/backup/backup.ts'
+import { restoreVolume } from '../../../../manager/api/volume/backup/restore.ts'
+import { moveVolume } from '../../../../manager/api/volume/move.ts'
+import { make } from '../../../../proto/codec.ts'
+import { v1, type Volume, type VolumeBackup, type VolumeOrder } from '../../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../../proto/log-format.ts'
+import type { PathState } from '../../../../runtime/host-paths.ts'
+import { withUnboundMounts } from '../../../../services/model/bound-volume.ts'
+import { SECOND } from '../../world.ts'
+import { NODES, PathWorld, service } from '../paths/path-world.ts'
+import { DataWorld } from '../volumes/data-world.ts'
+
+export const DB: string = service('db', ['./data:/data'])
+export const VOLUME = 'shop_path-data'
+export const LOCAL = { nodeId: 'test', role: 'local', address: '' } as const
+
+export class DirectoryWorld extends PathWorld {
+  readonly orders: (VolumeOrder & { readonly nodeId: string })[] = []
+  disks!: DataWorld
+
+  override async start(): Promise<void> {
+    await super.start()
+    for (const id of NODES) await this.setNodeFormat(id, LOG_FORMAT)
+    const agents = [...this.world.agents.values()].map(agent => ({ agent, paths: agent.onStream }))
+    this.disks = new DataWorld(this.world)
+    for (const { agent, paths } of agents) {
+      const volumes = agent.onStream
+      agent.onStream = request => {
+        if (request.kind !== 'volume' || request.volume.kind === 'check') return paths?.(request)
+        this.orders.push({ ...request.volume, nodeId: agent.nodeId })
+        return volumes?.(request)
+      }
+    }
+  }
+
+  setNodeFormat(id: string, logFormat: number): Promise<void> {
+    return this.world.store.update(tx => {
+      const { description, ...node } = tx.resolve('node', id)
+      tx.update('node', { ...node, description: description && { ...description, logFormat } })
+    })
+  }
+
+  volume(name: string = VOLUME): Volume {
+    return this.world.store.view(tx => tx.resolve('volume', name))
+  }
+
+  /** Returns the node and the source of each mount that the service's containers get. */
+  mounted(name: string): readonly string[] {
+    return this.tasks(name).flatMap(task =>
+      (withUnboundMounts(task).spec?.container?.mounts ?? []).map(({ source, volumeSubpath }) =>
+        `${task.nodeId} ${source} ${volumeSubpath}`.trim(),
+      ),
+    )
+  }
+
+  async move(toNode: string, id: string = VOLUME): Promise<void> {
+    await moveVolume(this.deps, make(v1.MoveVolumeRequest, { id, toNode }))
+    await this.settle()
+  }
+
+  async backUp(id: string, more: Partial<VolumeBackup> = {}, node = ''): Promise<Volume> {
+    const settings = make(v1.VolumeBackup, { repository: 's3://backups/shop', ...more })
+    const { volume } = await this.during(backupVolume(this.deps, { id, node, settings }, LOCAL))
+    await this.world.run(SECOND)
+    return volume
+  }
+
+  async restore(id: string = VOLUME): Promise<void> {
+    await this.during(restoreVolume(this.deps, make(v1.RestoreVolumeRequest, { id }), LOCAL))
+  }
+
+  settle(): Promise<void> {
+    return this.world.run(15 * SECOND)
+  }
+}
+
+export async function aDirectoryWorld(
+  t: Test,
+  services: string = DB,
+  disk: Readonly<Record<string, PathState>> = {},
+): Promise<DirectoryWorld> {
+  const p = new DirectoryWorld()
+  for (const [key, state] of Object.entries(disk)) p.disk.set(key, state)
+  await p.start()
+  t.teardown(() => p.world.stop())
+  if (services !== '') await p.deploy(services, { on: 'n2' })
+  return p
+}
