@@ -2,16 +2,21 @@
 // local files are copied there.
 import { make } from '../../proto/codec.ts'
 import { type ProjectPath, v1 } from '../../proto/index.ts'
-import { type LocatedStack, locate } from '../../services/compose/request/locate.ts'
+import { type ClassifiedStack, locate } from '../../services/compose/request/locate.ts'
 import type { ComposeOptions, Stack } from '../../services/compose/stack.ts'
 import { locationOf } from '../../services/model/project-path.ts'
 import { desiredReplicas } from '../../services/model/service.ts'
 import type { Api } from '../connection.ts'
 
-export function locatePaths(api: Api, stack: Stack, files: ComposeOptions): Promise<LocatedStack> {
+export function locatePaths(
+  api: Api,
+  stack: Stack,
+  files: ComposeOptions,
+): Promise<ClassifiedStack> {
   return locate(stack, {
     files,
     nodeId: async () => (isLocal(api) ? (await api.local.info({})).nodeId : ''),
+    services: async () => (await api.control.listServices({})).services,
     locatePaths: request => api.control.locatePaths(request),
   })
 }
@@ -21,7 +26,7 @@ const isLocal = ({ dockerHost }: Api): boolean => dockerHost.startsWith('unix:')
 /** Returns warnings about local files that are not copied to the services. */
 export async function pathWarnings(
   api: Api,
-  { stack, paths, locations }: LocatedStack,
+  { stack, paths, locations, kept }: ClassifiedStack,
 ): Promise<readonly string[]> {
   const onNodes = paths.flatMap(path => {
     const location = locationOf(path.name, locations)?.location
@@ -37,7 +42,10 @@ export async function pathWarnings(
       ({ path, location }) =>
         `${path.name} remains in ${location.path} on its node, where an earlier deploy put it; the local files in ${path.source} are not copied there`,
     )
-  return [...ignored, ...colocationWarnings(stack, paths)]
+  const missing = kept.map(
+    name => `${name} does not exist on this machine, so its deployed files are kept`,
+  )
+  return [...missing, ...ignored, ...colocationWarnings(stack, paths)]
 }
 
 /**
@@ -57,7 +65,7 @@ function colocationWarnings({ services }: Stack, paths: readonly ProjectPath[]):
         .filter(({ service, readOnly }) => !readOnly && hasReplicas(service))
         .map(
           ({ service }) =>
-            `service ${service}: all replicas run on one node because they can write to ${name}; mount it with :ro to spread them across nodes`,
+            `service ${service}: all replicas run on one node because they can write to ${name}; mount it with :ro and set "kind: files" in x-skein.paths to spread them across nodes`,
         ),
     )
 }

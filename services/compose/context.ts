@@ -1,5 +1,4 @@
 import type { ConfigSpecInit, NetworkSpecInit, SecretSpecInit } from '../../proto/index.ts'
-import type { CarriedFiles } from './objects/carried-files.ts'
 import type { ComposeReader } from './reader/reader.ts'
 import type { ComposeOptions, DeclaredObject, HostPath, VolumeDeclaration } from './stack.ts'
 
@@ -11,7 +10,6 @@ export interface ComposeContext {
   readonly linkAliases: ReadonlyMap<string, readonly string[]>
   /** Names of the services that another service lists in `volumes_from:`. */
   readonly volumesFromSources: ReadonlySet<string>
-  readonly carried: CarriedFiles
   /** The source of each secret in the syntax of `docker build --secret`: `src=/x` or `env=NAME`. */
   readonly sources: ReadonlyMap<string, string>
   readonly services: ComposeReader | undefined

@@ -3,11 +3,9 @@ import type { ServiceSpecInit } from '../../proto/index.ts'
 import { checkObjectName, isObjectName } from '../model/names.ts'
 import { readPayloads, secretSources } from './objects/secrets-and-configs.ts'
 import { readBuilds } from './service/build.ts'
-import { CarriedFiles } from './objects/carried-files.ts'
 import { checkService } from './reader/check.ts'
 import { ComposeDiagnostics } from './file/diagnostics.ts'
 import { FILE, FILE_EXTRA } from './keys.ts'
-import { writtenPaths } from './service/mounts.ts'
 import { linkAliases } from './service/networking.ts'
 import { readNetworks } from './objects/networks.ts'
 import { oneOffs } from './service/one-offs.ts'
@@ -117,7 +115,6 @@ function readStack(
     oneOffs: oneOffs(declared),
     linkAliases: linkAliases(declared),
     volumesFromSources: volumesFromSources(declared),
-    carried: new CarriedFiles(stack, options, writtenPaths(root, options)),
     hostPaths: [],
     services: declared,
     sources: secretSources(root.get('secrets'), options),
@@ -148,7 +145,7 @@ function readStack(
     services,
     networks: new Map([...context.networks].filter(([, { name }]) => used.has(name))),
     secrets: context.secrets,
-    configs: new Map([...context.configs, ...context.carried.configsOf(services.values())]),
+    configs: context.configs,
     volumes: context.volumes,
     builds: readBuilds(context),
     hostPaths: context.hostPaths,

@@ -84,7 +84,7 @@ export interface VolumeDeclaration {
   readonly policy?: VolumePolicy
 }
 
-/** A bind mount whose source is in or near the project directory and is not uploaded as configs. */
+/** A bind mount whose source is in or near the project directory. */
 export interface HostPath {
   /** The path relative to the project directory, such as `./data`. */
   readonly name: string

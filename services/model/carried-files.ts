@@ -1,6 +1,43 @@
-// Project files that are shipped with a service. Each file is stored as a config, and each
-// directory as a tmpfs mount with entries.
-import type { FileTargetInit, Mount, ServiceSpec } from '../../proto/index.ts'
+// Project files in a service's spec. A small tree is stored as one config per file and a tmpfs mount
+// with entries. Any other tree is a tmpfs mount with the hash of a bundle.
+import {
+  type ConfigReference,
+  type FileTargetInit,
+  type Mount,
+  MountType,
+  type ServiceSpec,
+} from '../../proto/index.ts'
+import { STACK_LABEL } from './compose-project.ts'
+
+export interface DeployedFiles {
+  readonly target: string
+  /** Undefined for a single small file. */
+  readonly mount: Mount | undefined
+  readonly configs: readonly ConfigReference[]
+}
+
+/** The prefix of the names of the configs that hold a stack's project files. */
+export function fileConfigPrefix(stack: string): string {
+  return `${stack.slice(0, 20)}_file-`
+}
+
+/** Returns the project files that a service has at a path in its container. */
+export function deployedFiles(
+  spec: ServiceSpec | null | undefined,
+  target: string,
+): DeployedFiles | undefined {
+  const container = spec?.task?.container
+  const mount = container?.mounts.find(each => each.target === target)
+  if (!container || (mount && mount.type !== MountType.TMPFS)) return undefined
+  if (mount?.bundle) return { target, mount, configs: [] }
+  const prefix = fileConfigPrefix(spec.annotations?.labels[STACK_LABEL] ?? '')
+  const configs = container.configs.filter(
+    ({ configName, file }) =>
+      configName.startsWith(prefix) &&
+      (mount ? isBelow(file?.name ?? '', target) : file?.name === target),
+  )
+  return configs.length > 0 || mount?.entries.length ? { target, mount, configs } : undefined
+}
 
 /** Whether `path` is inside `dir`. Both paths must be normalized. */
 export function isBelow(path: string, dir: string): boolean {
@@ -28,7 +65,7 @@ export function hasCarriedFileFields({ task }: ServiceSpec): boolean {
 export function writableCopies({ task }: ServiceSpec): readonly string[] {
   const { mounts = [], configs = [] } = task?.container ?? {}
   const dirs = mounts.flatMap(each =>
-    each.entries.length > 0 && !each.readOnly ? each.target : [],
+    (each.entries.length > 0 || each.bundle !== '') && !each.readOnly ? each.target : [],
   )
   const files = configs.flatMap(({ file }) => (file?.writable ? file.name : []))
   return [...dirs, ...files.filter(name => !dirs.some(dir => isBelow(name, dir)))]

@@ -22,6 +22,8 @@ export function validateMounts(mounts: readonly Mount[], path: string, fail: Fai
     checkTemplated(mount.source, `${place}.source`, fail)
     validateKind(mount, place, fail)
     validateEntries(mount, `${place}.entries`, fail)
+    validateBundle(mount, `${place}.bundle`, fail)
+    validateBindVolume(mount, `${place}.bindVolume`, fail)
   }
 }
 
@@ -74,7 +76,7 @@ function validateEntries({ type, entries }: Mount, place: string, fail: FailVali
   const isDirectory = new Map<string, boolean>()
   for (const [i, { path, mode, linkTarget, isFile }] of entries.entries()) {
     const names = path.split('/')
-    const isRelative = names.every(name => !['', '.', '..'].includes(name) && !name.includes('\0'))
+    const isRelative = names.every(isFileName)
     if (path !== '.' && !isRelative)
       fail(`${place}[${i}].path`, `"${path}" is not a normalized relative path`)
     if (isDirectory.has(path)) fail(`${place}[${i}].path`, `duplicate entry "${path}"`)
@@ -86,6 +88,32 @@ function validateEntries({ type, entries }: Mount, place: string, fail: FailVali
   }
   if (isDirectory.get('.') !== true) fail(`${place}[0]`, 'must be the directory "."')
 }
+
+function validateBundle(
+  { type, bundle, entries }: Mount,
+  place: string,
+  fail: FailValidation,
+): void {
+  if (bundle === '') return
+  if (!/^[0-9a-f]{64}$/.test(bundle)) fail(place, 'must be a SHA-256 hash in hexadecimal')
+  if (type !== MountType.TMPFS || entries.length > 0)
+    fail(place, 'is only supported for tmpfs mounts without entries')
+}
+
+function validateBindVolume(
+  { type, bindVolume }: Mount,
+  place: string,
+  fail: FailValidation,
+): void {
+  if (bindVolume === '') return
+  if (type !== MountType.BIND) fail(place, 'is only supported for bind mounts')
+  const [volume = '', ...subpath] = bindVolume.split('/')
+  if (!VOLUME_NAME.test(volume) || !subpath.every(isFileName))
+    fail(place, `"${bindVolume}" is not of the form VOLUME or VOLUME/SUBPATH`)
+}
+
+const isFileName = (name: string): boolean =>
+  !['', '.', '..'].includes(name) && !name.includes('\0')
 
 function validateVolume(mount: Mount, place: string, fail: FailValidation): void {
   const { source } = mount

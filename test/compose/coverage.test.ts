@@ -6,12 +6,13 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { parse } from 'yaml'
+import { findPath } from '../../cli/find-path.ts'
 import { parseCompose } from '../../services/compose/parse.ts'
 import { object } from './compose-config.ts'
 import { isIntended, NOT_COMPARED } from './intended.ts'
 import { keysWithFate, occurrences, type Path } from './keys.ts'
 import { compareModels, type Model, type Settings } from './model.ts'
-import { skeinModel, withoutContent } from './skein-model.ts'
+import { skeinModel } from './skein-model.ts'
 
 const fileName = join(import.meta.dirname, 'every-key/compose.yaml')
 const sample = parse(readFileSync(fileName, 'utf8')) as Settings
@@ -35,7 +36,7 @@ function read(document: unknown): Model {
     defaultName: 'other',
     env: { HOME: '/home/user', OTHER: 'other' },
     readFile: readFileSync,
-    findPath: withoutContent,
+    findPath,
   })
   return skeinModel(stack)
 }

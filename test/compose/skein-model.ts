@@ -5,7 +5,7 @@ import { findPath } from '../../cli/find-path.ts'
 import { type ComposeFiles, composeFiles, readStack } from '../../cli/stack/file.ts'
 import { make } from '../../proto/codec.ts'
 import { type NetworkSpecInit, type SecretSpecInit, v1 } from '../../proto/index.ts'
-import type { DeclaredObject, FoundPath, Stack } from '../../services/compose/stack.ts'
+import type { DeclaredObject, Stack } from '../../services/compose/stack.ts'
 import type { Model, Settings } from './model.ts'
 import type { Project } from './project.ts'
 import { labelsOf, mapOf, serviceOf } from './skein-service.ts'
@@ -20,7 +20,7 @@ const EMPTY = '{{""}}'
  * Reads the files with the same code as the CLI.
  * @throws an error that lists every problem, one per line
  */
-export async function skeinStack(project: Project, find = withoutContent): Promise<Stack> {
+export async function skeinStack(project: Project, find = findPath): Promise<Stack> {
   return readStack(await skeinFiles(project, find), undefined)
 }
 
@@ -33,15 +33,6 @@ export function skeinFiles({ files, env }: Project, find: typeof findPath): Prom
     findPath: find,
   }
   return composeFiles(context as CommandContext, files, {})
-}
-
-/**
- * Reports every path as too large to send as a config, so that the paths remain mounts, as in
- * Compose.
- */
-export function withoutContent(path: string): FoundPath | undefined {
-  const found = findPath(path)
-  return found?.kind === 'file' ? { ...found, sizeBytes: Infinity } : found && { kind: 'other' }
 }
 
 /** @throws StatusError if one of a service's templates cannot be expanded */

@@ -97,8 +97,8 @@ As in \`docker compose\`, a service waits for the services in its \`depends_on\`
 other services start concurrently. The order applies to deploys, not to restarts; see [dependencies](guides/rollouts.md#dependencies).
 
 ## Local files
-Small files and directories that are mounted with \`:ro\` are copied to the nodes. Other bind mounts tie the service to the node that holds
-the data. See [host paths](guides/host-paths.md).
+A relative path that is mounted with \`:ro\` holds project files, which belong to the revision and are available on every node. Other bind
+mounts are data, and tie the service to the node that holds it. \`x-skein.paths\` overrides this. See [host paths](guides/host-paths.md).
 
 ## Values and overrides
 Files are interpreted as in Docker Compose 2.40. They can be UTF-8 or UTF-16, with any line endings. There are

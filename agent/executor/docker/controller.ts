@@ -345,6 +345,7 @@ export class DockerController implements Controller {
   async release(): Promise<void> {
     await this.#deps.localNetworks.leave(this.#task)
     await this.#deps.files.wipe(this.#task.id)
+    await this.#deps.unpacked?.release(this.#task)
     if (this.#hasSubpaths) await this.#deps.subpaths.release(this.#task.id)
   }
 

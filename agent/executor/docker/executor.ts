@@ -18,7 +18,10 @@ import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { Random } from '../../../runtime/random.ts'
+import type { BundleSource } from '../../../services/model/bundle.ts'
 import { containerName } from '../../../services/model/task.ts'
+import { UnpackedBundles } from '../../bundles/unpacked.ts'
+import { runTool } from '../../volumes/workspace.ts'
 import { ContainerController } from '../../containers/controller.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
 import type { AgentMetrics } from '../../metrics.ts'
@@ -27,7 +30,7 @@ import type { RegistryRateLimits } from '../../../services/docker/images/rate-li
 import { findEmulators } from '../emulators.ts'
 import { findDevices } from '../devices.ts'
 import type { Commands } from '../../tools/commands.ts'
-import { engineFileAccess } from './file-access.ts'
+import { engineFileAccess, shareFiles } from './file-access.ts'
 import { TaskFiles } from '../files.ts'
 import type {
   ChangeListener,
@@ -53,6 +56,8 @@ import { Subpaths } from './subpaths.ts'
 import { setAsideSuffix } from './summary.ts'
 import { type ClaimImage, TaskImages } from './task-images.ts'
 
+const SYNC_TIMEOUT_MS = 600_000
+
 export interface DockerExecutorDeps {
   readonly docker: Dockerode
   readonly clock: Clock
@@ -71,6 +76,8 @@ export interface DockerExecutorDeps {
   readonly rateLimits: RegistryRateLimits
   /** See Puller. */
   readonly bringImage?: CopyImageFromPeer
+  /** If undefined, tasks that mount a bundle are rejected. */
+  readonly bundles?: BundleSource
   /** Records the images that tasks pull and use. */
   readonly tracker?: ImageTracker
   /** If undefined, containers get the engine's log settings. */
@@ -94,6 +101,7 @@ export class DockerExecutor implements Executor {
   readonly #deps: DockerExecutorDeps
   readonly #adapter: EngineAdapter
   readonly #images: TaskImages
+  readonly #unpacked: UnpackedBundles | undefined
   readonly #files: TaskFiles
   readonly #subpaths: Subpaths
   /** IDs of tasks whose containers ran out of memory and have not been removed yet. */
@@ -119,6 +127,18 @@ export class DockerExecutor implements Executor {
       adapter: this.#adapter,
       info: () => this.#facts.info(),
     })
+    this.#unpacked =
+      deps.bundles &&
+      new UnpackedBundles({
+        ...deps,
+        ...access,
+        bundles: deps.bundles,
+        directory: `${deps.stateDir}/project-files`,
+        finish: async path => {
+          await shareFiles({ ...deps, info: () => this.#facts.info() }, path)
+          await runTool(deps.commands, SYNC_TIMEOUT_MS, ['sync', '-f', path])
+        },
+      })
     this.#files = new TaskFiles(
       deps.privateFiles,
       `${deps.runDir}/files`,
@@ -143,6 +163,7 @@ export class DockerExecutor implements Executor {
       adapter: this.#adapter,
       logRotation: this.#logRotation,
       images: this.#images,
+      unpacked: this.#unpacked,
       files: this.#files,
       subpaths: this.#subpaths,
       localNetworks: this.#localNetworks,
@@ -207,7 +228,11 @@ export class DockerExecutor implements Executor {
   }
 
   async cleanUp(taskIds: ReadonlySet<string>): Promise<void> {
-    await Promise.all([this.#files.keepOnly(taskIds), this.#subpaths.keepOnly(taskIds)])
+    await Promise.all([
+      this.#files.keepOnly(taskIds),
+      this.#unpacked?.keepOnly(taskIds),
+      this.#subpaths.keepOnly(taskIds),
+    ])
   }
 
   checkResponsive(): Promise<void> {

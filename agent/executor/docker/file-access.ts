@@ -7,6 +7,7 @@ import type { FileAccess, IdOffset } from '../files.ts'
 import type { EngineAdapter, EngineInfo } from './adapter.ts'
 
 const LABEL_TIMEOUT_MS = 30_000
+const SHARED_LABEL = 'system_u:object_r:container_file_t:s0'
 
 type SecurityInfo = Pick<EngineInfo, 'SecurityOptions' | 'DockerRootDir'>
 
@@ -50,7 +51,14 @@ async function labelFiles(
 ): Promise<void> {
   if (paths.length === 0 || !hasOption(await info(), 'selinux')) return
   const label = (await adapter.inspect(containerId))?.MountLabel
-  if (!label) return
+  if (label) await setLabel(commands, label, paths)
+}
+
+async function setLabel(
+  commands: Commands,
+  label: string,
+  paths: readonly string[],
+): Promise<void> {
   // -h and -P: a directory can contain symbolic links from the user, which must not be followed.
   const argv = ['chcon', '-R', '-P', '-h', '--', label, ...paths]
   const { code, stderr } = await commands.run(argv, undefined, LABEL_TIMEOUT_MS)
@@ -59,6 +67,14 @@ async function labelFiles(
     'FailedPrecondition',
     `failed to set the SELinux label ${label} on the container's files: ${stderr.trim().slice(0, 300)}`,
   )
+}
+
+/** Lets every container that mounts the files read them, as the `:z` mount option does. */
+export async function shareFiles(
+  { commands, info }: Omit<FileAccessDeps, 'adapter'>,
+  path: string,
+): Promise<void> {
+  if (hasOption(await info(), 'selinux')) await setLabel(commands, SHARED_LABEL, [path])
 }
 
 function hasOption({ SecurityOptions: options }: SecurityInfo, name: string): boolean {

@@ -2,10 +2,11 @@
 import type { Mount, Task } from '../../../proto/index.ts'
 import { failAs } from '../../../runtime/errors.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
+import { type BundleMountDeps, withUnpackedBundles } from '../../bundles/mounts.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
 
-export interface TaskMountDeps {
+export interface TaskMountDeps extends BundleMountDeps {
   readonly adapter: EngineAdapter
   readonly hostPaths: HostPaths
 }
@@ -25,7 +26,7 @@ export async function prepareMounts(
   const mounts = declared
   await createSources(deps, task, mounts)
   signal.throwIfAborted()
-  return mounts
+  return withUnpackedBundles(deps, task, mounts, signal).catch(failAs('mount'))
 }
 
 async function createSources(

@@ -53,9 +53,10 @@ export async function deployText(
       `${build.place}: the console cannot build images; deploy the file with skein deploy, or specify an existing image`,
     )
   try {
-    const { stack, locations } = await locate(withPinnedImages(read, services), {
+    const { stack, locations, kept } = await locate(withPinnedImages(read, services), {
       nodeId: async () => '',
       locatePaths: control.locatePaths,
+      services: async () => services,
     })
     const source = sourceOfText(text, variables, read)
     const request = deployRequest(stack, { prune, dryRun, keepImages, locations, source })
@@ -64,11 +65,20 @@ export async function deployText(
     const response = await control.deployStack(request)
     return {
       ...response,
-      warnings: [...read.warnings, ...emptyPaths(response), ...response.warnings],
+      warnings: [
+        ...read.warnings,
+        ...kept.map(keptWarning),
+        ...emptyPaths(response),
+        ...response.warnings,
+      ],
     }
   } catch (error) {
     throw withSourcePositions(error, read.places)
   }
+}
+
+function keptWarning(path: string): string {
+  return `${path} keeps its deployed files because the console cannot upload local files; use skein deploy to update them`
 }
 
 /** Returns warnings about relative mount paths that are replaced with an empty volume. */

@@ -3,7 +3,11 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
 import { discoverMountedData } from '../../workloads/admission/data.ts'
 import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
-import { carriedPaths, locateProjectPaths } from '../../workloads/stack/paths/locate.ts'
+import {
+  acceptsBundles,
+  carriedPaths,
+  locateProjectPaths,
+} from '../../workloads/stack/paths/locate.ts'
 import { recordsPaths } from '../../data/paths/record.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
 import { declaredStack, PARTS_MAX } from '../../workloads/stack/declared.ts'
@@ -36,11 +40,15 @@ export async function locatePaths(
     ({ spec }) => spec,
   )
   if (!deps.store.view(recordsPaths)) return { locations: [], carried: [] }
-  await discoverMountedData(deps, specs)
+  // Project files do not depend on what the nodes have, so they are not looked up there.
+  const files = deps.store.view(tx => carriedPaths(tx, request))
+  if (files.length < paths.length) await discoverMountedData(deps, specs)
   const unresponsive = await discoverPaths(deps, [
     ...deps.store.view(tx => earlierPaths(tx, stack.name, paths)),
     ...paths
-      .filter(({ isAbsolute }) => isAbsolute || clientNodeId !== '')
+      .filter(
+        ({ name, isAbsolute }) => isAbsolute || (clientNodeId !== '' && !files.includes(name)),
+      )
       .map(({ source }) => source),
   ])
   if (unresponsive.includes(clientNodeId))
@@ -51,6 +59,10 @@ export async function locatePaths(
   return deps.store.view(tx => {
     const shipped = carriedPaths(tx, request)
     const staying = { ...request, paths: paths.filter(({ name }) => !shipped.includes(name)) }
-    return { locations: locateProjectPaths(tx, staying, specs, nowMs), carried: shipped }
+    return {
+      locations: locateProjectPaths(tx, staying, specs, nowMs),
+      carried: shipped,
+      acceptsBundles: acceptsBundles(tx),
+    }
   })
 }

@@ -9,10 +9,9 @@ import {
   MountType,
   type ServiceSpecInit,
 } from '../../../proto/index.ts'
-import { pathsOverlap } from '../../model/host-path.ts'
-import type { ComposeReader } from '../reader/reader.ts'
+import { fileConfigPrefix } from '../../model/carried-files.ts'
 import { content } from './secrets-and-configs.ts'
-import { type FoundFile, type SmallTree, smallTree } from './small-tree.ts'
+import { type FileTree, type FoundFile, smallTree } from './file-tree.ts'
 import { type ComposeOptions, type DeclaredObject, STACK_LABEL } from '../stack.ts'
 
 type Configs = ReadonlyMap<string, DeclaredObject<ConfigSpecInit>>
@@ -41,28 +40,25 @@ export interface MountsAndConfigs {
 export class CarriedFiles {
   readonly #stack: string
   readonly #options: ComposeOptions
-  /** Absolute paths that services may write to. */
-  readonly #written: readonly string[]
   readonly #configs = new Map<string, DeclaredObject<ConfigSpecInit>>()
   readonly #names = new Map<string, string>()
   #bytes = 0
 
-  /** @param configs the stack's existing configs, if it already includes uploaded files */
-  constructor(
-    stack: string,
-    options: ComposeOptions,
-    written: readonly string[],
-    configs: Configs = new Map(),
-  ) {
+  constructor(stack: string, options: ComposeOptions) {
     this.#stack = stack
     this.#options = options
-    this.#written = written
-    for (const [key, config] of configs) {
-      if (!key.startsWith(KEY) || config.external) continue
-      this.#configs.set(key, config)
-      this.#names.set(key.slice(KEY.length), config.name)
-      this.#bytes += config.spec.data?.length ?? 0
-    }
+  }
+
+  /** Frees the names and space of the files that no service refers to. */
+  keepUsed(services: Iterable<ServiceSpecInit>): void {
+    const used = this.configsOf(services)
+    this.#bytes = 0
+    for (const [key, config] of this.#configs)
+      if (used.has(key) && !config.external) this.#bytes += config.spec.data?.length ?? 0
+      else {
+        this.#configs.delete(key)
+        this.#names.delete(key.slice(KEY.length))
+      }
   }
 
   /**
@@ -76,45 +72,26 @@ export class CarriedFiles {
   }
 
   /**
-   * Replaces a read-only bind mount with configs, using a representation that every cluster version
-   * supports. Returns undefined if the files cannot be uploaded.
+   * Replaces a bind mount with configs. Returns undefined if the files do not fit or cannot be read.
+   * @param copyLinks see smallTree()
    */
-  insteadOf(mount: MountInit, reader: ComposeReader): MountsAndConfigs | undefined {
-    const source = mount.source ?? ''
-    if (mount.readOnly !== true || this.#isWritten(source)) return undefined
-    const tree = smallTree(source, this.#options, true)
-    if (tree === undefined || tree.files.size === 0 || !this.#fits(tree)) return undefined
-    return reader.attempt<MountsAndConfigs>({ mounts: [], configs: [] }, () =>
-      this.#carry(mount, tree),
-    )
-  }
-
-  /**
-   * Replaces a bind mount with configs, using a representation that requires CARRIED_FILES_FORMAT.
-   * The mount may be writable and may contain symlinks that are dangling on the client.
-   * @throws if a file cannot be read
-   */
-  copyOf(mount: MountInit): MountsAndConfigs | undefined {
-    const tree = smallTree(mount.source ?? '', this.#options, false)
+  copyOf(mount: MountInit, copyLinks: boolean): MountsAndConfigs | undefined {
+    const tree = smallTree(mount.source ?? '', this.#options, copyLinks)
     if (tree === undefined || !this.#fits(tree)) return undefined
-    const isEmpty = tree.files.size === 0 && tree.entries.every(each => each.linkTarget === '')
-    return isEmpty ? undefined : this.#carry(mount, tree)
+    try {
+      return this.#carry(mount, tree)
+    } catch {
+      // The path may be data on a node. If not, the error is reported when the files are uploaded.
+      return undefined
+    }
   }
 
-  /**
-   * Whether a service writes to the path. If so, an uploaded copy would miss later changes, such as
-   * certificates that another service renews.
-   */
-  #isWritten(path: string): boolean {
-    return this.#written.some(other => pathsOverlap(path, other))
-  }
-
-  #fits({ files }: SmallTree): boolean {
+  #fits({ files }: FileTree): boolean {
     const added = [...files].filter(([path]) => !this.#names.has(path))
     return added.reduce((sum, [, { sizeBytes }]) => sum + sizeBytes, this.#bytes) <= TOTAL_MAX
   }
 
-  #carry(mount: MountInit, tree: SmallTree): MountsAndConfigs {
+  #carry(mount: MountInit, tree: FileTree): MountsAndConfigs {
     const [source, target] = [mount.source ?? '', mount.target ?? '']
     const readOnly = mount.readOnly === true
     const configs = [...tree.files].map(([path, file]) =>
@@ -161,7 +138,7 @@ export class CarriedFiles {
     const directory = `${this.#options.directory ?? ''}/`
     const below = path.startsWith(directory) ? path.slice(directory.length) : path
     const words = below.replaceAll(/[^a-zA-Z0-9.]+/g, '-').slice(-NAME_MAX)
-    const base = `${this.#stack.slice(0, 20)}_file-${words.replaceAll(/^[-.]+|[-.]+$/g, '')}`
+    const base = `${fileConfigPrefix(this.#stack)}${words.replaceAll(/^[-.]+|[-.]+$/g, '')}`
     const taken = new Set(this.#names.values())
     for (let count = 1; ; count++) {
       const name = count === 1 ? base : `${base}-${count}`

@@ -2,13 +2,12 @@ import { type MountInit, MountType, VolumeLocality } from '../../../proto/index.
 import { isSystemPath, isWithin } from '../../model/host-path.ts'
 import { createsSubpath, projectPathName } from '../../model/project-path.ts'
 import { parseBytes } from '../../resource/parse.ts'
-import type { MountsAndConfigs } from '../objects/carried-files.ts'
 import type { ComposeKeyTable } from '../key-support.ts'
 import { MOUNT, MOUNT_BIND, MOUNT_IMAGE, MOUNT_TMPFS, MOUNT_VOLUME } from '../keys.ts'
 import { containerPath, directoryFor, projectDirectory, resolvePath } from '../reader/path.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { ComposeContext } from '../context.ts'
-import { type ComposeOptions, serviceName } from '../stack.ts'
+import { serviceName } from '../stack.ts'
 import { nameSharedVolume, volumeEntries, type VolumeEntry } from './volumes-from.ts'
 
 const TYPES = {
@@ -27,30 +26,26 @@ const TMPFS_DEFAULTS: readonly string[] = ['rw', 'noexec', 'nosuid', 'nodev', 'd
 const TMPFS_OPTION =
   /^(?:exec|suid|dev|sync|async|dirsync|(?:no|rel|strict)?atime|(?:no)?diratime|size=\d+%|(?:uid|gid|nr_inodes|nr_blocks|mpol)=[\w:,-]+)$/
 
-/**
- * Reads a service's `volumes:` and `tmpfs:`. Files that are uploaded with the stack become configs.
- */
+/** Reads a service's `volumes:` and `tmpfs:`. */
 export function readMounts(
   name: string,
   service: ComposeReader,
   context: ComposeContext,
-): readonly MountsAndConfigs[] {
+): readonly MountInit[] {
   const volumes = volumeEntries(name, service, context).flatMap(entry =>
-    entry.item.attempt<MountsAndConfigs[]>([], () => [readVolume(name, entry, context)]),
+    entry.item.attempt<MountInit[]>([], () => [readVolume(name, entry, context)]),
   )
   const tmpfs = (service.given('tmpfs')?.asList() ?? []).flatMap(item =>
-    item.attempt<MountsAndConfigs[]>([], () => [{ mounts: [tmpfsMount(item)], configs: [] }]),
+    item.attempt<MountInit[]>([], () => [tmpfsMount(item)]),
   )
   return [...volumes, ...tmpfs]
 }
 
-function readVolume(name: string, entry: VolumeEntry, context: ComposeContext): MountsAndConfigs {
+function readVolume(name: string, entry: VolumeEntry, context: ComposeContext): MountInit {
   const { item, readOnly } = entry
   const read = item.isMap ? longForm(item, context) : shortForm(item, context)
   const mount = nameSharedVolume(readOnly ? { ...read, readOnly } : read, name, entry, context)
   if (isProjectPath(mount, item, context)) {
-    const carried = context.carried.insteadOf(mount, item)
-    if (carried !== undefined) return carried
     context.hostPaths.push({
       name: projectPathName(projectDirectory(context.options), mount.source ?? ''),
       isAbsolute: /^[/~]/.test(writtenSource(item)),
@@ -59,25 +54,7 @@ function readVolume(name: string, entry: VolumeEntry, context: ComposeContext): 
       target: mount.target ?? '',
     })
   }
-  return { mounts: [mount], configs: [] }
-}
-
-/** Absolute host paths that services may write to. */
-export function writtenPaths(root: ComposeReader, options: ComposeOptions): readonly string[] {
-  const services = root.get('services')?.entries() ?? []
-  return services.flatMap(([, service]) => {
-    const volumes = service.peek('volumes')
-    if (volumes?.isList !== true) return []
-    return volumes.items().flatMap(item => {
-      const [short = '', , optionText = ''] = item.isMap ? [] : item.text().split(':')
-      const source = item.isMap ? (item.get('source')?.text() ?? '') : short
-      const isReadOnly = item.isMap
-        ? item.get('read_only')?.boolean() === true
-        : isReadOnlyBy(optionText.split(','))
-      if (isReadOnly || !/^[./~]/.test(source)) return []
-      return item.attempt<string[]>([], () => [resolvePath(source, options, item)])
-    })
-  })
+  return mount
 }
 
 /**

@@ -16,7 +16,6 @@ import { readContainer } from './container.ts'
 import { readDependencies } from './dependencies.ts'
 import { readDeploy } from './deploy.ts'
 import { withoutOwnNames } from './joining.ts'
-import { joinMounts } from '../objects/covered-files.ts'
 import { readMounts } from './mounts.ts'
 import { readNetworking } from './networking.ts'
 import { readPorts } from './ports.ts'
@@ -41,9 +40,8 @@ export function readService(
     ? withoutOwnNames(ownContainer, service)
     : ownContainer
   const { pidsLimit, deviceRequests = [] } = deploy ?? {}
-  const listed = readMounts(name, service, context)
+  const mounts = readMounts(name, service, context)
   const references = readReferences(service, context)
-  const { mounts, configs } = joinMounts(listed, references)
   const spec = {
     ...deploy?.spec,
     annotations: {
@@ -64,7 +62,7 @@ export function readService(
         ...container,
         networkMode,
         secrets: references.secrets,
-        configs: [...(references.configs ?? []), ...configs],
+        configs: references.configs ?? [],
         labels: { ...container.labels, [STACK_LABEL]: context.stack },
         mounts,
         deviceRequests: [...(container.deviceRequests ?? []), ...deviceRequests],

@@ -1,6 +1,6 @@
 // Extension keys for properties of uploaded files that compose syntax cannot express. Exported
 // files use these keys so that redeploying them is a no-op.
-import type { DirectoryEntryInit } from '../../../proto/index.ts'
+import type { DirectoryEntryInit, MountInit, ServiceSpecInit } from '../../../proto/index.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { mountsOf, withContainer } from '../stack.ts'
@@ -16,17 +16,8 @@ const ID_MAX = 2 ** 32 - 1
  */
 export const directories: ComposeExtension = {
   keys: { 'directories.TARGET[]': KEYS },
-  read(value, spec) {
-    const given = mountsOf(spec)
-    for (const [target, entries] of value.entries())
-      if (!given.some(mount => mount.target === target))
-        entries.reportError(`the service has no mount at ${target}`)
-    const mounts = given.map(mount => {
-      const entries = value.get(mount.target ?? '')
-      return entries === undefined ? mount : { ...mount, entries: entries.items().map(readEntry) }
-    })
-    return withContainer(spec, { mounts })
-  },
+  read: (value, spec) =>
+    withMountSettings(value, spec, entries => ({ entries: entries.items().map(readEntry) })),
   write: ({ task }) =>
     Object.fromEntries(
       (task?.container?.mounts ?? []).map(({ target, entries }) => [
@@ -40,6 +31,15 @@ export const directories: ComposeExtension = {
           file: isFile,
         })),
       ]),
+    ),
+}
+
+/** The hash of the stored project files that replace each tmpfs mount, keyed by its target path. */
+export const bundles: ComposeExtension = {
+  read: (value, spec) => withMountSettings(value, spec, hash => ({ bundle: hash.text() })),
+  write: ({ task }) =>
+    Object.fromEntries(
+      (task?.container?.mounts ?? []).map(({ target, bundle }) => [target, bundle]),
     ),
 }
 
@@ -60,6 +60,22 @@ export const writableConfigs: ComposeExtension = {
   },
   write: ({ task }) =>
     task?.container?.configs.flatMap(({ file }) => (file?.writable ? [file.name] : [])),
+}
+
+function withMountSettings(
+  byTarget: ComposeReader,
+  spec: ServiceSpecInit,
+  read: (value: ComposeReader) => MountInit,
+): ServiceSpecInit {
+  const given = mountsOf(spec)
+  for (const [target, value] of byTarget.entries())
+    if (!given.some(mount => mount.target === target))
+      value.reportError(`the service has no mount at ${target}`)
+  const mounts = given.map(mount => {
+    const value = byTarget.get(mount.target ?? '')
+    return value === undefined ? mount : { ...mount, ...read(value) }
+  })
+  return withContainer(spec, { mounts })
 }
 
 function readEntry(entry: ComposeReader): DirectoryEntryInit {

@@ -7,7 +7,7 @@ import type { ComposeReader } from '../reader/reader.ts'
 import type { WriteContext } from '../write/context.ts'
 import { addresses } from './addresses.ts'
 import { canary } from './canary.ts'
-import { directories, writableConfigs } from './carried-files.ts'
+import { bundles, directories, writableConfigs } from './carried-files.ts'
 import { drainWait } from './drain-wait.ts'
 import type { ComposeExtension } from './extension.ts'
 import { after, before } from './hooks.ts'
@@ -23,6 +23,7 @@ export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   addresses,
   after,
   before,
+  bundles,
   canary,
   directories,
   drain_wait: drainWait,

@@ -50,8 +50,12 @@ const optionsOf = (directory: string) => ({
   findPath,
 })
 
-const read = (dir: string, keys: string, rest = ''): Stack =>
+const parse = (dir: string, keys: string, rest = ''): Stack =>
   parseCompose(`services:\n  a: { image: "x:1", ${keys} }\n${rest}`, optionsOf(dir))
+
+async function read(dir: string, keys: string, rest = ''): Promise<Stack> {
+  return (await (await cluster()).located(dir, keys, rest)).stack
+}
 
 async function cluster(logFormat = LOG_FORMAT) {
   const { control, store } = await bench()
@@ -99,7 +103,7 @@ async function cluster(logFormat = LOG_FORMAT) {
   }
   /** Builds the stack as a client outside the cluster would send it. */
   const located = (dir: string, keys: string, rest = '') =>
-    locate(read(dir, keys, rest), {
+    locate(parse(dir, keys, rest), {
       files: optionsOf(dir),
       nodeId: async () => '',
       locatePaths: async request =>
@@ -122,17 +126,20 @@ t.test('a directory keeps its modes, empty subdirectories and links', async t =>
     'conf/common': '-> ../common.conf',
     'common.conf': 'c',
   })
-  t.strictSame(await (await cluster()).mounted(read(dir, 'volumes: ["./conf:/etc/app:ro"]')), [
-    '/etc/app dir 755 (tmpfs, ro)',
-    '/etc/app/app.conf 644 "a"',
-    '/etc/app/common 644 "c"',
-    '/etc/app/conf.d dir 755',
-    '/etc/app/current -> keys',
-    '/etc/app/keys dir 750',
-    '/etc/app/keys/key 600 "k"',
-    '/etc/app/run.sh 644 ""',
-    '/etc/app/run.sh 755 "s" (disk, ro)',
-  ])
+  t.strictSame(
+    await (await cluster()).mounted(await read(dir, 'volumes: ["./conf:/etc/app:ro"]')),
+    [
+      '/etc/app dir 755 (tmpfs, ro)',
+      '/etc/app/app.conf 644 "a"',
+      '/etc/app/common 644 "c"',
+      '/etc/app/conf.d dir 755',
+      '/etc/app/current -> keys',
+      '/etc/app/keys dir 750',
+      '/etc/app/keys/key 600 "k"',
+      '/etc/app/run.sh 644 ""',
+      '/etc/app/run.sh 755 "s" (disk, ro)',
+    ],
+  )
 })
 
 t.test('nested mounts shadow a directory’s files and have mount points', async t => {
@@ -145,7 +152,7 @@ t.test('nested mounts shadow a directory’s files and have mount points', async
     'other/y': 'y',
     a: 'a',
   })
-  const stack = read(
+  const stack = await read(
     dir,
     `volumes: ["./conf:/c:ro", "./a:/c/a:ro", "v:/c/cache", "/c/new/deep", "/etc/hostname:/c/host:ro", "./other:/c/sub:ro"],
        secrets: [{ source: s, target: /c/token }]`,
@@ -233,7 +240,7 @@ t.test(
   'a cluster with log format 4 receives the files, with a warning about what is missing',
   async t => {
     const dir = project(t, { 'conf/a': 'a', 'conf/b': '-> a', 'conf/empty': 'dir' })
-    const stack = read(dir, 'volumes: ["./conf:/c:ro"]')
+    const stack = await read(dir, 'volumes: ["./conf:/c:ro"]')
     const { deploy, setFormat } = await cluster(4)
     const { spec, warnings } = await deploy(stack)
     t.strictSame(spec?.container?.mounts, [
@@ -260,12 +267,12 @@ t.test(
   'entries that have no effect do not restart a service deployed with log format 4',
   async t => {
     const dir = project(t, { 'conf/a': 'a', 'conf/sub/b': 'b', 'conf 775': 'dir' })
-    const stack = read(dir, 'volumes: ["./conf:/c:ro"]')
+    const stack = await read(dir, 'volumes: ["./conf:/c:ro"]')
     const { deploy, setFormat } = await cluster(4)
     t.strictSame((await deploy(stack)).warnings, [])
     await setFormat(LOG_FORMAT)
     t.equal((await deploy(stack)).restarts, false)
-    const changed = await deploy(read(dir, 'user: me, volumes: ["./conf:/c:ro"]'))
+    const changed = await deploy(await read(dir, 'user: me, volumes: ["./conf:/c:ro"]'))
     t.equal(
       changed.spec?.container?.mounts[0]?.entries.length,
       2,

@@ -4,6 +4,7 @@
 import t from 'tap'
 import { MountType, PublishMode } from '../../../proto/index.ts'
 import { parseComposeFiles } from '../../../services/compose/parse.ts'
+import { locate } from '../../../services/compose/request/locate.ts'
 import type { ComposeOptions, FoundPath, Stack } from '../../../services/compose/stack.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { validateService } from '../../../services/spec/validate.ts'
@@ -181,11 +182,16 @@ t.test('uploads small read-only files as configs', async t => {
     '/srv/certs/c': 'c',
     '/srv/big': 'b'.repeat(2 ** 20 + 1),
   })
-  const { container, stack } = service(
+  const parsed = service(
     'volumes: ["./my.conf:/etc/my.conf:ro", "./conf.d/:/etc/conf.d/:ro", "./big:/big:ro", "./certs:/tls:ro", "./data:/data"]',
     '  certbot: { image: y, volumes: ["./certs:/out"] }',
-    files,
   )
+  const { stack } = await locate(parsed.stack, {
+    files: { fileName: '/srv/compose.yml', directory: '/srv', env: {}, ...files },
+    nodeId: async () => '',
+    locatePaths: async () => ({ locations: [], carried: [] }),
+  })
+  const container = withDefaults(stack.services.get('w') ?? {}).task?.container
   t.same(
     container?.configs.map(({ configName, file }) => [
       configName,

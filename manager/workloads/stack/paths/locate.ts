@@ -10,13 +10,17 @@ import {
   type ServiceSpec,
   v1,
 } from '../../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
 import { objectError } from '../../../../runtime/errors.ts'
+import { deployedFiles } from '../../../../services/model/carried-files.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import { locationOf, projectMounts } from '../../../../services/model/project-path.ts'
 import { isGlobal } from '../../../../services/model/service.ts'
 import { satisfies } from '../../../../services/model/task-constraints.ts'
 import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { mayWrite } from '../../../state/store/log-format.ts'
+import { stackOf } from '../labels.ts'
 import { knownLocations, volumeName } from './known-locations.ts'
 
 const { MISSING, EMPTY } = v1.PathCopy.State
@@ -65,16 +69,30 @@ export function locateProjectPaths(
   return [...known, ...placed]
 }
 
+export function acceptsBundles(tx: ReadTx): boolean {
+  return mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)
+}
+
 /**
- * Returns the names of the paths that the client can upload as configs and that have no location
- * yet.
+ * Returns the names of the offered paths that are project files. A path that is stored as data stays
+ * data, unless the client overrides this or the services have already stopped using that data.
  */
 export function carriedPaths(tx: ReadTx, request: LocatePathsRequest): readonly string[] {
-  const offered = request.paths.filter(({ mayTravel }) => mayTravel)
+  const offered = request.paths.filter(
+    ({ mayTravel, mayBundle }) => mayTravel || (mayBundle && acceptsBundles(tx)),
+  )
   if (offered.length === 0) return []
   const known = knownLocations(tx, request)
+  const isData = (path: ProjectPath): boolean =>
+    locationOf(path.name, known) !== undefined || isOrdinary(tx, path, request.clientNodeId)
+  const isDeployed = ({ mounts }: ProjectPath): boolean =>
+    mounts.some(({ service, target }) =>
+      tx
+        .byName('service', service)
+        .some(each => stackOf(each) === request.stack?.name && deployedFiles(each.spec, target)),
+    )
   return offered
-    .filter(path => !locationOf(path.name, known) && !isOrdinary(tx, path, request.clientNodeId))
+    .filter(path => path.leavesData || !isData(path) || isDeployed(path))
     .map(({ name }) => name)
 }
 
@@ -94,7 +112,7 @@ function nodeOf(
     throw objectError(
       'FailedPrecondition',
       `service ${specName(spread.spec)}`,
-      `cannot copy ${path.name} to every node of a global service, because the path is larger than 1 MiB or is shared with another service that must see changes to it; add the files to the image, or use an absolute path that exists on every node`,
+      `cannot copy ${path.name} to every node of a global service, because the path is larger than ${acceptsBundles(tx) ? '1 GiB' : '1 MiB (1 GiB after skein upgrade --finish)'}, is declared as data, or is shared with another service that must see changes to it; add the files to the image, or use an absolute path that exists on every node`,
     )
   const [nodeId = ''] = [
     ...users.flatMap(spec => chosen.get(specName(spec)) ?? []),

@@ -1,0 +1,43 @@
+// A client that does not have a path, such as the console, keeps the deployed project files.
+import type { MountInit, Service } from '../../../proto/index.ts'
+import { type DeployedFiles, deployedFiles, isBelow } from '../../model/carried-files.ts'
+import { isWithin } from '../../model/host-path.ts'
+import { nameOf } from '../../model/object-names.ts'
+import type { MountsAndConfigs } from '../objects/carried-files.ts'
+import { mountsOf } from '../stack.ts'
+import type { MountCopies } from './inline-copies.ts'
+import type { PathMounts, ServiceBind } from './path-kinds.ts'
+
+/** Returns the project files that the deployed service has in the place of a bind mount. */
+export function filesAt(
+  { service, mount }: ServiceBind,
+  deployed: readonly Service[],
+): DeployedFiles | undefined {
+  return deployedFiles(deployed.find(each => nameOf(each) === service)?.spec, mount.target ?? '')
+}
+
+/** Returns undefined unless a deployed service has the path as project files. */
+export function keptCopies(
+  { binds }: PathMounts,
+  deployed: readonly Service[],
+): MountCopies | undefined {
+  const found = binds.map(bind => filesAt(bind, deployed))
+  const first = found.find(files => files !== undefined)
+  if (first === undefined) return undefined
+  return new Map<MountInit, MountsAndConfigs>(
+    binds.map((bind, index) => [bind.mount, copyFor(bind, found[index] ?? first)]),
+  )
+}
+
+function copyFor({ spec, mount }: ServiceBind, files: DeployedFiles): MountsAndConfigs {
+  const [target, readOnly] = [mount.target ?? '', mount.readOnly === true]
+  const nested = mountsOf(spec)
+    .map(other => other.target ?? '')
+    .filter(other => isBelow(other, target))
+  const configs = files.configs.flatMap(({ configName, file }) => {
+    const name = target + (file?.name ?? '').slice(files.target.length)
+    if (nested.some(other => isWithin(name, other))) return []
+    return { configName, file: { ...file, name, writable: !readOnly } }
+  })
+  return { mounts: files.mount ? [{ ...files.mount, target, readOnly }] : [], configs }
+}

@@ -1,0 +1,203 @@
+// Goal: a read-only path is project files at any size up to the limit, and data never turns into
+// project files unless nothing is lost or the file says so.
+// Method: classify an in-memory project with the real control API.
+import t from 'tap'
+import { withProjectFiles } from '../../../cli/stack/bundle/plan.ts'
+import { stepLines } from '../../../cli/stack/steps.ts'
+import { make } from '../../../proto/codec.ts'
+import { MountType, v1 } from '../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../proto/log-format.ts'
+import { parseCompose } from '../../../services/compose/parse.ts'
+import {
+  type ClassifiedStack,
+  type DeployClient,
+  locate,
+} from '../../../services/compose/request/locate.ts'
+import { deployRequest } from '../../../services/compose/request/request.ts'
+import {
+  type ComposeOptions,
+  type FoundPath,
+  STACK_LABEL,
+} from '../../../services/compose/stack.ts'
+import { bundles } from '../../../services/compose/x-skein/carried-files.ts'
+import { PATH_LABEL } from '../../../services/model/project-path.ts'
+import { isChange } from '../../../services/model/stack-steps.ts'
+import { bench, caller } from '../../manager/api/fixture.ts'
+
+const SITE = '  web: { image: "x:1", volumes: ["./site:/site:ro"] }\n'
+const kind = (name: string): string => `x-skein: { paths: { ./site: { kind: ${name} } } }`
+
+/** A project in which /app/site has this many files. */
+function site(count: number, sizeBytes = 1): ComposeOptions {
+  const names = Array.from({ length: count }, (_, n) => `f${n}`)
+  const findPath = (path: string): FoundPath =>
+    path === '/app/site'
+      ? { kind: 'folder', names }
+      : { kind: 'file', sizeBytes, mode: 0o644, uid: 0, gid: 0 }
+  const readFile = (path: string) => Buffer.from(path)
+  return { fileName: 'c.yml', directory: '/app', env: {}, projectName: 'app', findPath, readFile }
+}
+
+const specOf = ({ stack }: ClassifiedStack) => make(v1.ServiceSpec, stack.services.get('web')!)
+
+function encodingOf(located: ClassifiedStack): string {
+  const [mount] = specOf(located).task!.container!.mounts
+  return mount?.type !== MountType.TMPFS ? 'data' : mount.bundle ? 'bundle' : 'inline'
+}
+
+async function cluster(logFormat = LOG_FORMAT) {
+  const { control, store } = await bench()
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
+  const classify = (text: string, files?: ComposeOptions, client: Partial<DeployClient> = {}) =>
+    locate(parseCompose(`services:\n${text}`, site(0)), {
+      ...(files && { files }),
+      nodeId: async () => '',
+      services: async () => store.view(tx => tx.list('service')),
+      pack: async ({ bytes }) => ({
+        index: Buffer.from(`${bytes}`),
+        chunk: async () => Buffer.of(),
+      }),
+      locatePaths: async request =>
+        make(v1.LocatePathsResponse, await control.locatePaths(request, caller)),
+      ...client,
+    })
+  const deploy = async ({ stack, locations }: ClassifiedStack, dryRun = false) => {
+    const request = deployRequest(stack, { prune: true, dryRun, locations })
+    return make(v1.DeployStackResponse, await control.deployStack(request, caller))
+  }
+  const plan = async (located: ClassifiedStack) =>
+    stepLines(withProjectFiles((await deploy(located, true)).steps, located)).join('\n')
+  const createVolume = () => {
+    const labels = { [STACK_LABEL]: 'app', [PATH_LABEL]: './site' }
+    const spec = { annotations: { name: 'app_path-site', labels } }
+    return control.createVolume(make(v1.CreateVolumeRequest, { spec }), caller)
+  }
+  return { classify, deploy, plan, createVolume }
+}
+
+t.test('size selects only the encoding, up to the limit', async t => {
+  const { classify, deploy, plan } = await cluster()
+  const small = await classify(SITE, site(100))
+  t.equal(encodingOf(small), 'inline')
+  const large = await classify(SITE, site(101))
+  t.equal(encodingOf(large), 'bundle')
+  t.same(large.locations, [], 'no node is chosen')
+  t.match(await plan(large), /\+ path +\.\/site +project files \(101 files, 101 ?B\)/)
+  t.match(
+    await plan(await classify(SITE, site(2, 2 ** 30))),
+    /data, because it is larger than 1 GiB/,
+  )
+  t.equal(encodingOf(await classify(SITE, site(0))), 'data', 'an empty directory')
+  await deploy(await classify(SITE, site(1)))
+  t.match(await plan(await classify(SITE, site(101))), /~ path[^]*app_web +tasks will be replaced/)
+})
+
+t.test('each file is examined about once', async t => {
+  const { classify } = await cluster()
+  const files = site(20_000)
+  let calls = 0
+  const findPath = (path: string) => {
+    calls++
+    return files.findPath?.(path)
+  }
+  t.equal(encodingOf(await classify(SITE, { ...files, findPath })), 'bundle')
+  t.ok(calls < 20_300, `${calls} calls`)
+})
+
+t.test('written and declared paths are data', async t => {
+  const { classify, deploy } = await cluster()
+  const writer = '  job: { image: "x:1", volumes: ["./site/f0:/out"] }\n'
+  for (const files of [site(1), site(101)]) {
+    t.equal(encodingOf(await classify(SITE + writer, files)), 'data')
+    t.equal(encodingOf(await classify(SITE + kind('data'), files)), 'data')
+  }
+  await t.rejects(classify(SITE + writer + kind('files'), site(1)), /app_job can write to it/)
+  await t.rejects(classify(SITE + kind('files'), site(2, 2 ** 30)), /larger than 1 GiB/)
+  const global = await classify(SITE.replace(':ro"]', '"], deploy: { mode: global }'), site(101))
+  t.equal(encodingOf(global), 'bundle')
+  t.match((await deploy(global, true)).warnings.join(), /own copy of \/site/)
+})
+
+t.test('a path leaves its volume only if that is outdated or the file says so', async t => {
+  const { classify, createVolume, deploy, plan } = await cluster()
+  await createVolume()
+  for (const [files, encoding] of [
+    [site(1), 'inline'],
+    [site(101), 'bundle'],
+  ] as const) {
+    const staying = await classify(SITE, files, { isOutdated: async () => false })
+    t.equal(encodingOf(staying), 'data')
+    t.match(await plan(staying), /set "kind: files"/)
+    const leaving = await classify(SITE, files, { isOutdated: async () => true })
+    t.same([encodingOf(leaving), leaving.locations], [encoding, []])
+    t.equal(encodingOf(await classify(SITE + kind('files'), files)), encoding)
+  }
+  await deploy(await classify(SITE + kind('files'), site(1)))
+  t.equal(encodingOf(await classify(SITE, site(101))), 'bundle', 'it does not return to the volume')
+})
+
+t.test('until the upgrade is finished, only small paths are project files', async t => {
+  const { classify, createVolume, plan } = await cluster(5)
+  const large = await classify(SITE, site(101), { isOutdated: async () => true })
+  t.equal(encodingOf(large), 'data')
+  t.match(await plan(large), /skein upgrade --finish/)
+  await t.rejects(classify(SITE + kind('files'), site(101)), /skein upgrade --finish/)
+  await createVolume()
+  const small = await classify(SITE, site(1))
+  t.same([encodingOf(small), small.locations], ['inline', []])
+})
+
+t.test('small files at an absolute path are not looked up on the nodes', async t => {
+  const { classify } = await cluster()
+  const locatePaths = () => Promise.reject(new Error('permission denied'))
+  t.equal(
+    encodingOf(await classify(SITE.replace('./', '/app/'), site(1), { locatePaths })),
+    'inline',
+  )
+})
+
+t.test('a client without the files keeps the deployed ones', async t => {
+  const { classify, deploy } = await cluster()
+  const text = SITE.replace('"]', '", "./a:/site/f0:ro", "./b:/b:ro"]')
+  await deploy(await classify(text, site(2)))
+  for (const files of [undefined, { ...site(0), findPath: () => undefined }]) {
+    const located = await classify(text, files)
+    t.same(located.kept, ['./site', './a', './b'])
+    t.same((await deploy(located)).steps.filter(isChange), [])
+  }
+  const spec = specOf(await classify(SITE, site(101)))
+  const services = async () => [make(v1.Service, { spec })]
+  t.strictSame(specOf(await classify(SITE, undefined, { services })), spec)
+  t.match((await classify(SITE, site(101), { services })).bundles, [{ state: 'same' }])
+})
+
+t.test('an exported file refers to a bundle by its hash', async t => {
+  const { classify } = await cluster()
+  const spec = specOf(await classify(SITE, site(101)))
+  const exported = (value: unknown) =>
+    classify(
+      `  web: { image: "x:1", tmpfs: "/site:ro", x-skein: { bundles: ${JSON.stringify(value)} } }`,
+    )
+  t.strictSame(specOf(await exported(bundles.write(spec, {} as never))), spec)
+  t.throws(() => exported({ '/site': '../x' }), /must be a SHA-256 hash/)
+})
+
+t.test('small files are encoded as in 0.3, so that an upgrade restarts nothing', async t => {
+  const { classify } = await cluster()
+  const text = `  log: { image: "x:1", deploy: { mode: global }, volumes: ["./a_b:/w", "./b:/b:ro"] }
+  web: { image: "x:1", volumes: ["./site:/s:ro", "./a-b:/s/f0:ro", "/etc/hosts:/s/f1:ro"] }`
+  const { stack } = await classify(text, site(3))
+  const layouts = [...stack.services.values()].map(spec => {
+    const { mounts, configs } = make(v1.ServiceSpec, spec).task!.container!
+    return [
+      ...mounts.map(
+        ({ target, entries }) => `${target} [${entries.map(each => each.path).join()}]`,
+      ),
+      ...configs.map(({ configName, file }) => `${file?.name} ${configName}`),
+    ]
+  })
+  t.strictSame(layouts, [
+    ['/b app_file-b', '/w app_file-a-b-2'],
+    ['/s [.,f1]', '/s/f1 []', '/s/f2 app_file-site-f2', '/s/f0 app_file-a-b'],
+  ])
+})
