@@ -7,14 +7,18 @@ import type { ComposeOptions, Stack } from '../../services/compose/stack.ts'
 import { locationOf } from '../../services/model/project-path.ts'
 import { desiredReplicas } from '../../services/model/service.ts'
 import type { Api } from '../connection.ts'
+import type { CommandContext } from '../context.ts'
+import { packBundle } from './bundle/pack.ts'
 
 export function locatePaths(
+  context: CommandContext,
   api: Api,
   stack: Stack,
   files: ComposeOptions,
 ): Promise<ClassifiedStack> {
   return locate(stack, {
     files,
+    pack: (tree, isWritable) => packBundle(tree, isWritable, context.interrupt),
     nodeId: async () => (isLocal(api) ? (await api.local.info({})).nodeId : ''),
     services: async () => (await api.control.listServices({})).services,
     locatePaths: request => api.control.locatePaths(request),

@@ -7,6 +7,7 @@ import type { Registry } from 'prom-client'
 import { nodeFs } from 'raft-ts/storage'
 import type { NodeProblem } from '../../agent/readiness.ts'
 import { Agent, type AgentDeps } from '../../agent/agent.ts'
+import { bundleSource } from '../../agent/bundles/source.ts'
 import { BundleStore } from '../../agent/bundles/store.ts'
 import { EngineStorage, engineDirectories } from '../../agent/disk/engine-storage.ts'
 import { DiskKeeper } from '../../agent/disk/keeper.ts'
@@ -51,6 +52,7 @@ import { clearEngine } from './clear-engine.ts'
 import type { Dialer } from './dialer.ts'
 import type { EngineFrames } from '../../proto/frame-stream.ts'
 import { type ImageDeps, transferImage, claimImage, reviewRemoval } from '../engine/image.ts'
+import { downloadBundle } from '../engine/bundles.ts'
 import { PortForwarder } from '../engine/port-forward.ts'
 import { serveEngineCall } from '../engine/serve.ts'
 import type { Interfaces } from '../host/choose-addresses.ts'
@@ -132,6 +134,9 @@ export class AgentRuntime {
     const { tracker } = this.disk
     const bundles = new BundleStore(options, config.dataDir)
     this.#executor = new DockerExecutor({
+      bundles: bundleSource(bundles, (key, signal) =>
+        downloadBundle(this.#imageDeps(), key, signal),
+      ),
       docker: this.#docker,
       clock,
       random,

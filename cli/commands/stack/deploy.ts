@@ -7,6 +7,8 @@ import { collect } from '../../filters.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
 import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
 import { type BuildFlags, buildImages, withSkippedBuilds } from '../../stack/builds.ts'
+import { withProjectFiles } from '../../stack/bundle/plan.ts'
+import { uploadBundle } from '../../stack/bundle/upload.ts'
 import {
   composeFiles,
   defaultFiles,
@@ -103,7 +105,9 @@ export async function deploy(
   const api = await context.connect()
   const read = await withDeployedNames(api, written, files, name)
   printWarnings(context, read.warnings)
-  const located = await withPositions(read.places, () => locatePaths(api, read, files.options))
+  const located = await withPositions(read.places, () =>
+    locatePaths(context, api, read, files.options),
+  )
   const notes = flags.format === undefined ? context.stdout : context.stderr
   const built = await buildImages({ ...context, stdout: notes }, api, read.builds, flags)
   const authorised =
@@ -126,8 +130,11 @@ export async function deploy(
     )
   const seeds = seedsOf(located, projectDirectory(files.options))
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
-  const plan = isDryRun || atomic || seeds.length > 0 ? await send(true) : undefined
+  const plan =
+    isDryRun || atomic || seeds.length + located.bundles.length > 0 ? await send(true) : undefined
   if (plan && atomic) requireAtomicSupport(plan)
+  if (!isDryRun)
+    for (const { bundle } of located.bundles) await uploadBundle(context, api, stack.name, bundle)
   const seeded = await seedVolumes(context, api, seeds, { dryRun: isDryRun })
   const response = plan && isDryRun ? withSkippedBuilds(plan, stack, built) : await send(false)
   // Use the dry run's plan steps for local paths. Copying the files has since created the volumes
@@ -135,7 +142,7 @@ export async function deploy(
   const ofPaths = (plan ?? response).steps.filter(({ kind }) => kind === 'path')
   const steps = [
     ...response.steps.filter(({ kind }) => kind !== 'path'),
-    ...withSeeded(ofPaths, seeded),
+    ...withProjectFiles(withSeeded(ofPaths, seeded), located),
   ]
   const warnings = [
     ...response.warnings,
