@@ -186,7 +186,8 @@ export class AgentMetrics {
 
   taskFailed({ reason, state }: TaskStatus): void {
     const phase = state === TaskState.REJECTED ? 'create' : 'start'
-    const label = reason === 'other-platform' ? 'image' : reason
+    const label =
+      reason === 'other-platform' ? 'image' : reason === 'data-missing' ? 'mount' : reason
     this.#metrics.failures.inc({ reason: TASK_FAILURES.find(known => known === label) ?? phase })
   }
 

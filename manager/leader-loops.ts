@@ -14,6 +14,7 @@ import { orchestrator } from './workloads/orchestrator/orchestrator.ts'
 import { reaper } from './workloads/orchestrator/reaper.ts'
 import { withdrawal } from './workloads/orchestrator/withdrawal.ts'
 import { directoryVolumes } from './data/directories/loop.ts'
+import { dataMarker } from './data/marks/loop.ts'
 import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/keeper.ts'
@@ -62,6 +63,7 @@ export function leaderLoops(given: LeaderDeps): {
       volumeInventory(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
       pathSurveyor(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
       directoryVolumes(deps, dispatcher),
+      dataMarker(deps, dispatcher),
       rootRotation(deps),
       floatingAssigner(deps),
       certificateKeeper(deps),

@@ -1,6 +1,5 @@
 import type { Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
-import { dirname } from 'node:path'
 import { ignoreErrors } from './fs.ts'
 
 /** File type of a host path, or `''` if the path does not exist. */
@@ -18,8 +17,6 @@ export interface HostFiles {
     path: string,
     maxBytes: number,
   ): Promise<{ readonly data: Uint8Array; readonly mode: number } | undefined>
-  /** Creates a file and its parent directories. An existing file is left unchanged. */
-  writeNew(path: string, data: Uint8Array, mode: number): Promise<void>
   /**
    * Replaces the content of an existing file. The inode stays the same, so containers that mounted
    * the file see the change.
@@ -38,11 +35,6 @@ export const systemHostFiles: HostFiles = {
     const stat = await statOf(path)
     if (!stat?.isFile() || stat.size > maxBytes) return undefined
     return { data: await fs.readFile(path), mode: stat.mode & 0o777 }
-  },
-
-  async writeNew(path, data, mode) {
-    await fs.mkdir(dirname(path), { recursive: true, mode: 0o755 })
-    await fs.writeFile(path, data, { mode, flag: 'wx' }).catch(ignoreErrors('EEXIST'))
   },
 
   async overwrite(path, data) {

@@ -53,6 +53,12 @@ export const RESOURCE_LIMITS = {
     per: 'leader',
     whenFull: 'waits',
   },
+  data_checks: {
+    limit: 32,
+    what: 'running checks for missing data',
+    per: 'leader',
+    whenFull: 'waits',
+  },
   certificate_orders: {
     limit: 8,
     what: 'running steps of ACME orders',

@@ -1,9 +1,8 @@
 import type { ContainerSpec, NetworkAttachment, Task } from '../../proto/index.ts'
 import { hasCode, messageOf, toStatusError, failAs } from '../../runtime/errors.ts'
-import type { HostFiles } from '../../runtime/host-files.ts'
 import { hasProcess } from '../../services/model/task.ts'
 import { type ContainerInspectData, graceMsOf } from '../executor/docker/adapter.ts'
-import type { ControllerDeps } from '../executor/docker/controller.ts'
+import type { TaskDeps } from '../executor/docker/controller.ts'
 import { createContainer } from '../executor/docker/create.ts'
 import { containerSpec } from '../executor/docker/convert.ts'
 import { LAST_LINES, containerStatus, healthOf, runFailure } from '../executor/docker/failure.ts'
@@ -13,6 +12,7 @@ import { chosenMacs } from '../executor/docker/macs.ts'
 import { boundPorts, routablePorts } from '../executor/docker/ports.ts'
 import { requireNativeSubpaths } from '../executor/docker/subpath-body.ts'
 import { setAsideSuffix } from '../executor/docker/summary.ts'
+import { requireTaskData } from '../executor/docker/task-mounts.ts'
 import { prepareNetworks, NETWORKS_TIMEOUT_MS } from '../executor/docker/task-networks.ts'
 import { ABSENT, type Controller, type Observation } from '../executor/types.ts'
 import { engineResolvConf } from '../network/dns/resolv-conf.ts'
@@ -20,6 +20,7 @@ import { configOf, runBody } from './body.ts'
 import { ContainerConnections, mountedFile } from './connections.ts'
 import { CrashLoopDetector } from './crash-loop.ts'
 import { laterNetworks } from './endpoints.ts'
+import { filesToCopy, withCopiedFiles } from './host-files.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -31,7 +32,7 @@ const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stoppe
  */
 export class ContainerController implements Controller {
   #task: Task
-  readonly #deps: ControllerDeps & { readonly hostFiles: HostFiles }
+  readonly #deps: TaskDeps
   readonly #connections: ContainerConnections
   readonly #crashLoops = new CrashLoopDetector()
   /** The last log lines of a failing container, and the restart count when they were read. */
@@ -46,7 +47,7 @@ export class ContainerController implements Controller {
    */
   #warnings: readonly string[] = []
 
-  constructor(task: Task, deps: ControllerDeps & { readonly hostFiles: HostFiles }) {
+  constructor(task: Task, deps: TaskDeps) {
     this.#task = task
     this.#deps = deps
     this.#connections = new ContainerConnections(deps)
@@ -114,17 +115,19 @@ export class ContainerController implements Controller {
     if (await this.#find()) return
     const task = this.#task
     const spec = containerSpec(task)
-    const [networking, apiVersion, image] = await Promise.all([
+    const [networking, apiVersion, image, copies] = await Promise.all([
       prepareNetworks(task, this.#deps).catch(failAs('network')),
       this.#deps.apiVersion(),
       this.#deps.images.provideByName({ taskId: task.id, spec, signal }).catch(failAs('image')),
-      this.#writeHostFiles(),
+      filesToCopy(this.#deps, task).catch(failAs('mount')),
     ])
     signal.throwIfAborted()
     const { resolvConf } = networking
     const resolv = resolvConf === undefined ? [] : [resolvFile(resolvConf)]
-    const files = await this.#deps.files.writeToDisk(task.id, resolv)
-    const body = runBody(task, { clusterId, networking, files, apiVersion })
+    await requireTaskData(this.#deps, task)
+    const files = await this.#deps.files.writeToDisk(task.id, [...resolv, ...copies])
+    const context = { clusterId, networking, files: files.slice(0, resolv.length), apiVersion }
+    const body = withCopiedFiles(runBody(task, context), files.slice(resolv.length))
     requireNativeSubpaths(body, apiVersion)
     for (const volume of task.volumes)
       await adapter.createVolume(createdVolumeBody(volume)).catch(failAs('mount'))
@@ -142,6 +145,7 @@ export class ContainerController implements Controller {
   async start(): Promise<void> {
     const inspect = await this.#find()
     if (!inspect) return
+    await requireTaskData(this.#deps, this.#task)
     try {
       await this.#deps.adapter.start(inspect.Id)
     } catch (error) {
@@ -284,15 +288,6 @@ export class ContainerController implements Controller {
         error: messageOf(error),
       }),
     )
-  }
-
-  /**
-   * Writes the bind-mounted files that were copied from the host on which the container was
-   * created. Existing files are not overwritten.
-   */
-  async #writeHostFiles(): Promise<void> {
-    for (const { path, data, mode } of this.#task.engine?.files ?? [])
-      await this.#deps.hostFiles.writeNew(path, data, mode)
   }
 
   async #create(body: object, spec: ContainerSpec): Promise<string> {

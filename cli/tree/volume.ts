@@ -26,6 +26,11 @@ export const VOLUME: CommandGroup = {
       load: () => import('../commands/volume/settle.ts'),
     },
     {
+      name: 'accept',
+      summary: 'let tasks start although the data of a volume or host path is missing',
+      load: () => import('../commands/volume/accept.ts'),
+    },
+    {
       name: 'move',
       summary: 'move a volume and its tasks to another node',
       load: () => import('../commands/volume/move.ts'),

@@ -52,9 +52,10 @@ export const TARGETS = {
    */
   'volume or repository': (call: TargetContext, request: ById & { readonly repository: string }) =>
     request.repository === '' ? existing('volume')(call, request) : request,
-  'backup source': (call: TargetContext, request: ById) =>
+  /** A host path belongs to no stack, and the services of any stack may use it. */
+  'volume or path': (call: TargetContext, request: ById) =>
     request.id.startsWith('/')
-      ? requireEverywhere(call.person, 'host', 'backing up a host path')
+      ? requireEverywhere(call.person, 'host', `host path ${request.id}`)
       : existing('volume')(call, request),
   container,
   /**

@@ -60,6 +60,7 @@ import {
 import { listVolumeBackups } from './volume/backup/list.ts'
 import { cancelVolumeMove, moveVolume } from './volume/move.ts'
 import { prepareSeed, readSeed, writeSeed } from './volume/seed.ts'
+import { acceptData } from './volume/accept.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
 import { watch } from './watch/watch.ts'
 
@@ -185,6 +186,7 @@ export function controlHandlers(
     readSeed: read(readSeed),
     writeSeed: read(writeSeed),
     cancelVolumeMove: call(cancelVolumeMove),
+    acceptData: call(acceptData),
     settleVolume: call(settleVolume),
     removeVolume: serialized(removeVolume),
 

@@ -27,6 +27,10 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
   'volume inspect': [
     ['Show where a volume is stored and which services and containers mount it', 'pgdata'],
   ],
+  'volume accept': [
+    ['Start with an empty volume after its data was deleted', 'pgdata'],
+    ['Use the directory that is now at a host path on node1', '--node node1 /mnt/disk/db'],
+  ],
   'volume settle': [['Use the copy of the volume that is stored on node1', '--node node1 pgdata']],
   'volume move': [['Move a volume and its tasks to node2', '--to node2 pgdata']],
   'volume backup': [

@@ -1,5 +1,6 @@
 import { type Task, TaskState } from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
+import { lackedData } from './missing-data.ts'
 import { isRunnable, observedState } from './task.ts'
 
 // Crash loop backoff: a task that fails repeatedly is restarted with increasing delays. Swarm
@@ -29,7 +30,7 @@ export function hasCrashed(task: Task): boolean {
  */
 export function crashesAfter(task: Task, endedAtMs: number): number {
   if (observedState(task) === TaskState.COMPLETE) return 0
-  if (!hasCrashed(task)) return task.crashCount
+  if (!hasCrashed(task) || lackedData(task)) return task.crashCount
   const ranAtMs = task.status?.runningAtMs ?? 0
   const isCalm = ranAtMs > 0 && endedAtMs - ranAtMs >= STABLE_RUN_MS
   return (isCalm ? 0 : task.crashCount) + 1

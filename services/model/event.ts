@@ -115,5 +115,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'deploy-rolled-back': 'deploy rolled back',
   'move-failed': 'move failed',
   'restore-failed': 'restore failed',
+  'data-missing': 'data is missing',
+  'data-available': 'can be used again',
   'set-aside': 'data set aside',
 }

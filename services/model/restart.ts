@@ -9,6 +9,7 @@ import {
   type Task,
   TaskState,
 } from '../../proto/index.ts'
+import { lackedData } from './missing-data.ts'
 import { isDirty } from './outdated.ts'
 import { isBetweenRuns, isJob } from './service.ts'
 import { appliedAtMs, byAge, createdAtMs, isDesired, observedState } from './task.ts'
@@ -21,6 +22,8 @@ import { isRollback } from './update.ts'
  * @param siblings all tasks in the slot, including `task`
  */
 export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
+  // A task that was not started because its data was missing is not an attempt.
+  if (lackedData(task)) return true
   const policy = task.spec?.restart
   const condition = policy?.condition ?? RestartCondition.ANY
   if (condition === RestartCondition.NONE) return false
@@ -31,7 +34,7 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
   const failedAtMs = appliedAtMs(task)
   const windowMs = policy?.windowMs ?? 0
   const restarts = siblings
-    .filter(other => other.specVersion === task.specVersion)
+    .filter(other => other.specVersion === task.specVersion && !lackedData(other))
     .toSorted(byAge)
     .slice(1)
     .filter(other => windowMs === 0 || createdAtMs(other) > failedAtMs - windowMs)

@@ -93,6 +93,7 @@ export class FailoverData {
       if (directory) directories.set(to, directory)
       directories.delete(from)
     }
+    if (order.kind === 'check') return [{ checked: make(v1.DataMark, { mark: hostId }) }]
     if (order.kind === 'backup' || order.kind === 'backupSet') {
       const snapshot = String(++this.#runs)
       const members = order.kind === 'backup' ? [order] : order.backupSet.members

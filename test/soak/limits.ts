@@ -40,6 +40,7 @@ export const COUNTS: Readonly<Record<ResourceName, 'calls' | 'no request' | 'wor
   grpc_request_bytes: 'work',
   docker_request_bytes: 'work',
   certificate_orders: 'no request',
+  data_checks: 'no request',
   status_reports: 'no request',
   dns_forwards: 'no request',
   dns_connections: 'no request',

@@ -47,6 +47,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'swarm update': 'test/cli/advice.test.ts',
   'token rm': 'test/e2e/commands/access.ts',
   'user cert': 'test/e2e/commands/access.ts',
+  'volume accept': 'test/e2e/commands/storage.ts',
   'volume backup': 'test/cli/advice.test.ts',
   'volume create': 'test/cli/advice.test.ts',
   'volume move': 'test/cli/advice.test.ts',

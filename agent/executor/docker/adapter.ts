@@ -192,13 +192,11 @@ export class EngineAdapter {
     await this.#engine.call(post('create volume', '/volumes/create', { body }))
   }
 
-  async inspectVolume(
-    name: string,
-  ): Promise<Pick<LocalEngineVolume, 'driver' | 'options' | 'path'>> {
+  async inspectVolume(name: string): Promise<Omit<LocalEngineVolume, 'name'>> {
     const request = get('inspect volume', `/volumes/${encodeURIComponent(name)}`)
-    const { Driver, Options, Mountpoint } =
+    const { Driver, Options, Mountpoint, Labels } =
       await this.#engine.call<Dockerode.VolumeInspectInfo>(request)
-    return { driver: Driver, options: { ...Options }, path: Mountpoint }
+    return { driver: Driver, options: { ...Options }, path: Mountpoint, labels: { ...Labels } }
   }
 
   /** Finds the ID of the task's container by label, regardless of the container's name. */

@@ -43,7 +43,7 @@ import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.t
 import type { Processes } from './processes.ts'
 import { type Subpaths, subpathMounts } from './subpaths.ts'
 import type { TaskImage, TaskImages } from './task-images.ts'
-import { prepareMounts, type TaskMountDeps } from './task-mounts.ts'
+import { prepareMounts, requireTaskData, type TaskMountDeps } from './task-mounts.ts'
 import { prepareNetworks } from './task-networks.ts'
 
 /**
@@ -293,12 +293,14 @@ export class DockerController implements Controller {
   }
 
   async #provideMounts(): Promise<void> {
-    const { adapter, subpaths } = this.#deps
+    const { adapter, subpaths, newDirectories } = this.#deps
     const task = { ...this.#task, spec: expandTask(this.#task, this.#objects.node()) }
-    const { signal } = new AbortController()
-    this.#mounts ??= await prepareMounts(this.#deps, task, containerSpec(task).mounts, signal)
+    const mounts = this.#mounts ?? containerSpec(task).mounts
+    if (mounts.length === 0) return
+    await requireTaskData(this.#deps, task)
+    if (this.#hasSubpaths) await subpaths.provide(task.id, subpathMounts(mounts))
+    await newDirectories.grant(task, this.#name, mounts)
     if (!this.#hasSubpaths) return
-    await subpaths.provide(task.id, subpathMounts(this.#mounts))
     // Create the symbolic links only at this point, because the engine has to mount the container's
     // volumes to write the links.
     await adapter.link(this.#name, liveLinks(payloadFiles(task, this.#objects)))

@@ -41,6 +41,7 @@ import type {
   TaskObjects,
 } from '../types.ts'
 import { EngineAdapter, type EngineInfo, graceMsOf } from './adapter.ts'
+import { containerUser } from './container-user.ts'
 import { DockerController } from './controller.ts'
 import { splitFrames } from '../../../services/docker/output-frames.ts'
 import { readLines } from './demux.ts'
@@ -50,6 +51,7 @@ import { EngineInfoCache } from './engine-facts.ts'
 import { type EventListeners, followEvents } from './events.ts'
 import { LocalNetworks } from './local-networks.ts'
 import { LogRotation, type LogRotationSettings } from './log-rotation.ts'
+import { NewDirectories } from './new-directories.ts'
 import { Processes } from './processes.ts'
 import { type CopyImageFromPeer, Puller } from './pull.ts'
 import { Subpaths } from './subpaths.ts'
@@ -104,6 +106,7 @@ export class DockerExecutor implements Executor {
   readonly #unpacked: UnpackedBundles | undefined
   readonly #files: TaskFiles
   readonly #subpaths: Subpaths
+  readonly #newDirectories: NewDirectories
   /** IDs of tasks whose containers ran out of memory and have not been removed yet. */
   readonly #outOfMemory = new Set<string>()
   readonly #facts: EngineInfoCache
@@ -145,6 +148,12 @@ export class DockerExecutor implements Executor {
       `${deps.stateDir}/files`,
       access,
     )
+    this.#newDirectories = new NewDirectories({
+      ...deps,
+      ...access,
+      inspectVolume: name => this.#adapter.inspectVolume(name),
+      userOf: container => containerUser(engine, deps.clock, container),
+    })
     this.#subpaths = new Subpaths({
       ...deps,
       // Keep the mount points outside the run directory, which is deleted recursively when Skein is
@@ -166,6 +175,7 @@ export class DockerExecutor implements Executor {
       unpacked: this.#unpacked,
       files: this.#files,
       subpaths: this.#subpaths,
+      newDirectories: this.#newDirectories,
       localNetworks: this.#localNetworks,
       log: this.#deps.log.child({ task_id: task.id }),
       apiVersion: async () => (await this.#facts.version()).ApiVersion,

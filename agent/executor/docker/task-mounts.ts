@@ -1,14 +1,21 @@
 // Provides the sources of a task's mounts on this node.
 import type { Mount, Task } from '../../../proto/index.ts'
-import { failAs } from '../../../runtime/errors.ts'
+import { failAs, ignoreCodes } from '../../../runtime/errors.ts'
+import type { Fs } from '../../../runtime/fs.ts'
+import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import { type BundleMountDeps, withUnpackedBundles } from '../../bundles/mounts.ts'
+import { requireData } from '../../volumes/marks.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
+import type { NewDirectories } from './new-directories.ts'
 
 export interface TaskMountDeps extends BundleMountDeps {
   readonly adapter: EngineAdapter
+  readonly fs: Fs
+  readonly hostFiles: HostFiles
   readonly hostPaths: HostPaths
+  readonly newDirectories: NewDirectories
 }
 
 /**
@@ -24,13 +31,25 @@ export async function prepareMounts(
   signal: AbortSignal,
 ): Promise<readonly Mount[]> {
   const mounts = declared
+  await requireTaskData(deps, task)
   await createSources(deps, task, mounts)
   signal.throwIfAborted()
   return withUnpackedBundles(deps, task, mounts, signal).catch(failAs('mount'))
 }
 
+/**
+ * Checks that the node still has the task's data. Call it before anything creates a volume or
+ * directory in its place, and again before the container starts, which may be much later.
+ * @throws StatusError see requireData()
+ */
+export async function requireTaskData(deps: TaskMountDeps, { storage }: Task): Promise<void> {
+  const inspect = (name: string) => deps.adapter.inspectVolume(name).catch(ignoreCodes('NotFound'))
+  for (const [source, mark] of Object.entries(storage?.dataMarks ?? {}))
+    await requireData({ ...deps, volumes: { inspect } }, source, mark)
+}
+
 async function createSources(
-  { adapter, hostPaths }: TaskMountDeps,
+  { adapter, newDirectories }: TaskMountDeps,
   task: Task,
   mounts: readonly Mount[],
 ): Promise<void> {
@@ -38,5 +57,5 @@ async function createSources(
   // existing volume.
   for (const volume of [...task.volumes.map(createdVolumeBody), ...volumeBodies(mounts)])
     await adapter.createVolume(volume).catch(failAs('mount'))
-  for (const path of createdSources(task, mounts)) await hostPaths.create(path)
+  for (const path of createdSources(task, mounts)) await newDirectories.create(path)
 }

@@ -270,7 +270,7 @@ groups:
       - alert: SkeinResourceNearLimit
         expr: >-
           max by (cluster, node, resource) (
-            skein_resource_in_use{resource!~"backup_copies|container_starts|volume_backups|volume_copies"} / skein_resource_limit
+            skein_resource_in_use{resource!~"backup_copies|container_starts|data_checks|volume_backups|volume_copies"} / skein_resource_limit
           ) > 0.8
         for: 10m
         labels: {severity: warning}

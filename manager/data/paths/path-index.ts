@@ -1,5 +1,12 @@
-import { type Cluster, type HostPath, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
-import { HOST_PATHS_FORMAT } from '../../../proto/log-format.ts'
+import {
+  type Cluster,
+  type DataMark,
+  type HostPath,
+  type PathCopy,
+  type Task,
+  v1,
+} from '../../../proto/index.ts'
+import { HOST_PATHS_FORMAT, PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { isSystemPath, pathsOverlap } from '../../../services/model/host-path.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -25,6 +32,8 @@ export class PathIndex {
    * finished.
    */
   isEnabled = true
+  /** Whether the cluster's log format includes data marks. */
+  hasMarks = true
   readonly #records = new Map<string, HostPath>()
   /** Unconfirmed placements by path and then by task ID. */
   readonly #planned = new Map<string, Map<string, Planned>>()
@@ -44,11 +53,16 @@ export class PathIndex {
 
   putCluster(cluster: Cluster | undefined): void {
     this.isEnabled = mayWrite(cluster, HOST_PATHS_FORMAT)
+    this.hasMarks = mayWrite(cluster, PROJECT_DATA_FORMAT)
   }
 
   put(path: string, record: HostPath | undefined): void {
     if (record) this.#records.set(path, record)
     else this.#records.delete(path)
+  }
+
+  marks(path: string): readonly DataMark[] {
+    return this.#records.get(path)?.marks ?? []
   }
 
   surveyedAtMs(path: string): number {

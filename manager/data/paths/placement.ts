@@ -2,6 +2,7 @@
 // it may run.
 import { type Node, NodeAvailability, NodeState, type Task, v1 } from '../../../proto/index.ts'
 import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
+import { missingDataAdvice } from '../../../services/model/missing-data.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { createdAtMs } from '../../../services/model/task.ts'
 import { nodeStateName } from '../../../services/model/enum-names.ts'
@@ -129,8 +130,12 @@ function blockedReason(
   if (home.is === 'missing')
     return `path ${path} does not exist on any eligible node; create it where the task should run`
   const host = hostnames([home.nodeId], context)
-  if (home.is === 'vanished')
-    return `path ${path} no longer exists on node ${host}; restore it, or create the directory to start without its data`
+  if (home.is === 'vanished') {
+    const advice = context.paths.hasMarks
+      ? missingDataAdvice(path, host)
+      : 'restore it, or create the directory to start without its data'
+    return `path ${path} no longer exists on node ${host}; ${advice}`
+  }
   if (context.node(home.nodeId) === undefined)
     return `path ${path} is on node ${host}, which was removed; restore the path on another node, or remove and recreate the service to start without its data`
   const empty = home.isOwn ? `rename it on ${host}` : 'create the directory there'

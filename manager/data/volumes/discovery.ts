@@ -62,7 +62,7 @@ export async function discoverVolumes(
   names: Iterable<string>,
 ): Promise<void> {
   const [unknown, nodes] = store.view(tx => [
-    [...new Set(names)].filter(name => tx.byName('volume', name).length === 0),
+    [...new Set(names)].filter(name => tx.byName('volume', name).every(hasUnlistedCopies)),
     readyNodes(tx),
   ])
   if (!openStream || unknown.length === 0) return
@@ -77,6 +77,11 @@ export async function discoverVolumes(
   )
   const found = responses.flat()
   if (found.length > 0) await store.batch(found, (tx, each) => addFound(tx, each, random), AUTHOR)
+}
+
+/** Whether only global services have stored data in the volume. */
+function hasUnlistedCopies({ copies, dataId }: Volume): boolean {
+  return copies.length === 0 && Boolean(dataId)
 }
 
 /** Records all volumes that exist on ready nodes but not in the store. */

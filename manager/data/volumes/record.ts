@@ -109,6 +109,16 @@ export function homeVolume(
   return nodeId
 }
 
+/** Builds the record of a global service's volume, whose copies on the nodes are not listed. */
+export function volumeWithoutCopies(
+  tx: ReadTx,
+  task: Task,
+  mounted: MountedVolume,
+  id: string,
+): Volume {
+  return withOwner(tx, task, newVolume(mounted, id, [], 0))
+}
+
 function newVolume(
   { name, driver, options, labels }: MountedVolume,
   id: string,

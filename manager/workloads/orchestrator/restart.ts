@@ -1,5 +1,6 @@
 import { type Task, TaskState } from '../../../proto/index.ts'
 import { crashesAfter, restartDelayMs } from '../../../services/model/crash.ts'
+import { lackedData } from '../../../services/model/missing-data.ts'
 import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
 import { willBeReplaced, mayRestart } from '../../../services/model/restart.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
@@ -14,6 +15,9 @@ import {
   type NewTask,
 } from './draft.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
+
+/** Gives the managers time to confirm that data is missing, after which the next task waits. */
+const MISSING_DATA_DELAY_MS = 2_000
 
 /**
  * Shuts down a slot's stopped and unreachable tasks and creates replacements. Unlike in Swarm, a
@@ -82,7 +86,10 @@ function retireDead(draft: PlanDraft, slot: TaskSlot, task: Task, healthy: reado
   )
   if (!replaceIt || replacedAlready(draft, slot, task)) return
   const crashes = crashesBefore(draft, task)
-  const delayMs = gone ? 0 : restartDelayMs(task.spec?.restart, crashes, task.id)
+  const backoffMs = lackedData(task)
+    ? MISSING_DATA_DELAY_MS
+    : restartDelayMs(task.spec?.restart, crashes, task.id)
+  const delayMs = gone ? 0 : backoffMs
   replace(draft, slot, task, {
     desired: delayMs === 0 && (isLost || isStopped(task)) ? TaskState.RUNNING : TaskState.READY,
     startAfterMs: delayMs === 0 ? 0 : draft.nowMs + delayMs,

@@ -6,6 +6,7 @@ import { finalizeAttachments } from '../../allocator/settle.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { duration, incrementCounter, PHASE_SECONDS, SIZE } from '../../metrics/instruments.ts'
+import { withDataMarks } from '../../data/marks/record.ts'
 import { recordPaths } from '../../data/paths/record.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { BatchResult } from '../../state/store/batch.ts'
@@ -167,7 +168,7 @@ export function scheduler(
           placement,
           clock.now(),
         )
-        tx.update('task', written)
+        tx.update('task', withDataMarks(tx, written))
         recordVolumes(tx, written, { volumes, newId: () => newId(random), nowMs: clock.now() })
         return true
       },

@@ -138,6 +138,8 @@ export class PendingQueue {
     this.isOutdated = true
     const id = change.before?.id ?? change.after?.id ?? ''
     if (change.kind === 'network') this.#wakeOnNetworks([id])
+    else
+      for (const { nodeId, missing } of change.before?.marks ?? []) if (missing) this.freed(nodeId)
     this.#wakeLot(this.#alone)
     return this.#awake.size > 0
   }

@@ -40,7 +40,7 @@ interface Reboot {
 function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
   const held = new Map<string, Held>()
   const calls: string[] = []
-  const written: string[] = []
+  const onHost = new Map([['/mydata/redis.conf', 'port 6379']])
   const answer = (request: EngineApiRequest): unknown => {
     const { method, path } = request
     calls.push(`${method} ${path.replace(/[0-9a-f]{64}/, 'ID')}`)
@@ -94,7 +94,7 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
     localNetworks: new LocalNetworks(engine),
     files: {
       writeToDisk: async (_id: string, given: readonly { target: string }[]) =>
-        given.map(({ target }) => ({ source: '/state/files/t1/0', target })),
+        given.map(({ target }, index) => ({ source: `/state/files/t1/${index}`, target })),
       grant: async () => undefined,
       has: () => true,
       isLost: async () => reboot.lost,
@@ -102,8 +102,10 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
       wipe: async () => undefined,
     },
     fs: { read: async () => Buffer.from(reboot.mountinfo) },
+    hostPaths: { locate: async (path: string) => path },
     hostFiles: {
-      writeNew: async (path: string) => void written.push(path),
+      kind: async (path: string) => (onHost.has(path) ? 'file' : ''),
+      read: async (path: string) => onHost.has(path) && { data: Buffer.from(onHost.get(path) ?? '') },
       overwrite: async () => undefined,
     },
     clusterId: 'c1',
@@ -112,7 +114,7 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
     outOfMemory,
     apiVersion: async () => '1.41',
   } as unknown as ConstructorParameters<typeof ContainerController>[1])
-  return { controller, held, calls, written, files, log, outOfMemory }
+  return { controller, held, calls, onHost, files, log, outOfMemory }
 }
 
 function aTask(config: object, init: { readonly start?: boolean; readonly net?: boolean } = {}) {
@@ -149,7 +151,7 @@ const CONFIG = {
 t.test(
   'a container is created as requested, on the cluster’s networks, and not started',
   async t => {
-    const { controller, held, written, calls } = rig(aTask(CONFIG))
+    const { controller, held, calls } = rig(aTask(CONFIG))
     t.match(await controller.observe(), { phase: 'absent' })
     await controller.prepare(new AbortController().signal)
     await controller.prepare(new AbortController().signal)
@@ -173,7 +175,6 @@ t.test(
         },
       },
     })
-    t.same(written, ['/mydata/redis.conf'])
     const container = { state: 'created', warnings: ['a warning'] }
     t.match(await controller.observe(), { phase: 'running', container })
     t.notOk(calls.some(call => call.endsWith('/start')))
@@ -404,4 +405,21 @@ t.test('removing a container discards the record that it ran out of memory', asy
   outOfMemory.add('t1')
   await controller.remove()
   t.equal(outOfMemory.size, 0)
+})
+
+t.test('a bind-mounted file is never an outdated file of another node', async t => {
+  const hostConfig = async (content: string | undefined, clientNodeId: string) => {
+    const Mounts = [{ Type: 'bind', Source: '/mydata//redis.conf', Target: '/a' }]
+    const Binds = ['/mydata/redis.conf:/b:ro', '/mydata:/c']
+    const task = aTask({ ...CONFIG, HostConfig: { Binds, Mounts } })
+    const { controller, held, onHost } = rig({ ...task, engine: task.engine && { ...task.engine, clientNodeId } })
+    onHost.clear()
+    if (content !== undefined) onHost.set('/mydata/redis.conf', content)
+    await controller.prepare(new AbortController().signal)
+    return [...held.values()][0]?.body.HostConfig
+  }
+  const copied = { Binds: ['/state/files/t1/1:/b:ro', '/mydata:/c'], Mounts: [{ Source: '/state/files/t1/1', Target: '/a' }] }
+  t.has(await hostConfig('port 1111', 'n2'), copied)
+  t.has(await hostConfig(undefined, 'n2'), copied)
+  t.has(await hostConfig('edited since', 'n1'), { Binds: ['/mydata/redis.conf:/b:ro'] })
 })

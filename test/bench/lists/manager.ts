@@ -104,7 +104,6 @@ async function serve(dir: string, leader: string | undefined): Promise<Paths> {
       hostFiles: {
         kind: async () => '',
         read: async () => undefined,
-        writeNew: async () => undefined,
         overwrite: async () => undefined,
       },
       nodeId: () => 'm1',

@@ -1,3 +1,4 @@
+import { until } from '../../support/cluster.ts'
 import { Registry } from '../docker/registry.ts'
 import { SLEEPER, type CommandScenario, scenario } from './scenario.ts'
 
@@ -45,6 +46,19 @@ export const VOLUMES: readonly CommandScenario[] = [
     await c.until('volume ls', /twice +local +h\d.*h\d/)
     await c.ok('twice --node h2', /^twice\n$/)
     await c.fails('twice --node h1', /has no data/)
+  }),
+  scenario('volume accept', async c => {
+    const mount = '--mount type=volume,src=pruned,dst=/data --constraint node.hostname==h2'
+    await c.skein(`service create --name pruned ${mount} ${SLEEPER}`)
+    await c.fails('pruned', /not known to be missing/)
+    await c.skein('service rm pruned')
+    const remove = () => c.h2.docker('volume', 'rm', 'pruned').then(() => true, () => false)
+    await until('the engine has removed the volume', remove)
+    await c.skein(`service create --detach --name pruned ${mount} ${SLEEPER}`)
+    await c.until('why pruned', /skein volume accept pruned --node h2/)
+    await c.ok('pruned --node h2', /^pruned\n$/)
+    await c.until('service ls', /pruned .* 1\/1/)
+    await c.skein('service rm pruned')
   }),
   scenario('volume rm', async c => {
     await c.ok('copy', /^copy\n$/)

@@ -154,6 +154,7 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Access.changePassword', 'FailedPrecondition'),
   rejected('Access.openSession', 'Unauthenticated', { code: 'unknown' }, manager),
 
+  rejected('Control.acceptData', 'NotFound', unknown),
   rejected('Control.settleVolume', 'NotFound', unknown),
   rejected('Control.cancelVolumeBackup', 'NotFound', unknown),
   rejected('Control.cancelVolumeMove', 'NotFound', unknown),

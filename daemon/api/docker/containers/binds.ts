@@ -4,7 +4,7 @@ import type { Node, Task } from '../../../../proto/index.ts'
 import { HOST_PATHS_FORMAT } from '../../../../proto/log-format.ts'
 import type { PlacementRequirement } from '../../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../../services/docker/containers/read-run.ts'
-import { type BoundPath, boundPaths } from '../../../../services/model/host-path.ts'
+import { type BoundPath, boundPaths, isSystemPath } from '../../../../services/model/host-path.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { pathsRequest } from '../../../../services/model/paths-request.ts'
 import type { Backend } from '../backend.ts'
@@ -42,7 +42,7 @@ export interface ResolvedBinds {
 
 /**
  * Resolves a container's bind mounts. A small file on this host is stored with the container,
- * unless the path exists on all nodes.
+ * even if other nodes have the path, because their files may be outdated.
  */
 export async function bindsFor(
   backend: Backend,
@@ -62,11 +62,14 @@ export async function bindsFor(
   for (const { path } of paths) {
     const matching = answers.filter(({ json }) => kindAt(json, path) !== '')
     if (matching.length === 0 && answers.length > 0) newPaths.push(path)
-    if (matching.length === 0 || matching.length === nodes.length) continue
+    const isEverywhere = matching.length === nodes.length
+    if (matching.length === 0 || (isEverywhere && (nodes.length === 1 || isSystemPath(path))))
+      continue
     const isFile = matching.every(({ json }) => kindAt(json, path) === 'file')
     const file = isFile ? await backend.hostFiles.read(path, FILE_MAX_BYTES) : undefined
     if (file) files.push({ path, ...file })
-    else needs.push({ what: path, nodeIds: new Set(matching.map(({ node }) => node.id)) })
+    else if (!isEverywhere)
+      needs.push({ what: path, nodeIds: new Set(matching.map(({ node }) => node.id)) })
   }
   return { needs, files, newPaths, isRecorded: (cluster?.logFormat ?? 0) >= HOST_PATHS_FORMAT }
 }

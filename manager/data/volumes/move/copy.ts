@@ -7,6 +7,7 @@ import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { INITIAL_PROGRESS, type VolumeMoveProgress } from './step.ts'
 import { isTransient, type NodeOrdersDeps, openOffer, orderNode } from '../node-orders.ts'
 import { orderRestore } from '../restore/order.ts'
+import { markOn } from '../marks.ts'
 
 const RETRY_MS = 1_000
 
@@ -81,7 +82,7 @@ async function copyData(
   const offering = {
     ...order,
     kind: 'offer',
-    offer: { toNodeId, ...(directory && { directory }), last },
+    offer: { toNodeId, ...(directory && { directory }), dataMark: markOn(volume, fromNodeId), last },
   } as const
   const opened = await openOffer(deps, fromNodeId, offering, signal)
   // Scanning for sparse files in the final pass would prolong the downtime.

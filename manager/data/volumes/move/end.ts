@@ -2,6 +2,7 @@ import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume, type VolumeLeftover, type VolumeMove } from '../../../../proto/index.ts'
 import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import { isRestoreInPlace } from '../restore/state.ts'
+import { marksExcept } from '../marks.ts'
 
 const { Kind } = v1.VolumeLeftover
 
@@ -22,6 +23,7 @@ export function withMoveCommitted(volume: Volume, nowMs: number): Volume {
       ...(boundDirectory(volume) ? [] : [{ nodeId: fromNodeId, kind: source }]),
     ]),
     copies: movedCopies(volume, move, nowMs),
+    marks: marksExcept(volume, fromNodeId, toNodeId),
   }
 }
 

@@ -6,6 +6,7 @@ import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import { releaseDirectory } from '../../directories/release.ts'
 import { blocksTasks, isRestoreInPlace } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
+import { marksExcept } from '../marks.ts'
 
 const { Kind } = v1.VolumeLeftover
 /** Maximum number of leftover data records to keep for removed nodes that might rejoin. */
@@ -51,6 +52,7 @@ export function commitRestore(
     .slice(0, -REMOVED_HOMES_MAX)
   tx.update('volume', {
     ...volume,
+    marks: marksExcept(volume, fromNodeId, toNodeId),
     move: null,
     lastMove,
     leftovers: leftovers.filter(each => !forgotten.includes(each)),

@@ -37,6 +37,7 @@ import { describeLoss } from '../../../../services/model/volume-policy.ts'
 import { nodeStateName, availabilityName } from '../../../../services/model/enum-names.ts'
 import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type Cause, type EventContext } from './causes.ts'
+import { markEvents } from './data-marks.ts'
 
 /** Receives the events. The ring buffer assigns each event its position in the log. */
 export interface EventSink {
@@ -84,9 +85,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'revision':
       return emitDeployEvents(change.before, change.after, to)
     case 'path':
-      // Emit no events for path objects, because their locations already appear in deploy plans and
-      // in the status of pending tasks.
-      return undefined
+      return emitMarkEvents(change, facts, to)
     case 'source':
       // The stack that refers to the source emits the event.
       return undefined
@@ -94,6 +93,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
       return emitCertificateEvents(change, to)
     case 'volume':
       emitObjectEvents(change, to)
+      emitMarkEvents(change, facts, to)
       return emitVolumeEvents(change.before, change.after, facts, to)
     default:
       return change satisfies never
@@ -364,6 +364,17 @@ function emitVolumeEvents(
       lastMove.error ? 'move-failed' : 'moved',
       way(lastMove, lastMove.error || note),
     )
+}
+
+function emitMarkEvents(
+  { kind, before, after }: Extract<StoreChange, { kind: 'volume' | 'path' }>,
+  facts: EventContext,
+  to: EventSink,
+): void {
+  if (!after) return
+  const subject = subjectOf(kind, after.id, kind === 'path' ? after.id : nameOf(after))
+  for (const { action, nodeId, detail } of markEvents(before?.marks, after.marks))
+    to.tell({ ...subject, nodeId, nodeName: nodeNameOf(facts, nodeId) }, action, { detail })
 }
 
 function emitBackupEvents(

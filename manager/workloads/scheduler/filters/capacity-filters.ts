@@ -7,6 +7,7 @@ import {
   hasStaticAddresses,
 } from '../../../../services/template/expand.ts'
 import { type Addresses, holderOf } from '../../../allocator/addresses.ts'
+import { mountsData } from '../../../data/marks/sites.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { boundPorts } from '../host-ports.ts'
@@ -14,6 +15,7 @@ import { exclusiveVolumeFilter } from './exclusive-volumes.ts'
 import type { Filter } from './filter.ts'
 import { hasHostPaths, hostPathFilter } from './host-paths.ts'
 import { joinedServiceFilter, joinsService } from './joined-service.ts'
+import { missingDataFilter } from './missing-data.ts'
 import { networkInputs, type NetworksById, networks, subnetInputs } from './networks.ts'
 import { resourceInputs, resources } from './resources.ts'
 import { volumeFilter } from './volumes.ts'
@@ -53,6 +55,7 @@ const KINDS: readonly Kind[] = [
   { create: fixedAddress, isAlone: task => task.spec?.networks.some(hasStaticAddresses) ?? false },
   { create: volumeFilter, isAlone: task => mountedVolumes(task).length > 0 },
   { create: hostPathFilter, isAlone: hasHostPaths },
+  { create: missingDataFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]

@@ -101,7 +101,9 @@ function directoryLocation(tx: ReadTx, request: LocatePathsRequest, volume: Volu
 }
 
 function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
-  return tx.list('volume').flatMap(({ spec, copies }) => {
+  return tx.list('volume').flatMap(({ spec, copies, marks }) => {
+    // A global service's volume has no single location.
+    if (copies.length === 0 && marks.length > 0) return []
     const { name: volume = '', labels = {} } = spec?.annotations ?? {}
     const name = labels[PATH_LABEL]
     if (labels[STACK_LABEL] !== stack || name === undefined) return []

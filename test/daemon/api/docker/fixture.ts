@@ -71,7 +71,6 @@ const NO_ENGINES: EngineCalls = {
 const NO_FILES: HostFiles = {
   kind: async () => '',
   read: async () => undefined,
-  writeNew: async () => undefined,
   overwrite: async () => undefined,
 }
 

@@ -62,6 +62,7 @@ export const METHOD_ACCESS = byEntry({
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork
+    Control.acceptData
     Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
     Control.cancelVolumeBackup
     Control.cancelVolumeMove, Control.backupVolume, Control.listVolumeBackups, Control.restoreVolume,

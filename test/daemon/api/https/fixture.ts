@@ -115,7 +115,6 @@ export async function startHttpsApi(
       hostFiles: {
         kind: async () => '',
         read: async () => undefined,
-        writeNew: async () => undefined,
         overwrite: async () => undefined,
       },
       nodeId: () => 'm1',

@@ -233,7 +233,6 @@ export class TestCluster extends World {
         hostFiles: {
           kind: async () => 'file',
           read: async () => ({ data: bytes(HIDDEN_MARK), mode: 0o600 }) as never,
-          writeNew: async () => undefined,
           overwrite: async () => undefined,
         },
         version: '9.9.9',

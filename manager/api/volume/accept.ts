@@ -1,0 +1,109 @@
+import { type AcceptDataRequest, type HostPath, v1, type Volume } from '../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { newId } from '../../../runtime/random.ts'
+import { directoryOn } from '../../../services/model/bound-volume.ts'
+import { normalPath } from '../../../services/model/host-path.ts'
+import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import { marksExcept } from '../../data/volumes/marks.ts'
+import { requireFormat } from '../../state/store/log-format.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import type { ControlDeps } from '../deps.ts'
+import { failedPrecondition } from '../sequence.ts'
+
+/**
+ * Stops waiting for missing data, so that tasks use whatever is in its place. No file is changed.
+ * @throws StatusError NotFound, or FailedPrecondition unless the request identifies exactly one
+ * node on which the data is missing
+ */
+export async function acceptData(
+  { store, random }: ControlDeps,
+  request: AcceptDataRequest,
+): Promise<{ warnings: string[] }> {
+  const dataId = newId(random)
+  const warnings = await store.update(tx => {
+    for (const cluster of tx.list('cluster'))
+      requireFormat(cluster, PROJECT_DATA_FORMAT, 'checks for missing data')
+    const { nodeId, volumes, path } = request.id.startsWith('/')
+      ? missingPath(tx, request)
+      : missingVolume(tx, request)
+    for (const volume of volumes) {
+      if (volume.move)
+        throw failedPrecondition(
+          `volume ${nameOf(volume)} is being moved or restored; wait for that to finish`,
+        )
+      tx.update('volume', { ...volume, marks: marksExcept(volume, nodeId), dataId })
+    }
+    if (path) acceptPath(tx, path, nodeId)
+    return volumes.flatMap(retentionWarning)
+  })
+  return { warnings }
+}
+
+/** The records of the missing data. A directory can be recorded as both a path and a volume. */
+interface MissingData {
+  readonly nodeId: string
+  readonly volumes: readonly Volume[]
+  readonly path: HostPath | undefined
+}
+
+function missingVolume(tx: ReadTx, request: AcceptDataRequest): MissingData {
+  const volume = tx.resolve('volume', request.id)
+  const nodeId = chooseNode(tx, `volume ${nameOf(volume)}`, missingOn(volume), request.nodeId)
+  return { nodeId, volumes: [volume], path: tx.get('path', directoryOn(volume, nodeId) ?? '') }
+}
+
+function missingPath(tx: ReadTx, request: AcceptDataRequest): MissingData {
+  const id = normalPath(request.id)
+  const path = tx.get('path', id)
+  if (!path) throw new StatusError('NotFound', `path ${id} is not mounted by any service`)
+  const bound = tx
+    .list('volume')
+    .filter(({ directory }) => directory?.path === id && directory.nodeId !== '')
+  const vanished = path.copies.filter(
+    ({ state, existed }) => existed && state === v1.PathCopy.State.MISSING,
+  )
+  const nodeIds = [...[path, ...bound].flatMap(missingOn), ...vanished.map(copy => copy.nodeId)]
+  const nodeId = chooseNode(tx, `path ${id}`, [...new Set(nodeIds)], request.nodeId)
+  return { nodeId, volumes: bound.filter(volume => directoryOn(volume, nodeId)), path }
+}
+
+function missingOn({ marks }: HostPath | Volume): readonly string[] {
+  return marks.filter(({ missing }) => missing !== '').map(({ nodeId }) => nodeId)
+}
+
+function chooseNode(
+  tx: ReadTx,
+  what: string,
+  nodeIds: readonly string[],
+  requested: string,
+): string {
+  const wanted = requested && tx.resolve('node', requested).id
+  const [nodeId, other] = nodeIds.filter(id => wanted === '' || id === wanted)
+  if (nodeId === undefined)
+    throw failedPrecondition(
+      `the data of ${what} is not known to be missing${requested && ` on node ${requested}`}`,
+    )
+  if (other === undefined) return nodeId
+  const hosts = nodeIds
+    .map(id => nodeNameOf(tx, id))
+    .toSorted()
+    .join(', ')
+  throw failedPrecondition(`the data of ${what} is missing on ${hosts}; choose one with --node`)
+}
+
+/** Clearing `existed` allows the next task to create the directory. */
+function acceptPath(tx: Tx, path: HostPath, nodeId: string): void {
+  const copies = path.copies.map(copy =>
+    copy.nodeId === nodeId ? { ...copy, existed: false } : copy,
+  )
+  tx.update('path', { ...path, copies, marks: marksExcept(path, nodeId) })
+}
+
+function retentionWarning(volume: Volume): readonly string[] {
+  if (!volume.backup?.succeededAtMs) return []
+  const name = nameOf(volume)
+  return [
+    `new backups of volume ${name} can replace the backups of the missing data; to keep that data, run: skein volume restore ${name} --as ${name}-old`,
+  ]
+}

@@ -1,0 +1,169 @@
+// Asks nodes to mark their data, and to check that marked data is still there. The result only
+// holds back tasks that have not started. It never stops a running task.
+import type { DataMark, HostPath, Node, Volume } from '../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { abortAfter } from '../../../runtime/deadline.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { newId } from '../../../runtime/random.ts'
+import { isReady } from '../../../services/model/node.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { observedState } from '../../../services/model/task.ts'
+import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
+import { type LeaderOperation, OperationRunner } from '../../loops/operations.ts'
+import type { LoopWriter } from '../../loops/writer.ts'
+import { mayWrite } from '../../state/store/log-format.ts'
+import type { ReadTx, StoreChange } from '../../state/store/types.ts'
+import { marksExcept } from '../volumes/marks.ts'
+import { type NodeOrdersDeps, orderNode, withNodes } from '../volumes/node-orders.ts'
+import { recordMark } from './record.ts'
+import {
+  type DataSite,
+  dataSites,
+  hasReachedData,
+  lastUseMs,
+  mountsData,
+  siteKey,
+  type SiteQuery,
+  siteQuery,
+  storedMark,
+} from './sites.ts'
+
+const PERIOD_MS = 600_000
+/** Interval between checks of missing data, so that tasks start soon after a disk is mounted. */
+const MISSING_MS = 10_000
+const TIMEOUT_MS = 15_000
+const RETRY_MS = 30_000
+
+interface Check {
+  readonly site: DataSite
+  readonly query: SiteQuery
+  /** Changes whenever the site must be checked again immediately. */
+  readonly key: string
+  readonly intervalMs: number
+}
+
+export function dataMarker(given: LoopDeps, nodes: Pick<NodeOrdersDeps, 'openStream'>): LeaderLoop {
+  const deps = withNodes(given, nodes)
+  const { store, clock, random } = deps
+  let checks: readonly Check[] = []
+  /** The monotonic time until which `checks` is current. */
+  let validUntilMs = -Infinity
+  /** The monotonic time of each check's last result, by key. */
+  const checkedAtMs = new Map<string, number>()
+
+  const operationOf = ({ site, query, key }: Check): LeaderOperation<[DataMark, string]> => ({
+    key,
+    subject: { kind: site.kind, id: site.name },
+    run: async ({ signal }) => [await queryNode(deps, site.nodeId, query, signal), newId(random)],
+    retryInMs({ message: error }) {
+      deps.log.debug('failed to check data', { source: query.source, node_id: site.nodeId, error })
+      return RETRY_MS
+    },
+    store(tx, outcome) {
+      if ('result' in outcome) recordMark(tx, site, query, ...outcome.result)
+      return true
+    },
+    stored: () => void checkedAtMs.set(key, clock.monotonic()),
+  })
+
+  const refresh = async (writer: LoopWriter): Promise<void> => {
+    validUntilMs = clock.monotonic() + PERIOD_MS
+    const sites = store.view(dataSites)
+    checks = store.view(tx => [...sites.values()].flatMap(site => checkOf(tx, site) ?? []))
+    const keys = new Set(checks.map(({ key }) => key))
+    for (const key of checkedAtMs.keys()) if (!keys.has(key)) checkedAtMs.delete(key)
+    await writer.all(
+      store.view(tx => obsoleteMarks(tx, sites)),
+      {
+        subject: ({ kind, id }) => ({ kind, id }),
+        change: (tx, { kind, id, nodeIds }) => {
+          const data = tx.get(kind, id)
+          if (data) tx.update(kind, { ...data, marks: marksExcept(data, ...nodeIds) })
+        },
+      },
+    )
+  }
+
+  return new OperationRunner(deps, {
+    name: 'data-marks',
+    resource: 'data_checks',
+    notice(change) {
+      if (!affectsSites(change)) return false
+      validUntilMs = -Infinity
+      return true
+    },
+    async plan(writer) {
+      if (!store.view(tx => mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)))
+        return { operations: [] }
+      if (validUntilMs <= clock.monotonic()) await refresh(writer)
+      const nowMs = clock.monotonic()
+      const waitMs = ({ key, intervalMs }: Check): number =>
+        (checkedAtMs.get(key) ?? -Infinity) + intervalMs - nowMs
+      const nextMs = checks.map(waitMs).reduce((a, b) => (b > 0 ? Math.min(a, b) : a), Infinity)
+      const operations = checks.filter(check => waitMs(check) <= 0).map(operationOf)
+      return { operations, dueMs: clock.now() + Math.ceil(nextMs) }
+    },
+    stopped() {
+      validUntilMs = -Infinity
+      checkedAtMs.clear()
+    },
+  })
+}
+
+function checkOf(tx: ReadTx, site: DataSite): Check | undefined {
+  const query = canCheck(tx.get('node', site.nodeId)) ? siteQuery(tx, site) : undefined
+  if (!query) return undefined
+  const key = JSON.stringify([siteKey(site), query, lastUseMs(site)])
+  return { site, query, key, intervalMs: storedMark(tx, site)?.missing ? MISSING_MS : PERIOD_MS }
+}
+
+function canCheck(node: Node | undefined): boolean {
+  return isReady(node) && (node?.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT
+}
+
+async function queryNode(
+  deps: NodeOrdersDeps,
+  nodeId: string,
+  { source, mark }: SiteQuery,
+  signal: AbortSignal,
+): Promise<DataMark> {
+  const order = { moveId: '', volume: '', kind: 'check', check: { source, mark } } as const
+  const result: { found?: DataMark } = {}
+  await abortAfter(deps.clock, TIMEOUT_MS, limit =>
+    orderNode(deps, nodeId, order, AbortSignal.any([signal, limit]), ({ checked }) => {
+      if (checked) result.found = checked
+    }),
+  )
+  if (result.found) return result.found
+  throw new StatusError('Unavailable', 'the node did not report a result')
+}
+
+function obsoleteMarks(
+  tx: ReadTx,
+  sites: ReadonlyMap<string, DataSite>,
+): readonly { kind: DataSite['kind']; id: string; nodeIds: readonly string[] }[] {
+  const of = (kind: DataSite['kind'], name: string, { id, marks }: HostPath | Volume) => {
+    const nodeIds = marks
+      .map(({ nodeId }) => nodeId)
+      .filter(nodeId => !sites.has(siteKey({ kind, name, nodeId })))
+    return nodeIds.length > 0 ? { kind, id, nodeIds } : []
+  }
+  return [
+    ...tx.list('volume').flatMap(volume => of('volume', nameOf(volume), volume)),
+    ...tx.list('path').flatMap(record => of('path', record.id, record)),
+  ]
+}
+
+function affectsSites({ kind, before, after }: StoreChange): boolean {
+  if (kind === 'volume' || kind === 'path') return true
+  if (kind === 'cluster') return before?.logFormat !== after?.logFormat
+  if (kind === 'node') return !after || canCheck(before) !== canCheck(after)
+  if (kind === 'service') {
+    const [old = [], mounts] = [before, after].map(each => each?.spec?.task?.container?.mounts)
+    return old.length > 0 && !equal(old, mounts)
+  }
+  if (kind !== 'task' || !before) return false
+  const isUse = !after || (observedState(before) !== observedState(after) && hasReachedData(after))
+  return isUse && mountsData(before)
+}

@@ -1,0 +1,64 @@
+// Stores the marks that nodes report, and passes them to the tasks that must find them.
+import { make } from '../../../proto/codec.ts'
+import { type DataMark, type Task, v1, type Volume } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { isDesired } from '../../../services/model/task.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { isPerNode, pathsOfTask } from '../paths/task-paths.ts'
+import { expectedMark, markedSource, marksExcept, markOn } from '../volumes/marks.ts'
+import { mountedVolumes } from '../volumes/mounted.ts'
+import { volumeWithoutCopies } from '../volumes/record.ts'
+import { type DataSite, type SiteQuery, siteQuery, storedMark } from './sites.ts'
+
+/** Maximum number of nodes on which one volume or path is marked, which bounds its record's size. */
+const MARKS_MAX = 1_000
+
+/** Returns an assigned task with the marks of the data that it requires on its node. */
+export function withDataMarks(tx: ReadTx, task: Task): Task {
+  const { nodeId } = task
+  const ofVolumes = mountedVolumes(task)
+    .flatMap(({ name, isRequired }) => (isRequired ? tx.byName('volume', name) : []))
+    .map(volume => [markedSource(volume, nodeId), expectedMark(tx, volume, nodeId)] as const)
+  const ofPaths = pathsOfTask(task)
+    .filter(({ isOptional }) => !isOptional)
+    .map(({ path }) => [path, markOn(tx.get('path', path), nodeId)] as const)
+  const marks = [...ofVolumes, ...ofPaths].filter(([, mark]) => mark !== '')
+  if (marks.length === 0) return task
+  const dataMarks = Object.fromEntries(marks)
+  return { ...task, storage: make(v1.TaskStorage, { ...task.storage, dataMarks }) }
+}
+
+/**
+ * Stores a node's response, unless the site has changed since the query.
+ * @param id an unused ID
+ */
+export function recordMark(
+  tx: Tx,
+  site: DataSite,
+  query: SiteQuery,
+  found: DataMark,
+  id: string,
+): void {
+  if (!equal(query, siteQuery(tx, site))) return
+  const { kind, name, nodeId } = site
+  const { mark = '', missing = '' } = storedMark(tx, site) ?? {}
+  if (mark === found.mark && missing === found.missing) return
+  const own = found.mark === '' ? [] : [{ ...found, nodeId }]
+  const marksOf = (data: Pick<Volume, 'marks'>): readonly DataMark[] =>
+    [...marksExcept(data, nodeId), ...own].slice(0, MARKS_MAX)
+  if (kind === 'path') {
+    const record = tx.get('path', name)
+    if (record) tx.update('path', { ...record, marks: marksOf(record) })
+    return
+  }
+  const [volume] = tx.byName('volume', name)
+  if (volume) {
+    const isOtherData = mark !== '' && query.mark === ''
+    const dataId = (!isOtherData && volume.dataId) || id
+    return tx.update('volume', { ...volume, marks: marksOf(volume), dataId })
+  }
+  const task = site.tasks.find(each => isPerNode(each) && isDesired(each))
+  const mounted = task && mountedVolumes(task).find(each => each.name === name)
+  if (mounted && tx.get('service', task.serviceId))
+    tx.create('volume', { ...volumeWithoutCopies(tx, task, mounted, id), marks: own, dataId: id })
+}

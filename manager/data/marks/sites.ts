@@ -1,0 +1,137 @@
+// Lists the data that should have a mark. A site is one volume or host path on one node.
+import { type DataMark, type Task, TaskState, v1, type Volume } from '../../../proto/index.ts'
+import { isVolatile } from '../../../services/model/host-path.ts'
+import { lackedData } from '../../../services/model/missing-data.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { PATH_LABEL } from '../../../services/model/project-path.ts'
+import { isGlobal } from '../../../services/model/service.ts'
+import {
+  appliedAtMs,
+  isDesired,
+  isStandalone,
+  observedState,
+} from '../../../services/model/task.ts'
+import { isRemote } from '../../../services/model/volume-driver.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { isPerNode, pathsOfService, pathsOfTask } from '../paths/task-paths.ts'
+import { expectedMark, findMark, markedSource, markOn } from '../volumes/marks.ts'
+import { literalVolumes, mountedVolumes } from '../volumes/mounted.ts'
+import { hasWrongDataOn } from '../volumes/restore/state.ts'
+
+export interface DataSite {
+  readonly kind: 'volume' | 'path'
+  /** The volume's name, or the host path. */
+  readonly name: string
+  readonly nodeId: string
+  /** The node's tasks that mount the data, including stopped ones. */
+  readonly tasks: readonly Task[]
+}
+
+/** What a node is asked about a site. The response is obsolete if any of these fields changes. */
+export interface SiteQuery {
+  readonly source: string
+  readonly mark: string
+  /** Changes when a move or restore ends. */
+  readonly moveId: string
+}
+
+export function siteKey({ kind, name, nodeId }: Omit<DataSite, 'tasks'>): string {
+  return `${kind} ${nodeId} ${name}`
+}
+
+/** Returns the sites by key. A mark that belongs to none of them is obsolete. */
+export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
+  const sites = new Map<string, DataSite & { readonly tasks: Task[] }>()
+  const add = (kind: DataSite['kind'], name: string, nodeId: string): void => {
+    const site = { kind, name, nodeId, tasks: [] }
+    if (!isVolatile(name) && !sites.has(siteKey(site))) sites.set(siteKey(site), site)
+  }
+  for (const volume of tx.list('volume'))
+    for (const { nodeId, unclaimed } of volume.copies)
+      if (!unclaimed) add('volume', nameOf(volume), nodeId)
+  // Only services mark a path, because users often delete a directory between `docker run` calls.
+  for (const { id, copies } of tx.list('path'))
+    for (const { nodeId, users } of copies)
+      if (users.some(user => !user.startsWith('/'))) add('path', id, nodeId)
+  for (const { kind, name, nodeId } of markedByServices(tx)) add(kind, name, nodeId)
+  const placed = tx.list('task').filter(task => task.nodeId !== '' && mountsData(task))
+  // No copies are recorded for global services, nor for paths on a network file system.
+  for (const task of placed.filter(each => isDesired(each) && !isStandalone(each))) {
+    if (isPerNode(task))
+      for (const { name } of mountedVolumes(task)) add('volume', name, task.nodeId)
+    for (const { path, writes } of pathsOfTask(task)) if (writes) add('path', path, task.nodeId)
+  }
+  for (const task of placed) {
+    const { nodeId } = task
+    for (const { name } of mountedVolumes(task))
+      sites.get(siteKey({ kind: 'volume', name, nodeId }))?.tasks.push(task)
+    for (const { path: name } of pathsOfTask(task))
+      sites.get(siteKey({ kind: 'path', name, nodeId }))?.tasks.push(task)
+  }
+  return sites
+}
+
+export function mountsData(task: Task): boolean {
+  return mountedVolumes(task).length > 0 || pathsOfTask(task).length > 0
+}
+
+/** Returns the marks that a service needs even while it has no task on their node. */
+function markedByServices(tx: ReadTx): readonly Omit<DataSite, 'tasks'>[] {
+  const on = (kind: DataSite['kind'], name: string, marks: readonly DataMark[] = []) =>
+    marks.flatMap(({ nodeId }) => (tx.get('node', nodeId) ? { kind, name, nodeId } : []))
+  return tx.list('service').flatMap(({ spec }) => {
+    const volumes = spec && isGlobal(spec) ? literalVolumes(spec.task?.container?.mounts ?? []) : []
+    const paths = pathsOfService(spec).filter(({ writes }) => writes)
+    return [
+      ...volumes.flatMap(name => on('volume', name, tx.byName('volume', name)[0]?.marks)),
+      ...paths.flatMap(({ path }) => on('path', path, tx.get('path', path)?.marks)),
+    ]
+  })
+}
+
+export function storedMark(tx: ReadTx, { kind, name, nodeId }: DataSite): DataMark | undefined {
+  return findMark(kind === 'path' ? tx.get('path', name) : tx.byName('volume', name)[0], nodeId)
+}
+
+/** Returns undefined if the site cannot be checked at present. */
+export function siteQuery(tx: ReadTx, site: DataSite): SiteQuery | undefined {
+  const { kind, name, nodeId } = site
+  if (kind === 'path')
+    return { source: name, mark: markOn(tx.get('path', name), nodeId), moveId: '' }
+  const [volume] = tx.byName('volume', name)
+  if (!volume) return lastUseMs(site) > 0 ? { source: name, mark: '', moveId: '' } : undefined
+  const source = markedSource(volume, nodeId)
+  if (isRemote(volume.spec?.driver ?? '', volume.spec?.options ?? {}) || isVolatile(source))
+    return undefined
+  // The node may be renaming the volume's directory.
+  if (volume.move?.phase === v1.VolumeMove.Phase.SETTLING || hasWrongDataOn(volume, nodeId))
+    return undefined
+  const mark = expectedMark(tx, volume, nodeId)
+  if (mark === '' && (volume.move || isAwaitingFirstUse(volume, site))) return undefined
+  const isGivenUp = Boolean(findMark(volume, nodeId)?.missing) && isDispensable(site)
+  return { source, mark: isGivenUp ? '' : mark, moveId: volume.lastMove?.id ?? '' }
+}
+
+/** Returns when a task last started or stopped on the data, or missed it. 0 if none has. */
+export function lastUseMs({ tasks }: DataSite): number {
+  return tasks.filter(hasReachedData).reduce((last, task) => Math.max(last, appliedAtMs(task)), 0)
+}
+
+export function hasReachedData(task: Task): boolean {
+  const state = observedState(task)
+  const hasRun = Boolean(task.status?.runningAtMs) || state === TaskState.COMPLETE
+  return hasRun || state === TaskState.FAILED || lackedData(task)
+}
+
+/** A project path's volume stays unmarked until it is used, which tells its node that it is new. */
+function isAwaitingFirstUse({ spec, lastMove, backup }: Volume, site: DataSite): boolean {
+  const isOfProject = PATH_LABEL in (spec?.annotations?.labels ?? {})
+  return isOfProject && !lastMove && !backup?.succeededAtMs && lastUseMs(site) === 0
+}
+
+/** Whether tasks run on the volume, and all of its tasks have `preferred` locality. */
+function isDispensable({ name, tasks }: DataSite): boolean {
+  const requires = (task: Task): boolean =>
+    mountedVolumes(task).some(mounted => mounted.name === name && mounted.isRequired)
+  return tasks.some(isDesired) && !tasks.some(requires)
+}

@@ -1,0 +1,42 @@
+import type { DataMark, Task } from '../../../../proto/index.ts'
+import { dataName, missingDataAdvice } from '../../../../services/model/missing-data.ts'
+import { pathsOfTask } from '../../../data/paths/task-paths.ts'
+import { mountedVolumes } from '../../../data/volumes/mounted.ts'
+import { lastBackupMs } from '../../../data/volumes/restore/lost-home.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { Filter } from './filter.ts'
+
+/** Rejects the nodes that no longer find data that the task requires. */
+export function missingDataFilter(task: Task, view: ClusterView): Filter | undefined {
+  const reasons = new Map<string, string>()
+  const add = (source: string, marks: readonly DataMark[], hasBackup: boolean): void => {
+    for (const { nodeId, missing } of marks) {
+      if (missing === '' || reasons.has(nodeId)) continue
+      const node = view.referenceTo(nodeId)
+      const advice = missingDataAdvice(source, node, hasBackup)
+      reasons.set(
+        nodeId,
+        `the data of ${dataName(source)} is missing on node ${node} (${missing}); ${advice}`,
+      )
+    }
+  }
+  for (const { name, isRequired } of mountedVolumes(task)) {
+    const volume = isRequired ? view.volumes.volume(name) : undefined
+    if (volume) add(name, volume.marks, lastBackupMs(volume) > 0)
+  }
+  for (const { path, isOptional } of pathsOfTask(task))
+    if (!isOptional) add(path, view.paths.marks(path), false)
+  if (reasons.size === 0) return undefined
+  // Earlier filters reject the nodes that have other replicas' data, so report a node that this
+  // filter was asked about.
+  let [summary = ''] = reasons.values()
+  return {
+    name: 'missing-data',
+    check({ node }) {
+      summary = reasons.get(node.id) ?? summary
+      return reasons.get(node.id)
+    },
+    explain: () => summary,
+    everywhere: true,
+  }
+}
