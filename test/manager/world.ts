@@ -189,12 +189,12 @@ export class FakeAgent {
     if (!this.silent) this.#stream?.send(make(v1.AgentMessage, init))
   }
 
-  report(task: Task, state: TaskState): void {
+  report(task: Task, state: TaskState, reason = ''): void {
     this.#reported.set(task.id, state)
     const engine = state === TaskState.RUNNING ? 'running' : 'created'
     const container = { container: { containerId: `c-${task.id}`, state: engine } }
     const observedAtMs = this.world.clock.now()
-    const said = { state, observedAtMs, message: 'said the agent' }
+    const said = { state, reason, observedAtMs, message: 'said the agent' }
     const status = isStandalone(task) ? { ...said, ...container } : said
     this.send({ report: { sequence: ++this.#sequence, tasks: [{ taskId: task.id, status }] } })
   }

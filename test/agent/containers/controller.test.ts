@@ -105,7 +105,8 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
     hostPaths: { locate: async (path: string) => path },
     hostFiles: {
       kind: async (path: string) => (onHost.has(path) ? 'file' : ''),
-      read: async (path: string) => onHost.has(path) && { data: Buffer.from(onHost.get(path) ?? '') },
+      read: async (path: string) =>
+        onHost.has(path) && { data: Buffer.from(onHost.get(path) ?? '') },
       overwrite: async () => undefined,
     },
     clusterId: 'c1',
@@ -412,13 +413,19 @@ t.test('a bind-mounted file is never an outdated file of another node', async t 
     const Mounts = [{ Type: 'bind', Source: '/mydata//redis.conf', Target: '/a' }]
     const Binds = ['/mydata/redis.conf:/b:ro', '/mydata:/c']
     const task = aTask({ ...CONFIG, HostConfig: { Binds, Mounts } })
-    const { controller, held, onHost } = rig({ ...task, engine: task.engine && { ...task.engine, clientNodeId } })
+    const { controller, held, onHost } = rig({
+      ...task,
+      engine: task.engine && { ...task.engine, clientNodeId },
+    })
     onHost.clear()
     if (content !== undefined) onHost.set('/mydata/redis.conf', content)
     await controller.prepare(new AbortController().signal)
     return [...held.values()][0]?.body.HostConfig
   }
-  const copied = { Binds: ['/state/files/t1/1:/b:ro', '/mydata:/c'], Mounts: [{ Source: '/state/files/t1/1', Target: '/a' }] }
+  const copied = {
+    Binds: ['/state/files/t1/1:/b:ro', '/mydata:/c'],
+    Mounts: [{ Source: '/state/files/t1/1', Target: '/a' }],
+  }
   t.has(await hostConfig('port 1111', 'n2'), copied)
   t.has(await hostConfig(undefined, 'n2'), copied)
   t.has(await hostConfig('edited since', 'n1'), { Binds: ['/mydata/redis.conf:/b:ro'] })

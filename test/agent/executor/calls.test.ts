@@ -11,7 +11,7 @@ import type { Engine, EngineApiRequest } from '../../../agent/executor/docker/en
 import { EngineInfoCache } from '../../../agent/executor/docker/engine-facts.ts'
 import { ConcurrencyLimiter } from '../../../agent/executor/docker/concurrency-limiter.ts'
 import { make } from '../../../proto/codec.ts'
-import { type Task, TaskState, v1 } from '../../../proto/index.ts'
+import { MountType, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
@@ -31,6 +31,7 @@ function rig(task: Task, exists = false, imageId?: string) {
       status = 'created'
       return { Id: 'c1' }
     }
+    if (operation === 'inspect volume') throw new StatusError('NotFound', 'no such volume')
     if (operation === 'start container') status = 'running'
     if (operation !== 'inspect container' || status === '') return undefined
     const state = { Status: status, Running: status === 'running', Pid: 7, ExitCode: 0, Error: '' }
@@ -158,4 +159,20 @@ t.test('caches engine info until it may have changed', async t => {
   facts.invalidate()
   await Promise.all([facts.version(), facts.info()])
   t.strictSame([versions, infos], [3, 3])
+})
+
+t.test('neither creates a volume nor starts a container if marked data is missing', async t => {
+  const mounts = [{ type: MountType.VOLUME, source: 'db', target: '/data' }]
+  const spec = { container: { image: 'app:1', mounts } }
+  const { controller, calls, on } = rig(aTask({ spec, storage: { dataMarks: { db: 'a' } } }))
+  await t.rejects(controller.prepare(signal), {
+    code: 'FailedPrecondition',
+    reason: 'data-missing',
+  })
+  on.status('created')
+  await t.rejects(controller.start(), { code: 'FailedPrecondition', reason: 'data-missing' })
+  t.same(
+    calls.filter(call => !call.startsWith('inspect')),
+    [],
+  )
 })

@@ -52,8 +52,12 @@ export const VOLUMES: readonly CommandScenario[] = [
     await c.skein(`service create --name pruned ${mount} ${SLEEPER}`)
     await c.fails('pruned', /not known to be missing/)
     await c.skein('service rm pruned')
-    const remove = () => c.h2.docker('volume', 'rm', 'pruned').then(() => true, () => false)
-    await until('the engine has removed the volume', remove)
+    const remove = () =>
+      c.h2.docker('volume', 'rm', 'pruned').then(
+        () => true,
+        () => false,
+      )
+    await until(remove, 20_000, () => 'the volume is still in use')
     await c.skein(`service create --detach --name pruned ${mount} ${SLEEPER}`)
     await c.until('why pruned', /skein volume accept pruned --node h2/)
     await c.ok('pruned --node h2', /^pruned\n$/)

@@ -82,7 +82,12 @@ async function copyData(
   const offering = {
     ...order,
     kind: 'offer',
-    offer: { toNodeId, ...(directory && { directory }), dataMark: markOn(volume, fromNodeId), last },
+    offer: {
+      toNodeId,
+      ...(directory && { directory }),
+      dataMark: markOn(volume, fromNodeId),
+      last,
+    },
   } as const
   const opened = await openOffer(deps, fromNodeId, offering, signal)
   // Scanning for sparse files in the final pass would prolong the downtime.

@@ -1,0 +1,160 @@
+// Goal: a task waits while its data is missing, says why, and starts once the data is back or a
+// user has accepted the loss.
+// Method: run the leader's loops in virtual time, with agents that keep one token per data source.
+import t, { type Test } from 'tap'
+import { acceptData } from '../../../../manager/api/volume/accept.ts'
+import { withMoveAborted, withMoveCommitted } from '../../../../manager/data/volumes/move/end.ts'
+import { make } from '../../../../proto/codec.ts'
+import { type StreamFrame, TaskState, v1 } from '../../../../proto/index.ts'
+import { LOG_FORMAT, PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
+import { duplexPair } from '../../../../runtime/duplex.ts'
+import { observedState } from '../../../../services/model/task.ts'
+import { aDescription, type FakeAgent, SECOND } from '../../world.ts'
+import { aPathWorld, service } from '../paths/path-world.ts'
+
+const ON_N1 = 'placement: { constraints: [node.hostname==n1] }'
+const PERIOD = 601 * SECOND
+
+function stack(source: string, deploy = '', more = ''): string {
+  return `${service('db', [`${source}:/data`], `deploy: { ${ON_N1}, ${deploy} }, ${more}`)}volumes: { data: {} }\n`
+}
+
+/** Makes the agent answer checks, create absent data, and reject tasks whose marks differ. */
+function equip(agent: FakeAgent, data: Map<string, string>): void {
+  const { onStream, outcome, nodeId, world } = agent
+  agent.onStream = request => {
+    if (request.kind !== 'volume' || request.volume.kind !== 'check') return onStream(request)
+    const { source, mark } = request.volume.check
+    const found = data.get(source) ?? ''
+    const checked = { mark: mark || found, missing: mark && mark !== found ? 'it is gone' : '' }
+    const [ours, theirs] = duplexPair<StreamFrame, StreamFrame>()
+    const streamId = request.id
+    world.dispatcher.attachStream({ nodeId }, make(v1.StreamFrame, { streamId }), theirs)
+    ours.send(make(v1.StreamFrame, { streamId, volume: { checked }, end: true }))
+  }
+  agent.outcome = task => {
+    const marks = Object.entries(task.storage?.dataMarks ?? {})
+    if (marks.some(([source, mark]) => data.get(source) !== mark)) {
+      agent.report(task, TaskState.FAILED, 'data-missing')
+      return TaskState.STARTING
+    }
+    for (const { source } of task.spec?.container?.mounts ?? [])
+      if (!data.has(source)) data.set(source, task.id)
+    return outcome(task)
+  }
+}
+
+async function rig(t: Test, logFormat: number = LOG_FORMAT) {
+  const p = await aPathWorld(t)
+  const { world } = p
+  const data = new Map<string, string>()
+  equip(world.agent('n1'), data)
+  world.agent('n1').send({ description: { ...aDescription('n1'), logFormat } })
+  return {
+    p,
+    world,
+    data,
+    async deploy(text: string) {
+      await p.deploy(text)
+      await world.run(15 * SECOND)
+    },
+    accept: (id: string) => acceptData(p.deps, { id, nodeId: '' }),
+    running: () => p.tasks('db').find(task => observedState(task) === TaskState.RUNNING)?.id,
+    volume: () => world.store.view(tx => tx.byName('volume', 'shop_data')[0]),
+    events: () =>
+      world.store.events.map(({ action }) => action).filter(each => each.startsWith('data-')),
+  }
+}
+
+for (const [source, name, deploy] of [
+  ['data', 'shop_data', ''],
+  ['data', 'shop_data', 'mode: global'],
+  ['data', 'shop_data', 'restart_policy: { condition: none }'],
+  ['/mnt/db', '/mnt/db', ''],
+  ['/mnt/db', '/mnt/db', 'mode: global'],
+] as const)
+  t.test(`a task waits for ${name} until the loss is accepted (${deploy})`, async t => {
+    const r = await rig(t)
+    await r.deploy(stack(source, deploy))
+    await t.rejects(r.accept(name), { code: 'FailedPrecondition' })
+    r.data.clear()
+    await r.deploy(stack(source, deploy, 'user: "7"'))
+    t.equal(r.data.size, 0, 'no stand-in is created')
+    t.match(r.p.where('db')[0], `skein volume accept ${name} --node n1`)
+    t.equal(r.p.tasks('db')[0]?.crashCount, 0)
+    t.same(r.events(), ['data-missing'])
+    await r.accept(name)
+    await r.world.run(3 * SECOND)
+    t.ok(r.running())
+  })
+
+t.test('a running task is left alone, and its successor starts when the data is back', async t => {
+  const r = await rig(t)
+  await r.deploy(stack('data'))
+  const [first, token = '', dataId] = [r.running(), r.data.get('shop_data'), r.volume()?.dataId]
+  r.data.clear()
+  await r.world.run(PERIOD)
+  t.same([r.events(), r.running()], [['data-missing'], first])
+  await r.deploy(stack('data', '', 'user: "7"'))
+  t.notOk(r.running())
+  r.data.set('shop_data', token)
+  await r.world.run(11 * SECOND)
+  t.ok(r.running())
+  t.same([r.events(), r.volume()?.dataId], [['data-missing', 'data-available'], dataId])
+})
+
+t.test('a volume with preferred locality reports the loss and does not wait', async t => {
+  const r = await rig(t)
+  const preferred = 'x-skein: { volumes: { data: { locality: preferred } } }'
+  await r.deploy(stack('data', '', preferred))
+  const dataId = r.volume()?.dataId
+  r.data.clear()
+  await r.deploy(stack('data', '', `${preferred}, user: "7"`))
+  t.equal(r.events()[0], 'data-missing')
+  t.has(r.volume()?.marks, [{ mark: r.running(), missing: '' }])
+  t.not(r.volume()?.dataId, dataId)
+})
+
+t.test('a deleted path is created again once it is accepted or its service is removed', async t => {
+  const r = await rig(t)
+  await r.deploy(stack('/mnt/db'))
+  for (const lost of [r.data, r.p.disk]) lost.clear()
+  await r.deploy(stack('/mnt/db', '', 'user: "7"'))
+  t.match(r.p.where('db')[0], 'skein volume accept /mnt/db --node n1')
+  await r.accept('/mnt/db/')
+  await r.world.run(3 * SECOND)
+  t.same(r.p.having('/mnt/db'), ['n1'])
+  await r.p.remove()
+  for (const lost of [r.data, r.p.disk]) lost.clear()
+  await r.deploy(stack('/mnt/db'))
+  t.ok(r.running())
+})
+
+t.test('finishing the upgrade marks existing data and restarts no task', async t => {
+  const r = await rig(t)
+  const setFormat = (logFormat: number) =>
+    r.world.store.update(tx => {
+      for (const cluster of tx.list('cluster')) tx.update('cluster', { ...cluster, logFormat })
+    })
+  await setFormat(PROJECT_DATA_FORMAT - 1)
+  await r.deploy(stack('data'))
+  const first = r.running()
+  t.same(r.volume()?.marks, [])
+  await t.rejects(r.accept('shop_data'), /upgrade --finish/)
+  await setFormat(PROJECT_DATA_FORMAT)
+  await r.world.run(SECOND)
+  t.same([r.volume()?.marks.length, r.running()], [1, first])
+})
+
+t.test('a node that runs 0.3 is not asked for marks', async t => {
+  const r = await rig(t, PROJECT_DATA_FORMAT - 1)
+  await r.deploy(stack('data'))
+  t.same(r.volume()?.marks, [])
+})
+
+t.test('a move drops the mark only if it is committed', async t => {
+  const move = { fromNodeId: 'n1', toNodeId: 'n2' }
+  const volume = make(v1.Volume, { marks: [{ nodeId: 'n1', mark: 'a' }], move })
+  t.same(withMoveCommitted(volume, 1).marks, [])
+  t.same(withMoveAborted(volume, 'failed', 1).marks, volume.marks)
+})
