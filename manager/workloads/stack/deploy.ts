@@ -17,8 +17,7 @@ import { DEPLOY_OUTCOME_FORMAT } from '../../../proto/log-format.ts'
 import { ErrorCollector } from '../../../runtime/error-collector.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
-import { describeChange, diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
-import { summarizeSpecs } from '../../../services/spec/summary.ts'
+import { replacesTasks } from '../../../services/spec/diff.ts'
 import { phaseTexts, effectiveService } from '../../../services/model/rollout.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { restoredImages } from '../../nodes/engines/image-id.ts'
@@ -34,9 +33,11 @@ import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
 import type { Tables, Tx } from '../../state/store/types.ts'
 import { deleteService, recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
+import { changeStep } from './change-step.ts'
+import { supersededPayloads } from './superseded.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from './declared.ts'
 import { recordStackRevision } from './history.ts'
-import { PART_KINDS, partsOf, sourceOf, stackOf, type PartKind } from './labels.ts'
+import { PART_KINDS, partsOf, stackOf, type PartKind } from './labels.ts'
 import { requireOwnedByStack, requireExternalExists } from './ownership.ts'
 import { deployPayload, type PayloadKind, withVersions } from './payloads.ts'
 import { restartDependents } from './restarts.ts'
@@ -46,9 +47,6 @@ import { withStoredOrder } from './stored-order.ts'
 import { withStoredIds } from './stored-references.ts'
 import { type ApplyBackupSettings, deployVolume, volumesWithPolicy } from './volumes.ts'
 import { checkServiceRoutes } from '../admission/route-checks.ts'
-
-/** Maximum number of changes listed per service. */
-const DETAILS_MAX = 8
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -104,7 +102,7 @@ class Deploy {
     // Report these errors first, because services that use a rejected resource would only add
     // follow-on errors.
     parts.throwAny()
-    const superseded = this.#superseded()
+    const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
     // Remove resources before creating services, so that a new service can reuse a removed
     // service's port.
     const leaving = this.#takeOut(superseded)
@@ -217,31 +215,14 @@ class Deploy {
     requireOwnedByStack(this.#declared.name, 'service', found)
     this.#keep('service', found.id)
     this.#services.push(found.id)
-    const before = found.spec
     const next = this.#updated(found, declared)
     if (!next) return this.#step('service', StackChange.KEEP, name)
     tx.update('service', next, { spec: true })
-    if (!before || !next.spec) return this.#step('service', StackChange.CHANGE, name)
-    const changes = diffSpecs(before, next.spec, this.#declared.hidesValues)
-    const summary = summarizeSpecs(before, next.spec, this.#declared.hidesValues)
-    const more = summary.length - DETAILS_MAX
     const isRollout =
       !this.#skipsPhases() &&
       next.rollout !== found.rollout &&
       next.rollout?.startedAtMs === this.#declared.nowMs
-    this.#step('service', StackChange.CHANGE, name, {
-      details: [
-        ...summary.slice(0, DETAILS_MAX).map(describeChange),
-        ...(more > 0 ? [`and ${more} more`] : []),
-        ...(isRollout ? phaseTexts(next.spec.rollout) : []),
-      ],
-      replacesTasks: replacesTasks(before, next.spec),
-      fields: changes.map(change => ({
-        path: change.path,
-        before: JSON.stringify(change.before ?? null),
-        after: JSON.stringify(change.after ?? null),
-      })),
-    })
+    this.#steps.push(changeStep(found, next, isRollout, this.#declared.hidesValues))
   }
 
   /** Whether deploying the declared service would replace the stored service's tasks. */
@@ -289,25 +270,6 @@ class Deploy {
   #origin(spec: ServiceSpec): Required<SpecOrigin> {
     const { nowMs, message, images = new Map(), isRollback } = this.#declared
     return { nowMs, message, images: isRollback ? restoredImages(spec) : images }
-  }
-
-  /**
-   * Returns the IDs of superseded secret and config versions. They are removed even without
-   * `prune`, because no Compose file refers to them.
-   */
-  #superseded(): ReadonlySet<string> {
-    const { secrets, configs } = this.#declared
-    const sources = {
-      secret: new Set(secrets.map(({ name }) => name)),
-      config: new Set(configs.map(({ name }) => name)),
-    }
-    return new Set(
-      (['secret', 'config'] as const).flatMap(kind =>
-        partsOf(this.#tx, kind, this.#declared.name)
-          .filter(each => sources[kind].has(sourceOf(each)) && !this.#kept[kind].includes(each.id))
-          .map(each => each.id),
-      ),
-    )
   }
 
   /**
@@ -381,7 +343,7 @@ class Deploy {
     kind: PartKind | 'stack',
     change: StackChange,
     name: string,
-    more: Partial<Pick<StackStep, 'versionName' | 'details' | 'replacesTasks' | 'fields'>> = {},
+    more: Partial<Pick<StackStep, 'versionName' | 'details'>> = {},
   ): void {
     this.#steps.push(make(v1.StackStep, { kind, change, name, ...more }))
   }

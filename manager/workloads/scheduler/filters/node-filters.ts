@@ -11,6 +11,7 @@ import { hasPlugin } from '../../../../services/model/plugin.ts'
 import { nodeStateName } from '../../../../services/model/enum-names.ts'
 import type { Filter } from './filter.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
+import { nodeRelease, releaseInputs } from './node-release.ts'
 
 // Filters that depend on a node's properties but not on its tasks. Tasks with the same requirements
 // share a ranking.
@@ -44,6 +45,7 @@ const KINDS: readonly Kind[] = [
   { create: localNetworks, inputs: localNetworkInputs },
   { create: constraints, inputs: ({ spec }) => spec?.placement?.constraints.join('\n') ?? '' },
   { create: platform, inputs: platformInputs },
+  { create: nodeRelease, inputs: releaseInputs },
   { create: disk, inputs: () => '' },
 ]
 

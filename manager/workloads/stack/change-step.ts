@@ -1,0 +1,36 @@
+import { make } from '../../../proto/codec.ts'
+import { type Service, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
+import { specName } from '../../../services/model/object-names.ts'
+import { phaseTexts } from '../../../services/model/rollout.ts'
+import { describeChange, diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
+import { summarizeSpecs } from '../../../services/spec/summary.ts'
+
+/** Maximum number of changes listed per service. */
+const DETAILS_MAX = 8
+
+/** Returns the plan step for a service that a deploy changes. */
+export function changeStep(
+  { spec: before }: Service,
+  { spec: after }: Service,
+  isRollout: boolean,
+  hidesValues: boolean | undefined,
+): StackStep {
+  const step = { kind: 'service', change: StackChange.CHANGE, name: specName(after) }
+  if (!before || !after) return make(v1.StackStep, step)
+  const summary = summarizeSpecs(before, after, hidesValues)
+  const more = summary.length - DETAILS_MAX
+  return make(v1.StackStep, {
+    ...step,
+    details: [
+      ...summary.slice(0, DETAILS_MAX).map(describeChange),
+      ...(more > 0 ? [`and ${more} more`] : []),
+      ...(isRollout ? phaseTexts(after.rollout) : []),
+    ],
+    replacesTasks: replacesTasks(before, after),
+    fields: diffSpecs(before, after, hidesValues).map(change => ({
+      path: change.path,
+      before: JSON.stringify(change.before ?? null),
+      after: JSON.stringify(change.after ?? null),
+    })),
+  })
+}

@@ -1,0 +1,26 @@
+import type { ReadTx } from '../../state/store/types.ts'
+import type { DeclaredStack } from './declared.ts'
+import { type PartKind, partsOf, sourceOf } from './labels.ts'
+
+/**
+ * Returns the IDs of superseded secret and config versions. They are removed even without `prune`,
+ * because no Compose file refers to them.
+ * @param kept IDs of the versions that the deploy uses
+ */
+export function supersededPayloads(
+  tx: ReadTx,
+  { name: stack, secrets, configs }: DeclaredStack,
+  kept: Readonly<Record<PartKind, readonly string[]>>,
+): ReadonlySet<string> {
+  const sources = {
+    secret: new Set(secrets.map(({ name }) => name)),
+    config: new Set(configs.map(({ name }) => name)),
+  }
+  return new Set(
+    (['secret', 'config'] as const).flatMap(kind =>
+      partsOf(tx, kind, stack)
+        .filter(each => sources[kind].has(sourceOf(each)) && !kept[kind].includes(each.id))
+        .map(each => each.id),
+    ),
+  )
+}
