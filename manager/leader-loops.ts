@@ -27,6 +27,7 @@ import { timekeeper } from './loops/timekeeper.ts'
 import { backupHolders } from './data/volumes/holders/loop.ts'
 import { volumeBackups } from './data/volumes/backup/loop.ts'
 import { leftoverCleaner } from './data/volumes/move/leftovers.ts'
+import { seedReverts } from './data/volumes/seed/revert-loop.ts'
 import { volumeMover } from './data/volumes/move/mover.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
 
@@ -70,6 +71,7 @@ export function leaderLoops(given: LeaderDeps): {
       volumeMover(deps, dispatcher, recreateContainer),
       drainFinisher(deps),
       leftoverCleaner(deps, dispatcher),
+      seedReverts(deps, dispatcher),
       volumeBackups(deps, dispatcher),
       backupHolders(deps, dispatcher),
       volumeFailovers(deps),

@@ -20,6 +20,8 @@ export interface FileFacts {
   readonly uid: number
   readonly gid: number
   readonly size: number
+  /** The modification time in microseconds. */
+  readonly modifiedUs: number
   /** A version string that changes whenever the file's inode, content, mode or owner changes. */
   readonly version: string
 }
@@ -258,6 +260,7 @@ function factsOf(stat: BigIntStats): FileFacts {
     uid: Number(stat.uid),
     gid: Number(stat.gid),
     size: Number(stat.size),
+    modifiedUs: Number(stat.mtimeNs / 1_000n),
     version: `${stat.ino}:${stat.size}:${stat.mtimeNs}:${stat.ctimeNs}`,
   }
 }

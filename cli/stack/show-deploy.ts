@@ -15,6 +15,7 @@ import { displayName } from '../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { isRollback } from '../../services/model/update.ts'
 import { pluralize } from '../../services/format/counted.ts'
+import { waitForFiles } from './seed/reverts.ts'
 
 export interface ApplyFlags extends ReportFlags, WaitFlags {
   readonly dryRun?: boolean
@@ -46,6 +47,7 @@ export async function showDeploy(
     if (flags.exitCode !== true || !hasChanges) return
     throw new Failure('the plan has changes', { exit: Exit.CHANGES })
   }
+  if (flags.detach !== true) await waitForFiles(context, api, services, flags)
   const kept = new Set(
     steps.flatMap(step =>
       step.kind === 'service' && step.change === StackChange.KEEP ? [step.name] : [],

@@ -1,9 +1,22 @@
 // Limits and validation for seeding a volume with files. Shared by the client, the managers and the
 // agent.
-import { type SeedBatch, type SeedChunk, type SeedEntry, v1 } from '../../proto/index.ts'
+import {
+  type SeedBatch,
+  type SeedChunk,
+  type SeedEntry,
+  type SeedHistory,
+  v1,
+} from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { sanitizeLine } from '../../runtime/text.ts'
+import { pluralize } from '../format/counted.ts'
 
 export const SeedKind = v1.SeedEntry.Kind
+export const SeedState = v1.SeedReport.State
+export type SeedState = (typeof SeedState)[keyof typeof SeedState]
+
+/** Maximum number of files listed in a message. */
+export const LISTED_FILES = 3
 
 export const SEED_LIMITS = {
   /** Maximum number of files, directories and symlinks per volume. */
@@ -44,12 +57,37 @@ export function parentKey(key: string): string {
   return key.slice(0, Math.max(0, key.lastIndexOf('/')))
 }
 
+/** Whether a path is `directory` itself or is below it. */
+export function isKeyWithin(key: string, directory: string): boolean {
+  return directory === '' || key === directory || key.startsWith(`${directory}/`)
+}
+
+/** Formats a number of files with the first few names, such as `5 files (a, b, c, …)`. */
+export function describeFiles(names: readonly string[], count = names.length): string {
+  const listed = names.slice(0, LISTED_FILES).map(name => sanitizeLine(name))
+  return `${pluralize(count, 'file')} (${listed.join(', ')}${count > listed.length ? ', …' : ''})`
+}
+
+/**
+ * Returns `mode`, made executable or not to match `wanted`. Like Git, a deploy ignores the other
+ * bits, which depend on the client's umask.
+ */
+export function withExecutableBit(mode: number, wanted: number): number {
+  if ((mode & 0o100) === (wanted & 0o100)) return mode
+  return wanted & 0o100 ? mode | 0o100 | ((mode & 0o044) >> 2) : mode & ~0o111
+}
+
 /** Whether the path consists only of ordinary file names, so that it cannot escape the volume. */
 export function isSeedPath(key: string): boolean {
   if (key === '') return true
   const isName = (name: string): boolean =>
     !['', '.', '..'].includes(name) && name.length <= SEED_LIMITS.nameBytes
   return key.length <= SEED_LIMITS.pathBytes && !key.includes('\0') && key.split('/').every(isName)
+}
+
+/** Whether a rollback has yet to restore a volume's files. */
+export function isReverting(history: SeedHistory | null | undefined): boolean {
+  return typeof history?.revertTo === 'number'
 }
 
 /** Clears the set-user-ID and set-group-ID bits of a regular file. */

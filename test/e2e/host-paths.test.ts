@@ -150,7 +150,7 @@ await t.test('copies the files when the service is constrained to another node',
   h1.disk.write('/srv/shop/data/db/rows', 'other rows\n')
   t.match(
     await deploy(h1, '/srv/shop', text),
-    './data: these files were not updated because containers also changed them: db/rows',
+    './data: skipped 1 file (db/rows), because containers have written to this path',
   )
   t.equal(await inside('shop_db', '/etc/app.conf'), 'two')
   t.equal(await inside('shop_db', '/db/rows'), 'rows\nmore')
@@ -167,7 +167,10 @@ await t.test(
     const to = (await nodesOf('wiki_app'))[0] === 'h2' ? 'h3' : 'h2'
     await cluster.run(h1, 'volume', 'move', 'wiki_path-pages', '--to', to)
     outside.disk.write('/home/ci/wiki/pages/start', 'again\n')
-    t.match(await deploy(outside, '/home/ci/wiki', text), `volume wiki_path-pages on ${to}`)
+    t.match(
+      await deploy(outside, '/home/ci/wiki', text, '--sync', './pages'),
+      `volume wiki_path-pages on ${to}`,
+    )
     t.same(
       [await inside('wiki_app', '/pages/start'), await inside('wiki_app', '/pages/log')],
       ['again', 'edit\nedit'],

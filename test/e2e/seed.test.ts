@@ -70,7 +70,7 @@ const allow = (host: Host): Promise<string> =>
 async function redeploy(host: Host, version: string, as = token): Promise<readonly unknown[]> {
   const before = await containerOn(host)
   write({ 'data/app.conf': `${version}\n`, 'data/db/rows': `${version}\n` })
-  const isReported = /containers also changed them: db\/rows/.test(await deploy(as))
+  const isReported = /\(db\/rows\), because containers also changed/.test(await deploy(as))
   const isSameContainer = (await containerOn(host)) === before
   return [isReported, isSameContainer, await inside(host, 'cat /etc/app.conf /db/rows')]
 }
@@ -84,6 +84,8 @@ await t.test('the first deploy seeds the volume, and subpaths work on Engine 20'
     'data/big': big,
   })
   await client.exec(['chmod', '4751', `${PROJECT}/data/big`])
+  const tracked = await client.exec(['sh', '-ec', 'git init -q; git add data'], { cwd: PROJECT })
+  t.equal(tracked.code, 0, 'the project is a Git checkout')
   await allow(h1)
   await deploy()
   t.equal(

@@ -1,22 +1,17 @@
 // Applies one batch of seed entries. New content is staged outside the volume, synced to disk
 // together with a seed record entry that describes the pending change, and then renamed into place.
 // After an interruption, each path therefore has either its old or its new version, and the record
-// lists both.
+// lists both. The same sync makes the old version durable in the undo log.
 import { SeedAction, type SeedEntry } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { FileAttributes, PinnedFile } from '../../../runtime/pinned-file.ts'
-import { SeedKind, keyText, pathKey } from '../../../services/model/seed.ts'
+import { SeedKind, keyText } from '../../../services/model/seed.ts'
 import { allFinished } from '../suspension.ts'
 import { type VolumeTree, openChild } from '../volume-tree.ts'
-import {
-  type SeedDecision,
-  type SeedView,
-  decide,
-  hashOf,
-  isSameKind,
-  mergedAttributes,
-} from './decide.ts'
+import { type SeedDecision, type SeedRule, decide } from './decide.ts'
+import { type SeedView, closestDirectory, hashOf } from './lookup.ts'
 import { type RecordUpdate, versionOf } from './record.ts'
+import type { UndoLog } from './undo.ts'
 
 const { SEED_NONE, SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
 /**
@@ -30,34 +25,54 @@ export interface SeedTarget extends SeedView {
   readonly recordDirectory: PinnedFile
   /** The directory for uploads and prepared files. It is on the same file system as the volume. */
   readonly staging: PinnedFile
+  readonly undo: UndoLog
   /** Flushes the volume's file system. */
   sync(): Promise<void>
   /** Returns the paths that containers mount individually. These files must keep their inodes. */
   mountedKeys(): Promise<ReadonlySet<string>>
 }
 
+/** Prepares the new content of a file or link under `name` in the staging directory. */
+type Stage<Decision> = (decision: Decision, name: string) => Promise<void>
+
 /** @returns the action taken for each entry */
 export async function applyBatch(
   target: SeedTarget,
+  rule: SeedRule,
   entries: readonly SeedEntry[],
 ): Promise<SeedAction[]> {
-  const { record, recordDirectory, signal } = target
-  const added = entries.filter(({ kind }) => kind !== SeedKind.REMOVED)
-  record.requireCapacity(added.map(({ path }) => pathKey(path)))
   const decisions: SeedDecision[] = []
   for (const entry of entries) {
-    signal.throwIfAborted()
-    decisions.push(await decide(target, entry))
+    target.signal.throwIfAborted()
+    decisions.push(await decide(target, rule, entry))
   }
-  await stageAll(target, decisions)
-  const intents = decisions
-    .filter(({ action }) => action === SEED_COPY || action === SEED_REMOVE)
-    .map(
-      ({ key, entry, base }): RecordUpdate => [
-        key,
-        { ...record.paths.get(key), seeded: base, pending: versionOf(entry) },
-      ],
-    )
+  return applyDecisions(
+    target,
+    decisions,
+    (decision, name) => stageUpload(target, decision, name),
+    rule === 'first-copy',
+  )
+}
+
+/** @param isFirstCopy if true, added files are not logged, so that no rollback removes them */
+export async function applyDecisions<Decision extends SeedDecision>(
+  target: SeedTarget,
+  decisions: readonly Decision[],
+  stage: Stage<Decision>,
+  isFirstCopy = false,
+): Promise<SeedAction[]> {
+  const { record, recordDirectory, signal } = target
+  record.requireCapacity(decisions.flatMap(({ key, next }) => (next?.seeded ? key : [])))
+  await stageAll(decisions, stage)
+  const changes = decisions.filter(({ action }) => action === SEED_COPY || action === SEED_REMOVE)
+  await target.undo.keep(target, isFirstCopy ? changes.filter(({ found }) => found) : changes)
+  const earlier = new Map(changes.map(({ key }) => [key, record.paths.get(key) ?? {}]))
+  const intents = changes.map(
+    ({ key, entry, found, base, next }): RecordUpdate => [
+      key,
+      { ...(found ? earlier.get(key) : next), seeded: base, pending: versionOf(entry) },
+    ],
+  )
   await record.append(recordDirectory, intents)
   if (intents.length > 0) await target.sync()
 
@@ -67,17 +82,13 @@ export async function applyBatch(
   for (const [index, decision] of decisions.entries()) {
     signal.throwIfAborted()
     const action = await withPathInError(decision, execute(target, decision, stagedName(index)))
-    const { key, entry } = decision
-    const kept = record.paths.get(key)?.seeded
-    // Stop tracking a file that the client removed, even if it was kept because a container
-    // modified it.
-    const seeded = action === SEED_KEEP ? kept : versionOf(entry)
-    updates.push([key, entry.kind === SeedKind.REMOVED ? {} : { seeded }])
+    const next = action === SEED_KEEP ? earlier.get(decision.key) : decision.next
+    if (next) updates.push([decision.key, next])
     actions.push(action)
   }
   // Sync the files before updating the seed record. If a recorded file were missing, it would look
   // as if a container had deleted it.
-  if (entries.length > 0) await target.sync()
+  if (updates.length > 0) await target.sync()
   await record.append(recordDirectory, updates)
   return actions
 }
@@ -88,20 +99,27 @@ const stagedName = (index: number): string => `entry-${index}`
  * If a staging worker fails, waits for all workers to stop before throwing, because the caller then
  * closes the directories.
  */
-async function stageAll(target: SeedTarget, decisions: readonly SeedDecision[]): Promise<void> {
+async function stageAll<Decision extends SeedDecision>(
+  decisions: readonly Decision[],
+  stage: Stage<Decision>,
+): Promise<void> {
   const queue = decisions.entries()
   const work = async (): Promise<void> => {
     for (const [index, decision] of queue)
       if (decision.action === SEED_COPY && decision.entry.kind !== SeedKind.DIRECTORY)
-        await withPathInError(decision, stage(target, decision, stagedName(index)))
+        await withPathInError(decision, stage(decision, stagedName(index)))
   }
   await allFinished(Array.from({ length: STAGING_WORKERS }, work))
 }
 
-async function stage(target: SeedTarget, decision: SeedDecision, name: string): Promise<void> {
+async function stageUpload(
+  target: SeedTarget,
+  decision: SeedDecision,
+  name: string,
+): Promise<void> {
   const { staging, signal } = target
   const { entry } = decision
-  const attributes = { ...mergedAttributes(decision), mtimeUs: entry.mtimeUs }
+  const attributes = timedAttributes(decision)
   const isInline = entry.data.length === entry.size
   const hash = isInline
     ? await hashOf([entry.data], signal)
@@ -132,7 +150,7 @@ async function execute(
   if (action === SEED_KEEP) return SEED_KEEP
   if (action === SEED_NONE) return updateAttributes(tree, decision).then(() => SEED_NONE)
   const isMounted = found !== undefined && (await target.mountedKeys()).has(key)
-  const create = action === SEED_COPY ? (at: string) => recreated(target, at) : undefined
+  const create = action === SEED_COPY ? await parentAttributes(target, key) : undefined
   const parent = await tree.parentOf(key, create)
   if (parent.kind !== 'found') return action === SEED_COPY ? SEED_KEEP : SEED_NONE
   const { directory, name } = parent
@@ -155,15 +173,26 @@ async function execute(
   if (action === SEED_REMOVE) return SEED_REMOVE
   if (entry.kind !== SeedKind.DIRECTORY)
     return (await staging.renameNew(staged, directory, name)) ? SEED_COPY : SEED_KEEP
-  const created = await openChild(directory, name, entry)
+  const created = await openChild(directory, name, timedAttributes(decision))
   await created?.close()
   return created?.facts.kind === 'directory' ? SEED_COPY : SEED_KEEP
 }
 
-/** Returns the attributes for recreating a parent directory that a container deleted. */
-function recreated({ record }: SeedTarget, key: string): FileAttributes {
-  const { seeded } = record.paths.get(key) ?? {}
-  return seeded?.kind === SeedKind.DIRECTORY ? seeded : { mode: 0o755, uid: 0, gid: 0 }
+function timedAttributes({ entry, attributes = entry }: SeedDecision): Required<FileAttributes> {
+  const { mode, uid, gid } = attributes
+  return { mode, uid, gid, mtimeUs: entry.mtimeUs }
+}
+
+/** Returns the attributes for creating each missing directory above a path. */
+async function parentAttributes(
+  target: SeedTarget,
+  key: string,
+): Promise<(parent: string) => FileAttributes> {
+  const { uid, gid } = (await closestDirectory(target, key)) ?? target.tree.root.facts
+  return parent => {
+    const { seeded } = target.record.paths.get(parent) ?? {}
+    return { mode: seeded?.kind === SeedKind.DIRECTORY ? seeded.mode : 0o755, uid, gid }
+  }
 }
 
 /**
@@ -177,7 +206,7 @@ async function overwrite(
   staged: string,
 ): Promise<SeedAction> {
   const { record, recordDirectory, staging } = target
-  const { key, entry, found } = decision
+  const { key, found } = decision
   const mark = (isMixed: boolean): Promise<void> =>
     record.append(recordDirectory, [[key, { ...record.paths.get(key), isMixed }]])
   await mark(true)
@@ -191,7 +220,7 @@ async function overwrite(
       if (diskError(error).code === 'ResourceExhausted') await mark(false)
       throw error
     }
-    await file.setAttributes({ ...mergedAttributes(decision), mtimeUs: entry.mtimeUs })
+    await file.setAttributes(timedAttributes(decision))
     await target.sync()
   }
   await mark(false)
@@ -200,17 +229,16 @@ async function overwrite(
 
 async function updateAttributes(tree: VolumeTree, decision: SeedDecision): Promise<void> {
   const { key, entry, found } = decision
-  if (!isSameKind(decision)) return
+  if (!decision.attributes) return
   const update = async (file: PinnedFile): Promise<void> => {
     if (file.facts.kind !== found?.kind) return
-    const attributes = mergedAttributes({ ...decision, found: file.facts })
-    await file.setAttributes({ ...attributes, ...(entry.setMtime && { mtimeUs: entry.mtimeUs }) })
+    await file.setAttributes(timedAttributes(decision))
   }
   if (key === '') return update(tree.root)
   const parent = await tree.parentOf(key)
   if (parent.kind !== 'found') return
   if (entry.kind === SeedKind.SYMLINK)
-    await parent.directory.setLinkAttributes(parent.name, mergedAttributes(decision))
+    await parent.directory.setLinkAttributes(parent.name, timedAttributes(decision))
   else await parent.directory.withChild(parent.name, update)
 }
 

@@ -1,27 +1,24 @@
 // Performs a three-way comparison of the client's version, the seed record and the volume's
 // contents. This module never modifies the volume.
-import { createHash } from 'node:crypto'
 import { SeedAction, type SeedEntry } from '../../../proto/index.ts'
-import type { FileAttributes, FileFacts, PinnedFile } from '../../../runtime/pinned-file.ts'
-import { SeedKind, pathKey } from '../../../services/model/seed.ts'
-import type { VolumeTree } from '../volume-tree.ts'
-import type { SeedRecord, SeededVersion } from './record.ts'
+import type { FileAttributes, FileFacts } from '../../../runtime/pinned-file.ts'
+import { SeedKind, pathKey, withExecutableBit, withoutSetId } from '../../../services/model/seed.ts'
+import {
+  KINDS,
+  type SeedLookup,
+  type SeedView,
+  childKey,
+  closestDirectory,
+  lookUpPath,
+  namesIn,
+} from './lookup.ts'
+import { type RecordedPath, type SeededVersion, versionOf } from './record.ts'
 
 const { SEED_NONE, SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
+const SET_ID = 0o6000
 
-const KINDS = {
-  file: SeedKind.FILE,
-  directory: SeedKind.DIRECTORY,
-  symlink: SeedKind.SYMLINK,
-  other: undefined,
-} as const
-
-export interface SeedView {
-  /** Undefined if the volume does not exist in the engine yet. */
-  readonly tree: VolumeTree | undefined
-  readonly record: SeedRecord
-  readonly signal: AbortSignal
-}
+/** What a batch may change. It follows from the client's SeedMode and the volume's state. */
+export type SeedRule = 'first-copy' | 'tracked' | 'sync' | 'unwritten' | 'written'
 
 export interface SeedDecision {
   readonly key: string
@@ -29,150 +26,126 @@ export interface SeedDecision {
   readonly action: SeedAction
   /** The file found at this path in the volume. */
   readonly found?: FileFacts | undefined
-  /** The previously seeded version that the existing file (`found`) is based on. */
+  /** The previously seeded version that the existing file (`found`) matches. */
   readonly base?: SeededVersion | undefined
+  /** The mode and owner that the path gets. If omitted, an existing file is left as it is. */
+  readonly attributes?: FileAttributes | undefined
+  /** The path's entry in the seed record afterwards. If omitted, the entry is unchanged. */
+  readonly next?: RecordedPath | undefined
 }
 
-export async function decide(view: SeedView, entry: SeedEntry): Promise<SeedDecision> {
+type Verdict = Omit<SeedDecision, 'key' | 'entry' | 'found'>
+
+interface Comparison {
+  readonly view: SeedView
+  readonly rule: SeedRule
+  readonly key: string
+  readonly entry: SeedEntry
+  readonly recorded: RecordedPath
+  readonly file: SeedLookup
+  readonly base: SeededVersion | undefined
+}
+
+const SKIPPED: Verdict = { action: SEED_KEEP }
+
+export async function decide(
+  view: SeedView,
+  rule: SeedRule,
+  entry: SeedEntry,
+): Promise<SeedDecision> {
   const key = pathKey(entry.path)
-  if (key === '') return decideRoot(view, entry)
-  const { seeded, pending, isMixed } = view.record.paths.get(key) ?? {}
+  if (key === '') {
+    const root = { key, entry, action: SEED_NONE, found: view.tree?.root.facts }
+    return rule === 'first-copy' ? { ...root, attributes: entry, next: written(entry) } : root
+  }
+  const recorded = view.record.paths.get(key) ?? {}
+  const { seeded, pending, isMixed } = recorded
   const file = await lookUpPath(view, key)
-  const found = file.facts
-  const decided = (action: SeedAction, base?: SeededVersion): SeedDecision => ({
-    key,
-    entry,
-    action,
-    found,
-    base,
-  })
-  const isRemoval = entry.kind === SeedKind.REMOVED
-  if (seeded && !pending && seeded.kind === entry.kind && seeded.hash === entry.hash)
-    return decided(SEED_NONE, seeded)
-  if (!found) {
-    if (isRemoval) return decided(SEED_NONE)
-    // A missing path does not always mean that a container deleted it. It can also result from an
-    // interrupted removal or file type change.
-    const isDeleted = seeded !== undefined && (pending ?? seeded).kind === seeded.kind
-    const isBlocked = file.blocker !== undefined && !(await isSeeded(view, file.blocker))
-    return decided(isDeleted || isBlocked ? SEED_KEEP : SEED_COPY)
-  }
-  if (isRemoval && !seeded && !pending) return decided(SEED_NONE)
-  const mixed = isMixed && found.kind === 'file' ? seeded : undefined
+  const mixed = isMixed && file.facts?.kind === 'file' ? (seeded ?? pending) : undefined
   const base = (await file.firstMatch([seeded, pending])) ?? mixed
-  if (await file.firstMatch([entry])) {
-    // If seeding was interrupted just after a directory was created, the directory's owner has not
-    // been set yet.
-    const isUnfinished = found.kind === 'directory' && base !== undefined && base === pending
-    return decided(SEED_NONE, isUnfinished ? { ...entry, ...found, kind: entry.kind } : base)
-  }
-  if (!base) return decided(SEED_KEEP)
-  if (found.kind === 'directory' && !(await hasOnlySeeded(view, key)))
-    return decided(isRemoval ? SEED_NONE : SEED_KEEP)
-  return decided(isRemoval ? SEED_REMOVE : SEED_COPY, base)
+  const comparison = { view, rule, key, entry, recorded, file, base }
+  const verdict = await (entry.kind === SeedKind.REMOVED ? removal : update)(comparison)
+  return { key, entry, found: file.facts, base, ...verdict }
 }
 
-/**
- * Returns the mode and owner that the client requested, but preserves any attribute that a
- * container has changed. If there is no base version, the file was created by a container, so all
- * of its attributes are preserved.
- */
-export function mergedAttributes({ entry, found, base }: SeedDecision): FileAttributes {
-  if (!found || KINDS[found.kind] !== entry.kind)
-    return { mode: entry.mode, uid: entry.uid, gid: entry.gid }
-  const { uid, gid } = found.uid === base?.uid && found.gid === base.gid ? entry : found
-  return { mode: found.mode === base?.mode ? entry.mode : found.mode, uid, gid }
+async function removal(comparison: Comparison): Promise<Verdict> {
+  const { rule, recorded, file, base } = comparison
+  if (!mayRemove(rule, recorded)) return SKIPPED
+  if (!file.facts) return { action: SEED_NONE, next: {} }
+  const isForced = rule === 'sync' && KINDS[file.facts.kind] === recorded.seeded?.kind
+  if (file.facts.kind === 'other' || (!base && !isForced)) return SKIPPED
+  return { action: (await hasOnlyRemovable(comparison)) ? SEED_REMOVE : SEED_NONE, next: {} }
 }
 
-export function isSameKind({ entry, found }: SeedDecision): boolean {
-  return found !== undefined && KINDS[found.kind] === entry.kind
+async function update(comparison: Comparison): Promise<Verdict> {
+  const { rule, entry, recorded, file } = comparison
+  const { seeded, pending, isMixed } = recorded
+  const attributes = await attributesFor(comparison)
+  const hasMode = entry.kind !== SeedKind.FILE || attributes.mode === file.facts?.mode
+  if (hasMode && (await file.firstMatch([entry]))) return alreadyPresent(comparison)
+  const isSeeded = !pending && seeded?.kind === entry.kind && seeded.hash === entry.hash
+  if (isSeeded && !comparison.base && rule !== 'sync') return { action: SEED_NONE }
+  // A half-written file is repaired even if containers have written to other files since.
+  if ((rule === 'written' && !isMixed) || (rule === 'tracked' && !entry.tracked)) return SKIPPED
+  const isAllowed = await (file.facts ? mayReplace(comparison, file.facts) : mayAdd(comparison))
+  return isAllowed ? { action: SEED_COPY, attributes, next: written(entry) } : SKIPPED
 }
 
-export async function hashOf(
-  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  signal: AbortSignal,
-): Promise<string> {
-  const hash = createHash('sha256')
-  for await (const chunk of chunks) {
-    signal.throwIfAborted()
-    hash.update(chunk)
-  }
-  return hash.digest('hex')
+/** A file that merely equals the client's may be a container's, so it never becomes removable. */
+function alreadyPresent({ rule, entry, recorded, base }: Comparison): Verdict {
+  if (rule === 'first-copy') return { action: SEED_NONE, attributes: entry, next: written(entry) }
+  if (!base && rule !== 'sync') return { action: SEED_NONE }
+  const { tracked, mtimeUs } = base ? recorded : {}
+  return { action: SEED_NONE, next: { seeded: versionOf(entry), tracked, mtimeUs } }
 }
 
-/**
- * The root directory always exists. When the volume is first seeded, the client's mode and owner
- * are applied only if the directory is empty.
- */
-async function decideRoot(view: SeedView, entry: SeedEntry): Promise<SeedDecision> {
-  const found = view.tree?.root.facts
-  const isFresh = found && !view.record.paths.has('') && (await hasOnlySeeded(view, ''))
-  const base = isFresh
-    ? { ...entry, ...found, kind: entry.kind }
-    : view.record.paths.get('')?.seeded
-  return { key: '', entry, action: SEED_NONE, found, base }
+async function mayAdd({ view, rule, recorded, file }: Comparison): Promise<boolean> {
+  if (rule === 'sync') return true
+  // A container deleted the file, unless a removal or a change of type was interrupted.
+  const { seeded, pending } = recorded
+  if (seeded && (pending ?? seeded).kind === seeded.kind) return false
+  if (file.blocker === undefined) return true
+  // An earlier entry may replace the file that is in the way with a directory.
+  const other = view.record.paths.get(file.blocker) ?? {}
+  const blocker = await lookUpPath(view, file.blocker)
+  return mayRemove(rule, other) && !!(await blocker.firstMatch([other.seeded, other.pending]))
 }
 
-interface PathLookup {
-  readonly facts?: FileFacts | undefined
-  /** An ancestor of the path that is not a directory, if there is one. */
-  readonly blocker?: string | undefined
-  /**
-   * Returns the first version that matches the file's type and content. Hashes the file at most
-   * once.
-   */
-  firstMatch(versions: readonly (SeededVersion | undefined)[]): Promise<SeededVersion | undefined>
+async function mayReplace(comparison: Comparison, found: FileFacts): Promise<boolean> {
+  const { rule, entry, recorded, base } = comparison
+  if (found.kind === 'other' || (!base && rule !== 'sync')) return false
+  if (KINDS[found.kind] === entry.kind) return true
+  return (rule === 'sync' || mayRemove(rule, recorded)) && hasOnlyRemovable(comparison)
 }
 
-async function lookUpPath({ tree, signal }: SeedView, key: string): Promise<PathLookup> {
-  const parent = await tree?.parentOf(key)
-  if (parent?.kind !== 'found') {
-    const blocker = parent?.kind === 'blocked' ? parent.key : undefined
-    return { blocker, firstMatch: async () => undefined }
-  }
-  const { directory, name } = parent
-  const facts = await directory.factsOf(name)
-  const hashFile = async (file: PinnedFile): Promise<string | undefined> => {
-    if (file.facts.version !== facts?.version) return undefined
-    return hashOf(facts.kind === 'file' ? file.read() : [await directory.readLink(name)], signal)
-  }
-  let hashed: Promise<string | undefined> | undefined
-  return {
-    facts,
-    async firstMatch(versions) {
-      for (const version of versions) {
-        if (!facts || !version || KINDS[facts.kind] !== version.kind) continue
-        if (facts.kind === 'directory') return version
-        if (facts.size !== version.size) continue
-        if ((await (hashed ??= directory.withChild(name, hashFile))) === version.hash)
-          return version
-      }
-      return undefined
-    },
-  }
+function mayRemove(rule: SeedRule, { tracked }: RecordedPath): boolean {
+  if (rule === 'tracked') return tracked === true
+  return (rule === 'sync' || rule === 'first-copy') && tracked !== undefined
 }
 
-/**
- * Whether the path still matches a version that was seeded. If so, an earlier entry in the seed
- * request may replace it with a directory.
- */
-async function isSeeded(view: SeedView, key: string): Promise<boolean> {
-  const { seeded, pending } = view.record.paths.get(key) ?? {}
-  return (await (await lookUpPath(view, key)).firstMatch([seeded, pending])) !== undefined
+/** Whether earlier entries may remove everything that is directly below the path. */
+async function hasOnlyRemovable({ view, rule, key }: Comparison): Promise<boolean> {
+  for await (const name of namesIn(view, key))
+    if (!mayRemove(rule, view.record.paths.get(childKey(key, name)) ?? {})) return false
+  return true
 }
 
-/**
- * Whether a directory contains only seeded files and nothing that a container added. Those seeded
- * files are removed by earlier entries in the seed request.
- */
-async function hasOnlySeeded({ tree, record }: SeedView, key: string): Promise<boolean> {
-  const check = async (directory: PinnedFile): Promise<boolean> => {
-    if (directory.facts.kind !== 'directory') return false
-    for await (const name of directory.names())
-      if (!record.paths.has(key === '' ? name : `${key}/${name}`)) return false
-    return true
-  }
-  if (key === '') return !tree || check(tree.root)
-  const parent = await tree?.parentOf(key)
-  return parent?.kind === 'found' && (await parent.directory.withChild(parent.name, check)) === true
+/** After the first copy, an existing file keeps its owner, and a new one gets its directory's. */
+async function attributesFor(comparison: Comparison): Promise<FileAttributes> {
+  const { view, rule, key, entry, recorded, file } = comparison
+  if (rule === 'first-copy') return entry
+  const found = file.facts
+  const { uid, gid } = found ?? (await closestDirectory(view, key)) ?? entry
+  const wanted = (uid === entry.uid && gid === entry.gid ? entry : withoutSetId(entry)).mode
+  if (!found || KINDS[found.kind] !== entry.kind) return { mode: wanted, uid, gid }
+  const before = recorded.seeded?.mode ?? entry.mode
+  if (rule === 'sync' && before !== entry.mode) return { mode: wanted, uid, gid }
+  const isToggled = withExecutableBit(before, wanted) !== before
+  const mode = isToggled ? withExecutableBit(found.mode, wanted) : found.mode
+  // New content must not inherit set-ID bits that the client is not permitted to set.
+  return { mode: mode & (~SET_ID | entry.mode), uid, gid }
+}
+
+function written(entry: SeedEntry): RecordedPath {
+  return { seeded: versionOf(entry), tracked: entry.tracked === true, mtimeUs: entry.mtimeUs }
 }

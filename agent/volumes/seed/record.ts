@@ -6,7 +6,8 @@ import type { SeedEntry } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
-import { SEED_LIMITS, isSeedPath } from '../../../services/model/seed.ts'
+import { SEED_LIMITS } from '../../../services/model/seed.ts'
+import { journalLines, readJournal } from './journal.ts'
 
 /**
  * Name of the directory that contains the seed record. The same name is used next to the volume's
@@ -17,11 +18,6 @@ export const RECORD_DIRECTORY = '.skein-seed'
 export const STAGING_DIRECTORY = '.skein-staging'
 const JOURNAL = 'record'
 const REWRITTEN = 'record.new'
-/**
- * Maximum line length. It fits a 4 KiB path with every byte escaped as six characters, plus two
- * file versions.
- */
-const LINE_MAX = 32 * 1024
 const LINES_PER_WRITE = 2_000
 
 export type SeededVersion = Pick<
@@ -43,6 +39,13 @@ export interface RecordedPath {
   readonly pending?: SeededVersion | undefined
   /** True if the file is being overwritten in place, so it may contain a mix of both versions. */
   readonly isMixed?: boolean | undefined
+  /**
+   * Set if a deploy wrote the file, to whether Git tracked it. Release 0.3 also recorded files that
+   * containers had written, so an entry without this field never justifies a removal.
+   */
+  readonly tracked?: boolean | undefined
+  /** The modification time that the file was written with. */
+  readonly mtimeUs?: number | undefined
 }
 
 export type RecordUpdate = readonly [key: string, recorded: RecordedPath]
@@ -118,7 +121,7 @@ export class SeedRecord {
     // file with the journal's name.
     if (this.#loaded === '') await directory.unlink(JOURNAL)
     this.#loaded = undefined
-    await directory.append(JOURNAL, linesOf(updates))
+    await directory.append(JOURNAL, journalLines(updates))
     for (const update of updates) this.#set(update)
     this.#loaded = (await directory.factsOf(JOURNAL))?.version
   }
@@ -128,7 +131,7 @@ export class SeedRecord {
     await directory.unlink(REWRITTEN)
     const all = [...this.#paths]
     for (let at = 0; at === 0 || at < all.length; at += LINES_PER_WRITE)
-      await directory.append(REWRITTEN, linesOf(all.slice(at, at + LINES_PER_WRITE)))
+      await directory.append(REWRITTEN, journalLines(all.slice(at, at + LINES_PER_WRITE)))
     await sync()
     await directory.rename(REWRITTEN, directory, JOURNAL)
     this.#lines = all.length
@@ -136,16 +139,8 @@ export class SeedRecord {
   }
 
   async #read(file: PinnedFile): Promise<void> {
-    let rest = ''
-    for await (const chunk of file.read()) {
-      const lines = (rest + chunk.toString('latin1')).split('\n')
-      rest = (lines.pop() ?? '').slice(0, LINE_MAX)
-      for (const line of lines) {
-        const update = line === '' ? undefined : parseLine(line)
-        if (update && (this.#paths.has(update[0]) || this.#fits(1, update[0].length)))
-          this.#set(update)
-      }
-    }
+    for await (const [key, recorded] of readJournal(file, parseRecorded))
+      if (this.#paths.has(key) || this.#fits(1, key.length)) this.#set([key, recorded])
   }
 
   #fits(entries: number, pathBytes: number): boolean {
@@ -166,31 +161,21 @@ export class SeedRecord {
   }
 }
 
-/**
- * Serializes updates as journal lines. A leading newline terminates any earlier line that was
- * truncated by a crash.
- */
-function linesOf(updates: readonly RecordUpdate[]): Buffer {
-  return Buffer.from(`\n${updates.map(update => JSON.stringify(update)).join('\n')}\n`, 'latin1')
-}
-
-/**
- * Parses and validates a journal line, because a record restored from a backup may contain
- * anything.
- */
-function parseLine(line: string): RecordUpdate | undefined {
-  try {
-    const [key, { seeded, pending, isMixed }] = JSON.parse(line) as RecordUpdate
-    const versions = [seeded, pending].map(version => version && versionOf(version))
-    const isKey = isSeedPath(key) && !/[\u0100-\uffff]/.test(key)
-    if (!isKey || !versions.every(each => each === undefined || isVersion(each))) return undefined
-    return [key, { seeded: versions[0], pending: versions[1], ...(isMixed && { isMixed: true }) }]
-  } catch {
-    return undefined
+/** Validates an entry that was read from disk, and drops unknown fields. */
+export function parseRecorded(stored: RecordedPath): RecordedPath | undefined {
+  const [seeded, pending] = [stored.seeded, stored.pending].map(each => each && versionOf(each))
+  if (![seeded, pending].every(each => each === undefined || isVersion(each))) return undefined
+  const { isMixed, tracked, mtimeUs } = stored
+  return {
+    seeded,
+    pending,
+    ...(isMixed && { isMixed: true }),
+    ...(typeof tracked === 'boolean' && { tracked }),
+    ...(Number.isSafeInteger(mtimeUs) && { mtimeUs }),
   }
 }
 
-function isVersion({ kind, mode, uid, gid, size, hash, stamp }: SeededVersion): boolean {
+export function isVersion({ kind, mode, uid, gid, size, hash, stamp }: SeededVersion): boolean {
   return (
     [kind, mode, uid, gid, size].every(number => Number.isSafeInteger(number) && number >= 0) &&
     [hash, stamp].every(text => typeof text === 'string' && text.length <= 100)

@@ -9,6 +9,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { type Release, ResourcePool, limitReached } from '../../../runtime/resources.ts'
 import { SeedRecord } from './record.ts'
 import { type SeedDeps, isSeedWrite, runSeedStep } from './step.ts'
+import { SeedStateCache } from './state.ts'
 
 /** How long a request waits for its step to finish. Clients time out reads after 10 s. */
 const WAIT_MS = 4_000
@@ -35,6 +36,7 @@ interface RunningStep {
 
 interface OpenVolume {
   readonly record: SeedRecord
+  readonly state: SeedStateCache
   readonly release: Release
   /** The most recently started step of the seed operation. */
   step?: RunningStep
@@ -96,7 +98,12 @@ export class Seeder {
     // Return an Unavailable error so that the client retries.
     if (!release)
       throw new StatusError('Unavailable', limitReached('volume_seeds', this.#pool.limit).message)
-    const open = { record: new SeedRecord(), release, cancelTimer: () => undefined }
+    const open = {
+      record: new SeedRecord(),
+      state: new SeedStateCache(),
+      release,
+      cancelTimer: () => undefined,
+    }
     this.#open.set(volume, open)
     return open
   }
@@ -104,7 +111,8 @@ export class Seeder {
   #start(volume: string, open: OpenVolume, order: SeedOrder): RunningStep {
     const abort = new AbortController()
     const { signal } = abort
-    const result = runSeedStep(this.#deps, { volume, order, record: open.record, signal })
+    const { record, state } = open
+    const result = runSeedStep(this.#deps, { volume, order, record, state, signal })
     const finish = (): void => {
       step.isDone = true
     }

@@ -1,4 +1,5 @@
 // Runs one step of a seed operation on the volume's directories.
+import assert from 'node:assert'
 import { dirname } from 'node:path'
 import { make } from '../../../proto/codec.ts'
 import {
@@ -14,7 +15,9 @@ import { StatusError } from '../../../runtime/errors.ts'
 import type { PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import {
+  LISTED_FILES,
   SEED_LIMITS,
+  SeedState,
   keyBytes,
   pathKey,
   validateSeedBatch,
@@ -22,17 +25,27 @@ import {
 } from '../../../services/model/seed.ts'
 import type { Commands } from '../../tools/commands.ts'
 import type { LocalEngineVolume, EngineVolumes } from '../engine-volumes.ts'
+import { type DataMarkDeps, requireData } from '../marks.ts'
 import { requireLocalVolume } from '../transfer.ts'
 import { VolumeTree, openChild } from '../volume-tree.ts'
 import { runTool } from '../workspace.ts'
 import { type SeedTarget, applyBatch, diskError } from './apply.ts'
-import { type SeedView, decide } from './decide.ts'
+import { decide } from './decide.ts'
 import { RECORD_DIRECTORY, STAGING_DIRECTORY, type SeedRecord } from './record.ts'
+import { revertTo } from './revert.ts'
+import {
+  type SeedStateCache,
+  type SeedStateView,
+  beginFirstCopy,
+  endFirstCopy,
+  isKnownWritten,
+} from './state.ts'
+import { UndoLog } from './undo.ts'
 
 const SYNC_MS = 3_600_000
 const PAGE_ENTRIES = 5_000
 
-export interface SeedDeps {
+export interface SeedDeps extends DataMarkDeps {
   readonly volumes: EngineVolumes
   readonly commands: Commands
   readonly pinDirectory: PinDirectory
@@ -43,20 +56,23 @@ export interface SeedStep {
   readonly order: SeedOrder
   /** The seed record, cached so that each step does not have to read it again. */
   readonly record: SeedRecord
+  readonly state: SeedStateCache
   readonly signal: AbortSignal
 }
 
 export function isSeedWrite({ kind }: SeedOrder): boolean {
-  return kind === 'upload' || kind === 'apply'
+  return kind === 'upload' || kind === 'apply' || kind === 'revert'
 }
 
 /** @throws StatusError */
 export async function runSeedStep(deps: SeedDeps, step: SeedStep): Promise<Partial<SeedReport>> {
-  const { order, record, signal } = step
+  const { order, record, state, signal } = step
   if (order.kind === 'plan') validateSeedBatch(order.plan)
   else if (order.kind === 'apply') validateSeedBatch(order.apply)
   else if (order.kind === 'upload') validateSeedChunk(order.upload)
-  else if (order.kind !== 'list') throw new StatusError('Unimplemented', 'unknown seed step')
+  else if (order.kind !== 'list' && order.kind !== 'revert')
+    throw new StatusError('Unimplemented', 'unknown seed step')
+  await requireData(deps, step.volume, order.dataMark)
   const volume = await volumeOf(deps, step)
   const opened: { close(): Promise<void> }[] = []
   const held = <T extends { close(): Promise<void> } | undefined>(file: T): T => {
@@ -70,15 +86,20 @@ export async function runSeedStep(deps: SeedDeps, step: SeedStep): Promise<Parti
     const recordDirectory = home && held(await openChild(home, RECORD_DIRECTORY, own))
     const staging = home && held(await openChild(home, STAGING_DIRECTORY, own))
     await record.load(recordDirectory)
-    if (order.kind === 'list')
-      return { ...listPage(record, order.list.offset), unfinished: staging !== undefined }
-    if (order.kind === 'plan')
-      return { actions: Uint8Array.from(await plan({ tree, record, signal }, order.plan)) }
+    state.enter(order.kind)
+    const isMounted = async (): Promise<boolean> =>
+      (await deps.volumes.running(step.volume)).length > 0
+    const view = { tree, record, recordDirectory, signal, isMounted, isMarked: !!order.dataMark }
+    if (order.kind === 'list') {
+      const page = { ...listPage(record, order.list.offset), unfinished: staging !== undefined }
+      return order.list.offset > 0 ? page : { ...page, state: await stateOf(state, view) }
+    }
+    if (order.kind === 'plan') return await plan(state, view, order.plan)
     if (!volume || !tree || !home || !recordDirectory || !staging)
       throw new StatusError('Aborted', `volume ${step.volume} was removed during seeding`)
-    if (order.kind === 'upload') return { uploadedBytes: await upload(staging, order.upload) }
-    const target = { tree, record, recordDirectory, staging, signal, ...toolsFor(deps, volume) }
-    return { actions: Uint8Array.from(await apply(target, home, order.apply)) }
+    const undo = new UndoLog(recordDirectory, order)
+    const target = { ...view, tree, recordDirectory, staging, undo, ...toolsFor(deps, volume) }
+    return await write(step, target, home)
   } catch (error) {
     throw diskError(error)
   } finally {
@@ -86,13 +107,14 @@ export async function runSeedStep(deps: SeedDeps, step: SeedStep): Promise<Parti
   }
 }
 
-/** Returns the engine volume, and creates it first if this is a write step. */
+/** Returns the engine volume, and creates it first if the step brings files. */
 async function volumeOf(
   { volumes }: SeedDeps,
   { volume: name, order }: SeedStep,
 ): Promise<LocalEngineVolume | undefined> {
   if (!(await volumes.inspect(name))) {
     if (!isSeedWrite(order)) return undefined
+    if (order.kind === 'revert') throw new StatusError('NotFound', `volume ${name} not found`)
     await volumes.create({ name, labels: order.labels, options: {} })
   }
   const volume = await requireLocalVolume(volumes, name)
@@ -122,24 +144,39 @@ function toolsFor(
 function listPage(record: SeedRecord, offset: number): Pick<SeedReport, 'entries' | 'more'> {
   const entries: SeedEntry[] = []
   let [index, bytes] = [0, 0]
-  for (const [key, { seeded, pending }] of record.paths) {
+  for (const [key, { seeded, pending, tracked, mtimeUs = 0 }] of record.paths) {
     if (index++ < offset) continue
     if (entries.length === PAGE_ENTRIES || bytes > SEED_LIMITS.batchBytes)
       return { entries, more: true }
     const listed = { ...(seeded ?? pending), path: keyBytes(key), pending: pending !== undefined }
-    entries.push(make(v1.SeedEntry, listed))
+    entries.push(
+      make(v1.SeedEntry, { ...listed, mtimeUs, ...(tracked !== undefined && { tracked }) }),
+    )
     bytes += key.length
   }
   return { entries, more: false }
 }
 
-async function plan(view: SeedView, { entries }: SeedBatch): Promise<SeedAction[]> {
+async function stateOf(state: SeedStateCache, view: SeedStateView): Promise<SeedState> {
+  if (await state.isFirstCopy(view)) return SeedState.FIRST_COPY
+  return (await isKnownWritten(view)) ? SeedState.WRITTEN : SeedState.UNWRITTEN
+}
+
+async function plan(
+  state: SeedStateCache,
+  view: SeedStateView,
+  batch: SeedBatch,
+): Promise<Partial<SeedReport>> {
+  const rule = await state.ruleFor(view, batch)
   const actions: SeedAction[] = []
-  for (const entry of entries) {
+  for (const entry of batch.entries) {
     view.signal.throwIfAborted()
-    actions.push((await decide(view, entry)).action)
+    actions.push((await decide(view, rule, entry)).action)
   }
-  return actions
+  return {
+    actions: Uint8Array.from(actions),
+    state: rule === 'written' ? SeedState.WRITTEN : await stateOf(state, view),
+  }
 }
 
 async function upload(staging: PinnedFile, { hash, offset, data }: SeedChunk): Promise<number> {
@@ -155,17 +192,37 @@ async function upload(staging: PinnedFile, { hash, offset, data }: SeedChunk): P
   return size + data.length
 }
 
-async function apply(
-  target: SeedTarget,
+async function write(
+  { order, state }: SeedStep,
+  target: SeedTarget & SeedStateView,
   home: PinnedFile,
-  { entries, last }: SeedBatch,
-): Promise<SeedAction[]> {
+): Promise<Partial<SeedReport>> {
   const { record, recordDirectory, staging } = target
-  const actions = await applyBatch(target, entries)
-  if (last || record.isBloated) await record.compact(recordDirectory, () => target.sync())
-  if (!last) return actions
+  if (order.kind === 'revert') {
+    const skipped = await revertTo(target, order.revert.toVersion)
+    await finish(target, home)
+    return { skipped: skipped.length, entries: skipped.slice(0, LISTED_FILES) }
+  }
+  if (record.paths.size === 0 && (await state.isFirstCopy(target)))
+    await beginFirstCopy(recordDirectory)
+  if (order.kind === 'upload') return { uploadedBytes: await upload(staging, order.upload) }
+  assert(order.kind === 'apply')
+  const { entries, last } = order.apply
+  const actions =
+    entries.length > 0
+      ? await applyBatch(target, await state.ruleFor(target, order.apply), entries)
+      : []
+  if (last) await finish(target, home)
+  else if (record.isBloated) await record.compact(recordDirectory, () => target.sync())
+  return { actions: Uint8Array.from(actions) }
+}
+
+async function finish(target: SeedTarget, home: PinnedFile): Promise<void> {
+  const { record, recordDirectory, staging, undo } = target
+  await record.compact(recordDirectory, () => target.sync())
+  await endFirstCopy(recordDirectory)
+  await undo.prune()
   for await (const name of staging.names()) await staging.unlink(name)
   await home.removeDirectory(STAGING_DIRECTORY)
   await target.sync()
-  return actions
 }

@@ -21,7 +21,7 @@ import { deployRequest, requireAtomicSupport } from '../../../services/compose/r
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 import { locatePaths, pathWarnings } from '../../stack/paths.ts'
 import { seedWarnings, withSeeded } from '../../stack/seed/report.ts'
-import { seedsOf } from '../../stack/seed/seeds.ts'
+import { seedsOf, syncedPaths } from '../../stack/seed/seeds.ts'
 import { seedVolumes } from '../../stack/seed/seed-volumes.ts'
 import { ignoredPolicies, printWarnings } from '../../stack/warnings.ts'
 import { projectDirectory } from '../../../services/compose/reader/path.ts'
@@ -33,6 +33,7 @@ import { addReadOptions } from './options.ts'
 
 export interface DeployFlags extends ApplyFlags, ReadFlags, BuildFlags {
   readonly prune?: boolean
+  readonly sync?: readonly string[]
   readonly atomic?: boolean
   readonly withRegistryAuth?: boolean
   readonly resolveImage?: string
@@ -64,6 +65,11 @@ export function addDeployOptions(command: Command): Command {
     .option(
       '--build',
       'build the images of all services with a build section (default: only missing images)',
+    )
+    .option(
+      '--sync <path>',
+      "overwrite and remove files in a data path to match this machine's, even if containers changed them (repeatable)",
+      collect,
     )
     .option('--push', 'push the built images to their registries')
     .option(
@@ -108,6 +114,7 @@ export async function deploy(
   const located = await withPositions(read.places, () =>
     locatePaths(context, api, read, files.options),
   )
+  const synced = syncedPaths(located, projectDirectory(files.options), flags.sync)
   const notes = flags.format === undefined ? context.stdout : context.stderr
   const built = await buildImages({ ...context, stdout: notes }, api, read.builds, flags)
   const authorised =
@@ -128,7 +135,7 @@ export async function deploy(
     withPositions(stack.places, () =>
       api.control.deployStack(deployRequest(stack, { ...options, dryRun })),
     )
-  const seeds = seedsOf(located, projectDirectory(files.options))
+  const seeds = seedsOf(located, projectDirectory(files.options), synced)
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
   const plan =
     isDryRun || atomic || seeds.length + located.bundles.length > 0 ? await send(true) : undefined
@@ -147,7 +154,7 @@ export async function deploy(
   const warnings = [
     ...response.warnings,
     ...ignoredPolicies(stack, response.steps),
-    ...seedWarnings(seeded),
+    ...seedWarnings(seeds, seeded),
     ...(await pathWarnings(api, located)),
   ]
   await showDeploy(context, api, stack.name, { ...response, steps, warnings }, flags)

@@ -1,16 +1,38 @@
 import { make } from '../../../proto/codec.ts'
-import { type SeedEntry, v1 } from '../../../proto/index.ts'
-import { SEED_LIMITS, SeedKind, parentKey, pathKey } from '../../../services/model/seed.ts'
+import { type SeedEntry, SeedMode, v1 } from '../../../proto/index.ts'
+import {
+  SEED_LIMITS,
+  SeedKind,
+  parentKey,
+  pathKey,
+  withExecutableBit,
+} from '../../../services/model/seed.ts'
 import { Failure } from '../../failure.ts'
 import type { SourceFiles, WalkOptions } from './walk.ts'
+import {
+  SKIP_REASONS,
+  type SeedPolicy,
+  modeFor,
+  proposesRemoval,
+  reasonToWithhold,
+} from './policy.ts'
+
+export interface SeedChange {
+  readonly entry: SeedEntry
+  readonly mode: SeedMode
+  /** Whether the entry is a directory, or removes one. */
+  readonly isDirectory: boolean
+  /** Whether the node must update its record even if the volume needs no change. */
+  readonly updatesRecord: boolean
+}
 
 export interface SeedChanges {
-  /** The changed entries, in the order that SeedBatch requires. */
-  readonly entries: readonly SeedEntry[]
-  /** The directories whose modification times are affected by the changes. */
-  readonly directories: readonly SeedEntry[]
-  /** Keys of the removed entries that were directories. */
-  readonly removedDirectories: ReadonlySet<string>
+  /** The proposed changes, in the order that SeedBatch requires. */
+  readonly changes: readonly SeedChange[]
+  /** For a first copy, the directories whose modification times are set at the end. */
+  readonly directories: readonly SeedChange[]
+  /** The reason for each difference that is not proposed, by path key. */
+  readonly withheld: ReadonlyMap<string, string>
 }
 
 export interface CompareOptions extends WalkOptions {
@@ -21,50 +43,139 @@ export interface CompareOptions extends WalkOptions {
 /**
  * Finds the local files that changed since they were last copied. A new modification time alone is
  * not a change.
- * @param recorded the previously copied entries by path key; this function empties the map
+ * @param recorded the previously copied entries by path key
  * @throws Failure if a file is unreadable or there are too many files
  */
 export async function findChanges(
   files: SourceFiles,
-  recorded: Map<string, SeedEntry>,
+  recorded: ReadonlyMap<string, SeedEntry>,
+  policy: SeedPolicy,
   options: CompareOptions,
 ): Promise<SeedChanges> {
-  const changed: SeedEntry[] = []
-  const directories = new Map<string, SeedEntry>()
-  const seen = { entries: 0, pathBytes: 0, hashedBytes: 0 }
-  const onChunk = (bytes: number): void =>
-    options.onProgress(seen.entries, (seen.hashedBytes += bytes))
-  for await (const found of files.walk(options)) {
-    const key = pathKey(found.path)
-    requireWithinLimits(++seen.entries, (seen.pathBytes += key.length))
-    onChunk(0)
-    const before = recorded.get(key)
-    recorded.delete(key)
-    const isKnown =
-      found.stamp !== '' && found.stamp === before?.stamp && found.size === before.size
-    let entry = found
-    if (found.kind === SeedKind.DIRECTORY) directories.set(key, found)
-    else entry = isKnown ? { ...found, hash: before.hash } : await files.hashed(found, onChunk)
-    if (!before || differs(entry, before)) changed.push(entry)
+  return new ChangeFinder(files, recorded, policy).run(options)
+}
+
+class ChangeFinder {
+  readonly #files: SourceFiles
+  readonly #recorded: ReadonlyMap<string, SeedEntry>
+  readonly #policy: SeedPolicy
+  readonly #changes: SeedChange[] = []
+  readonly #withheld = new Map<string, string>()
+  /** Paths whose contents are unknown: unreadable, or possibly an uninitialized submodule. */
+  readonly #opaque = new Set<string>()
+
+  constructor(files: SourceFiles, recorded: ReadonlyMap<string, SeedEntry>, policy: SeedPolicy) {
+    this.#files = files
+    this.#recorded = recorded
+    this.#policy = policy
   }
-  const removed = [...recorded]
-    .filter(([key]) => key !== '' && !files.isExcluded(key))
-    .toSorted(([a], [b]) => (a < b ? 1 : -1))
-    .map(([, { path }]) => make(v1.SeedEntry, { path, kind: SeedKind.REMOVED }))
-  const gone = [...recorded].filter(([, { kind }]) => kind === SeedKind.DIRECTORY)
-  recorded.clear()
-  const entries = [...removed, ...changed]
-  const affected = new Set(entries.map(({ path }) => parentKey(pathKey(path))))
-  return {
-    entries,
-    directories: [...affected].flatMap(key => directories.get(key) ?? []),
-    removedDirectories: new Set(gone.map(([key]) => key)),
+
+  async run(options: CompareOptions): Promise<SeedChanges> {
+    const missing = new Map(this.#recorded)
+    const seen = { entries: 0, pathBytes: 0, hashedBytes: 0 }
+    const onChunk = (bytes: number): void =>
+      options.onProgress(seen.entries, (seen.hashedBytes += bytes))
+    for await (const found of this.#files.walk({
+      ...options,
+      tolerates: key => this.#tolerates(key),
+    })) {
+      const key = pathKey(found.path)
+      const isDirectory = found.kind === SeedKind.DIRECTORY
+      onChunk(0)
+      missing.delete(key)
+      this.#opaque.delete(parentKey(key))
+      if (isDirectory && this.#policy.git?.hasSubmodules) this.#opaque.add(key)
+      const before = this.#recorded.get(key)
+      const reason = reasonToWithhold(this.#policy, key)
+      if (reason !== undefined) {
+        if (!isDirectory && !looksUnchanged(found, before)) this.#withheld.set(key, reason)
+        continue
+      }
+      requireWithinLimits(++seen.entries, (seen.pathBytes += key.length))
+      if (isDirectory) this.#propose(key, found)
+      else if (before && hasSameStamp(found, before))
+        this.#propose(key, { ...found, hash: before.hash })
+      else this.#propose(key, await this.#files.hashed(found, onChunk))
+    }
+    const removals = [...missing]
+      .filter(([key]) => key !== '' && !this.#files.isExcluded(key))
+      .toSorted(([a], [b]) => (a < b ? 1 : -1))
+      .flatMap(([key, before]) => this.#removal(key, before) ?? [])
+    const directories = this.#policy.isFirstCopy
+      ? this.#changes.filter(each => each.isDirectory)
+      : []
+    return { changes: [...removals, ...this.#changes], directories, withheld: this.#withheld }
+  }
+
+  /** A local database's directory is often unreadable, which matters only if it is to be copied. */
+  #tolerates(key: string): boolean {
+    const reason = reasonToWithhold(this.#policy, key)
+    if (reason === undefined) return false
+    this.#opaque.add(key)
+    this.#withheld.set(key, reason)
+    return true
+  }
+
+  #propose(key: string, found: SeedEntry): void {
+    const { isFirstCopy = false, isUnenforced, git } = this.#policy
+    const before = this.#recorded.get(key)
+    const mode = modeFor(this.#policy, key)
+    const isDirectory = found.kind === SeedKind.DIRECTORY
+    const isSynced = mode === SeedMode.SEED_SYNC
+    const isChanged = !before || differs(found, before)
+    // Only the node can tell whether a container has changed a synced file.
+    if (!isFirstCopy && (key === '' || (!isChanged && !isSynced))) return
+    const local = { ...found, tracked: git?.tracked.has(key) ?? false }
+    const entry = isUnenforced && !isFirstCopy ? this.#forOldRelease(key, local) : local
+    const updatesRecord = isFirstCopy || before?.pending === true || (isSynced && isChanged)
+    if (entry) this.#changes.push({ entry, mode, isDirectory, updatesRecord })
+    else this.#withheld.set(key, SKIP_REASONS.oldRelease)
+  }
+
+  /** Release 0.3 would apply the client's owner and mode, and replace a file of another type. */
+  #forOldRelease(key: string, entry: SeedEntry): SeedEntry | undefined {
+    const before = this.#recorded.get(key)
+    if (before && before.kind !== entry.kind) return undefined
+    const { uid, gid } = lineage(key).flatMap(at => this.#recorded.get(at) ?? [])[0] ?? entry
+    return { ...entry, uid, gid, mode: withExecutableBit((before ?? entry).mode, entry.mode) }
+  }
+
+  #removal(key: string, before: SeedEntry): SeedChange | undefined {
+    const isDirectory = before.kind === SeedKind.DIRECTORY
+    const mode = modeFor(this.#policy, key)
+    if (
+      proposesRemoval(this.#policy, key, before) &&
+      !lineage(key).some(at => this.#opaque.has(at))
+    ) {
+      const entry = make(v1.SeedEntry, { path: before.path, kind: SeedKind.REMOVED })
+      return { entry, mode, isDirectory, updatesRecord: true }
+    }
+    // A checkout is not expected to have the untracked files that another one copied.
+    const isExpected = mode === SeedMode.SEED_TRACKED && before.tracked === false
+    if (!isDirectory && !isExpected) this.#withheld.set(key, SKIP_REASONS.missing)
+    return undefined
   }
 }
 
-function differs(entry: SeedEntry, before: SeedEntry): boolean {
-  const fields = ['kind', 'hash', 'mode', 'uid', 'gid'] as const
-  return before.pending || fields.some(field => entry[field] !== before[field])
+/** Returns the key, followed by the keys of the directories above it. */
+function lineage(key: string): readonly string[] {
+  return key === '' ? [''] : [key, ...lineage(parentKey(key))]
+}
+
+function hasSameStamp({ stamp, size }: SeedEntry, before: SeedEntry): boolean {
+  return stamp !== '' && stamp === before.stamp && size === before.size
+}
+
+/** Compares a file without reading it. */
+function looksUnchanged(found: SeedEntry, before: SeedEntry | undefined): boolean {
+  return (
+    found.size === before?.size && (found.mtimeUs === before.mtimeUs || hasSameStamp(found, before))
+  )
+}
+
+function differs({ kind, hash, mode }: SeedEntry, before: SeedEntry): boolean {
+  if (before.pending || kind !== before.kind || hash !== before.hash) return true
+  return kind === SeedKind.FILE && withExecutableBit(before.mode, mode) !== before.mode
 }
 
 function requireWithinLimits(entries: number, pathBytes: number): void {

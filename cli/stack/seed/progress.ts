@@ -2,6 +2,7 @@ import { humanSize } from '../../../services/format/size.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import type { CommandContext } from '../../context.ts'
 import { type Display, canRedraw, displayFor } from '../../output/progress.ts'
+import { StatusError } from '../../../runtime/errors.ts'
 
 const REDRAW_MS = 100
 /**
@@ -29,7 +30,9 @@ export class SeedProgress {
     this.#dueMs = context.clock.monotonic() + (this.#isRedrawn ? 5 * REDRAW_MS : LINE_MS)
   }
 
+  /** @throws StatusError Cancelled after Ctrl-C, which ends the scan */
   reading(entries: number, hashedBytes: number): void {
+    if (this.#context.interrupt.aborted) throw new StatusError('Cancelled', 'interrupted')
     if (!this.#isDue()) return
     const note = `comparing ${pluralize(entries, 'file')}, ${humanSize(hashedBytes)} read`
     this.#show(0, entries, note)

@@ -1,16 +1,15 @@
-import { make } from '../../../proto/codec.ts'
 import {
   type SeedAction,
+  type SeedBatch,
   type SeedChunk,
   type SeedEntry,
   type SeedReport,
-  v1,
 } from '../../../proto/index.ts'
 import { Backoff } from '../../../runtime/backoff.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { pathKey } from '../../../services/model/seed.ts'
+import { SeedState, pathKey } from '../../../services/model/seed.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 
@@ -28,6 +27,7 @@ export interface RecordedFiles {
   /** The file entries recorded by earlier copies into the volume, indexed by path key. */
   readonly entries: Map<string, SeedEntry>
   readonly isUnfinished: boolean
+  readonly state: SeedState
 }
 
 type StepCall = (step: {
@@ -54,17 +54,18 @@ export class RemoteVolume {
 
   async list(): Promise<RecordedFiles> {
     const entries = new Map<string, SeedEntry>()
+    let state: SeedState | undefined
     for (let offset = 0; ; ) {
       const page = await this.#step(step => this.#control.readSeed({ ...step, list: { offset } }))
       for (const entry of page.entries) entries.set(pathKey(entry.path), entry)
+      state ??= page.state ?? SeedState.UNKNOWN
       offset += page.entries.length
-      if (!page.more) return { entries, isUnfinished: page.unfinished }
+      if (!page.more) return { entries, isUnfinished: page.unfinished, state }
     }
   }
 
-  async plan(entries: readonly SeedEntry[]): Promise<readonly SeedAction[]> {
-    const plan = make(v1.SeedBatch, { entries: [...entries] })
-    return [...(await this.#step(step => this.#control.readSeed({ ...step, plan }))).actions]
+  plan(plan: SeedBatch): Promise<SeedReport> {
+    return this.#step(step => this.#control.readSeed({ ...step, plan }))
   }
 
   /** @returns the offset of the next chunk */
@@ -72,8 +73,7 @@ export class RemoteVolume {
     return (await this.#step(step => this.#control.writeSeed({ ...step, upload }))).uploadedBytes
   }
 
-  async apply(entries: readonly SeedEntry[], last: boolean): Promise<readonly SeedAction[]> {
-    const apply = { entries: [...entries], last }
+  async apply(apply: SeedBatch): Promise<readonly SeedAction[]> {
     return [...(await this.#step(step => this.#control.writeSeed({ ...step, apply }))).actions]
   }
 

@@ -1,8 +1,7 @@
 import { StackChange, type StackStep } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
-import type { SeedResult } from './transfer.ts'
-
-const NAMED_MAX = 3
+import type { Seed, SeedResult } from './seed-volumes.ts'
+import { describeFiles } from '../../../services/model/seed.ts'
 
 /** Adds the number of copied and removed files to the plan's steps. */
 export function withSeeded(
@@ -21,10 +20,24 @@ export function withSeeded(
   })
 }
 
-export function seedWarnings(results: ReadonlyMap<string, SeedResult>): readonly string[] {
-  return [...results].flatMap(([name, { kept }]) => {
-    if (kept.length === 0) return []
-    const more = kept.length > NAMED_MAX ? ` and ${kept.length - NAMED_MAX} more` : ''
-    return `${name}: these files were not updated because containers also changed them: ${kept.slice(0, NAMED_MAX).join(', ')}${more}`
+/** Lists the skipped files of each path, and how to sync them. */
+export function seedWarnings(
+  seeds: readonly Seed[],
+  results: ReadonlyMap<string, SeedResult>,
+): readonly string[] {
+  return [...results].flatMap(([name, { skipped, isIrreversible }]) => {
+    const warnings = Object.entries(skipped).map(
+      ([reason, paths]) => `skipped ${describeFiles(paths)}, because ${reason}`,
+    )
+    const isSynced = seeds.some(seed => seed.name === name && seed.synced?.includes(''))
+    if (warnings.length > 0 && !isSynced)
+      warnings.push(
+        `to overwrite and remove files in the cluster's data so that it matches this machine, deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
+      )
+    if (isIrreversible)
+      warnings.push(
+        'a rollback will not undo these file changes; to enable that for later deploys, upgrade all nodes and run: skein upgrade --finish',
+      )
+    return warnings.map(warning => `${name}: ${warning}`)
   })
 }

@@ -4,21 +4,31 @@ import type { VolumeSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 import { specName } from '../../../services/model/object-names.ts'
+import { SeedState } from '../../../services/model/seed.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { findChanges } from './changes.ts'
+import { readCheckout } from './git.ts'
+import type { SeedPolicy } from './policy.ts'
 import { SeedProgress } from './progress.ts'
-import { RemoteVolume } from './remote-volume.ts'
-import { type SeedResult, applyChanges, changesNothing, planChanges, resultOf } from './transfer.ts'
+import { type RecordedFiles, RemoteVolume } from './remote-volume.ts'
+import {
+  type SeedResult,
+  applyChanges,
+  changesFiles,
+  effectiveChanges,
+  planChanges,
+  resultOf,
+} from './transfer.ts'
 import { type SeedSource, SourceFiles } from './walk.ts'
 
 export type { SeedResult }
 
-const NO_CHANGES: SeedResult = { copied: 0, copiedBytes: 0, removed: 0, kept: [] }
+const NO_CHANGES: SeedResult = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
 const WARNINGS_MAX = 10
 
-export interface Seed extends SeedSource {
+export interface Seed extends SeedSource, Pick<SeedPolicy, 'synced' | 'isReadOnly'> {
   /** The path as shown to users, e.g. `./data`. */
   readonly name: string
   /** The volume's name and labels, including the stack label. The volume may not exist yet. */
@@ -28,7 +38,7 @@ export interface Seed extends SeedSource {
 }
 
 /**
- * Creates the volumes and copies into them any local changes made since the last deploy. If a
+ * Creates the volumes and copies into them the local changes that are safe to apply. If a
  * source path is missing, its volume is left unchanged, because a checkout often lacks data
  * directories that were originally copied from another machine.
  * @returns the results, keyed by name; for a dry run, the expected results
@@ -64,7 +74,8 @@ interface SeedRun {
 async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   const { context, api, progress, dryRun } = run
   const files = SourceFiles.open(seed)
-  if (!dryRun) await api.control.prepareSeed({ spec: seed.volume, nodeId: seed.nodeId })
+  const home = { spec: seed.volume, nodeId: seed.nodeId }
+  if (!dryRun) await api.control.prepareSeed(home)
   if (!files) return NO_CHANGES
   const name = specName(seed.volume)
   const volume = new RemoteVolume(context, api, name, reason => progress.waiting(reason))
@@ -72,25 +83,49 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
     if (dryRun && hasCode(error, 'NotFound')) return undefined
     throw error
   })
-  const skipped: string[] = []
-  const changes = await findChanges(files, recorded?.entries ?? new Map(), {
+  const policy = await policyFor(run, seed, recorded)
+  const special: string[] = []
+  const found = await findChanges(files, recorded?.entries ?? new Map(), policy, {
     nowMs: context.clock.now(),
-    onSkipped: path => skipped.push(path),
-    onProgress(entries, hashedBytes) {
-      if (context.interrupt.aborted) throw new StatusError('Cancelled', 'interrupted')
-      progress.reading(entries, hashedBytes)
-    },
+    onSkipped: path => special.push(path),
+    onProgress: (entries, hashedBytes) => progress.reading(entries, hashedBytes),
   })
-  const planned = await planChanges(recorded && volume, changes)
-  const isNeeded = recorded?.isUnfinished || !changesNothing(changes, planned)
-  const actions =
-    dryRun || !isNeeded
-      ? planned
-      : await applyChanges({ files, volume, progress }, changes, planned)
-  progress.done(changes.entries.length)
+  let plan = await planChanges(recorded && volume, found)
+  const isChange = !dryRun && !policy.isFirstCopy && changesFiles(plan)
+  const begun =
+    isChange && !policy.isUnenforced
+      ? await api.control.prepareSeed({ ...home, beginsChange: true })
+      : undefined
+  if (!dryRun && (recorded?.isUnfinished || effectiveChanges(plan).length > 0))
+    plan = await applyChanges({ files, volume, progress }, found, plan)
+  progress.done(found.changes.length)
   progress.end()
-  warnSkipped(context, skipped)
-  return resultOf(changes, actions)
+  warnSkipped(context, special)
+  return { ...resultOf(found, plan), ...(isChange && !begun?.version && { isIrreversible: true }) }
+}
+
+async function policyFor(
+  { context, api }: SeedRun,
+  seed: Seed,
+  recorded: RecordedFiles | undefined,
+): Promise<SeedPolicy> {
+  const { synced = [], isReadOnly = false } = seed
+  const policy = { synced, isReadOnly, git: await readCheckout(context, seed) }
+  if (recorded?.state !== SeedState.UNKNOWN)
+    return { ...policy, isFirstCopy: !recorded || recorded.state === SeedState.FIRST_COPY }
+  const isIncomplete = recorded.entries.size === 0 || recorded.isUnfinished
+  const isFirstCopy = isIncomplete && !(await isMounted(api, specName(seed.volume)))
+  if (isFirstCopy || synced.length === 0) return { ...policy, isFirstCopy, isUnenforced: true }
+  throw new Failure("syncing requires Skein 0.4 on the managers and on the volume's node", {
+    next: ['upgrade these nodes, or deploy without syncing this path'],
+  })
+}
+
+async function isMounted(api: Api, volume: string): Promise<boolean> {
+  const { services } = await api.control.listServices({})
+  return services.some(({ spec }) =>
+    spec?.task?.container?.mounts.some(({ source }) => source === volume),
+  )
 }
 
 function warnSkipped({ stderr }: CommandContext, paths: readonly string[]): void {

@@ -1,10 +1,11 @@
-import { SeedAction, type SeedEntry } from '../../../proto/index.ts'
+import { SeedAction, type SeedBatch, type SeedEntry, SeedMode } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { SEED_LIMITS, SeedKind, keyText, pathKey } from '../../../services/model/seed.ts'
-import type { SeedChanges } from './changes.ts'
+import { SEED_LIMITS, SeedState, keyText, pathKey } from '../../../services/model/seed.ts'
+import type { SeedChange, SeedChanges } from './changes.ts'
 import type { SeedProgress } from './progress.ts'
 import type { RemoteVolume } from './remote-volume.ts'
 import type { SourceFiles } from './walk.ts'
+import { SKIP_REASONS } from './policy.ts'
 
 const { SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
 /**
@@ -18,11 +19,10 @@ export interface SeedResult {
   readonly copied: number
   readonly copiedBytes: number
   readonly removed: number
-  /**
-   * Paths that changed on the client but were not overwritten in the volume, because containers had
-   * also changed them there.
-   */
-  readonly kept: readonly string[]
+  /** The paths that differ on the client but were left as they are, by reason. */
+  readonly skipped: Readonly<Record<string, readonly string[]>>
+  /** Set if files were changed that a rollback will not restore. */
+  readonly isIrreversible?: true
 }
 
 export interface SeedTransfer {
@@ -31,25 +31,42 @@ export interface SeedTransfer {
   readonly progress: SeedProgress
 }
 
+export interface SeedPlan {
+  readonly actions: ReadonlyMap<SeedChange, SeedAction | undefined>
+  /** Whether the node has found that containers wrote to the volume. */
+  readonly isWritten: boolean
+}
+
 /**
  * Returns the action that the node would take for each change.
  * @param volume undefined if the volume has no data yet
  */
 export async function planChanges(
   volume: RemoteVolume | undefined,
-  { entries }: SeedChanges,
-): Promise<readonly SeedAction[]> {
-  if (!volume) return entries.map(() => SEED_COPY)
-  const actions: SeedAction[] = []
-  for (const batch of batches(entries, () => false)) actions.push(...(await volume.plan(batch)))
-  return actions
+  { changes }: SeedChanges,
+): Promise<SeedPlan> {
+  const actions = new Map<SeedChange, SeedAction | undefined>()
+  let isWritten = false
+  for (const batch of batches(changes, () => false)) {
+    const report = await volume?.plan(requestFor(batch))
+    batch.forEach((change, at) => actions.set(change, report ? report.actions[at] : SEED_COPY))
+    isWritten ||= report?.state === SeedState.WRITTEN
+  }
+  return { actions, isWritten }
 }
 
-/**
- * Whether applying the plan would leave both the volume and its record of copied files unchanged.
- */
-export function changesNothing({ entries }: SeedChanges, planned: readonly SeedAction[]): boolean {
-  return entries.every(({ kind }, at) => planned[at] === SEED_KEEP && kind !== SeedKind.REMOVED)
+const isFileChange = (action: SeedAction | undefined): boolean =>
+  action === SEED_COPY || action === SEED_REMOVE
+
+export function changesFiles({ actions }: SeedPlan): boolean {
+  return [...actions.values()].some(isFileChange)
+}
+
+/** Returns the changes that affect the volume or its record of copied files. */
+export function effectiveChanges({ actions }: SeedPlan): readonly SeedChange[] {
+  return [...actions].flatMap(([change, action]) =>
+    isFileChange(action) || (action !== SEED_KEEP && change.updatesRecord) ? change : [],
+  )
 }
 
 /**
@@ -59,66 +76,81 @@ export function changesNothing({ entries }: SeedChanges, planned: readonly SeedA
  */
 export async function applyChanges(
   { files, volume, progress }: SeedTransfer,
-  { entries, directories }: SeedChanges,
-  planned: readonly SeedAction[],
-): Promise<readonly SeedAction[]> {
-  const copied = new Set(entries.filter((_, index) => planned[index] === SEED_COPY))
-  const totalBytes = [...copied].reduce((sum, { size }) => sum + size, 0)
-  const actions: SeedAction[] = []
-  let sentBytes = 0
+  { directories }: SeedChanges,
+  plan: SeedPlan,
+): Promise<SeedPlan> {
+  const changes = effectiveChanges(plan)
+  const isCopied = (change: SeedChange): boolean => plan.actions.get(change) === SEED_COPY
+  const totalBytes = changes.filter(isCopied).reduce((sum, { entry }) => sum + entry.size, 0)
+  const actions = new Map(plan.actions)
+  const sent = { entries: 0, bytes: 0 }
   const onSent = (bytes: number): void =>
-    progress.copying(actions.length, entries.length, (sentBytes += bytes), totalBytes)
-  for (const batch of batches(entries, entry => copied.has(entry))) {
-    const filled: SeedEntry[] = []
-    for (const entry of batch) {
-      const hasContent = copied.has(entry) && entry.size > 0
-      filled.push(hasContent ? await withContent(files, volume, entry, onSent) : entry)
+    progress.copying(sent.entries, changes.length, (sent.bytes += bytes), totalBytes)
+  for (const batch of batches(changes, isCopied)) {
+    const entries: SeedEntry[] = []
+    for (const change of batch) {
+      const hasContent = isCopied(change) && change.entry.size > 0
+      entries.push(
+        hasContent ? await withContent(files, volume, change.entry, onSent) : change.entry,
+      )
     }
-    actions.push(...(await volume.apply(filled, false)))
+    const taken = await volume.apply({ ...requestFor(batch), entries })
+    batch.forEach((change, at) => actions.set(change, taken[at]))
+    sent.entries += batch.length
     onSent(0)
   }
-  const times = directories.map(entry => ({ ...entry, setMtime: true }))
-  for (const batch of batches(times, () => false)) await volume.apply(batch, false)
-  await volume.apply([], true)
-  return actions
+  const times = directories.map(each => ({ ...each, entry: { ...each.entry, setMtime: true } }))
+  for (const batch of batches(times, () => false)) await volume.apply(requestFor(batch))
+  await volume.apply({ entries: [], last: true })
+  return { ...plan, actions }
 }
 
-export function resultOf(
-  { entries, removedDirectories }: SeedChanges,
-  actions: readonly SeedAction[],
-): SeedResult {
-  const having = (action: SeedAction): readonly SeedEntry[] =>
-    entries.filter((_, index) => actions[index] === action)
-  const copied = having(SEED_COPY).filter(({ kind }) => kind !== SeedKind.DIRECTORY)
+export function resultOf({ withheld }: SeedChanges, { actions, isWritten }: SeedPlan): SeedResult {
+  const having = (wanted: SeedAction): readonly SeedChange[] =>
+    [...actions].flatMap(([change, action]) =>
+      action === wanted && !change.isDirectory ? change : [],
+    )
+  const kept = having(SEED_KEEP).map(({ entry, mode }) => {
+    const isFrozen = isWritten && mode === SeedMode.SEED_UNTIL_WRITTEN
+    return [pathKey(entry.path), isFrozen ? SKIP_REASONS.written : SKIP_REASONS.changed] as const
+  })
+  const skipped: Record<string, string[]> = {}
+  for (const [key, reason] of [...kept, ...withheld].toSorted(([a], [b]) => (a < b ? -1 : 1)))
+    (skipped[reason] ??= []).push(keyText(key))
+  const copied = having(SEED_COPY)
   return {
     copied: copied.length,
-    copiedBytes: copied.reduce((sum, { size }) => sum + size, 0),
-    removed: having(SEED_REMOVE).filter(({ path }) => !removedDirectories.has(pathKey(path)))
-      .length,
-    kept: having(SEED_KEEP).map(({ path }) => keyText(pathKey(path))),
+    copiedBytes: copied.reduce((sum, { entry }) => sum + entry.size, 0),
+    removed: having(SEED_REMOVE).length,
+    skipped,
   }
+}
+
+function requestFor(batch: readonly SeedChange[]): SeedBatch {
+  const mode = batch[0]?.mode ?? SeedMode.SEED_UNTIL_WRITTEN
+  return { entries: batch.map(({ entry }) => entry), last: false, mode }
 }
 
 /**
- * Splits entries into batches. Each batch contains at most one uploaded file, because uploads are
- * named by hash and two files may have the same hash.
+ * Splits changes into batches of one mode. Each batch contains at most one uploaded file, because
+ * uploads are named by hash and two files may have the same hash.
  */
 function* batches(
-  entries: readonly SeedEntry[],
-  isCopied: (entry: SeedEntry) => boolean,
-): Generator<readonly SeedEntry[]> {
-  let batch: SeedEntry[] = []
+  changes: readonly SeedChange[],
+  isCopied: (change: SeedChange) => boolean,
+): Generator<readonly SeedChange[]> {
+  let batch: SeedChange[] = []
   let bytes = 0
-  for (const entry of entries) {
-    const entryBytes = entry.path.length + (isCopied(entry) ? entry.size : 0)
+  for (const change of changes) {
+    const entryBytes = change.entry.path.length + (isCopied(change) ? change.entry.size : 0)
     const isFull =
       batch.length === SEED_LIMITS.batchEntries || bytes + entryBytes > SEED_LIMITS.batchBytes
-    if (isFull && batch.length > 0) {
+    if (batch[0] && (isFull || batch[0].mode !== change.mode)) {
       yield batch
       batch = []
       bytes = 0
     }
-    batch.push(entry)
+    batch.push(change)
     bytes += entryBytes
   }
   if (batch.length > 0) yield batch

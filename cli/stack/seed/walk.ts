@@ -28,6 +28,8 @@ export interface SeedSource {
 export interface WalkOptions {
   readonly nowMs: number
   onSkipped(path: string): void
+  /** Called for a path that cannot be read. If it returns true, the walk continues without it. */
+  tolerates?(key: string): boolean
 }
 
 /**
@@ -69,7 +71,8 @@ export class SourceFiles {
   async *walk(options: WalkOptions): AsyncGenerator<SeedEntry> {
     const keys = [this.#fileKey]
     for (let key = keys.pop(); key !== undefined; key = keys.pop()) {
-      const stat = await this.#reading(key, path => fs.lstatSync(path, { bigint: true }))
+      const stat = await this.#visiting(key, options, path => fs.lstatSync(path, { bigint: true }))
+      if (!stat) continue
       const entry = entryOf(key, stat, options.nowMs)
       const expected = key === '' ? SeedKind.DIRECTORY : SeedKind.FILE
       if (key === this.#fileKey && entry?.kind !== expected)
@@ -87,8 +90,8 @@ export class SourceFiles {
       if (entry) yield entry
       else options.onSkipped(this.#shown(key))
       if (!stat.isDirectory()) continue
-      const names = await this.#reading(key, path => fs.readdirSync(path, 'latin1'))
-      for (const name of names.toSorted().toReversed())
+      const names = await this.#visiting(key, options, path => fs.readdirSync(path, 'latin1'))
+      for (const name of (names ?? []).toSorted().toReversed())
         keys.push(key === '' ? name : `${key}/${name}`)
     }
   }
@@ -147,6 +150,17 @@ export class SourceFiles {
     } catch (error) {
       throw unreadable(this.#shown(key), error)
     }
+  }
+
+  #visiting<T>(
+    key: string,
+    options: WalkOptions,
+    work: (path: Buffer) => T,
+  ): Promise<T | undefined> {
+    return this.#reading(key, work).catch((error: unknown) => {
+      if (!options.tolerates?.(key)) throw error
+      return undefined
+    })
   }
 
   #pathOf(key: string): Buffer {

@@ -1,5 +1,6 @@
 import { v1, type Volume, type VolumeCopy } from '../../../proto/index.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
+import { isReverting } from '../../../services/model/seed.ts'
 
 /** The properties of a task that determine which copy of a volume it uses. */
 export interface VolumeConsumer {
@@ -121,6 +122,14 @@ export function blockingMove(
  */
 export function isHeldForBackup(volume: Volume | undefined): boolean {
   return (volume?.backup?.stoppedSinceMs ?? 0) !== 0
+}
+
+/**
+ * Whether new tasks must wait for a rollback to restore the volume's files. A move is not held up,
+ * because it needs its replacement tasks, and the rollback waits for the move.
+ */
+export function isHeldForRollback(volume: Volume | undefined): boolean {
+  return isReverting(volume?.seed) && !volume?.move
 }
 
 function nodesOf(copies: readonly VolumeCopy[]): readonly string[] {

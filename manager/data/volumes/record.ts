@@ -12,7 +12,7 @@ import { ownerOf, ownerOfMounted } from '../../state/owner.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { copiesAfter, isHeldForBackup, blockingMove, ownerOn } from './home.ts'
+import { copiesAfter, isHeldForBackup, isHeldForRollback, blockingMove, ownerOn } from './home.ts'
 import { type MountedVolume, mountedVolumes } from './mounted.ts'
 import { hasWrongDataOn } from './restore/state.ts'
 import type { VolumeIndex } from './volume-index.ts'
@@ -39,6 +39,7 @@ export function volumesAllow(
     const { nodeIds } = volumes.home(task, mounted, volume)
     const isThere = !mounted.isRequired || nodeIds.length === 0 || nodeIds.includes(nodeId)
     if (hasWrongDataOn(volume, nodeId)) return false
+    if (isHeldForRollback(volume)) return false
     return isThere && !blockingMove(volume?.move, nodeId) && !isHeldForBackup(volume)
   })
 }

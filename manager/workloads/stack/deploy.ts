@@ -41,6 +41,7 @@ import { PART_KINDS, partsOf, stackOf, type PartKind } from './labels.ts'
 import { requireOwnedByStack, requireExternalExists } from './ownership.ts'
 import { deployPayload, type PayloadKind, withVersions } from './payloads.ts'
 import { restartDependents } from './restarts.ts'
+import { deploySeededFiles } from './seeded-files.ts'
 import { checkSize, fits } from './size.ts'
 import { recordSource } from './source.ts'
 import { withStoredOrder } from './stored-order.ts'
@@ -127,17 +128,19 @@ class Deploy {
     const changed = changes.filter(({ kind }) => kind === 'service').map(step => step.name)
     const specs = this.#services.flatMap(id => this.#tx.get('service', id)?.spec ?? [])
     const paths = deployPaths(this.#tx, { stack: name, specs, locations, nowMs })
+    const files = deploySeededFiles(this.#tx, this.#declared, specs)
+    const isChanged = changes.length + files.services.length > 0
     const { author } = this.#declared
     checkSize(this.#tx, name, author)
     const history =
-      changes.length > 0 && stack
-        ? recordStackRevision(this.#tx, stack, this.#declared, changed)
+      isChanged && stack
+        ? recordStackRevision(this.#tx, stack, this.#declared, [...changed, ...files.services])
         : { revision: 0, warnings: [] }
     const revisions = this.#services.flatMap(id => recordRevision(this.#tx, id, author))
     if (!fits(this.#tx, author)) for (const id of revisions) this.#tx.delete('revision', id)
-    const sourceWarnings = recordSource(this.#tx, this.#declared, changes.length > 0)
+    const sourceWarnings = recordSource(this.#tx, this.#declared, isChanged)
     return {
-      steps: [...steps, ...paths],
+      steps: [...steps, ...paths, ...files.steps],
       services: this.#services,
       revision: history.revision,
       warnings: [

@@ -20,6 +20,7 @@ import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { NO_POLICY, policyOf } from '../../../services/model/volume-policy.ts'
 import { withPlainBinds } from '../../../services/model/bound-volume.ts'
 import { REVISION_LIMIT, revisionId } from '../revisions/history.ts'
+import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
@@ -118,16 +119,19 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
     partsOf(tx, kind, name).filter(({ id }) => !leaving.has(id))
   const payloads = (kind: 'secret' | 'config'): StackPart[] =>
     parts(kind).map(({ id }) => ({ kind, id }))
+  const specs = servicesOf(tx, name).flatMap(({ spec }) => spec ?? [])
   return {
     name,
-    services: servicesOf(tx, name).flatMap(({ spec }) => (spec ? [portable(tx, spec)] : [])),
+    services: specs.map(spec => portable(tx, spec)),
     networks: parts('network').flatMap(({ spec }) => spec ?? []),
     payloads: [...payloads('secret'), ...payloads('config')],
     volumes: volumesWithPolicy(tx, name).map(volume => ({
       spec: volume.spec,
       ...policyOf(volume),
     })),
-    seedVersions: {},
+    seedVersions: Object.fromEntries(
+      versionedVolumes(tx, name, specs).map(volume => [nameOf(volume), volume.seed?.version ?? 0]),
+    ),
   }
 }
 
@@ -190,6 +194,7 @@ export function declaredAt(
     volumes: [...volumes, ...since].map(volume => ({ volume, newId: newId() })),
     prune: true,
     isRollback: true,
+    seedVersions: stack?.seedVersions ?? {},
     source: tx.get('source', sourceId)?.content ?? null,
     ...metadata,
     message: metadata.message || `rollback to revision ${number}`,

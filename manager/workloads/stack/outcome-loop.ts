@@ -15,6 +15,7 @@ import {
 import { specName } from '../../../services/model/object-names.ts'
 import { transactionFor } from '../../access/caller-store.ts'
 import type { CallerIdentity } from '../../access/principal.ts'
+import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
@@ -91,6 +92,7 @@ export function deployOutcomes(
     notice: change => {
       if (change.kind === 'revision') return Boolean(change.after?.outcome)
       if (watched.size === 0) return false
+      if (change.kind === 'volume') return !equal(change.before?.seed, change.after?.seed)
       if (change.kind === 'task') return watched.has(change.after?.serviceName ?? '')
       return change.kind === 'service' && watched.has(specName(change.before?.spec))
     },
@@ -141,11 +143,13 @@ function outcomeNow(
   const services = new Map<string, StackService>()
   for (const name of new Set([...deployed.keys(), ...current.keys()])) {
     const service = current.get(name)
+    const volumes = service?.spec ? versionedVolumes(tx, stack?.name ?? '', [service.spec]) : []
     services.set(name, {
       deployedSpec: deployed.get(name),
       currentSpec: service?.spec ? portable(tx, service.spec) : undefined,
       service,
       tasks: service ? tx.tasksOfService(service.id) : [],
+      files: volumes.flatMap(({ seed }) => seed ?? []),
     })
   }
   const revisions = revisionsOf(tx, stackId)

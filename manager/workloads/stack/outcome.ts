@@ -7,6 +7,7 @@ import {
   RolloutCode,
   type RolloutReason,
   RolloutVerdict,
+  type SeedHistory,
   type Service,
   type ServiceOutcome,
   ServiceResult,
@@ -27,6 +28,7 @@ import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { isBetweenRuns, isJob, desiredReplicas } from '../../../services/model/service.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
 import { isPausedManually, isRollback } from '../../../services/model/update.ts'
+import { isReverting } from '../../../services/model/seed.ts'
 
 /**
  * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the
@@ -37,6 +39,8 @@ export interface StackService {
   readonly currentSpec: ServiceSpec | undefined
   readonly service: Service | undefined
   readonly tasks: readonly Task[]
+  /** The state of the files that deploys copied into the service's volumes. */
+  readonly files?: readonly SeedHistory[]
 }
 
 export interface DeployOutcomeInput {
@@ -103,6 +107,13 @@ function evaluateService(
       : as(ServiceResult.SERVICE_SUPERSEDED)
   if (outcome === 'failed' || (outcome === 'paused' && !isPausedManually(service)))
     return { name, result: ServiceResult.SERVICE_FAILED, reason: failureOf(service) }
+  const detail = found.files?.find(({ failed }) => failed)?.problem
+  if (detail)
+    return {
+      ...as(ServiceResult.SERVICE_FAILED),
+      reason: reasonOf(RolloutCode.REASON_TEXT, { detail }),
+    }
+  if (found.files?.some(isReverting)) return as(ServiceResult.SERVICE_IN_PROGRESS)
   if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
   const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
   return as(isDone ? ServiceResult.SERVICE_DEPLOYED : ServiceResult.SERVICE_IN_PROGRESS)
@@ -163,9 +174,10 @@ function failStuckServices(
   if (nowMs < lastStartMs + RECOVERY_MS) return results
   const reasons = new Map<string, RolloutReason>()
   for (const { name, result } of results) {
-    const { service, tasks = [] } = services.get(name) ?? {}
+    const { service, tasks = [], files } = services.get(name) ?? {}
     if (result !== ServiceResult.SERVICE_IN_PROGRESS) continue
     if (!service || isRolloutHeld(service) || isPausedManually(service)) continue
+    if (files?.some(isReverting)) return results
     const isBackingOff = tasks.some(task => isDesired(task) && task.crashCount > 0)
     const hasRetried = tasks.some(task => hasCrashed(task) && appliedAtMs(task) > lastStartMs)
     if (isBackingOff && !hasRetried) return results

@@ -1,14 +1,18 @@
 // Runs the client, a manager and an agent in one process, using directories as engine volumes.
 import assert from 'node:assert'
+import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { Registry } from 'prom-client'
 import type { Test } from 'tap'
 import { VolumeOrders } from '../../../agent/volumes/orders.ts'
 import type { Api } from '../../../cli/connection.ts'
 import type { CommandContext } from '../../../cli/context.ts'
+import { compareSeed } from '../../../cli/stack/seed/compare.ts'
 import { type Seed, type SeedResult, seedVolumes } from '../../../cli/stack/seed/seed-volumes.ts'
+import type { OpenStream } from '../../../manager/nodes/dispatcher/streams.ts'
 import { make } from '../../../proto/codec.ts'
 import { type SeedOrder, type StreamFrame, v1 } from '../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../proto/log-format.ts'
@@ -41,6 +45,12 @@ export interface SeedBench {
    * a retry.
    */
   readonly hooks: { sync(): unknown; retry(): unknown; order(order: SeedOrder): void }
+  readonly context: CommandContext
+  readonly api: Api
+  readonly openStream: OpenStream
+  readonly compare: () => Promise<string>
+  /** Makes the client's directory part of a Git checkout, stages all changes, and seeds. */
+  readonly push: SeedBench['seed']
   readonly restartAgent: () => void
   readonly seed: (seed?: Partial<Seed>, dryRun?: boolean) => Promise<SeedResult>
 }
@@ -59,17 +69,17 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
     new VolumeOrders({ ...deps, registry: new Registry() } as unknown as Side)
   let agent = newAgent()
   const orders: SeedOrder[] = []
-  const manager = await bench({
-    async openStream(_nodeId, request) {
-      if (request.kind !== 'volume') throw new StatusError('Unavailable', 'no engine')
-      assert(request.volume.kind === 'seed')
-      hooks.order(request.volume.seed)
-      orders.push(request.volume.seed)
-      const [near, far] = duplexPair<StreamFrame, StreamFrame>()
-      void agent.serve(request, request.volume, far)
-      return near
-    },
-  })
+  const openStream: OpenStream = async (_nodeId, request) => {
+    if (request.kind !== 'volume') throw new StatusError('Unavailable', 'no engine')
+    assert(request.volume.kind === 'seed')
+    hooks.order(request.volume.seed)
+    orders.push(request.volume.seed)
+    const [near, far] = duplexPair<StreamFrame, StreamFrame>()
+    void agent.serve(request, request.volume, far)
+    return near
+  }
+  const manager = await bench({ openStream })
+  await manager.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   const description = make(v1.NodeDescription, { hostname: 'h2', logFormat: LOG_FORMAT })
   await manager.store.update(tx => tx.create('node', { ...aNode('n2'), description }))
 
@@ -77,6 +87,8 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
   const api = {
     control: {
       prepareSeed: (request: never) => control.prepareSeed(request, caller),
+      listVolumes: (request: never) => control.listVolumes(request, caller),
+      listServices: () => control.listServices(make(v1.ListServicesRequest, {}), caller),
       readSeed: (request: never) => control.readSeed(make(v1.ReadSeedRequest, request), caller),
       writeSeed: (request: never) => control.writeSeed(make(v1.WriteSeedRequest, request), caller),
     },
@@ -88,14 +100,23 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
   }
   const context = {
     stderr: { write: (text: string) => stderr.push(text), isTty: false },
-    env: {},
+    env: { PATH: process.env['PATH'] },
+    scope: { run: () => delay(5) },
     progress: 'auto',
     clock: { ...systemClock, after },
     random: systemRandom,
     interrupt: new AbortController().signal,
   } as unknown as CommandContext
-  const annotations = { name: VOLUME, labels: { [STACK_LABEL]: 'shop' } }
+  const annotations = { name: VOLUME, labels: { [STACK_LABEL]: 'shop', 'io.skein.path': './data' } }
   const volume = make(v1.VolumeSpec, { annotations })
+  const whole = { name: './data', source, fileName: '', excluded: [], volume, nodeId: 'n2' }
+  const seed: SeedBench['seed'] = async (given = {}, dryRun = false) => {
+    const [result] = (
+      await seedVolumes(context, api, [{ ...whole, ...given }], { dryRun })
+    ).values()
+    assert(result)
+    return result
+  }
   return {
     root,
     source,
@@ -107,15 +128,25 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
     hooks,
     data: join(root, 'volumes', VOLUME, '_data'),
     restartAgent: () => void (agent = newAgent()),
-    async seed(given = {}, dryRun = false) {
-      const seed = { name: './data', source, fileName: '', excluded: [], volume, nodeId: 'n2' }
-      const result = (await seedVolumes(context, api, [{ ...seed, ...given }], { dryRun })).get(
-        './data',
-      )
-      assert(result)
-      return result
+    context,
+    api,
+    openStream,
+    seed,
+    compare: () => compareSeed(context, api, whole),
+    push(given, dryRun) {
+      if (!fs.existsSync(join(root, '.git'))) git(root, 'init', '--template=')
+      git(source, 'add', '--all', '.')
+      return seed(given, dryRun)
     },
   }
+}
+
+export function git(cwd: string, ...args: readonly string[]): void {
+  execFileSync('git', args, { cwd, env: { PATH: process.env['PATH'] }, stdio: 'pipe' })
+}
+
+export function remove(root: string, ...names: readonly string[]): void {
+  for (const name of names) fs.rmSync(join(root, name), { recursive: true })
 }
 
 /**

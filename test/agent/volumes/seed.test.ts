@@ -13,14 +13,12 @@ import { NodeState, type SeedOrder, type Volume, v1 } from '../../../proto/index
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { SeedKind } from '../../../services/model/seed.ts'
 import { caller } from '../../manager/api/fixture.ts'
-import { type SeedBench, VOLUME, readTree, seedBench, writeTree } from './seed-fixture.ts'
+import { type SeedBench, VOLUME, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
 
-const NOTHING = { copied: 0, copiedBytes: 0, removed: 0, kept: [] }
+const NOTHING = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
+const CHANGED = 'containers also changed them'
 const ROOT_ONLY = { skip: process.getuid?.() !== 0 && 'changing owners requires root' }
 const MIB = 2 ** 20
-
-const remove = (root: string, ...names: readonly string[]): void =>
-  names.forEach(name => fs.rmSync(join(root, name), { recursive: true }))
 
 function attributes(root: string, name: string): readonly number[] {
   const { mode, uid, gid, mtimeNs } = fs.lstatSync(join(root, name), { bigint: true })
@@ -72,7 +70,7 @@ t.test('copies contents, links, empty directories, modes and times', async t => 
 })
 
 t.test('copies names that are not UTF-8, and skips sockets with a warning', async t => {
-  const { source, data, seed, stderr, restartAgent } = await seedBench(t)
+  const { source, data, push: seed, stderr, restartAgent } = await seedBench(t)
   const odd = (root: string): Buffer => Buffer.from(`${root}/\xff\xfe`, 'latin1')
   fs.writeFileSync(odd(source), 'odd')
   const server = createServer().listen(join(source, 'app.sock'))
@@ -88,9 +86,9 @@ t.test('copies names that are not UTF-8, and skips sockets with a warning', asyn
 })
 
 t.test(
-  'updates files that changed on the client, unless a container also changed them',
+  'updates tracked files that changed on the client, unless a container also changed them',
   async t => {
-    const { source, data, seed, orders, restartAgent } = await seedBench(t)
+    const { source, data, push: seed, orders, restartAgent } = await seedBench(t)
     const names = [
       'ours',
       'both',
@@ -112,8 +110,8 @@ t.test(
     remove(source, 'gone', 'gone-used', 'old', 'used')
     restartAgent()
 
-    const kept = ['both', 'created', 'deleted']
-    const expected = { copied: 2, copiedBytes: 4, removed: 3, kept: ['gone-used', ...kept] }
+    const skipped = { [CHANGED]: ['both', 'created', 'deleted', 'gone-used'] }
+    const expected = { copied: 2, copiedBytes: 4, removed: 3, skipped }
     const untouched = readTree(dirname(data))
     t.same(await seed({}, true), expected)
     t.same(readTree(dirname(data)), untouched, 'dry run')
@@ -128,7 +126,7 @@ t.test(
       'used/y': 'c1',
     })
     orders.length = 0
-    t.same(await seed(), { ...NOTHING, kept })
+    t.same(await seed(), { ...NOTHING, skipped })
     t.same(
       orders.map(({ kind }) => kind),
       ['list', 'plan'],
@@ -137,7 +135,7 @@ t.test(
 )
 
 t.test('replaces files, directories and links with each other', async t => {
-  const { source, data, seed } = await seedBench(t)
+  const { source, data, push: seed } = await seedBench(t)
   writeTree(source, { a: 'file', 'b/x': 'x', c: '->a', d: '->a', 'e/x': 'x' })
   await seed()
   writeTree(data, { 'e/y': 'theirs' })
@@ -146,7 +144,7 @@ t.test('replaces files, directories and links with each other', async t => {
   writeTree(source, { ...files, e: 'file' })
   const planned = await seed({}, true)
   t.same(await seed(), planned)
-  t.same(planned.kept, ['e'])
+  t.same(planned.skipped, { [CHANGED]: ['e'] })
   t.same(readTree(data), { ...files, 'e/y': 'theirs' })
 })
 
@@ -166,20 +164,20 @@ t.test(
     }
     writeTree(source, { chowned: 'v2' })
     for (const name of ['', 'plain']) fs.chmodSync(join(source, name), 0o751)
-    t.same(await seed(), { ...NOTHING, copied: 1, copiedBytes: 2 })
+    t.same(await seed(), { ...NOTHING, copied: 2, copiedBytes: 4 })
     t.equal(readTree(data)['chowned'], 'v2')
     for (const name of ['', 'chowned'])
       t.same(attributes(data, name).slice(0, 3), [0o700, 999, 999])
-    t.same(attributes(data, 'plain').slice(0, 3), [0o751, 1000, 1001])
+    t.same(attributes(data, 'plain').slice(0, 3), [0o755, 1000, 1001])
   },
 )
 
 t.test('does not change existing files if the volume has no seed record', async t => {
-  const { source, data, seed } = await seedBench(t)
+  const { source, data, push: seed } = await seedBench(t)
   writeTree(data, { a: 'theirs', b: 'theirs' })
   fs.chmodSync(data, 0o700)
   writeTree(source, { a: 'ours', 'b/x': 'ours', c: 'ours' })
-  t.same((await seed()).kept, ['a', 'b', 'b/x'])
+  t.same((await seed()).skipped, { [CHANGED]: ['a', 'b/x'] })
   t.same(readTree(data), { a: 'theirs', b: 'theirs', c: 'ours' })
   t.equal(attributes(data, '')[0], 0o700)
 })
@@ -214,7 +212,7 @@ t.test('a file that containers mount keeps its inode; the source may be a link',
 })
 
 t.test('the next seed repairs a mounted file that a crash left half written', async t => {
-  const { source, data, seed, volumes, hooks, restartAgent } = await seedBench(t)
+  const { source, data, push: seed, volumes, hooks, restartAgent } = await seedBench(t)
   writeTree(source, { conf: 'old old' })
   await seed()
   volumes.subpaths.add('conf')
@@ -231,7 +229,7 @@ t.test('the next seed repairs a mounted file that a crash left half written', as
   t.same(readTree(data), { conf: 'new new' })
   writeTree(data, { conf: 'theirs' })
   writeTree(source, { conf: 'newer' })
-  t.same((await seed()).kept, ['conf'])
+  t.same((await seed()).skipped, { [CHANGED]: ['conf'] })
 })
 
 t.test('an interrupted upload is invisible, and the next seed continues it', async t => {
@@ -254,7 +252,7 @@ t.test('an interrupted upload is invisible, and the next seed continues it', asy
 
 for (const failingSync of [1, 2]) {
   t.test(`a seed that fails at sync ${failingSync} is completed by a later version`, async t => {
-    const { source, data, seed, hooks, restartAgent } = await seedBench(t)
+    const { source, data, push: seed, hooks, restartAgent } = await seedBench(t)
     writeTree(source, { changed: 'v1', back: 'v1', reverted: 'v1' })
     await seed()
     writeTree(source, { changed: 'v2', reverted: 'v2', added: 'v2', 'brief/x': 'v2' })
@@ -267,7 +265,7 @@ for (const failingSync of [1, 2]) {
     const files = { changed: 'v3', back: 'v1', reverted: 'v1', added: 'v3' }
     writeTree(source, files)
     remove(source, 'brief')
-    t.same((await seed()).kept, [])
+    t.same((await seed()).skipped, {})
     t.same(readTree(data), files)
   })
 }
@@ -276,7 +274,7 @@ t.test(
   'keeps data that containers write during a seed, and never follows their symlinks',
   async t => {
     for (const when of ['before', 'during']) {
-      const { root, source, data, seed, hooks } = await seedBench(t)
+      const { root, source, data, push: seed, hooks } = await seedBench(t)
       const outside = { x: 'v1', gone: 'v1', file: 'v1' }
       writeTree(join(root, 'outside'), outside)
       writeTree(source, { 'dir/x': 'v1', 'dir/gone': 'v1', file: 'v1', raced: 'v1' })
@@ -311,10 +309,10 @@ t.test('a large record is listed in pages, and its invalid lines are ignored', a
   const seeded = { kind: SeedKind.DIRECTORY, mode: 0, uid: 0, gid: 0, size: 0, hash: '', stamp: '' }
   const deep = `${'d'.repeat(249)}/`.repeat(16)
   const keys = [...Array.from({ length: 270 }, (_, index) => deep + index), '../outside']
-  const lines = keys.map(key => `${JSON.stringify([key, { seeded }])}\n`)
+  const lines = keys.map(key => `${JSON.stringify([key, { seeded, tracked: true }])}\n`)
   fs.appendFileSync(join(dirname(data), '.skein-seed/record'), lines.join(''))
   orders.length = 0
-  await seed({}, true)
+  await seed({ synced: [''] }, true)
   const sizes = orders.map(order =>
     order.kind === 'plan' ? order.plan.entries.length : order.kind,
   )

@@ -5,7 +5,12 @@ import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
 import { duplicateHostnameHint } from '../../../../services/model/node.ts'
 import { failoverNote } from '../../../../services/model/volume-policy.ts'
 import { nodeStateName } from '../../../../services/model/enum-names.ts'
-import { type VolumeHome, isHeldForBackup, blockingMove } from '../../../data/volumes/home.ts'
+import {
+  type VolumeHome,
+  isHeldForBackup,
+  isHeldForRollback,
+  blockingMove,
+} from '../../../data/volumes/home.ts'
 import { lastBackupMs, restoreCommand } from '../../../data/volumes/restore/lost-home.ts'
 import { type MountedVolume, mountedVolumes } from '../../../data/volumes/mounted.ts'
 import { blocksTasks, hasWrongDataOn, isLost } from '../../../data/volumes/restore/state.ts'
@@ -75,6 +80,10 @@ function restrictionFor(task: Task, mounted: MountedVolume, view: ClusterView): 
   const { move } = volume ?? {}
   if (isHeldForBackup(volume)) {
     const summary = `volume ${mounted.name} is being backed up`
+    return { rejects: () => summary, summary, isStuck: true }
+  }
+  if (isHeldForRollback(volume)) {
+    const summary = `volume ${mounted.name} is being rolled back (${volume?.seed?.problem || 'restoring the files'})`
     return { rejects: () => summary, summary, isStuck: true }
   }
   if (nodeIds.length === 0 && !move && !volume?.leftovers.some(blocksTasks)) return { summary: '' }

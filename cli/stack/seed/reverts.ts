@@ -1,0 +1,48 @@
+import type { Service } from '../../../proto/index.ts'
+import { volumeOfMount } from '../../../services/model/bound-volume.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { PATH_LABEL } from '../../../services/model/project-path.ts'
+import { isReverting } from '../../../services/model/seed.ts'
+import { type WaitFlags, timeoutOf } from '../../commands/wait.ts'
+import type { Api } from '../../connection.ts'
+import type { CommandContext } from '../../context.ts'
+import { Failure } from '../../failure.ts'
+import { type OperationState, waitForOperation } from '../../wait/operation.ts'
+import { waitLimitMs } from '../../wait/poll.ts'
+
+/**
+ * Waits until a rollback has restored the files in the services' volumes, and reports the files
+ * that it skipped.
+ * @throws Failure if the files could not be restored, on Ctrl-C or on timeout
+ */
+export async function waitForFiles(
+  context: CommandContext,
+  api: Api,
+  services: readonly Service[],
+  flags: WaitFlags,
+): Promise<void> {
+  const mounts = services.flatMap(({ spec }) => spec?.task?.container?.mounts ?? [])
+  const names = new Set(
+    mounts
+      .filter(mount => mount.bindVolume || PATH_LABEL in mount.volumeLabels)
+      .map(mount => volumeOfMount(mount)?.name),
+  )
+  if (names.size === 0) return
+  const reported = new Set<string>()
+  const poll = async (): Promise<OperationState<true>> => {
+    const { volumes } = await api.control.listVolumes({})
+    const mounted = volumes.filter(volume => names.has(nameOf(volume)))
+    for (const { seed, spec } of mounted) {
+      const text = `${spec?.annotations?.labels[PATH_LABEL]}: ${seed?.problem}`
+      if (seed?.failed)
+        throw new Failure(text, {
+          next: ['fix the cause, and roll back to the same revision again'],
+        })
+      if (seed?.problem && !reported.has(text)) context.stderr.write(`Warning: ${text}\n`)
+      reported.add(text)
+    }
+    return mounted.some(({ seed }) => isReverting(seed)) ? { note: '' } : { result: true }
+  }
+  const operation = { name: 'files', continues: 'files are still being rolled back', poll }
+  await waitForOperation(context, operation, { timeoutMs: waitLimitMs(context, timeoutOf(flags)) })
+}

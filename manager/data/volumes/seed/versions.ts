@@ -1,0 +1,72 @@
+// Numbers the changes that deploys and rollbacks make to a volume's files. A stack revision stores
+// the numbers, and the volume's node keeps the files that each change replaced.
+import { make } from '../../../../proto/codec.ts'
+import { type ServiceSpec, type Volume, v1 } from '../../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { isReverting } from '../../../../services/model/seed.ts'
+import { mayWrite } from '../../../state/store/log-format.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { literalVolumes } from '../mounted.ts'
+
+/** Returns the stack's own volumes that the services mount and whose files deploys have changed. */
+export function versionedVolumes(
+  tx: ReadTx,
+  stack: string,
+  specs: readonly ServiceSpec[],
+): readonly Volume[] {
+  return [...new Set(specs.flatMap(volumeNames))]
+    .flatMap(name => tx.byName('volume', name))
+    .filter(volume => volume.seed && stackOf(volume) === stack)
+}
+
+/**
+ * Starts a new version, unless the cluster upgrade is unfinished.
+ * @throws StatusError FailedPrecondition during a rollback
+ */
+export function beginChange(tx: Tx, volume: Volume): { readonly version?: number } {
+  if (!mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)) return {}
+  if (isReverting(volume.seed))
+    throw new StatusError(
+      'FailedPrecondition',
+      `volume ${nameOf(volume)} is being rolled back; deploy again`,
+    )
+  const version = nextVersion(tx, volume)
+  tx.update('volume', { ...volume, seed: make(v1.SeedHistory, { version }) })
+  return { version }
+}
+
+/** Starts a new version that restores the files of an earlier one. */
+export function beginRevert(tx: Tx, volume: Volume, revertTo: number): void {
+  const seed = make(v1.SeedHistory, { version: nextVersion(tx, volume), revertTo })
+  tx.update('volume', { ...volume, seed })
+}
+
+/** Returns the oldest version that a rollback can restore, or 0 if all changes must be kept. */
+export function oldestVersion(tx: ReadTx, volume: Volume): number {
+  const versions = retainedVersions(tx, volume)
+  return versions.length === 0 ? 0 : Math.min(...versions, volume.seed?.revertTo ?? Infinity)
+}
+
+/** Revisions may have higher versions, of a removed volume that had the same name. */
+function nextVersion(tx: ReadTx, volume: Volume): number {
+  return Math.max(volume.seed?.version ?? 0, ...retainedVersions(tx, volume)) + 1
+}
+
+function retainedVersions(tx: ReadTx, volume: Volume): readonly number[] {
+  const name = nameOf(volume)
+  return tx.list('revision').flatMap(({ stack }) => {
+    if (!stack || stack.name !== stackOf(volume)) return []
+    return stack.seedVersions[name] ?? (stack.services.flatMap(volumeNames).includes(name) ? 0 : [])
+  })
+}
+
+function volumeNames({ task }: ServiceSpec): readonly string[] {
+  return literalVolumes(task?.container?.mounts ?? [])
+}
+
+function stackOf({ spec }: Volume): string | undefined {
+  return spec?.annotations?.labels[STACK_LABEL]
+}

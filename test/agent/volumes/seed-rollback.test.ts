@@ -1,0 +1,165 @@
+// Goal: a rollback puts back what deploys replaced or removed, and keeps what containers wrote.
+// Method: deploy a stack with a seeded volume, with the client, the manager, its control loops and
+// the agent in one process.
+import * as fs from 'node:fs'
+import { join } from 'node:path'
+import { Registry } from 'prom-client'
+import t, { type Test } from 'tap'
+import { waitForFiles } from '../../../cli/stack/seed/reverts.ts'
+import { declaredSettings } from '../../../manager/api/volume/backup/declared-settings.ts'
+import { isHeldForRollback } from '../../../manager/data/volumes/home.ts'
+import { seedReverts } from '../../../manager/data/volumes/seed/revert-loop.ts'
+import { loopDeps } from '../../../manager/loops/loop.ts'
+import { deployOutcomes } from '../../../manager/workloads/stack/outcome-loop.ts'
+import { make } from '../../../proto/codec.ts'
+import { DeployState, MountType, NodeState, v1 } from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { silentLog } from '../../../runtime/log.ts'
+import { seededRandom } from '../../../runtime/random.ts'
+import { aSpec, caller } from '../../manager/api/fixture.ts'
+import { VOLUME, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
+
+async function withStack(t: Test, files: Readonly<Record<string, string>>) {
+  const b = await seedBench(t)
+  const { control, store, clock } = b.manager
+  const outside = { random: seededRandom(1), log: silentLog, registry: new Registry() }
+  const deps = loopDeps({ store, clock, ...outside, isReachable: async () => false })
+  for (const loop of [seedReverts(deps, b), deployOutcomes(deps, declaredSettings)]) {
+    loop.start()
+    t.teardown(() => loop.stop())
+  }
+  const settle = async (): Promise<void> => {
+    for (let turns = 0; turns < 30; turns++) {
+      clock.advance(10)
+      await new Promise(resolve => setImmediate(resolve))
+    }
+  }
+  const volumeLabels = { 'io.skein.path': './data' }
+  const mounts = [{ type: MountType.VOLUME, source: VOLUME, target: '/data', volumeLabels }]
+  const web = aSpec('shop_web', {
+    task: { container: { image: 'shop:1', mounts } },
+    replicated: { replicas: 0 },
+  })
+  const deploy = async (changed: typeof files, synced: readonly string[] = []) => {
+    writeTree(b.source, changed)
+    await b.push({ synced })
+    const request = make(v1.DeployStackRequest, { name: 'shop', services: [web] })
+    return (await control.deployStack(request, caller)).revision
+  }
+  const request = (revision: number, dryRun = false) =>
+    control.rollBackStack({ name: 'shop', revision, dryRun, message: '' }, caller)
+  const wait = async (): Promise<void> => {
+    const ticker = setInterval(() => clock.advance(20), 5)
+    const services = store.view(tx => tx.list('service'))
+    await waitForFiles(b.context, b.api, services, {}).finally(() => clearInterval(ticker))
+  }
+  const outcome = async () => {
+    await settle()
+    return (await control.listStackRevisions({ name: 'shop' }, caller)).revisions?.at(-1)?.outcome
+      ?.state
+  }
+  const isHeld = () => store.view(tx => isHeldForRollback(tx.resolve('volume', VOLUME)))
+  await deploy(files)
+  const back = (revision: number) => request(revision).then(wait)
+  return { ...b, store, deploy, request, wait, back, outcome, isHeld }
+}
+
+t.test('files alone make a revision, and a rollback can itself be rolled back', async t => {
+  const first = { a: 'v1', 'old/x': 'v1', link: '->a', empty: '', kind: 'file', run: 'sh' }
+  const { source, data, deploy, request, back, isHeld } = await withStack(t, first)
+  remove(source, 'old', 'link', 'empty', 'kind')
+  fs.chmodSync(join(source, 'run'), 0o755)
+  t.equal(await deploy({ a: 'v2', 'new/x': 'v2', 'kind/x': 'v2' }), 2)
+  t.equal(await deploy({ a: 'v3' }), 3)
+  t.equal(await deploy({}), 0)
+  const third = { a: 'v3', 'new/x': 'v2', 'kind/x': 'v2', run: 'sh' }
+  t.match((await request(1, true)).steps?.at(-1), { kind: 'path', name: './data' })
+  t.notOk(isHeld(), 'dry run')
+  await back(1)
+  t.same([readTree(data), fs.statSync(join(data, 'run')).mode & 0o111], [first, 0])
+  await back(3)
+  t.same(readTree(data), third)
+  await back(1)
+  t.same(readTree(data), first)
+  await deploy({})
+  t.same(readTree(data), third)
+})
+
+t.test("restores a container's file that sync replaced, and skips later writes", async t => {
+  const { data, deploy, back, stderr, volumes } = await withStack(t, { a: 'v1', b: 'v1' })
+  await deploy({ a: 'v2' })
+  writeTree(data, { a: 'orders' })
+  volumes.subpaths.add('a')
+  const { ino } = fs.statSync(join(data, 'a'))
+  await deploy({ b: 'v3', 'new/x': 'v3' }, [''])
+  t.equal(readTree(data)['a'], 'v2')
+  writeTree(data, { b: 'theirs', 'new/y': 'theirs' })
+  await back(1)
+  t.same(readTree(data), { a: 'orders', b: 'theirs', 'new/y': 'theirs' })
+  t.equal(fs.statSync(join(data, 'a')).ino, ino)
+  t.match(stderr.join(''), './data: the rollback skipped 1 file (b)')
+  await deploy({ a: 'v4' })
+  t.equal(readTree(data)['a'], 'orders', "the restored file is still the container's")
+})
+
+t.test('a rollback waits for its node, and continues after an interruption', async t => {
+  const { data, deploy, request, wait, outcome, isHeld, store, hooks, stderr } = await withStack(
+    t,
+    { a: 'v1' },
+  )
+  await deploy({ a: 'v2', b: 'v2' })
+  const setState = (state: NodeState) =>
+    store.update(tx =>
+      tx.update('node', { ...tx.resolve('node', 'n2'), status: make(v1.NodeStatus, { state }) }),
+    )
+  await setState(NodeState.DOWN)
+  await request(1)
+  t.same([await outcome(), isHeld()], [DeployState.DEPLOY_IN_PROGRESS, true])
+  let syncs = 0
+  hooks.sync = () => ++syncs === 2 && Promise.reject(new StatusError('Unavailable', 'restarted'))
+  await setState(NodeState.NODE_READY)
+  await wait()
+  t.match(stderr.join(''), 'waiting to restore the files: node h2 is down')
+  t.same(
+    [await outcome(), isHeld(), readTree(data)],
+    [DeployState.DEPLOY_SUCCEEDED, false, { a: 'v1' }],
+  )
+})
+
+t.test('a failed rollback is reported, releases the tasks and can be repeated', async t => {
+  const { data, deploy, back, outcome, isHeld, hooks } = await withStack(t, { a: 'v1' })
+  await deploy({ a: 'v2' })
+  hooks.sync = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }))
+  await t.rejects(back(1), /could not restore the files: node h2: the disk is full/)
+  t.same([await outcome(), isHeld()], [DeployState.DEPLOY_FAILED, false])
+  hooks.sync = () => undefined
+  await back(1)
+  t.same(readTree(data), { a: 'v1' })
+})
+
+t.test('replaced files are kept as long as a revision needs them', async t => {
+  const { data, deploy, back, store } = await withStack(t, { a: 'v1' })
+  const spec = make(v1.ClusterSpec, { annotations: { name: 'default' }, revisionLimit: 2 })
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), spec }))
+  for (const a of ['v2', 'v3', 'v4', 'v5']) await deploy({ a })
+  t.same(
+    fs.readdirSync(join(data, '../.skein-seed/undo')).map(name => name[0]),
+    ['3', '4'],
+  )
+  await back(4)
+  t.same(readTree(data), { a: 'v4' })
+})
+
+t.test('before the upgrade is finished, replaced files are kept without a version', async t => {
+  const { source, data, seed, manager } = await seedBench(t)
+  await manager.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
+  writeTree(source, { a: 'v1' })
+  await seed()
+  writeTree(source, { a: 'v2' })
+  t.ok((await seed()).isIrreversible)
+  t.equal(
+    manager.store.view(tx => tx.resolve('volume', VOLUME).seed),
+    null,
+  )
+  t.ok(Object.values(readTree(join(data, '../.skein-seed/undo/0'))).includes('v1'))
+})
