@@ -13,7 +13,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
 import { isWithin, normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { projectVolume } from '../../../services/model/project-path.ts'
+import { projectVolume, FILE_LABEL, PATH_LABEL } from '../../../services/model/project-path.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { partsOf } from '../../workloads/stack/labels.ts'
@@ -110,6 +110,24 @@ export function rebindDirectory(
   const directory = make(v1.VolumeDirectory, { path, nodeId })
   tx.update('volume', { ...volume, copies, directory, marks: [] })
   linkServices(tx, stack)
+}
+
+/** Updates a bound volume if a file has replaced its directory, or the reverse. */
+export function recordFileType(tx: Tx, id: string, isFile: boolean): void {
+  const volume = tx.get('volume', id)
+  const path = boundDirectory(volume)
+  const labels = volume?.spec?.annotations?.labels ?? {}
+  if (!volume || volume.move || !path || isFile === FILE_LABEL in labels) return
+  const location = {
+    name: labels[PATH_LABEL] ?? '',
+    volume: nameOf(volume),
+    fileName: isFile ? posix.basename(path) : '',
+  }
+  tx.update('volume', {
+    ...volume,
+    spec: projectVolume(volume.owner, make(v1.PathLocation, location)),
+  })
+  linkServices(tx, volume.owner)
 }
 
 function linkServices(tx: Tx, stack: string): void {

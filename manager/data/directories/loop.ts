@@ -5,6 +5,8 @@ import {
   type Service,
   type Task,
   type TaskSpec,
+  type HostPath,
+  type Volume,
 } from '../../../proto/index.ts'
 import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { equal } from '../../../runtime/equal.ts'
@@ -22,8 +24,8 @@ import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
 import { stackOf } from '../../workloads/stack/labels.ts'
 import { type NodeOrdersDeps, withNodes } from '../volumes/node-orders.ts'
-import { adoptablePaths, adoptDirectory } from './adopt.ts'
-import { bindVolumeResolver, linkedService } from './mounts.ts'
+import { adoptablePaths, adoptDirectory, recordFileType } from './adopt.ts'
+import { bindVolumeResolver, linkedService, directoriesOf } from './mounts.ts'
 
 const RESPONSE_TIMEOUT_MS = 3_000
 const RETRY_MS = 10_000
@@ -34,6 +36,8 @@ export function directoryVolumes(
 ): LeaderLoop {
   const { store, clock, random } = deps
   const engines = withNodes(deps, nodes)
+  /** The versions of the path records for which the file type has been checked. */
+  const checked = new WeakSet<HostPath>()
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
     if (kind === 'cluster') return before?.logFormat !== after?.logFormat
@@ -45,15 +49,34 @@ export function directoryVolumes(
     return hasBinds(after.spec) && store.view(tx => linkedTask(tx, after) !== after)
   }
 
+  /** Returns undefined if the node does not respond, or has no local file or directory there. */
+  const isFileAt = async ({
+    path,
+    nodeId,
+  }: Pick<PathLocation, 'path' | 'nodeId'>): Promise<boolean | undefined> => {
+    if (!store.view(tx => isReady(tx.get('node', nodeId)))) return undefined
+    const request = pathsRequest([path], { withState: true })
+    const query = queryEngine(engines, nodeId, request, RESPONSE_TIMEOUT_MS)
+    const facts = await loop.untilStopped(query.catch(() => undefined))
+    const state = (facts as Record<string, PathFacts> | undefined)?.[path]?.state ?? ''
+    return ['file', 'directory', 'empty'].includes(state) ? state === 'file' : undefined
+  }
+
+  /** A missing file is created as a directory, which the user then replaces with the file. */
+  const recheck = async (writer: LoopWriter, { id, directory }: Volume): Promise<void> => {
+    const record = directory?.nodeId && store.view(tx => tx.get('path', directory.path))
+    if (!record || checked.has(record)) return
+    checked.add(record)
+    const isFile = await isFileAt(directory)
+    if (isFile !== undefined)
+      await writer.one({ kind: 'volume', id }, tx => recordFileType(tx, id, isFile))
+  }
+
   /** @returns false if the node has to be queried again */
   const adopt = async (writer: LoopWriter, stack: string, at: PathLocation): Promise<boolean> => {
-    if (!store.view(tx => isReady(tx.get('node', at.nodeId)))) return false
-    const request = pathsRequest([at.path], { withState: true })
-    const query = queryEngine(engines, at.nodeId, request, RESPONSE_TIMEOUT_MS)
-    const facts = await loop.untilStopped(query.catch(() => undefined))
-    const state = (facts as Record<string, PathFacts> | undefined)?.[at.path]?.state
-    if (state !== 'file' && state !== 'directory' && state !== 'empty') return false
-    const fresh = { id: newId(random), nowMs: clock.now(), isFile: state === 'file' }
+    const isFile = await isFileAt(at)
+    if (isFile === undefined) return false
+    const fresh = { id: newId(random), nowMs: clock.now(), isFile }
     await writer.one({ kind: 'path', id: at.path }, tx => {
       if (adoptablePaths(tx, stack).some(each => equal(each, at)))
         adoptDirectory(tx, stack, at, fresh)
@@ -90,6 +113,8 @@ export function directoryVolumes(
       for (const location of store.view(tx => adoptablePaths(tx, stack)))
         if (!(await adopt(writer, stack, location))) isComplete = false
     await link(writer)
+    for (const stack of stacks)
+      for (const volume of store.view(tx => directoriesOf(tx, stack))) await recheck(writer, volume)
     return isComplete ? undefined : clock.now() + RETRY_MS
   }
 

@@ -14,6 +14,7 @@ import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { normalPath, pathsOverlap, isWithin } from '../../../../services/model/host-path.ts'
 import { directoriesOf } from '../../../data/directories/mounts.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
+import { isReady } from '../../../../services/model/node.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import {
@@ -90,12 +91,14 @@ function directoryLocation(tx: ReadTx, request: LocatePathsRequest, volume: Volu
   const stateOf = (source: string, on: string): PathCopy['state'] =>
     tx.get('path', source)?.copies.find(copy => copy.nodeId === on)?.state ?? MISSING
   const state = stateOf(path, nodeId)
-  const isGone = state === MISSING || state === EMPTY || !tx.get('node', nodeId)
+  const node = tx.get('node', nodeId)
+  const isGone = !node || (isReady(node) && (state === MISSING || state === EMPTY))
   const given = paths.find(each => each.name === name)
   const follows =
     given?.hasContent &&
     stateOf(given.source, clientNodeId) === CONTENT &&
-    (isGone || (clientNodeId === nodeId && !isWritten(paths, given)))
+    // A fresh clone on another node must not take the place of data that can be restored.
+    (clientNodeId === nodeId ? isGone || !isWritten(paths, given) : isGone && !volume.backup)
   const place = follows ? { path: given.source, nodeId: clientNodeId } : { path, nodeId }
   return make(v1.PathLocation, { name, ...place })
 }

@@ -237,3 +237,13 @@ t.test('a role can store backups on other nodes, where they are tied to the volu
   await t.rejects(crm.restore({ name: 'crm_copy' }), { code: 'NotFound' })
   await t.rejects(crm.restore({ name: 'crm_copy', ...cluster }), INVALID)
 })
+
+t.test("backing up a node's directory requires the host permission", async t => {
+  const { store, shop, userOf, volumeOf, order } = await setUp(t)
+  const directory = make(v1.VolumeDirectory, { path: '/srv/shop/data', nodeId: 'm1' })
+  await store.update(tx => tx.update('volume', { ...volumeOf('shop_data'), directory }))
+  for (const id of ['shop_data', directory.path])
+    await t.rejects(shop.backup({}, id), { ...DENIED, message: /host/ }, id)
+  await (await userOf('root', ['host'], '*')).backup({}, directory.path)
+  t.equal(order().directory, directory.path)
+})

@@ -178,3 +178,19 @@ t.test('an absolute path can be backed up, but is never moved or replaced', asyn
   await t.rejects(p.restore(id), /--as NAME/)
   await t.rejects(setVolumeFailover(p.deps, { id, policy: POLICY }, LOCAL), /cannot fail over/)
 })
+
+t.test('a directory that the user replaces with a file moves as a file', async t => {
+  const p = await aDirectoryWorld(t)
+  p.disk.set('n2 /app/data', 'file')
+  await p.deploy(DB, { on: 'n2' })
+  await p.move('n3')
+  t.same(p.mounted('db'), [`n3 ${VOLUME} data`])
+})
+
+t.test('a clone on another node does not replace missing data that has backups', async t => {
+  const p = await aDirectoryWorld(t, DB, { 'n3 /srv/data': 'directory' })
+  await p.backUp(VOLUME)
+  p.disk.delete('n2 /app/data')
+  await p.deploy(DB, { on: 'n3', directory: '/srv' })
+  t.match(p.volume().directory, { path: '/app/data', nodeId: 'n2' })
+})
