@@ -85,5 +85,8 @@ export async function readContentFile(
 }
 
 function damaged(cause: string): StatusError {
-  return new StatusError('DataLoss', `the backup's images and project files are corrupt: ${cause}`)
+  return new StatusError(
+    'DataLoss',
+    `the backup's images and project files are corrupt: ${cause}; to use only the cluster state, add --without-content`,
+  )
 }

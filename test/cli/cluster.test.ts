@@ -28,7 +28,7 @@ t.test('cluster backup writes a complete backup, or nothing', async t => {
   t.equal(cut.code, Exit.FAILED)
   t.match(cut.stderr, /truncated/)
   t.equal(files.size, 0)
-  t.same(daemon.calls, ['backup', 'backup stale'])
+  t.same(daemon.calls, ['backup', 'listServices', 'backup stale'])
 })
 
 t.test('cluster backup verify without a backup does not write a file named verify', async t => {

@@ -77,8 +77,8 @@ t.test('takes an online backup from a manager that is not the leader', async t =
   const leader = await cluster.leader()
   const follower = managers.find(host => host !== leader) ?? h1
   t.match(
-    await cluster.run(follower, 'cluster', 'backup', file),
-    /Backed up cluster default .* at index \d+/,
+    await cluster.run(follower, 'cluster', 'backup', '--with-content', file),
+    /Backed up cluster default .* at index \d+[^]*Backed up 1 image/,
   )
   t.equal(statSync(file).mode & 0o777, 0o600)
 })

@@ -84,6 +84,7 @@ async function whyService(
   const waits = rolloutText(service, context.clock.now()) || service.rollout?.message
   if (waits) lines.push(`rollout: ${waits}`)
   if (service.blockedBy !== '') lines.push(`blocked: ${service.blockedBy}`)
+  if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)
   const slots = slotsOf({ service, tasks, nodes })
   const missing = slots.filter(slot => !slot.isDone)
   let lastPrinted: readonly string[] = []

@@ -61,7 +61,9 @@ export class ContentCopies {
     if (!holder) return `no ready node has ${label}`
     const cause =
       this.#failure ||
-      (this.#attempts > 0 ? 'a second copy is being made' : 'no other node can store a copy')
+      (this.#target || this.#attempts > 0
+        ? 'a second copy is being made'
+        : 'no other node can store a copy')
     return `only node ${store.view(tx => nodeNameOf(tx, holder.nodeId))} has ${label}: ${cause}`
   }
 
@@ -87,11 +89,13 @@ export class ContentCopies {
     )
     const ready = store.view(readyNodes).filter(node => content.canStore(node))
     const targets = copyTargets(ready, idsOf(holders), content.group)
+    if (holders.length > (this.#holders?.length ?? 0)) this.#attempts = 0
     this.#holders = holders
     this.#target = targets[this.#attempts % targets.length]
     this.#shortSinceMs = holders.length >= wanted ? Infinity : Math.min(this.#shortSinceMs, nowMs)
     this.#checks = isEnough(holders) ? 0 : this.#checks + 1
     if (this.#target) {
+      if (this.#attempts > 0) this.#failure ||= 'the copy that was sent to another node is gone'
       this.#dueMs = nowMs + backoffMs(this.#attempts)
       return
     }

@@ -43,6 +43,7 @@ export function serviceObject(service: Service): Json {
         LastExecution: timestamp(jobStatus.lastExecutionMs),
       },
       BlockedBy: service.blockedBy,
+      ...(service.contentProblem && { MissingCopies: service.contentProblem }),
       Rollout: rollout?.number && rolloutObject(rollout),
     }),
   }

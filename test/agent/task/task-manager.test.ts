@@ -377,33 +377,34 @@ for (const { name, first, states, ends } of [
     t.equal(observedState(manager.task), ends ?? TaskState.COMPLETE)
   })
 
-t.test('a task waits for a rate-limited registry instead of failing', async t => {
-  const clock = new SimClock(0)
-  const { controller } = counted()
-  const untilMs = 3_605_000
-  let attempts = 0
-  const manager = new TaskManager(aTask(), {
-    clock,
-    random: seededRandom(1),
-    log: new MemoryLog(),
-    controller: {
-      ...controller,
-      prepare: async signal => {
-        attempts += 1
-        const retryInMs = untilMs - clock.now()
-        if (retryInMs <= 0) return controller.prepare(signal)
-        throw new StatusError('Unavailable', 'limited', { reason: 'rate-limited', retryInMs })
+for (const reason of ['rate-limited', 'content-unavailable'] as const)
+  t.test(`a task waits instead of failing: ${reason}`, async t => {
+    const clock = new SimClock(0)
+    const { controller } = counted()
+    const untilMs = 3_605_000
+    let attempts = 0
+    const manager = new TaskManager(aTask(), {
+      clock,
+      random: seededRandom(1),
+      log: new MemoryLog(),
+      controller: {
+        ...controller,
+        prepare: async signal => {
+          attempts += 1
+          const retryInMs = untilMs - clock.now()
+          if (retryInMs <= 0) return controller.prepare(signal)
+          throw new StatusError('Unavailable', 'limited', { reason, retryInMs })
+        },
       },
-    },
-    onStatus: () => {},
-    onPhase: () => {},
+      onStatus: () => {},
+      onPhase: () => {},
+    })
+    manager.poke()
+    for (let i = 0; i < 360; i++) await advance(clock, 10_000)
+    const waiting = { state: TaskState.PREPARING, error: 'waiting: limited', reason }
+    t.has(manager.task.status, waiting)
+    t.ok(attempts > 10 && attempts <= 121, `${attempts} attempts`)
+    await advance(clock, 10_000)
+    t.has(manager.task.status, { state: TaskState.RUNNING, error: '', reason: '' })
+    await manager.stop()
   })
-  manager.poke()
-  for (let i = 0; i < 360; i++) await advance(clock, 10_000)
-  const waiting = { state: TaskState.PREPARING, error: 'waiting: limited', reason: 'rate-limited' }
-  t.has(manager.task.status, waiting)
-  t.ok(attempts > 10 && attempts <= 121, `${attempts} attempts`)
-  await advance(clock, 10_000)
-  t.has(manager.task.status, { state: TaskState.RUNNING, error: '', reason: '' })
-  await manager.stop()
-})
