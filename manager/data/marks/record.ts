@@ -5,12 +5,12 @@ import { equal } from '../../../runtime/equal.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { isPerNode, pathsOfTask } from '../paths/task-paths.ts'
-import { expectedMark, markedSource, marksExcept, markOn } from '../volumes/marks.ts'
+import { markedSource, marksExcept, markOn } from '../volumes/marks.ts'
 import { mountedVolumes } from '../volumes/mounted.ts'
 import { volumeWithoutCopies } from '../volumes/record.ts'
 import { type DataSite, type SiteQuery, siteQuery, storedMark } from './sites.ts'
 
-/** Maximum number of nodes on which one volume or path is marked, which bounds its record's size. */
+/** Maximum number of nodes on which one volume or path is marked. */
 const MARKS_MAX = 1_000
 
 /** Returns an assigned task with the marks of the data that it requires on its node. */
@@ -18,7 +18,7 @@ export function withDataMarks(tx: ReadTx, task: Task): Task {
   const { nodeId } = task
   const ofVolumes = mountedVolumes(task)
     .flatMap(({ name, isRequired }) => (isRequired ? tx.byName('volume', name) : []))
-    .map(volume => [markedSource(volume, nodeId), expectedMark(tx, volume, nodeId)] as const)
+    .map(volume => [markedSource(volume, nodeId), markOn(volume, nodeId)] as const)
   const ofPaths = pathsOfTask(task)
     .filter(({ isOptional }) => !isOptional)
     .map(({ path }) => [path, markOn(tx.get('path', path), nodeId)] as const)

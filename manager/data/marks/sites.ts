@@ -14,7 +14,7 @@ import {
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isPerNode, pathsOfService, pathsOfTask } from '../paths/task-paths.ts'
-import { expectedMark, findMark, markedSource, markOn } from '../volumes/marks.ts'
+import { findMark, markedSource, markOn } from '../volumes/marks.ts'
 import { literalVolumes, mountedVolumes } from '../volumes/mounted.ts'
 import { hasWrongDataOn } from '../volumes/restore/state.ts'
 
@@ -49,10 +49,14 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
   for (const volume of tx.list('volume'))
     for (const { nodeId, unclaimed } of volume.copies)
       if (!unclaimed) add('volume', nameOf(volume), nodeId)
+  // A relative path that has become a volume is marked as that volume.
+  const ofVolumes = new Set(
+    tx.list('volume').map(({ directory }) => directory?.backupOnly === false && directory.path),
+  )
   // Only services mark a path, because users often delete a directory between `docker run` calls.
   for (const { id, copies } of tx.list('path'))
     for (const { nodeId, users } of copies)
-      if (users.some(user => !user.startsWith('/'))) add('path', id, nodeId)
+      if (!ofVolumes.has(id) && users.some(user => !user.startsWith('/'))) add('path', id, nodeId)
   for (const { kind, name, nodeId } of markedByServices(tx)) add(kind, name, nodeId)
   const placed = tx.list('task').filter(task => task.nodeId !== '' && mountsData(task))
   // No copies are recorded for global services, nor for paths on a network file system.
@@ -106,7 +110,7 @@ export function siteQuery(tx: ReadTx, site: DataSite): SiteQuery | undefined {
   // The node may be renaming the volume's directory.
   if (volume.move?.phase === v1.VolumeMove.Phase.SETTLING || hasWrongDataOn(volume, nodeId))
     return undefined
-  const mark = expectedMark(tx, volume, nodeId)
+  const mark = markOn(volume, nodeId)
   if (mark === '' && (volume.move || isAwaitingFirstUse(volume, site))) return undefined
   const isGivenUp = Boolean(findMark(volume, nodeId)?.missing) && isDispensable(site)
   return { source, mark: isGivenUp ? '' : mark, moveId: volume.lastMove?.id ?? '' }

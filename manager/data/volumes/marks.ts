@@ -2,7 +2,6 @@
 import type { DataMark, Volume } from '../../../proto/index.ts'
 import { directoryOn } from '../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import type { ReadTx } from '../../state/store/types.ts'
 
 interface Marked {
   readonly marks: readonly DataMark[]
@@ -15,12 +14,6 @@ export function findMark(data: Marked | undefined, nodeId: string): DataMark | u
 /** Returns the mark that the node must find, or '' if the data has no mark there. */
 export function markOn(data: Marked | undefined, nodeId: string): string {
   return findMark(data, nodeId)?.mark ?? ''
-}
-
-/** Like markOn(), but a volume that was just created for a host path has the path's mark. */
-export function expectedMark(tx: ReadTx, volume: Volume, nodeId: string): string {
-  const directory = directoryOn(volume, nodeId)
-  return markOn(volume, nodeId) || (directory ? markOn(tx.get('path', directory), nodeId) : '')
 }
 
 export function marksExcept({ marks }: Marked, ...nodeIds: readonly string[]): readonly DataMark[] {

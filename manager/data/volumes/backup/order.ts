@@ -11,7 +11,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { resolveRepository } from './repository.ts'
 import { tasksUsing } from '../users.ts'
-import { expectedMark } from '../marks.ts'
+import { markOn } from '../marks.ts'
 
 /**
  * Builds the request that instructs a node to back up a volume.
@@ -26,7 +26,7 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
   const backup = { ...volume.backup, repository, snapshot }
   requireDirectoryBackup(tx, volume, backup)
   const directory = directoryOn(volume, nodeId)
-  const source = { ...(directory && { directory }), dataMark: expectedMark(tx, volume, nodeId) }
+  const source = { ...(directory && { directory }), dataMark: markOn(volume, nodeId) }
   if (!backup.confined) return { ...source, backup, environment, containerIds: [], link: null }
   // An agent from an earlier release would ignore the container list and run the command in any
   // container.

@@ -371,7 +371,7 @@ function emitMarkEvents(
   facts: EventContext,
   to: EventSink,
 ): void {
-  if (!after) return
+  if (!after || before?.marks === after.marks) return
   const subject = subjectOf(kind, after.id, kind === 'path' ? after.id : nameOf(after))
   for (const { action, nodeId, detail } of markEvents(before?.marks, after.marks))
     to.tell({ ...subject, nodeId, nodeName: nodeNameOf(facts, nodeId) }, action, { detail })

@@ -13,7 +13,6 @@ import { aDescription, type FakeAgent, SECOND } from '../../world.ts'
 import { aPathWorld, service } from '../paths/path-world.ts'
 
 const ON_N1 = 'placement: { constraints: [node.hostname==n1] }'
-const PERIOD = 601 * SECOND
 
 function stack(source: string, deploy = '', more = ''): string {
   return `${service('db', [`${source}:/data`], `deploy: { ${ON_N1}, ${deploy} }, ${more}`)}volumes: { data: {} }\n`
@@ -48,15 +47,19 @@ async function rig(t: Test, logFormat: number = LOG_FORMAT) {
   const p = await aPathWorld(t)
   const { world } = p
   const data = new Map<string, string>()
-  equip(world.agent('n1'), data)
-  world.agent('n1').send({ description: { ...aDescription('n1'), logFormat } })
+  const equipNode = (): void => {
+    equip(world.agent('n1'), data)
+    world.agent('n1').send({ description: { ...aDescription('n1'), logFormat } })
+  }
+  equipNode()
   return {
+    equipNode,
     p,
     world,
     data,
     async deploy(text: string) {
-      await p.deploy(text)
-      await world.run(15 * SECOND)
+      await p.deploy(text, { on: 'n1' })
+      await world.run(6 * SECOND)
     },
     accept: (id: string) => acceptData(p.deps, { id, nodeId: '' }),
     running: () => p.tasks('db').find(task => observedState(task) === TaskState.RUNNING)?.id,
@@ -70,6 +73,7 @@ for (const [source, name, deploy] of [
   ['data', 'shop_data', ''],
   ['data', 'shop_data', 'mode: global'],
   ['data', 'shop_data', 'restart_policy: { condition: none }'],
+  ['./db', 'shop_path-db', ''],
   ['/mnt/db', '/mnt/db', ''],
   ['/mnt/db', '/mnt/db', 'mode: global'],
 ] as const)
@@ -93,7 +97,12 @@ t.test('a running task is left alone, and its successor starts when the data is 
   await r.deploy(stack('data'))
   const [first, token = '', dataId] = [r.running(), r.data.get('shop_data'), r.volume()?.dataId]
   r.data.clear()
-  await r.world.run(PERIOD)
+  // The leader checks a node's data when the node returns.
+  r.world.agent('n1').cut()
+  r.p.connect('n1')
+  await r.world.run(SECOND)
+  r.equipNode()
+  await r.world.run(SECOND)
   t.same([r.events(), r.running()], [['data-missing'], first])
   await r.deploy(stack('data', '', 'user: "7"'))
   t.notOk(r.running())
