@@ -31,6 +31,11 @@ export function pathBelow(name: string, directory: string): string | undefined {
   return rest === undefined || isAbove(rest) ? undefined : rest
 }
 
+/** Returns the key that identifies a project path in PathCopy.projectPaths. */
+export function projectKey(stack: string, name: string): string {
+  return `${stack}:${name}`
+}
+
 const isAbove = (relative: string): boolean => relative === '..' || relative.startsWith('../')
 
 /** Returns the most deeply nested storage location that contains a path. */

@@ -14,7 +14,7 @@ import { platformCheck, requiredPlatforms } from '../../../services/model/platfo
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { portText } from '../../../services/format/ports.ts'
 import { addressesOf, bindsAllAddresses } from '../../../services/model/port.ts'
-import { directoryAdvice } from '../../data/directories/advice.ts'
+import { directoryAdvice } from '../../data/volumes/directories/advice.ts'
 import { overlaps, parseCidr } from '../../../services/net/ip.ts'
 import { traefikRoutes } from '../../../services/routes/labels/traefik.ts'
 import { labelsOf } from '../../nodes/routes/middleware-definitions.ts'

@@ -34,7 +34,12 @@ export async function acceptData(
         )
       tx.update('volume', { ...volume, marks: marksExcept(volume, nodeId), dataId })
     }
-    if (path) acceptPath(tx, path, nodeId)
+    // The mounted subdirectories of a volume's directory have their own records.
+    const nested =
+      path && volumes.length > 0
+        ? tx.list('path').filter(({ id }) => id.startsWith(`${path.id}/`))
+        : []
+    for (const each of path ? [path, ...nested] : []) acceptPath(tx, each, nodeId)
     return volumes.flatMap(retentionWarning)
   })
   return { warnings }

@@ -1,7 +1,7 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { withDirectoryVolumes } from '../../data/directories/mounts.ts'
+import { withDirectoryVolumes } from '../../data/volumes/directories/mounts.ts'
 import { transition } from './machine.ts'
 
 /**

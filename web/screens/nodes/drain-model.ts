@@ -52,6 +52,6 @@ export function drainVolumes(
         toNodeId: lastMove.toNodeId,
       }
     const isHere = copies.some(copy => copy.nodeId === id && !copy.unclaimed)
-    return isHere ? { volume, state: 'staying', toNodeId: '' } : []
+    return isHere && !volume.directory?.backupOnly ? { volume, state: 'staying', toNodeId: '' } : []
   })
 }

@@ -17,7 +17,7 @@ import {
 } from '../../../data/volumes/backup/requests.ts'
 import { discoverPaths } from '../../../data/paths/survey.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
-import { requireDirectoryBackup } from '../../../data/directories/limits.ts'
+import { requireDirectoryBackup } from '../../../data/volumes/directories/limits.ts'
 import { requestedPath, volumeForPath } from './host-path.ts'
 import { backupSet } from '../../../data/volumes/backup/set.ts'
 import {

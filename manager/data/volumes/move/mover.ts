@@ -19,7 +19,7 @@ import {
   nextMoveStep,
   INITIAL_PROGRESS,
 } from './step.ts'
-import { releaseDirectory } from '../../directories/release.ts'
+import { releaseDirectory } from '../directories/release.ts'
 import { copyOperation, type MoveJob } from './copy.ts'
 import { type NodeOrdersDeps, withNodes } from '../node-orders.ts'
 import { hasWrongDataOn, isRestoreInPlace } from '../restore/state.ts'

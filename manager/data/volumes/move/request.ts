@@ -12,7 +12,7 @@ import { displayName, nodeName } from '../../../../services/model/object-names.t
 import { isStandalone, taskName } from '../../../../services/model/task.ts'
 import { satisfies } from '../../../../services/model/task-constraints.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { releaseObstacle, relocationObstacle } from '../../directories/limits.ts'
+import { releaseObstacle, relocationObstacle } from '../directories/limits.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing } from '../users.ts'
 import { withMoveAborted } from './end.ts'

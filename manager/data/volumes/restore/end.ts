@@ -3,7 +3,7 @@ import { v1, type Volume, type VolumeLeftover } from '../../../../proto/index.ts
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { withMoveEnded, movedCopies } from '../move/end.ts'
 import { boundDirectory } from '../../../../services/model/bound-volume.ts'
-import { releaseDirectory } from '../../directories/release.ts'
+import { releaseDirectory } from '../directories/release.ts'
 import { blocksTasks, isRestoreInPlace } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
 import { marksExcept } from '../marks.ts'

@@ -12,6 +12,7 @@ import { abortAfter } from '../../../../runtime/deadline.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { isReverting } from '../../../../services/model/seed.ts'
+import { requireEngineVolume } from '../directories/limits.ts'
 import type { ReadTx, Store } from '../../../state/store/types.ts'
 import { isHeldForBackup } from '../home.ts'
 import { markOn } from '../marks.ts'
@@ -86,6 +87,7 @@ function seedHome(tx: ReadTx, id: string, step: SeedStepInit): SeedHome {
   const reject = (problem: string): StatusError =>
     new StatusError('FailedPrecondition', `volume ${volume} ${problem}`)
   if (stored.spec) requireLocalData(stored.spec)
+  requireEngineVolume(tx, volume)
   const [nodeId, other] = homeNodeIds(stored)
   if (nodeId === undefined) throw new StatusError('NotFound', `volume ${volume} has no data yet`)
   if (other !== undefined)

@@ -4,9 +4,9 @@ import { pluralize } from '../../../../services/format/counted.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import type { Filter } from './filter.ts'
 
-/** Rejects nodes whose release would mount an empty directory instead of the project files. */
+/** Rejects nodes whose release would mount the wrong directory for a project's files. */
 export function nodeRelease(task: Task): (Filter & { passes: typeof passes }) | undefined {
-  if (!mountsBundle(task)) return undefined
+  if (!hasNewMounts(task)) return undefined
   return {
     name: 'release',
     passes,
@@ -19,11 +19,16 @@ export function nodeRelease(task: Task): (Filter & { passes: typeof passes }) | 
 }
 
 export function releaseInputs(task: Task): string {
-  return mountsBundle(task) ? '\fbundle' : ''
+  return hasNewMounts(task) ? '\fbundle' : ''
 }
 
-function mountsBundle({ spec }: Task): boolean {
-  return spec?.container?.mounts.some(({ bundle }) => bundle !== '') ?? false
+/** Replicas follow the data of a moved directory, which never moves to an older node. */
+function hasNewMounts({ spec, slot }: Task): boolean {
+  return (
+    spec?.container?.mounts.some(
+      ({ bundle, bindVolume }) => bundle !== '' || (slot === 0 && bindVolume !== ''),
+    ) ?? false
+  )
 }
 
 function passes({ node }: SchedulerNodeInfo): boolean {

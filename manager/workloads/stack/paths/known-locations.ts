@@ -12,7 +12,7 @@ import {
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { normalPath, pathsOverlap, isWithin } from '../../../../services/model/host-path.ts'
-import { directoriesOf } from '../../../data/directories/mounts.ts'
+import { directoriesOf } from '../../../data/volumes/directories/mounts.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isReady } from '../../../../services/model/node.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
@@ -22,17 +22,13 @@ import {
   locationOf,
   PATH_LABEL,
   pathBelow,
+  projectKey,
 } from '../../../../services/model/project-path.ts'
 import { stackOf } from '../labels.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
 
 const { MISSING, EMPTY, CONTENT } = v1.PathCopy.State
-
-/** Returns the key that identifies a project path in PathCopy.projectPaths. */
-export function projectKey(stack: string, name: string): string {
-  return `${stack}:${name}`
-}
 
 /**
  * Returns the candidate host paths for the stack's project paths. These candidates are looked up on

@@ -1,15 +1,22 @@
 // The operations that are not possible while a volume's data is in the user's directory.
-import { type Node, type Task, type Volume, type VolumeBackup } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
-import { StatusError } from '../../../runtime/errors.ts'
-import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { boundDirectory, withoutBindVolumes } from '../../../services/model/bound-volume.ts'
-import { type BoundPath, isWithin, normalPath } from '../../../services/model/host-path.ts'
-import { nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { isTerminal, observedState, taskName } from '../../../services/model/task.ts'
-import type { ReadTx } from '../../state/store/types.ts'
-import { pathsOfTask } from '../paths/task-paths.ts'
-import { isLost } from '../volumes/restore/state.ts'
+import { type Node, type Task, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { boundDirectory, withoutBindVolumes } from '../../../../services/model/bound-volume.ts'
+import {
+  type BoundPath,
+  isWithin,
+  normalPath,
+  boundPaths,
+} from '../../../../services/model/host-path.ts'
+import { fromBody, objectOf } from '../../../../services/docker/containers/run-body.ts'
+import { runBinds } from '../../../../services/docker/containers/run-binds.ts'
+import { expandedMounts } from '../mounted.ts'
+import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
+import { isTerminal, observedState, taskName } from '../../../../services/model/task.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { isLost } from '../restore/state.ts'
 
 /** Returns the reason why the node cannot work with the volume, or ''. */
 export function releaseObstacle(volume: Volume, node: Node | undefined): string {
@@ -64,7 +71,7 @@ export function bindsWithin(task: Task, volume: Volume): readonly BoundPath[] {
   const directory = boundDirectory(volume)
   if (directory === undefined) return []
   const plain = { ...task, spec: task.spec && withoutBindVolumes(task.spec) }
-  return pathsOfTask(plain).filter(({ path }) => isWithin(path, directory))
+  return hostPathsOf(plain).filter(({ path }) => isWithin(path, directory))
 }
 
 /**
@@ -76,9 +83,16 @@ function otherUser(tx: ReadTx, { directory, spec }: Volume): Task | undefined {
   return tx.tasksOnNode(directory.nodeId).find(task => {
     if (isTerminal(observedState(task))) return false
     const isOfStack = task.serviceLabels[STACK_LABEL] === spec?.annotations?.labels[STACK_LABEL]
-    return pathsOfTask(task).some(
+    return hostPathsOf(task).some(
       ({ path, writes }) =>
         isWithin(path, directory.path) || ((writes || isOfStack) && isWithin(directory.path, path)),
     )
   })
+}
+
+function hostPathsOf(task: Task): readonly BoundPath[] {
+  if (!task.engine) return boundPaths(expandedMounts(task))
+  return fromBody(task.engine.config, [], body =>
+    boundPaths(runBinds(objectOf(body, 'HostConfig'))),
+  )
 }

@@ -1,9 +1,9 @@
 // Ends the use of a directory, once a move or restore has put its data in an engine volume.
-import type { PathCopy } from '../../../proto/index.ts'
-import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { isWithin } from '../../../services/model/host-path.ts'
-import type { Tx } from '../../state/store/types.ts'
-import { projectKey } from '../../workloads/stack/paths/known-locations.ts'
+import type { PathCopy } from '../../../../proto/index.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { isWithin } from '../../../../services/model/host-path.ts'
+import { projectKey } from '../../../../services/model/project-path.ts'
+import type { Tx } from '../../../state/store/types.ts'
 
 /**
  * Unbinds the volume, in the transaction that commits its move or restore. The host path records

@@ -9,7 +9,7 @@ import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import type { PathState } from '../../../../runtime/host-paths.ts'
 import { withUnboundMounts } from '../../../../services/model/bound-volume.ts'
 import { SECOND } from '../../world.ts'
-import { NODES, PathWorld, service } from '../paths/path-world.ts'
+import { NODES, PathWorld, service } from './path-world.ts'
 import { DataWorld } from '../volumes/data-world.ts'
 
 export const DB: string = service('db', ['./data:/data'])

@@ -13,7 +13,7 @@ import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { SECOND } from '../../world.ts'
-import { planOf, service } from '../paths/path-world.ts'
+import { planOf, service } from './path-world.ts'
 import { aDirectoryWorld, DB, type DirectoryWorld, LOCAL, VOLUME } from './directory-world.ts'
 
 const POLICY = { afterMs: 0, maxAgeMs: 0 }

@@ -7,25 +7,29 @@ import {
   type TaskSpec,
   type HostPath,
   type Volume,
-} from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
-import { equal } from '../../../runtime/equal.ts'
-import type { PathFacts } from '../../../runtime/host-paths.ts'
-import { newId } from '../../../runtime/random.ts'
-import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { withBindVolumes } from '../../../services/model/bound-volume.ts'
-import { isReady } from '../../../services/model/node.ts'
-import { pathsRequest } from '../../../services/model/paths-request.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
-import { queryEngine } from '../../nodes/engines/engine-query.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
-import type { ReadTx, StoreChange } from '../../state/store/types.ts'
-import { stackOf } from '../../workloads/stack/labels.ts'
-import { type NodeOrdersDeps, withNodes } from '../volumes/node-orders.ts'
+} from '../../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import type { PathFacts } from '../../../../runtime/host-paths.ts'
+import { newId } from '../../../../runtime/random.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { withBindVolumes } from '../../../../services/model/bound-volume.ts'
+import { isReady } from '../../../../services/model/node.ts'
+import { pathsRequest } from '../../../../services/model/paths-request.ts'
+import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
+import { Reconciler } from '../../../loops/reconciler.ts'
+import type { LoopWriter } from '../../../loops/writer.ts'
+import { queryEngine } from '../../../nodes/engines/engine-query.ts'
+import { mayWrite } from '../../../state/store/log-format.ts'
+import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
+import { stackOf } from '../labels.ts'
+import { type NodeOrdersDeps, withNodes } from '../../../data/volumes/node-orders.ts'
 import { adoptablePaths, adoptDirectory, recordFileType } from './adopt.ts'
-import { bindVolumeResolver, linkedService, directoriesOf } from './mounts.ts'
+import {
+  bindVolumeResolver,
+  linkedService,
+  directoriesOf,
+} from '../../../data/volumes/directories/mounts.ts'
 
 const RESPONSE_TIMEOUT_MS = 3_000
 const RETRY_MS = 10_000

@@ -1,7 +1,7 @@
 // Derives Mount.bindVolume from the volumes that represent a stack's directories, and tells a
 // task's node whether to mount the directory or an engine volume.
 import { posix } from 'node:path'
-import { make } from '../../../proto/codec.ts'
+import { make } from '../../../../proto/codec.ts'
 import {
   type Mount,
   MountType,
@@ -11,19 +11,19 @@ import {
   v1,
   type Volume,
   VolumeLocality,
-} from '../../../proto/index.ts'
-import { STACK_LABEL } from '../../../services/compose/stack.ts'
+} from '../../../../proto/index.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import {
   boundDirectory,
   directoryOn,
   volumeOfMount,
   withBindVolumes,
-} from '../../../services/model/bound-volume.ts'
-import { isSystemPath, isWithin, normalPath } from '../../../services/model/host-path.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { FILE_LABEL } from '../../../services/model/project-path.ts'
-import { isGlobal } from '../../../services/model/service.ts'
-import type { ReadTx } from '../../state/store/types.ts'
+} from '../../../../services/model/bound-volume.ts'
+import { isSystemPath, isWithin, normalPath } from '../../../../services/model/host-path.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { FILE_LABEL } from '../../../../services/model/project-path.ts'
+import { isGlobal } from '../../../../services/model/service.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
 
 /** Returns the volumes for the relative paths that the stack has bound on a node. */
 export function directoriesOf(tx: ReadTx, stack: string | undefined): readonly Volume[] {

@@ -1,7 +1,7 @@
-import { type ServiceSpec, v1 } from '../../../proto/index.ts'
-import { normalPath } from '../../../services/model/host-path.ts'
-import { nodeNameOf } from '../../../services/model/object-names.ts'
-import type { ReadTx } from '../../state/store/types.ts'
+import { type ServiceSpec, v1 } from '../../../../proto/index.ts'
+import { normalPath } from '../../../../services/model/host-path.ts'
+import { nodeNameOf } from '../../../../services/model/object-names.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
 import { volumeOfBind } from './mounts.ts'
 
 /** Returns a warning for each mounted path of a bound volume that has disappeared. */

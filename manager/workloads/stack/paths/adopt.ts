@@ -1,6 +1,6 @@
 // Gives a volume to each relative path that a stack has bound on a node. No task is replaced.
 import { posix } from 'node:path'
-import { make } from '../../../proto/codec.ts'
+import { make } from '../../../../proto/codec.ts'
 import {
   MountType,
   type PathLocation,
@@ -8,17 +8,21 @@ import {
   v1,
   type Volume,
   type VolumeDirectory,
-} from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
-import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
-import { isWithin, normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { projectVolume, FILE_LABEL, PATH_LABEL } from '../../../services/model/project-path.ts'
-import { isDesired } from '../../../services/model/task.ts'
-import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { partsOf } from '../../workloads/stack/labels.ts'
-import { recordedLocations, volumeName } from '../../workloads/stack/paths/known-locations.ts'
-import { directoriesOf, linkedService, usesEachNode } from './mounts.ts'
+} from '../../../../proto/index.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import { boundDirectory, directoryOn } from '../../../../services/model/bound-volume.ts'
+import { isWithin, normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { projectVolume, FILE_LABEL, PATH_LABEL } from '../../../../services/model/project-path.ts'
+import { isDesired } from '../../../../services/model/task.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { partsOf } from '../labels.ts'
+import { recordedLocations, volumeName } from './known-locations.ts'
+import {
+  directoriesOf,
+  linkedService,
+  usesEachNode,
+} from '../../../data/volumes/directories/mounts.ts'
 
 const { EMPTY, CONTENT } = v1.PathCopy.State
 
