@@ -1,5 +1,5 @@
-// Project files in a service's spec. A small tree is stored as one config per file and a tmpfs mount
-// with entries. Any other tree is a tmpfs mount with the hash of a bundle.
+// Project files in a service's spec. A small tree is stored as one config per file and a tmpfs
+// mount with entries. Any other tree is a tmpfs mount with the hash of a bundle.
 import {
   type ConfigReference,
   type FileTargetInit,

@@ -1,6 +1,7 @@
 // Generates docs/limits.md from the limit tables that the managers enforce.
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { COMPOSE_LIMITS } from '../../services/compose/limits.ts'
+import { BUNDLE_LIMITS } from '../../services/model/bundle.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
 import { table } from './table.ts'
 
@@ -43,6 +44,8 @@ for more than 5 seconds is rejected with \`Unavailable\`. The rejected request h
 Unless a limit mentions a single file, it applies to all files of a deploy combined.
 
 ${table(['quantity', 'limit'], compose)}
+
+[Project files](guides/host-paths.md#relative-paths) are limited to ${BUNDLE_LIMITS.bytes / 2 ** 30} GiB and ${BUNDLE_LIMITS.entries.toLocaleString('en-US')} entries per path. A larger path is data.
 
 ## Open connections, streams and queues
 Each daemon reports these resources as \`skein_resource_in_use{resource}\` and \`skein_resource_limit{resource}\`. If a limit applies to each

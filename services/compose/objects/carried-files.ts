@@ -72,7 +72,7 @@ export class CarriedFiles {
   }
 
   /**
-   * Replaces a bind mount with configs. Returns undefined if the files do not fit or cannot be read.
+   * Replaces a bind mount with configs, unless the files do not fit or cannot be read.
    * @param copyLinks see smallTree()
    */
   copyOf(mount: MountInit, copyLinks: boolean): MountsAndConfigs | undefined {

@@ -123,7 +123,7 @@ async function query(
   }
 }
 
-/** Returns the read-only paths that can leave their volumes without leaving any data behind. */
+/** Returns the read-only paths that become project files instead of staying in their volumes. */
 async function outdatedPaths(
   client: DeployClient,
   { paths, locations }: LocatedData,
@@ -133,7 +133,12 @@ async function outdatedPaths(
   for (const location of locations) {
     const inside = offered.filter(({ name }) => locationOf(name, locations)?.location === location)
     if (location.volume === '' || inside.length === 0) continue
-    if (await client.isOutdated?.(location, locations)) outdated.push(...inside)
+    // A file that was missing in the first deploy got a directory, which cannot hold it.
+    const isFileVolume = location.fileName !== ''
+    const isMisfit = inside.some(
+      ({ name, isFile }) => name === location.name && isFile !== isFileVolume,
+    )
+    if (isMisfit || (await client.isOutdated?.(location, locations))) outdated.push(...inside)
   }
   return outdated
 }

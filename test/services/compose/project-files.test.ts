@@ -132,6 +132,8 @@ t.test('a path leaves its volume only if that is outdated or the file says so', 
     t.same([encodingOf(leaving), leaving.locations], [encoding, []])
     t.equal(encodingOf(await classify(SITE + kind('files'), files)), encoding)
   }
+  const file = { ...site(0), findPath: () => site(0).findPath?.('/file') }
+  t.same((await classify(SITE, file)).locations, [], 'a file cannot use the volume of a directory')
   await deploy(await classify(SITE + kind('files'), site(1)))
   t.equal(encodingOf(await classify(SITE, site(101))), 'bundle', 'it does not return to the volume')
 })

@@ -74,8 +74,8 @@ export function acceptsBundles(tx: ReadTx): boolean {
 }
 
 /**
- * Returns the names of the offered paths that are project files. A path that is stored as data stays
- * data, unless the client overrides this or the services have already stopped using that data.
+ * Returns the names of the offered paths that are project files. A path that is stored as data
+ * stays data, unless the client overrides this or the services have stopped using that data.
  */
 export function carriedPaths(tx: ReadTx, request: LocatePathsRequest): readonly string[] {
   const offered = request.paths.filter(
