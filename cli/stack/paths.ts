@@ -2,6 +2,7 @@
 // local files are copied there.
 import { make } from '../../proto/codec.ts'
 import { type ProjectPath, v1 } from '../../proto/index.ts'
+import { projectDirectory } from '../../services/compose/reader/path.ts'
 import { type ClassifiedStack, locate } from '../../services/compose/request/locate.ts'
 import type { ComposeOptions, Stack } from '../../services/compose/stack.ts'
 import { locationOf } from '../../services/model/project-path.ts'
@@ -9,6 +10,8 @@ import { desiredReplicas } from '../../services/model/service.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { packBundle } from './bundle/pack.ts'
+import { compareSeed } from './seed/compare.ts'
+import { seedsOf } from './seed/seeds.ts'
 
 export function locatePaths(
   context: CommandContext,
@@ -22,6 +25,12 @@ export function locatePaths(
     nodeId: async () => (isLocal(api) ? (await api.local.info({})).nodeId : ''),
     services: async () => (await api.control.listServices({})).services,
     locatePaths: request => api.control.locatePaths(request),
+    async isOutdated({ name }, locations) {
+      const seeds = seedsOf({ stack, paths: [], locations }, projectDirectory(files))
+      const seed = seeds.find(each => each.name === name)
+      // A volume without a node never receives the client's files.
+      return seed === undefined || (await compareSeed(context, api, seed)) === 'changed'
+    },
   })
 }
 

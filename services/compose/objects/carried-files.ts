@@ -12,7 +12,7 @@ import {
 import { fileConfigPrefix } from '../../model/carried-files.ts'
 import { content } from './secrets-and-configs.ts'
 import { type FileTree, type FoundFile, smallTree } from './file-tree.ts'
-import { type ComposeOptions, type DeclaredObject, STACK_LABEL } from '../stack.ts'
+import { type ComposeOptions, type DeclaredObject, shortened, STACK_LABEL } from '../stack.ts'
 
 type Configs = ReadonlyMap<string, DeclaredObject<ConfigSpecInit>>
 
@@ -21,10 +21,8 @@ type Configs = ReadonlyMap<string, DeclaredObject<ConfigSpecInit>>
  * single transaction.
  */
 const TOTAL_MAX = 1024 * 1024
-/**
- * Maximum length of the part of a generated config name that comes from the file's path. It leaves
- * room for the stack name and a version suffix within the overall length limit for config names.
- */
+const CONFIG_NAME_MAX = 64
+/** Maximum length of the part of a generated config name that comes from the file's path. */
 const NAME_MAX = 40
 /**
  * Prefix for the keys of generated configs. It cannot collide with a key from a compose file,
@@ -141,7 +139,7 @@ export class CarriedFiles {
     const base = `${fileConfigPrefix(this.#stack)}${words.replaceAll(/^[-.]+|[-.]+$/g, '')}`
     const taken = new Set(this.#names.values())
     for (let count = 1; ; count++) {
-      const name = count === 1 ? base : `${base}-${count}`
+      const name = shortened(count === 1 ? base : `${base}-${count}`, CONFIG_NAME_MAX)
       if (!taken.has(name)) return name
     }
   }

@@ -49,7 +49,7 @@ async function cluster(logFormat = LOG_FORMAT) {
   const { control, store } = await bench()
   await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
   const classify = (text: string, files?: ComposeOptions, client: Partial<DeployClient> = {}) =>
-    locate(parseCompose(`services:\n${text}`, site(0)), {
+    locate(parseCompose(`services:\n${text}`, files ?? site(0)), {
       ...(files && { files }),
       nodeId: async () => '',
       services: async () => store.view(tx => tx.list('service')),
@@ -90,6 +90,13 @@ t.test('size selects only the encoding, up to the limit', async t => {
   t.equal(encodingOf(await classify(SITE, site(0))), 'data', 'an empty directory')
   await deploy(await classify(SITE, site(1)))
   t.match(await plan(await classify(SITE, site(101))), /~ path[^]*app_web +tasks will be replaced/)
+})
+
+t.test('a long path in a stack with a long name gets a valid config name', async t => {
+  const { classify, deploy } = await cluster()
+  const files = { ...site(0), projectName: 's'.repeat(30) }
+  const { steps } = await deploy(await classify(SITE.replace('site', 'p'.repeat(50)), files))
+  t.equal(steps.filter(step => step.kind === 'config').length, 1)
 })
 
 t.test('each file is examined about once', async t => {
