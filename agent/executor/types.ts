@@ -32,6 +32,8 @@ export interface Observation {
   readonly container: ContainerStatus | null
   /** The task's host-mode ports, with the port numbers that the engine chose. */
   readonly ports: readonly Port[]
+  /** The names of the container's anonymous volumes by mount target. Unset if it has none. */
+  readonly anonymousVolumes?: Readonly<Record<string, string>>
   /**
    * True if the container's networks differ from the task's. Applies only to standalone containers.
    */
@@ -93,8 +95,8 @@ export interface Controller {
   stop(graceMs?: number): Promise<void>
   /** Deletes the secrets and configs of a container that will not run again. */
   release(): Promise<void>
-  /** Removes the container, its anonymous volumes and its files. */
-  remove(): Promise<void>
+  /** Removes the container and its files, and by default its anonymous volumes. */
+  remove(keepsVolumes?: boolean): Promise<void>
   /**
    * Replaces the task's spec. The new spec may differ only in secrets and configs that can be
    * updated in a running container.

@@ -9,6 +9,7 @@ import {
 } from '../../services/model/task.ts'
 import { writtenSources } from '../../services/template/written.ts'
 import type { TaskManager } from './task-manager.ts'
+import { isSystemPath } from '../../services/model/host-path.ts'
 
 /**
  * Returns a description of a stopping task that is still writing to one of `task`'s volumes, or an
@@ -22,16 +23,27 @@ export function earlierWriter(
   others: Iterable<{ readonly manager: TaskManager }>,
 ): string {
   const volumes = writtenSources(task, node)
-  if (volumes.length === 0) return ''
+  const inherited = Object.values(task.storage?.inheritedVolumes ?? {})
+  if (volumes.length + inherited.length === 0) return ''
   for (const { manager } of others) {
     const { task: other, seen } = manager
-    if (other.id === task.id || isDesired(other)) continue
+    if (other.id === task.id) continue
+    const anonymous = Object.values(seen.anonymousVolumes ?? {})
+    if (seen.phase === 'running' && anonymous.some(name => inherited.includes(name)))
+      return `task ${other.id}, which writes to the same anonymous volume,`
+    if (isDesired(other)) continue
     if (seen.phase !== 'running' && isTerminal(observedState(other))) continue
-    const shared = writtenSources(other, node).find(source => volumes.includes(source))
     // Several services may share a host directory, so a shared host path counts as a conflict only
-    // between tasks with the same name.
-    const isConflict = shared?.startsWith('/') !== true || taskName(other) === taskName(task)
-    if (shared && isConflict) return `task ${other.id}, which writes to ${shared},`
+    // between tasks with the same name, or with a removed task of a possibly renamed service.
+    const isRemoved = other.desiredState === TaskState.REMOVE && other.serviceId !== task.serviceId
+    const isConflict = (source: string): boolean =>
+      !source.startsWith('/') ||
+      taskName(other) === taskName(task) ||
+      (isRemoved && !isSystemPath(source))
+    const shared = writtenSources(other, node).find(
+      source => volumes.includes(source) && isConflict(source),
+    )
+    if (shared) return `task ${other.id}, which writes to ${shared},`
   }
   return ''
 }

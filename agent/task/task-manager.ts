@@ -2,11 +2,12 @@ import { equal } from '../../runtime/equal.ts'
 import { make } from '../../proto/codec.ts'
 import { Monitoring, type Task, TaskState, type TaskStatus, v1 } from '../../proto/index.ts'
 import { type Reason, type StatusError, messageOf, toStatusError } from '../../runtime/errors.ts'
-import { Loop, type LoopContext } from '../../runtime/loop.ts'
+import { Loop } from '../../runtime/loop.ts'
 import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
 import { isJobTask, isStandalone, isTerminal, observedState } from '../../services/model/task.ts'
 import { copyOfStatus, copyOfTask } from '../../services/model/task-fields.ts'
-import type { Controller, Observation } from '../executor/types.ts'
+import type { Observation } from '../executor/types.ts'
+import type { TaskManagerDeps } from './deps.ts'
 import { ContainerObserver, isReported } from './observer.ts'
 import { TaskPeriods } from './periods.ts'
 import {
@@ -20,19 +21,7 @@ import {
   step,
   shouldRetry,
 } from './step.ts'
-
-export interface TaskManagerDeps extends LoopContext {
-  readonly controller: Controller
-  /**
-   * Returns a user-facing description of what the task is waiting for, or an empty string if it can
-   * start now.
-   */
-  waitsFor?(): string
-  /** Called with the updated task whenever its status changes. */
-  onStatus(task: Task): void
-  /** Called after a successful action, with its duration. */
-  onPhase(action: TaskAction, seconds: number): void
-}
+import { hasUnreportedVolumes, volumeReport } from './volume-report.ts'
 
 /**
  * Runs one task until it is done. Each iteration observes the container, calls step() and executes
@@ -127,6 +116,8 @@ export class TaskManager {
       this.#task = { ...this.#task, networks }
       controller.rewire(networks)
     }
+    if (files.storage?.keepsVolumes && !before.storage?.keepsVolumes)
+      this.#task = { ...this.#task, storage: files.storage }
     if (desiredState > before.desiredState) this.#task = { ...this.#task, desiredState }
     this.#isJob ||= isJobTask(this.#task)
     if (leaving?.withdrawnAtMs !== before.leaving?.withdrawnAtMs) {
@@ -290,7 +281,7 @@ export class TaskManager {
           this.#released = true
           break
         case 'remove':
-          await controller.remove()
+          await controller.remove(volumeReport(this.#task, this.seen) !== null)
           this.#removed = true
           break
       }
@@ -365,6 +356,7 @@ export class TaskManager {
    */
   #refresh(): void {
     const { status } = this.#task
+    if (status && hasUnreportedVolumes(this.#task, this.seen)) this.#setStatus(status)
     if (status?.state !== TaskState.RUNNING || this.seen.phase !== 'running') return
     const { container, ports } = this.seen
     const { beganMs } = this.#observer
@@ -394,7 +386,8 @@ export class TaskManager {
   #setStatus(status: TaskStatus): void {
     const task = copyOfTask(this.#task)
     const observedAtMs = this.#deps.clock.now()
-    task.status = Object.assign(copyOfStatus(status), { observedAtMs, appliedAtMs: 0 })
+    const own = { observedAtMs, appliedAtMs: 0, anonymousVolumes: volumeReport(task, this.seen) }
+    task.status = Object.assign(copyOfStatus(status), own)
     this.#task = task
     this.#deps.onStatus(this.#task)
   }

@@ -65,6 +65,7 @@ import type { RegistryRateLimits } from '../../services/docker/images/rate-limit
 import { nodeProxy } from '../proxy/node-proxy.ts'
 import type { NodeDeps } from './options.ts'
 import { type TrustFacts, trustFacts } from './trust-facts.ts'
+import { createdKeptVolume } from '../../services/model/kept-volumes.ts'
 
 export interface AgentRuntimeOptions extends NodeDeps {
   readonly registry: Registry
@@ -252,8 +253,13 @@ export class AgentRuntime {
         return measureDisks(config.hostRoot, directories)
       },
       review: async removal => reviewRemoval(this.#imageDeps(), removal),
+      // The collector removes containers together with the anonymous volumes that they created.
       hasFinished: id =>
-        this.agent.status().tasks.some(task => task.id === id && isTerminal(observedState(task))),
+        this.agent
+          .status()
+          .tasks.some(
+            task => task.id === id && isTerminal(observedState(task)) && !createdKeptVolume(task),
+          ),
       changed: () => this.agent.describe(),
     })
   }

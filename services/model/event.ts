@@ -84,6 +84,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'rollback-begin': 'rollback started',
   'rollback-complete': 'rolled back',
   'rollback-pause': 'rollback paused',
+  'volume-lost': 'lost an anonymous volume',
   assign: 'placed',
   running: 'started',
   complete: 'finished',

@@ -138,6 +138,8 @@ export class FakeAgent {
    */
   outcome: (task: Task) => TaskState = task =>
     task.desiredState === TaskState.COMPLETE ? TaskState.COMPLETE : TaskState.RUNNING
+  /** Returns additional fields for a status report. */
+  details: (task: Task, state: TaskState) => InitOf<typeof v1.TaskStatus> = () => ({})
   /** If true, the agent sends nothing, not even heartbeats. */
   silent = false
   /** If true, the agent's engine is hung, so no more tasks start. */
@@ -194,7 +196,13 @@ export class FakeAgent {
     const engine = state === TaskState.RUNNING ? 'running' : 'created'
     const container = { container: { containerId: `c-${task.id}`, state: engine } }
     const observedAtMs = this.world.clock.now()
-    const said = { state, reason, observedAtMs, message: 'said the agent' }
+    const said = {
+      state,
+      reason,
+      observedAtMs,
+      message: 'said the agent',
+      ...this.details(task, state),
+    }
     const status = isStandalone(task) ? { ...said, ...container } : said
     this.send({ report: { sequence: ++this.#sequence, tasks: [{ taskId: task.id, status }] } })
   }

@@ -140,7 +140,7 @@ deploy prints the resulting name. Other services can still reach the service by 
 anonymous volume that is shared in this way becomes a named volume of the stack, such as \`shop_app-3f0a71c2-1\`, which persists across
 updates and \`skein stack rm\`. A \`VOLUME\` declared in an image is shared only if its service lists the path under \`volumes:\`.
 
-Other anonymous volumes are removed together with their task. To avoid losing their data, a deploy does not replace running tasks just to
+Other [anonymous volumes](guides/volumes.md#anonymous-volumes) belong to one replica. To avoid losing their data, a deploy does not replace running tasks just to
 share their anonymous volumes, and prints a warning instead.
 
 ## Ports

@@ -6,12 +6,17 @@ import { control } from './call.ts'
 
 type Update = Pick<Service, 'id' | 'meta'> & { readonly spec: ServiceSpec | null }
 
-async function update(service: Update, edit: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
+async function update(
+  service: Update,
+  edit: (spec: ServiceSpec) => ServiceSpec,
+  options: { readonly refreshImage?: boolean } = {},
+): Promise<void> {
   if (!service.spec) return
   await control.updateService({
     id: service.id,
     specVersion: service.meta?.specVersion ?? 0,
     spec: edit(service.spec),
+    ...options,
   })
 }
 
@@ -22,12 +27,16 @@ export function scale(service: ConsoleServiceRow, replicas: number): Promise<voi
   )
 }
 
-/** Recreates all tasks with an unchanged spec, following the service's update policy. */
+/** Recreates all tasks with the same spec and image, following the service's update policy. */
 export function restart(service: ConsoleServiceRow): Promise<void> {
-  return update(service, spec => ({
-    ...spec,
-    task: spec.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 },
-  }))
+  return update(
+    service,
+    spec => ({
+      ...spec,
+      task: spec.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 },
+    }),
+    { refreshImage: false },
+  )
 }
 
 /** Replaces the service's routes. The manager normalizes and validates them. */

@@ -6,6 +6,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { RESOURCE_LIMITS } from '../../../runtime/resource-limits.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
+import type { InspectedImage } from '../../../services/docker/images/content.ts'
 import { writeRestartPolicy } from '../../../services/docker/containers/restart-policy.ts'
 import type { LocalEngineVolume } from '../../volumes/engine-volumes.ts'
 import type { FileLink } from '../files.ts'
@@ -175,10 +176,11 @@ export class EngineAdapter {
 
   /**
    * Removes a container and its anonymous volumes. Also succeeds if the container does not exist.
+   * The engine never removes a volume that the container mounts by name.
    */
-  async remove(id: string): Promise<void> {
+  async remove(id: string, keepsVolumes = false): Promise<void> {
     const path = `/containers/${id}`
-    const query = { v: true, force: true }
+    const query = { v: !keepsVolumes, force: true }
     try {
       await this.#engine.find(del('remove container', path, { query }))
     } catch (error) {
@@ -186,6 +188,10 @@ export class EngineAdapter {
       if (!hasCode(error, 'AlreadyExists')) throw error
       throw new StatusError('Aborted', error.message, { cause: error })
     }
+  }
+
+  inspectImage(reference: string): Promise<InspectedImage | undefined> {
+    return this.#engine.find(get('inspect image', `/images/${reference}/json`))
   }
 
   async createVolume(body: VolumeBody): Promise<void> {

@@ -22,6 +22,7 @@ import { liveLinks, type TaskFiles } from '../files.ts'
 import { ABSENT, type Controller, type Observation, type TaskObjects } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
+import { observedVolumes, withInheritedVolumes } from './anonymous-volumes.ts'
 import { containerSpec, createBody, stopTimeoutSeconds } from './convert.ts'
 import { type ContainerCreateDeps, createContainer } from './create.ts'
 import {
@@ -175,6 +176,7 @@ export class DockerController implements Controller {
         exposedPorts: routablePorts(this.#task, inspect),
       },
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
+      ...observedVolumes(this.#task, inspect),
     }
     if (phase === 'running' && observed.health === '') this.#running = observed
     return observed
@@ -249,7 +251,8 @@ export class DockerController implements Controller {
     requireRunnable(image, spec, this.#objects.node().description)
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
     const allFiles = [...payloads, ...resolv]
-    const mounts = (this.#mounts = await prepareMounts(this.#deps, task, image.mounts, signal))
+    const declared = await withInheritedVolumes(adapter, task, image).catch(failAs('mount'))
+    const mounts = (this.#mounts = await prepareMounts(this.#deps, task, declared, signal))
     const files = await this.#deps.files.write(task.id, allFiles, mounts, spec.usernsMode)
     signal.throwIfAborted()
     const container = { ...spec, mounts }
@@ -351,8 +354,8 @@ export class DockerController implements Controller {
     if (this.#hasSubpaths) await this.#deps.subpaths.release(this.#task.id)
   }
 
-  async remove(): Promise<void> {
-    await this.#deps.adapter.remove(this.#name)
+  async remove(keepsVolumes = false): Promise<void> {
+    await this.#deps.adapter.remove(this.#name, keepsVolumes)
     this.#deps.outOfMemory.delete(this.#task.id)
     await this.release()
   }

@@ -19,6 +19,7 @@ import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { Random } from '../../../runtime/random.ts'
 import type { BundleSource } from '../../../services/model/bundle.ts'
+import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { containerName } from '../../../services/model/task.ts'
 import { UnpackedBundles } from '../../bundles/unpacked.ts'
 import { runTool } from '../../volumes/workspace.ts'
@@ -195,7 +196,8 @@ export class DockerExecutor implements Executor {
     const inspect = await this.#adapter.inspect(containerId)
     if (!inspect) return
     await this.#adapter.stop(containerId, graceMsOf(inspect))
-    await this.#adapter.remove(containerId)
+    // Without the task, it is unknown whether a stack's service still needs its anonymous volumes.
+    await this.#adapter.remove(containerId, STACK_LABEL in inspect.Config.Labels)
   }
 
   async setAside(containerId: string): Promise<void> {

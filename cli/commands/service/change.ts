@@ -1,4 +1,8 @@
-import type { Service, UpdateServiceRequestInit } from '../../../proto/index.ts'
+import type {
+  Service,
+  UpdateServiceRequestInit,
+  UpdateServiceResponse,
+} from '../../../proto/index.ts'
 import type { Api } from '../../connection.ts'
 import { withFreshVersion } from '../each.ts'
 import { getService } from '../get.ts'
@@ -13,14 +17,14 @@ export function changeService(
   api: Api,
   reference: string,
   changeOf: (service: Service) => Change | Promise<Change>,
-): Promise<{ readonly service: Service; readonly warnings: readonly string[] }> {
+): Promise<UpdateServiceResponse & { readonly service: Service }> {
   return withFreshVersion(async () => {
     const before = await getService(api, reference)
-    const { service, warnings } = await api.control.updateService({
+    const response = await api.control.updateService({
       id: before.id,
       specVersion: before.meta?.specVersion ?? 0,
       ...(await changeOf(before)),
     })
-    return { service: service ?? before, warnings }
+    return { ...response, service: response.service ?? before }
   })
 }

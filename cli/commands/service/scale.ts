@@ -21,7 +21,7 @@ export function command(context: CommandContext): Command {
       const names = wanted.map(pair => pair.name)
       const failure = await forEach(context, names, async name => {
         const replicas = wanted.find(pair => pair.name === name)?.replicas ?? 0
-        const { service } = await changeService(api, name, before => {
+        const { service, dataWarnings } = await changeService(api, name, before => {
           if (before.spec === null) throw new Failure(`service ${name} has no spec`)
           const spec = draftOf(before.spec)
           if (spec.mode !== 'replicated' && spec.mode !== 'replicatedJob')
@@ -31,6 +31,7 @@ export function command(context: CommandContext): Command {
           setReplicas(spec, replicas)
           return { spec }
         })
+        for (const text of dataWarnings) context.stderr.write(`Warning: ${name}: ${text}\n`)
         scaled.push(service)
         return `${name} scaled to ${replicas}`
       }).catch(toFailure)

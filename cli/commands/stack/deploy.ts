@@ -37,6 +37,7 @@ export interface DeployFlags extends ApplyFlags, ReadFlags, BuildFlags {
   readonly atomic?: boolean
   readonly withRegistryAuth?: boolean
   readonly resolveImage?: string
+  readonly renewAnonVolumes?: boolean
 }
 
 /**
@@ -81,6 +82,10 @@ export function addDeployOptions(command: Command): Command {
       'roll back the whole stack if any service fails (default: the value of x-skein.atomic)',
     )
     .option('--no-atomic', 'if a service fails, leave the other services on the new version')
+    .option(
+      '--renew-anon-volumes',
+      'replace the tasks that have anonymous volumes, and give them new volumes',
+    )
     .option(
       '--with-registry-auth',
       'send the registry credentials stored by docker login to the nodes',
@@ -128,6 +133,7 @@ export async function deploy(
     message: flags.message ?? '',
     locations,
     keepImages,
+    ...(flags.renewAnonVolumes === true && { renewAnonymousVolumes: true }),
     atomic,
     source: sourceOfFiles(files.files, files.options, located),
   }

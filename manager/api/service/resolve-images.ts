@@ -1,9 +1,13 @@
 // Collects the information that determines which image a new revision runs.
 // @see docs/design/images.md
 import type { ImageVersion, Service, ServiceSpec } from '../../../proto/index.ts'
-import { isKnownVersion, referenceOf, versionOf } from '../../../services/docker/images/version.ts'
+import { isKnownVersion, versionOf } from '../../../services/docker/images/version.ts'
 import type { FoundImage } from '../../../services/docker/images/holders.ts'
-import { type InspectedImage, inspectedPlatform } from '../../../services/docker/images/content.ts'
+import {
+  type InspectedImage,
+  inspectedPlatform,
+  volumeTargetsOf,
+} from '../../../services/docker/images/content.ts'
 import { isRateLimitMessage } from '../../../services/docker/images/rate-limits.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import {
@@ -34,6 +38,7 @@ import { runningImages } from '../../nodes/engines/running-images.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
+import { objectionTo, pinnedAtMs } from './image-history.ts'
 
 /**
  * Timeout for each node's response. An unresponsive node that is not yet marked as down delays a
@@ -61,11 +66,13 @@ export const UNRESOLVED: ImageResolution = { images: new Map(), warnings: new Ma
 /**
  * Resolves the image names in the given specs. Errors from nodes or registries never cause this
  * function to fail.
+ * @param isNamed whether the user specified the images, as opposed to changing something else
  */
 export async function resolveImages(
   deps: ControlDeps,
   specs: readonly ServiceSpec[],
   scope: ImageScope,
+  isNamed = true,
 ): Promise<ImageResolution> {
   const { openStream, store } = deps
   // A node reports a storage driver only if its engine stores images.
@@ -73,7 +80,7 @@ export async function resolveImages(
     .view(tx => tx.list('node'))
     .some(({ description }) => description?.engine?.storageDriver)
   if (!openStream || !hasEngines) return UNRESOLVED
-  const resolver = new ImageResolver({ ...deps, openStream }, scope)
+  const resolver = new ImageResolver({ ...deps, openStream }, scope, isNamed)
   const images = await Promise.all(
     specs.map(async spec => [specName(spec), await resolver.resolve(spec)] as const),
   )
@@ -88,11 +95,13 @@ class ImageResolver {
   readonly warnings = new Map<string, string>()
   readonly #deps: ControlDeps & AgentStreamDeps
   readonly #scope: ImageScope
+  readonly #isNamed: boolean
   readonly #deadlineMs: number
   readonly #onNodes = new Map<string, Promise<readonly FoundImage[]>>()
   readonly #inRegistry = new Map<string, Promise<RegistryResult>>()
 
-  constructor(deps: ControlDeps & AgentStreamDeps, scope: ImageScope) {
+  constructor(deps: ControlDeps & AgentStreamDeps, scope: ImageScope, isNamed: boolean) {
+    this.#isNamed = isNamed
     this.#deps = deps
     this.#scope = scope
     this.#deadlineMs = deps.clock.monotonic() + REGISTRY_LIMIT_MS
@@ -108,7 +117,9 @@ class ImageResolver {
     ])
     const nodes = this.#deps.store.view(tx => tx.list('node'))
     const isEmulated = needsEmulation(nodes, pin?.platforms ?? [])
-    return { pin: pin && { ...pin, isEmulated }, running: running?.images ?? [] }
+    const found = (await this.#onNodes.get(imageOf(spec))) ?? []
+    const volumeTargets = found.flatMap(({ json }) => volumeTargetsOf(json as InspectedImage))
+    return { pin: pin && { ...pin, isEmulated }, running: running?.images ?? [], volumeTargets }
   }
 
   async #pin(spec: ServiceSpec, service: Service | undefined): Promise<ResolvedImage['pin']> {
@@ -156,7 +167,13 @@ class ImageResolver {
     const sinceMs =
       service && scope !== 'builds' ? store.view(tx => pinnedAtMs(tx, service)) : Infinity
     const { digest, platforms } = tag
-    return chooseImage({ local, digest, platforms, prefersRegistry, current, sinceMs })
+    const pin = chooseImage({ local, digest, platforms, prefersRegistry, current, sinceMs })
+    if (!pin || !service || !current) return pin
+    const candidate = { pin, taggedAtMs: local?.namedAtMs ?? 0, isNamed: this.#isNamed }
+    const objection = store.view(tx => objectionTo(tx, service, candidate))
+    if (objection === undefined) return pin
+    this.warnings.set(specName(spec), objection)
+    return undefined
   }
 
   /** A digest identifies the image, so the registry is queried only for unknown platforms. */
@@ -218,17 +235,4 @@ function queryNodes(tx: ReadTx, leaderId: string, service: Service | undefined):
     ({ nodeId }) => nodeId !== leaderId && ready.has(nodeId),
   )
   return [leaderId, ...(other ? [other.nodeId] : [])]
-}
-
-/** Returns the time at which the service's image last changed. */
-function pinnedAtMs(tx: ReadTx, { id, spec, meta }: Service): number {
-  const reference = referenceOf(spec?.task?.container)
-  const revisions = tx
-    .list('revision')
-    .filter(({ serviceId }) => serviceId === id)
-    .toSorted((a, b) => a.number - b.number)
-  const last = revisions.findLastIndex(
-    each => referenceOf(each.spec?.task?.container) !== reference,
-  )
-  return revisions[last + 1]?.atMs || (meta?.updatedAtMs ?? 0)
 }

@@ -5,7 +5,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { discoverMountedData } from '../../workloads/admission/data.ts'
-import { withPinOf } from '../../nodes/engines/image-id.ts'
+import { imageOf, withPinOf } from '../../nodes/engines/image-id.ts'
 import { checkJoined } from '../../workloads/admission/joined.ts'
 import { checkOrder } from '../../workloads/admission/order.ts'
 import { resolveReferences } from '../../workloads/admission/references.ts'
@@ -28,6 +28,7 @@ import { checkSequence, readCommitted, requireSpec } from '../sequence.ts'
 import { storeLateRevisions } from './revision.ts'
 import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
+import { mountChangeWarnings } from '../../data/mount-changes.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -70,7 +71,7 @@ export async function updateService(
   deps: ControlDeps,
   request: UpdateServiceRequest,
   caller: Caller,
-): Promise<ServiceResponse> {
+): Promise<ServiceResponse & { readonly dataWarnings: readonly string[] }> {
   const message = requireValidMessage(request.message)
   const requested = request.rollback
     ? undefined
@@ -82,7 +83,7 @@ export async function updateService(
       [requested],
       deps.store.view(tx => tx.resolve('service', request.id).spec),
     )
-  const id = await deps.store.update(tx => {
+  const { id, dataWarnings } = await deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
     checkSequence('service', service, request.specVersion)
     const nowMs = deps.clock.now()
@@ -95,9 +96,10 @@ export async function updateService(
     if (next?.spec && requested) checkOrder(tx, next.spec)
     if (next) saveService(tx, next, authorOf(caller), { spec: true })
     checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
-    return service.id
+    return { id: service.id, dataWarnings: mountChangeWarnings(tx, service) }
   })
-  return serviceResponse(deps, id, [...warnings.values()])
+  const response = await serviceResponse(deps, id, [...warnings.values(), ...dataWarnings])
+  return { ...response, dataWarnings }
 }
 
 /**
@@ -106,13 +108,16 @@ export async function updateService(
  */
 async function imagesFor(
   deps: ControlDeps,
-  request: { readonly id: string; readonly refreshImage?: boolean },
+  request: UpdateServiceRequest,
   requested: ServiceSpec,
 ): Promise<ImageResolution> {
   const scope = deps.store.view(tx => {
     const service = tx.resolve('service', request.id)
     const before = service.spec
-    if (!before || request.refreshImage) return 'registry'
+    if (!before || request.refreshImage || request.checkRegistry) return 'registry'
+    const isForced = requested.task?.forceUpdate !== before.task?.forceUpdate
+    if (isForced && request.refreshImage === false && imageOf(before) === imageOf(requested))
+      return undefined
     const kept = withPinOf(
       before,
       keepCredentials(resolveReferences(tx, withHiddenValues(requested, before)), service),
@@ -121,7 +126,8 @@ async function imagesFor(
     if (!replacesTasks(before, kept)) return undefined
     return kept.task?.container?.pull?.policy === 'always' ? 'registry' : 'nodes'
   })
-  return scope ? resolveImages(deps, [requested], scope) : UNRESOLVED
+  const isNamed = request.refreshImage === true && !request.checkRegistry
+  return scope ? resolveImages(deps, [requested], scope, isNamed) : UNRESOLVED
 }
 
 /** Removes a service. The orchestrator then stops its tasks. */

@@ -16,6 +16,7 @@ import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
+import { recordKeptVolumes } from '../../data/anonymous/record.ts'
 
 const BATCH_MAX = 500
 const DEBOUNCE_MS = 1
@@ -203,7 +204,9 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   if (!report.status) return { result: 'unchanged' }
   const merged = mergeStatus(task, storable(tx, report.status), nowMs)
   if (merged === 'stale' || merged === 'unchanged') return { result: merged }
-  tx.update('task', { ...task, status: merged })
+  const updated = { ...task, status: merged }
+  tx.update('task', updated)
+  recordKeptVolumes(tx, task, updated)
   return { result: 'applied', totalMs: totalMsOf(task, merged, nowMs) }
 }
 

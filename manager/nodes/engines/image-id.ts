@@ -37,6 +37,8 @@ export interface ResolvedImage {
    * revision.
    */
   readonly isRestored?: boolean
+  /** The paths that the image declares with VOLUME, if a node has the image. */
+  readonly volumeTargets?: readonly string[]
 }
 
 /** Resolved images by service name. */
@@ -78,7 +80,7 @@ export function withImageId(
   return isOutdated || replacesTasks(before, kept) ? next : kept
 }
 
-function isPinned(version: ImageVersion, pin: ImagePin): boolean {
+export function isPinned(version: ImageVersion, pin: ImagePin): boolean {
   return (
     isSameVersion(version, pin) || (version.content !== '' && version.content === pin.buildContent)
   )

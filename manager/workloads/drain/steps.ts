@@ -10,7 +10,8 @@ import type { Displacement } from './replacements.ts'
 
 /** Describes a task that moves with its volumes. */
 export function followerStep({ tx }: DrainDryRun, task: Task, toNodeId: string): DrainStep {
-  const text = `moves to ${nodeNameOf(tx, toNodeId)} with its data: it is stopped while the last changes are copied`
+  const left = anonymousVolumesOf(task).join(', ')
+  const text = `moves to ${nodeNameOf(tx, toNodeId)} with its data${left && `, except for ${left}`}: it is stopped while the last changes are copied`
   return { ...drainStep(task, 'stop-then-move', text), toNodeId, followsVolume: true }
 }
 
@@ -62,5 +63,11 @@ function volumesLeft({ tx, node, view }: DrainDryRun, task: Task, toNodeId: stri
       return nodeIds.includes(node.id) && !nodeIds.includes(toNodeId)
     })
     .map(({ name }) => name)
+    .concat(anonymousVolumesOf(task))
     .join(', ')
+}
+
+function anonymousVolumesOf({ status, storage }: Task): readonly string[] {
+  const volumes = status?.anonymousVolumes?.names ?? storage?.inheritedVolumes ?? {}
+  return Object.keys(volumes).map(target => `the anonymous volume at ${target}`)
 }

@@ -7,6 +7,7 @@ import { isRollback } from '../../../services/model/update.ts'
 import { transition } from '../rollout/machine.ts'
 import type { PlanDraft } from './draft.ts'
 import { isRunning, type TaskSlot, wanted } from './slots.ts'
+import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
 const RECHECK_MS = 2_000
 /** This reason has no code of its own, so that managers of an earlier release can display it. */
@@ -23,7 +24,7 @@ export function lacksDiskSpace(draft: PlanDraft, slot: TaskSlot): boolean {
   if (!task) return false
   if (slot.nodeId !== '') return true
   const successor = { ...task, nodeId: '', spec: draft.service.spec?.task ?? null }
-  return draft.situation.roomFor(successor, live) === 'none'
+  return draft.situation.roomFor(withKeptVolumes(successor, draft.service), live) === 'none'
 }
 
 /** Shows or clears the reason in the update's status. A rollback keeps the reason for it. */

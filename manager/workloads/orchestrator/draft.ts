@@ -14,6 +14,7 @@ import { beginWithdrawal, TABLE_LIMIT_MS } from '../../../services/model/task-wi
 import { isLostNode } from '../../../services/model/node.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
+import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
 /** The input to one reconciliation: a service, its tasks, the nodes and the current time. */
 export interface ReconcileInput {
@@ -170,7 +171,7 @@ export class PlanDraft {
     const { situation: input } = this
     const service = this.serviceOf(init)
     const spec = service.spec?.task ?? make(v1.TaskSpec, {})
-    const task: Task = {
+    const blank: Task = {
       ...make(v1.Task, {
         id: input.newId(),
         specVersion: service.meta?.specVersion ?? 0,
@@ -197,6 +198,7 @@ export class PlanDraft {
         formerPorts: [],
       },
     }
+    const task = withKeptVolumes(blank, service)
     this.#tasks.set(task.id, task)
     this.#created.add(task.id)
     this.#writes += 1
@@ -261,6 +263,11 @@ export class PlanDraft {
       specVersion: service.meta?.specVersion ?? 0,
       refreshedAtMs: nowMs,
     })
+  }
+
+  /** Makes the task's agent report and keep the anonymous volumes of its container. */
+  keepVolumes(task: Task): void {
+    this.#put({ ...task, storage: make(v1.TaskStorage, { ...task.storage, keepsVolumes: true }) })
   }
 
   /** Cancels the task's move to another node. */

@@ -90,6 +90,7 @@ export function orchestrator(
       before?.status?.state === after?.status?.state &&
       before?.status?.monitoring === after?.status?.monitoring &&
       before?.status?.filesVersion === after?.status?.filesVersion &&
+      !before?.status?.anonymousVolumes === !after?.status?.anonymousVolumes &&
       before?.desiredState === after?.desiredState &&
       before?.move?.sinceMs === after?.move?.sinceMs
     const serviceId = (after ?? before)?.serviceId

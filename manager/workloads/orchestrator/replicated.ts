@@ -3,6 +3,7 @@ import { type Task, TaskState } from '../../../proto/index.ts'
 import { isCanarySlot } from '../../../services/model/rollout.ts'
 import type { PlanDraft } from './draft.ts'
 import { isRunning, type TaskSlot, slotsOf, wanted } from './slots.ts'
+import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
 /**
  * Creates or removes slots to match the replica count. A slot that has used up its restart attempts
@@ -50,6 +51,12 @@ function fill(draft: PlanDraft, slots: readonly TaskSlot[], missing: number): vo
  * in favour of removing the higher slot number.
  */
 function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): void {
+  // As in Compose, the lowest slots keep their data. In particular, a canary does not replace them.
+  if (hasKeptVolumes(draft.service)) {
+    for (const slot of slots.toSorted((a, b) => b.slot - a.slot).slice(0, excess))
+      for (const task of slot.tasks) draft.end(task, TaskState.REMOVE)
+    return
+  }
   const idle = slots.filter(slot => !wanted(slot).some(isRunning))
   const hadCanary = (draft.service.rollout?.number ?? 0) > 0
   const outdated = hadCanary

@@ -39,6 +39,7 @@ export function isSettled({ service, tasks, nodes }: ReconcileInput): boolean {
     }
     if (filled.has(task.slot) || task.specVersion !== meta?.specVersion) return false
     if (!isUndisturbed(task, nodes.get(task.nodeId))) return false
+    if (service.keptVolumes && !task.storage?.keepsVolumes) return false
     filled.add(task.slot)
   }
   const { replicas } = spec.replicated

@@ -19,6 +19,8 @@ import { type RolloutEvent, transition } from '../rollout/machine.ts'
 import { lacksDiskSpace, reportDiskWait } from './disk-wait.ts'
 import { type PlanDraft, isFromFuture, onDrainedNode, onLostNode } from './draft.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
+import { inheritsVolumes, keptVolumesOf } from '../../../services/model/kept-volumes.ts'
+import { awaitsVolumeReport } from './adopt-volumes.ts'
 
 // Rolling updates. So that a new leader can continue an update, each step is derived from stored
 // state: which slots are outdated, which have a task with the new version, and when that task first
@@ -36,6 +38,8 @@ const REFRESH_LIMIT_MS = 30_000
  * How long a start-first replacement waits to be scheduled while its predecessor is still running.
  */
 const CAPACITY_WAIT_MS = 5_000
+
+const ONE_WRITER = 'only one task at a time may write to its anonymous volumes'
 
 /** The progress of an update in one slot. */
 interface SlotProgress {
@@ -94,7 +98,8 @@ export function settleSlot(draft: PlanDraft, slot: TaskSlot): void {
   if (!keep) return settleLeaving(draft, live)
   // If the slot's tasks are mutually exclusive, the new task can only run after the old task has
   // stopped.
-  const exclusive = exclusiveReason(draft.service.spec)
+  const inherits = clean.some(task => task.nodeId !== '' && inheritsVolumes(task))
+  const exclusive = inherits ? ONE_WRITER : exclusiveReason(draft.service.spec)
   if (!current && clean.length > 0 && exclusive !== '' && !isPaused(draft.service)) {
     for (const task of live)
       if (!clean.includes(task)) draft.end(task, TaskState.SHUTDOWN, exclusive)
@@ -299,13 +304,15 @@ function startSlots(
       draft.due(restingUntilMs)
     }
   }
-  const startFirst = config?.order === UpdateOrder.START_FIRST
   let awaitsDisk = false
   for (const { slot, dirty, underWay, doneAtMs, refreshable } of progress) {
     // If a new task has failed while its predecessor is still running, the restart policy handles
     // the slot instead of the update.
     if (!dirty || underWay || doneAtMs !== undefined || free <= 0) continue
     free -= 1
+    if (awaitsVolumeReport(draft, slot)) continue
+    const startFirst =
+      config?.order === UpdateOrder.START_FIRST && !keptVolumesOf(draft.service, slot)
     if (refreshable.length > 0) for (const task of refreshable) draft.refresh(task)
     else if (!startFirst && lacksDiskSpace(draft, slot)) awaitsDisk = true
     else replaceSlot(draft, slot, startFirst)
@@ -348,8 +355,8 @@ function partition<T>(all: readonly T[], isFirst: (each: T) => boolean): [T[], T
 /** Replaces a slot's tasks in the configured update order. */
 function replaceSlot(draft: PlanDraft, slot: TaskSlot, startFirst: boolean): void {
   const live = wanted(slot)
-  if (!startFirst)
-    for (const task of live) draft.end(task, TaskState.SHUTDOWN, 'the update order is stop-first')
+  const why = keptVolumesOf(draft.service, slot) ? ONE_WRITER : 'the update order is stop-first'
+  if (!startFirst) for (const task of live) draft.end(task, TaskState.SHUTDOWN, why)
   const waits = !startFirst && slot.tasks.some(task => !isStopped(task))
   draft.create({
     slot: slot.slot,

@@ -8,6 +8,7 @@ import {
 } from '../../../proto/index.ts'
 import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
 import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
 /**
  * Whether tasks may be moved off the node. Drained nodes are excluded because they are emptied
@@ -31,5 +32,6 @@ export function immovableReason(service: Service): string {
   if (isPaused(service)) return "the service's update is paused"
   if (service.spec?.task?.restart?.condition === RestartCondition.NONE)
     return 'the service\'s restart condition is "none"'
+  if (hasKeptVolumes(service)) return 'its tasks would lose their anonymous volumes'
   return exclusiveReason(service.spec)
 }

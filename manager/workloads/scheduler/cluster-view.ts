@@ -35,6 +35,8 @@ export class ClusterView {
   readonly exclusiveVolumes = new ExclusiveVolumes()
   readonly links = new DataLinks(path => this.paths.connects(path))
   readonly claims = new GroupClaims()
+  /** The services that have kept anonymous volumes, by ID. */
+  readonly volumeKeepers = new Map<string, Service>()
   readonly #log = new NodeLog(this.nodes)
   readonly rankings = new Rankings(this.nodes, this.#log)
   readonly #services = new ServiceLists()
@@ -66,6 +68,7 @@ export class ClusterView {
     this.paths.reset(tx)
     this.exclusiveVolumes.clear()
     this.links.clear()
+    this.volumeKeepers.clear()
     this.claims.clear()
     this.#addresses.clear()
     this.#tasks.clear()
@@ -102,6 +105,8 @@ export class ClusterView {
   #putService(id: string, before: Service | undefined, after: Service | undefined): void {
     this.volumes.putService(id, after)
     this.links.putService(before, after)
+    if (after?.keptVolumes?.slots.length) this.volumeKeepers.set(id, after)
+    else this.volumeKeepers.delete(id)
     if (before?.meta?.specVersion !== after?.meta?.specVersion) this.claims.remove(id)
     const name = nameOf(after ?? before)
     if (after) this.#serviceIds.set(name, id)

@@ -24,6 +24,7 @@ import { placeAll } from './place-all.ts'
 import { type PlacementResult, toAssignedTask } from './place.ts'
 import { isPending, PendingQueue } from './waiting.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
+import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
 /**
  * Backoff delay after the store rejects placements in two consecutive scheduling passes, since the
@@ -152,7 +153,10 @@ export function scheduler(
       subject: ({ task }) => ({ kind: 'task', id: task.id }),
       change: (tx, placement, reservation) => {
         const { task, nodeId } = placement
-        const current = tx.get('task', task.id)
+        const stored = tx.get('task', task.id)
+        const current = stored?.storage?.keepsVolumes
+          ? withKeptVolumes(stored, tx.get('service', task.serviceId), nodeId)
+          : stored
         const isOpen = current && isPending(current) && acceptsTasks(tx.get('node', nodeId))
         if (!isOpen || !volumesAllow(tx, current, nodeId, volumes)) return false
         if (!exclusiveVolumesFree(tx, current, exclusiveVolumes)) return false

@@ -1,13 +1,14 @@
 // Anonymous volumes shared through `volumes_from` are stored as named volumes of the stack. A
-// service deployed by an earlier release has real anonymous volumes, which are deleted with its
-// tasks. The tasks of such a service are therefore never replaced just to mount a shared volume.
-import { type Mount, MountType, type Service, type ServiceSpec } from '../../../proto/index.ts'
+// service deployed by an earlier release has real anonymous volumes, whose data would be left
+// behind. The tasks of such a service are therefore never replaced just to mount a shared volume.
+import type { Mount, Service, ServiceSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { ANONYMOUS_LABEL } from '../../../services/compose/stack.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isActive } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { DeclaredService } from './declared.ts'
+import { isAnonymousMount } from '../../../services/model/kept-volumes.ts'
 
 export interface KeptAnonymous {
   readonly services: readonly DeclaredService[]
@@ -29,7 +30,7 @@ export function keepAnonymousVolumes(
   for (const service of declared) {
     const { spec } = service
     const stored = mountsOf(spec).some(ownerOf) ? storedOf(spec) : undefined
-    if (!stored || !mountsOf(stored.spec).some(isAnonymous)) continue
+    if (!stored || !mountsOf(stored.spec).some(isAnonymousMount)) continue
     if (!tx.tasksOfService(stored.id).some(isActive)) continue
     try {
       const asBefore = { ...service, spec: unshared(spec, stored, () => true) }
@@ -42,7 +43,9 @@ export function keepAnonymousVolumes(
   }
   if (keeping.size === 0) return { services: declared, warnings: [] }
   const hasOwnAt = (name: string, target: string): boolean =>
-    mountsOf(tx.byName('service', name)[0]?.spec).some(m => m.target === target && isAnonymous(m))
+    mountsOf(tx.byName('service', name)[0]?.spec).some(
+      m => m.target === target && isAnonymousMount(m),
+    )
   const warnings: string[] = []
   const services = declared.map(service => {
     const name = specName(service.spec)
@@ -76,12 +79,11 @@ function unshared(
     const before = mountsOf(stored?.spec).find(({ target }) => target === mount.target)
     if (ownerOf(mount) === '' || (before && ownerOf(before)) || !isLeftOut(mount)) return mount
     if (ownerOf(mount) === specName(spec)) return { ...mount, source: '', volumeLabels: {} }
-    return before && isAnonymous(before) ? before : []
+    return before && isAnonymousMount(before) ? before : []
   })
   return { ...spec, task: { ...task, container: { ...task.container, mounts } } }
 }
 
 const ownerOf = ({ volumeLabels }: Mount): string => volumeLabels[ANONYMOUS_LABEL] ?? ''
-const isAnonymous = ({ type, source }: Mount): boolean => type === MountType.VOLUME && source === ''
 const mountsOf = (spec: ServiceSpec | null | undefined): readonly Mount[] =>
   spec?.task?.container?.mounts ?? []

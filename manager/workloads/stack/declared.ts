@@ -58,6 +58,8 @@ export interface DeclaredStack {
    */
   readonly locations?: readonly { readonly location: PathLocation; readonly newId: string }[]
   readonly prune: boolean
+  /** Whether tasks with anonymous volumes are replaced by tasks with new ones. */
+  readonly renewsVolumes?: boolean
   /** The compose file that declares the stack, if the client sent it. */
   readonly source: ComposeSource | null
   /** The resolved images. By default, no images are resolved. */
@@ -148,6 +150,7 @@ export function declaredStack(
     }),
     locations: request.locations.map(location => ({ location, newId: newId() })),
     prune,
+    renewsVolumes: request.renewAnonymousVolumes === true,
     source: request.source && withinSizeLimit(request.source),
     declaresAtomic: request.declaresAtomic === true,
     nowMs,

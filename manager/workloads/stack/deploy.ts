@@ -34,6 +34,8 @@ import type { Tables, Tx } from '../../state/store/types.ts'
 import { deleteService, recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep } from './change-step.ts'
+import { checkData } from './data-checks.ts'
+import { deployKeptVolumes, renewsVolumes } from './kept-volumes.ts'
 import { supersededPayloads } from './superseded.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from './declared.ts'
 import { recordStackRevision } from './history.ts'
@@ -103,6 +105,7 @@ class Deploy {
     // Report these errors first, because services that use a rejected resource would only add
     // follow-on errors.
     parts.throwAny()
+    const earlier = partsOf(this.#tx, 'service', name)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
     // Remove resources before creating services, so that a new service can reuse a removed
     // service's port.
@@ -119,6 +122,10 @@ class Deploy {
     errors.run(() => services.forEach(({ spec }) => checkOrder(this.#tx, spec)))
     for (const part of this.#declared.volumes) errors.run(() => this.#volume(part, applySettings))
     errors.throwAny()
+    const dataWarnings = [
+      ...checkData(this.#tx, earlier, this.#before, nowMs),
+      ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
+    ]
     this.#record(leaving)
     const steps = restartDependents(this.#tx, this.#steps, this.#services, (service, spec) =>
       this.#changed(service, spec, admitServiceUpdate),
@@ -147,6 +154,7 @@ class Deploy {
         ...history.warnings,
         ...sourceWarnings,
         ...kept.warnings,
+        ...dataWarnings,
         ...volumesWithPolicy(this.#tx, name).flatMap(volume => failoverWarnings(this.#tx, volume)),
       ],
     }
@@ -244,7 +252,8 @@ class Deploy {
     const running = (this.#declared.isRollback && effectiveService(stored).spec) || stored.spec
     const task = requested.task && {
       ...requested.task,
-      forceUpdate: running?.task?.forceUpdate ?? 0,
+      forceUpdate:
+        (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
     }
     return this.#changed(stored, { ...requested, task }, updatedWithoutRestart)
   }

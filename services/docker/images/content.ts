@@ -3,6 +3,7 @@
 // cluster that uses both. This module performs no I/O.
 import { createHash } from 'node:crypto'
 import { type ImagePlatform, platformOf } from '../../model/platform.ts'
+import { normalPath } from '../../model/host-path.ts'
 
 /** Docker Engine's classic storage drivers. Any other driver is a containerd snapshotter. */
 const GRAPH_DRIVERS = new Set([
@@ -32,6 +33,11 @@ export interface InspectedImage {
   readonly RootFS?: { readonly Layers?: readonly string[] | null } | null
   readonly Config?: Readonly<Record<string, unknown>> | null
   readonly Metadata?: { readonly LastTagTime?: string } | null
+}
+
+/** Returns the paths that the image declares with VOLUME. */
+export function volumeTargetsOf(image: InspectedImage | undefined): readonly string[] {
+  return Object.keys(image?.Config?.['Volumes'] ?? {}).map(normalPath)
 }
 
 export function inspectedPlatform({ Os, Architecture, Variant }: InspectedImage): ImagePlatform {

@@ -408,3 +408,34 @@ for (const reason of ['rate-limited', 'content-unavailable'] as const)
     t.has(manager.task.status, { state: TaskState.RUNNING, error: '', reason: '' })
     await manager.stop()
   })
+
+t.test('a running task reports and keeps its anonymous volumes once it is told to', async t => {
+  for (const keepsVolumes of [false, true]) {
+    const clock = new SimClock(1_000_000)
+    const { controller } = counted()
+    const names = { '/data': 'v1' }
+    const kept: unknown[] = []
+    const manager = new TaskManager(aTask(), {
+      clock,
+      random: seededRandom(1),
+      log: new MemoryLog(),
+      controller: {
+        ...controller,
+        observe: async () => ({ ...(await controller.observe()), anonymousVolumes: names }),
+        remove: keeps => {
+          kept.push(keeps)
+          return controller.remove()
+        },
+      },
+      onStatus: () => {},
+      onPhase: () => {},
+    })
+    manager.poke()
+    await advance(clock, 100)
+    manager.desire({ ...manager.task, storage: make(v1.TaskStorage, { keepsVolumes }) })
+    await advance(clock, 100)
+    t.same(manager.task.status?.anonymousVolumes, keepsVolumes ? { names } : null)
+    await Promise.all([manager.remove(), advance(clock, 100)])
+    t.strictSame(kept, [keepsVolumes])
+  }
+})

@@ -28,11 +28,22 @@ async function rig<Id extends string>(kinds: Record<Id, string>, logFormat?: num
       const { steps } = await control.deployStack(request(container, keepImages), caller)
       return steps?.[0]?.change !== StackChange.KEEP
     },
-    update: async (change: Partial<TaskSpec>, refreshImage = false): Promise<void> => {
+    update: async (
+      change: Partial<TaskSpec>,
+      refreshImage?: boolean,
+      checkRegistry = false,
+    ): Promise<void> => {
       const before = service().spec ?? specOf()
       const spec = { ...before, task: before.task && { ...before.task, ...change } }
       await control.updateService(
-        { id: 'web', specVersion: 0, rollback: false, spec, refreshImage },
+        {
+          id: 'web',
+          specVersion: 0,
+          rollback: false,
+          spec,
+          checkRegistry,
+          ...(refreshImage !== undefined && { refreshImage }),
+        },
         caller,
       )
     },
@@ -100,6 +111,45 @@ for (const store of ['graph', 'containerd']) {
       t.equal(await deploy(), false)
     },
   )
+
+  for (const policy of ['', 'always'])
+    t.test(
+      `${store}: an update never returns to a rolled-back ${policy ? 'push' : 'build'}`,
+      async t => {
+        const { clock, registry, engines, deploy, update, rollBack, start } = await rig(kinds)
+        const publish = (label: string): void => {
+          clock.advance(1_000)
+          if (policy) registry.labels.push(label)
+          else engines.m1.build(label)
+        }
+        for (const label of ['good', 'bad']) {
+          publish(label)
+          await deploy({ pull: { policy } })
+        }
+        await rollBack()
+        await update({})
+        await update({ forceUpdate: 1 })
+        await update({ forceUpdate: 2 }, true, true)
+        t.equal(await start('m1'), 'good')
+        await update({}, true)
+        t.equal(await start('m1'), 'bad', 'unless the update names the image')
+        publish('fixed')
+        await update({ forceUpdate: 3 }, false)
+        t.equal(await start('m1'), 'bad', "the console's Restart never changes the image")
+        await update({ forceUpdate: 4 }, true, true)
+        t.equal(await start('m1'), 'fixed')
+      },
+    )
+
+  t.test(`${store}: a deploy ignores an older build when the newest tag is gone`, async t => {
+    const { engines, deploy } = await rig(kinds)
+    engines.m1.build('b1')
+    await deploy()
+    engines.n2.build('b2')
+    t.equal(await deploy(), true)
+    engines.n2.named = undefined
+    t.equal(await deploy(), false)
+  })
 
   t.test(`${store}: a build replaces a pulled image, and keeps its name`, async t => {
     const { registry, engines, deploy, start, startAll } = await rig(kinds)

@@ -72,7 +72,14 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
       // the current value, so the image is refreshed only on a forced update.
       const refreshImage = (spec?.task?.forceUpdate ?? 0) > (before.spec?.task?.forceUpdate ?? 0)
       const { warnings: managerWarnings } = await control
-        .updateService({ id, specVersion, spec, rollback, refreshImage })
+        .updateService({
+          id,
+          specVersion,
+          spec,
+          rollback,
+          refreshImage,
+          checkRegistry: refreshImage,
+        })
         .catch((error: unknown) => {
           throw rollback ? asDockerError(error, call.id) : error
         })

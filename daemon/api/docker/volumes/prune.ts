@@ -42,9 +42,14 @@ export async function pruneVolumes(backend: Backend, call: DockerApiCall): Promi
   // Protect volumes that a service mounts. The engine considers them unused while the service's
   // tasks are stopped or pending.
   const kept = new Set(known.filter(isUsed).map(({ name }) => name))
+  const { services } = await backend.control.listServices({})
+  const slots = services.flatMap(({ keptVolumes }) => keptVolumes?.slots ?? [])
+  for (const { volumes } of slots) for (const name of Object.values(volumes)) kept.add(name)
   const anonymous = known.filter(isAnonymous)
   const onNode = async (node: Node, limitMs: number): Promise<NodeResponse> => {
-    const response = await pruneNode(backend, call, { node, limitMs, isNamedToo, kept, anonymous })
+    const hasSlotVolumes = slots.some(({ nodeId }) => nodeId === node.id)
+    const prune = { node, limitMs, isNamedToo, kept, anonymous, hasSlotVolumes }
+    const response = await pruneNode(backend, call, prune)
     await removeCopyRecords(backend, node, response, known)
     return response
   }
@@ -81,6 +86,8 @@ interface NodePrune {
   readonly limitMs: number
   readonly isNamedToo: boolean
   readonly kept: ReadonlySet<string>
+  /** Whether the node has anonymous volumes that a service keeps for its next tasks. */
+  readonly hasSlotVolumes: boolean
   /** The cluster's anonymous volumes (those created without a name). */
   readonly anonymous: readonly VolumeListEntry[]
 }
@@ -92,7 +99,7 @@ interface NodePrune {
 async function pruneNode(
   backend: Backend,
   call: DockerApiCall,
-  { node, limitMs, isNamedToo, kept, anonymous }: NodePrune,
+  { node, limitMs, isNamedToo, kept, anonymous, hasSlotVolumes }: NodePrune,
 ): Promise<NodeResponse> {
   const request = (method: string, path: string): Promise<NodeResponse> =>
     requestNode(backend, call, node, path, { method, limitMs })
@@ -100,7 +107,13 @@ async function pruneNode(
   const isOldEngine = engine !== '' && !atLeast(engine, KEEPS_NAMED_API)
   const here = anonymous.filter(({ nodes }) => nodes.some(({ id }) => id === node.id))
   // The engine's own prune would also remove an anonymous volume that a service mounts.
-  if (!isNamedToo && !isOldEngine && here.length === 0 && !call.scope.prunableVolumes)
+  if (
+    !isNamedToo &&
+    !isOldEngine &&
+    here.length === 0 &&
+    !hasSlotVolumes &&
+    !call.scope.prunableVolumes
+  )
     return request('POST', `/volumes/prune?${call.query.toString()}`)
   const filters = call.filters(FILTERS)
   const measured = await request('GET', '/system/df')

@@ -38,6 +38,7 @@ import { nodeStateName, availabilityName } from '../../../../services/model/enum
 import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type Cause, type EventContext } from './causes.ts'
 import { markEvents } from './data-marks.ts'
+import { lostVolumes } from './lost-volumes.ts'
 
 /** Receives the events. The ring buffer assigns each event its position in the log. */
 export interface EventSink {
@@ -67,7 +68,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'node':
       return emitNodeEvents(change.before, change.after, to)
     case 'service':
-      return emitServiceEvents(change.before, change.after, to)
+      return emitServiceEvents(change.before, change.after, facts, to)
     case 'cluster':
       return emitClusterEvents(change, to)
     case 'network':
@@ -159,6 +160,7 @@ function unacknowledgedBy(before: Task | undefined, { leaving }: Task): string {
 function emitServiceEvents(
   before: Service | undefined,
   after: Service | undefined,
+  facts: EventContext,
   to: EventSink,
 ): void {
   const service = after ?? before
@@ -178,6 +180,8 @@ function emitServiceEvents(
   const shortage = after.contentProblem ?? ''
   if (shortage !== (before.contentProblem ?? ''))
     to.tell(subject, shortage ? 'copies-missing' : 'copies-complete', { detail: shortage })
+  for (const detail of lostVolumes(before, after, facts))
+    to.tell(subject, 'volume-lost', { detail })
   const { updateStatus } = after
   const state = updateStatus?.state ?? UpdateState.UPDATE_NONE
   if (state !== (before.updateStatus?.state ?? UpdateState.UPDATE_NONE) && updateStatus) {

@@ -19,6 +19,8 @@ import { missingDataFilter } from './missing-data.ts'
 import { networkInputs, type NetworksById, networks, subnetInputs } from './networks.ts'
 import { resourceInputs, resources } from './resources.ts'
 import { volumeFilter } from './volumes.ts'
+import { inheritsVolumes } from '../../../../services/model/kept-volumes.ts'
+import { keptVolumeFilter } from './kept-volumes.ts'
 
 // Filters that depend on a node's remaining capacity. Their results change whenever a task is added
 // or removed.
@@ -57,6 +59,10 @@ const KINDS: readonly Kind[] = [
   { create: hostPathFilter, isAlone: hasHostPaths },
   { create: missingDataFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
+  {
+    create: (task, view) => keptVolumeFilter(task, view, maxReplicas(task)),
+    isAlone: inheritsVolumes,
+  },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]
 const INPUTS = KINDS.flatMap(kind => ('inputs' in kind ? kind.inputs : []))

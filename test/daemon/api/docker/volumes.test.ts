@@ -174,3 +174,17 @@ t.test('a volume created without a name is pruned, unless a service mounts it', 
   t.strictSame(deleted, [filled, unused])
   t.equal(api.store.view(tx => tx.list('volume')).length, 2)
 })
+
+t.test('a prune spares the anonymous volumes that a service keeps', async t => {
+  const Labels = { 'com.docker.volume.anonymous': '' }
+  const [kept, old] = ['a'.repeat(64), 'b'.repeat(64)]
+  const Volumes = [kept, old].map(Name => ({ Name, Labels, UsageData: { Size: 7, RefCount: 0 } }))
+  const api = await rig(t, {
+    m1: line => (line.startsWith('DELETE') ? { status: 204 } : { json: { Volumes } }),
+  })
+  const keptVolumes = { slots: [{ slot: 1, nodeId: 'm1', volumes: { '/data': kept } }] }
+  const service = make(v1.Service, { id: 's1', spec: { annotations: { name: 'db' } }, keptVolumes })
+  await api.store.update(tx => tx.create('service', service))
+  const { json } = await api.ask('POST', '/volumes/prune')
+  t.strictSame(json, { VolumesDeleted: [old], SpaceReclaimed: 7 })
+})

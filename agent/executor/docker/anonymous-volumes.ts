@@ -1,0 +1,47 @@
+// Passes a container's anonymous volumes on to the next container of its slot.
+import { make } from '../../../proto/codec.ts'
+import { type Mount, MountType, type Task, v1 } from '../../../proto/index.ts'
+import { ignoreCodes } from '../../../runtime/errors.ts'
+import { volumeTargetsOf } from '../../../services/docker/images/content.ts'
+import { normalPath } from '../../../services/model/host-path.ts'
+import { hasExplicitMount, isAnonymousMount } from '../../../services/model/kept-volumes.ts'
+import type { Observation } from '../types.ts'
+import type { ContainerInspectData, EngineAdapter } from './adapter.ts'
+
+const GENERATED_NAME = /^[0-9a-f]{64}$/
+
+/** Returns the container's anonymous volumes, including those that it has inherited. */
+export function observedVolumes(
+  { spec }: Task,
+  { Mounts: mounts }: Partial<ContainerInspectData>,
+): Pick<Observation, 'anonymousVolumes'> {
+  const entries = (mounts ?? [])
+    .map(({ Destination, Name = '' }) => [normalPath(Destination), Name] as const)
+    .filter(([target, name]) => GENERATED_NAME.test(name) && !hasExplicitMount(spec, target))
+  return entries.length > 0 ? { anonymousVolumes: Object.fromEntries(entries) } : {}
+}
+
+/**
+ * Returns the mounts with the task's inherited volumes wherever the engine would create anonymous
+ * ones. A volume that no longer exists is not recreated under its name, so that the managers
+ * notice the loss.
+ */
+export async function withInheritedVolumes(
+  adapter: Pick<EngineAdapter, 'inspectImage' | 'inspectVolume'>,
+  { storage }: Task,
+  image: { readonly reference: string; readonly mounts: readonly Mount[] },
+): Promise<readonly Mount[]> {
+  const inherited = Object.entries(storage?.inheritedVolumes ?? {})
+  if (inherited.length === 0) return image.mounts
+  const declared = volumeTargetsOf(await adapter.inspectImage(image.reference))
+  let { mounts } = image
+  for (const [target, source] of inherited) {
+    const listed = mounts.find(mount => normalPath(mount.target) === target)
+    if (listed ? !isAnonymousMount(listed) : !declared.includes(target)) continue
+    const volume = await adapter.inspectVolume(source).catch(ignoreCodes('NotFound'))
+    if (!volume) continue
+    const mount = listed ?? make(v1.Mount, { type: MountType.VOLUME, target })
+    mounts = [...mounts.filter(other => other !== listed), { ...mount, source }]
+  }
+  return mounts
+}

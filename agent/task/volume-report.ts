@@ -1,0 +1,21 @@
+import { type AnonymousVolumes, type Task, TaskState } from '../../proto/index.ts'
+import type { Observation } from '../executor/types.ts'
+
+/**
+ * Returns the anonymous volumes that outlive the task. Returns null if the task does not keep its
+ * volumes, or if its container has never started and therefore has no data.
+ */
+export function volumeReport(
+  { status, storage }: Task,
+  seen: Observation,
+): AnonymousVolumes | null {
+  if (status?.anonymousVolumes) return status.anonymousVolumes
+  const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
+  return storage?.keepsVolumes && hasStarted ? { names: seen.anonymousVolumes ?? {} } : null
+}
+
+/** Whether a report is due. A starting task without volumes reports with its next state. */
+export function hasUnreportedVolumes(task: Task, seen: Observation): boolean {
+  if (task.status?.anonymousVolumes || !volumeReport(task, seen)) return false
+  return seen.anonymousVolumes !== undefined || task.status?.state === TaskState.RUNNING
+}

@@ -1,0 +1,52 @@
+// Records the anonymous volumes that tasks report.
+import { type Task, TaskState } from '../../../proto/index.ts'
+import { isSameSlot } from '../../../services/model/kept-volumes.ts'
+import { byAge, isDesired, observedState } from '../../../services/model/task.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+
+/** Maximum number of slots whose volumes are kept. It bounds the size of the service. */
+export const KEPT_SLOTS_MAX = 1_000
+const RECORD_CHARS_MAX = 400_000
+
+/**
+ * Call this in the transaction that stores the task's status, so that the volumes of a failed task
+ * are known by the time it is replaced.
+ */
+export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
+  const names = task.status?.anonymousVolumes?.names
+  if (!names || Object.keys(names).length === 0) return
+  const service = tx.get('service', task.serviceId)
+  const kept = service?.keptVolumes
+  if (!kept || task.specVersion < kept.sinceSpecVersion) return
+  const { slot, nodeId } = task
+  const known = kept.slots.find(each => isSameSlot(each, task))
+  // Volumes that the task does not mount stay recorded, because a rollback may need them.
+  const earlier = known?.nodeId === nodeId ? known.volumes : {}
+  if (Object.entries(names).every(([target, name]) => earlier[target] === name)) return
+  if (known && !hasTakenOver(tx, before, task)) return
+  // The slot of a global service ends with its node.
+  const others = kept.slots.filter(
+    each => each !== known && (each.slot !== 0 || tx.get('node', each.nodeId)),
+  )
+  const slots = [...others, { slot, nodeId, volumes: { ...earlier, ...names } }]
+  if (slots.length > KEPT_SLOTS_MAX || JSON.stringify(slots).length > RECORD_CHARS_MAX) return
+  tx.update('service', { ...service, keptVolumes: { ...kept, slots } })
+}
+
+/**
+ * Whether the task has the slot's current data. That is not the case for a late report from a lost
+ * node, or for a replacement that fails while its predecessor is still serving.
+ */
+function hasTakenOver(tx: ReadTx, before: Task, task: Task): boolean {
+  const others = tx
+    .tasksOfService(task.serviceId)
+    .filter(other => other.id !== task.id && isSameSlot(other, task))
+  const newer = others.filter(other => byAge(other, task) > 0)
+  if (isServing(task)) return !newer.some(isServing)
+  if (others.some(isServing)) return false
+  return isDesired(task) || ![before, ...newer].some(each => each.status?.anonymousVolumes)
+}
+
+function isServing(task: Task): boolean {
+  return isDesired(task) && observedState(task) === TaskState.RUNNING
+}

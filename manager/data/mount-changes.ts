@@ -1,0 +1,122 @@
+// Warns about changes to a service that separate its tasks from existing data.
+import { type Mount, MountType, type Service, type ServiceSpec, v1 } from '../../proto/index.ts'
+import { volumeOfMount } from '../../services/model/bound-volume.ts'
+import {
+  isSystemPath,
+  isVolatile,
+  normalPath,
+  pathsOverlap,
+} from '../../services/model/host-path.ts'
+import { hasExplicitMount, hasKeptVolumes } from '../../services/model/kept-volumes.ts'
+import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
+import { desiredReplicas } from '../../services/model/service.ts'
+import type { ReadTx } from '../state/store/types.ts'
+import { homeOf } from './volumes/home.ts'
+import { literalVolumes } from './volumes/mounted.ts'
+
+/** A mount of a named volume, or of a host path that can hold application data. */
+export interface DataMount {
+  readonly mount: Mount
+  /** The host path, or the volume's name followed by any subpath. */
+  readonly location: string
+}
+
+export function dataMounts(spec: ServiceSpec | null): readonly DataMount[] {
+  return (spec?.task?.container?.mounts ?? []).flatMap(mount => {
+    const { type, volumeSubpath } = mount
+    const source = mount.source.replace(
+      /\{\{\s*\.Service\.Name\s*\}\}/g,
+      spec?.annotations?.name ?? '',
+    )
+    // These templates expand to a source that no other service can have.
+    if (source === '' || /\{\{[^}]*\.(?:Service|Task\.(?:ID|Name))/.test(source)) return []
+    if (type === MountType.VOLUME)
+      return { mount, location: volumeSubpath ? source + normalPath(volumeSubpath) : source }
+    const location = normalPath(source)
+    return type === MountType.BIND && !isSystemPath(location) ? { mount, location } : []
+  })
+}
+
+/** Call this after all services of the change have been written to `tx`. */
+export function mountChangeWarnings(tx: ReadTx, before: Service): readonly string[] {
+  const after = tx.get('service', before.id)
+  if (!after || after.spec === before.spec) return []
+  return [
+    ...dataLeftBehind(tx, before),
+    ...coveredVolumes(tx, before, after),
+    ...emptyReplicas(tx, before, after),
+  ]
+}
+
+/** Describes the data that the service used to write and that no service writes any more. */
+function dataLeftBehind(tx: ReadTx, { id, spec }: Service): readonly string[] {
+  const own = dataMounts(tx.get('service', id)?.spec ?? null)
+  return dataMounts(spec).flatMap(({ mount, location }) => {
+    if (mount.readOnly || isVolatile(location) || own.some(each => each.location === location))
+      return []
+    const mountsIt = (other: Service): boolean =>
+      other.id !== id &&
+      dataMounts(other.spec).some(
+        each => !each.mount.readOnly && pathsOverlap(each.location, location),
+      )
+    const nodes = holdersOf(tx, mount)
+    if (nodes.length === 0 || tx.list('service').some(mountsIt)) return []
+    const what = mount.type === MountType.VOLUME ? `volume ${location}` : location
+    return leftBehind(tx, what, mount.target, nodes)
+  })
+}
+
+function holdersOf(tx: ReadTx, mount: Mount): readonly string[] {
+  const volume = volumeOfMount(mount)
+  const copies = volume
+    ? tx.byName('volume', volume.name)[0]?.copies
+    : tx
+        .get('path', normalPath(mount.source))
+        ?.copies.filter(
+          ({ users, state }) => users.length > 0 && state !== v1.PathCopy.State.SPECIAL,
+        )
+  return copies?.map(({ nodeId }) => nodeId) ?? []
+}
+
+/** Describes the anonymous volumes at whose targets the service now mounts something else. */
+function coveredVolumes(tx: ReadTx, before: Service, after: Service): readonly string[] {
+  return (before.keptVolumes?.slots ?? []).flatMap(({ nodeId, volumes }) =>
+    Object.entries(volumes)
+      .filter(
+        ([at]) =>
+          hasExplicitMount(after.spec?.task, at) && !hasExplicitMount(before.spec?.task, at),
+      )
+      .map(([target, name]) => leftBehind(tx, `anonymous volume ${name}`, target, [nodeId])),
+  )
+}
+
+function leftBehind(tx: ReadTx, what: string, target: string, nodeIds: readonly string[]): string {
+  const nodes = [...new Set(nodeIds)].map(id => nodeNameOf(tx, id)).toSorted()
+  return `${what} is no longer mounted at ${target}; its data is left behind on ${nodes.join(', ')} and is not copied`
+}
+
+function emptyReplicas(tx: ReadTx, before: Service, after: Service): readonly string[] {
+  const [had = 0, slots = 0] = [before, after].map(({ spec }) => (spec ? desiredReplicas(spec) : 0))
+  if (slots <= had) return []
+  const volumesOf = ({ spec }: Service): readonly string[] =>
+    literalVolumes(spec?.task?.container?.mounts ?? [])
+  const warnings = [...new Set(volumesOf(after))].flatMap(name => {
+    const [volume] = tx.byName('volume', name)
+    if (!volume?.copies.length) return []
+    const isAlone = tx
+      .list('service')
+      .every(other => other.id === after.id || !volumesOf(other).includes(name))
+    const home = homeOf(volume, {
+      owner: `${nameOf(after)}.${slots}`,
+      kind: 'slot',
+      slots,
+      isAlone,
+    })
+    if (home.nodeIds.length > 0 || home.owner === undefined) return []
+    const nodes = [...new Set(volume.copies.map(({ nodeId }) => nodeNameOf(tx, nodeId)))].toSorted()
+    return `volume ${name} has data on ${nodes.join(', ')}, so new replicas on other nodes start with an empty copy; to share one copy, add a constraint that selects its node`
+  })
+  if (hasKeptVolumes(after) && !after.keptVolumes?.slots.some(({ slot }) => slot === slots))
+    warnings.push('each new replica starts with its own, empty anonymous volumes')
+  return warnings
+}

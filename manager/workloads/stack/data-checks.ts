@@ -1,0 +1,75 @@
+// Catches mistakes in a deploy that would give data a second writer, or leave it behind.
+import type { Service } from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { desiredReplicas, isJob } from '../../../services/model/service.ts'
+import { repositoryOf } from '../../../services/spec/image.ts'
+import { type DataMount, dataMounts, mountChangeWarnings } from '../../data/mount-changes.ts'
+import { imageOf } from '../../nodes/engines/image-id.ts'
+import { nodesById } from '../../state/nodes-by-id.ts'
+import type { Tx } from '../../state/store/types.ts'
+import { reap } from '../orchestrator/reaper.ts'
+
+/**
+ * Checks a deploy whose services have been written to `tx`, and returns warnings for its plan.
+ * @param earlier all services of the stack before the deploy
+ * @param declared the declared services as they were before the deploy, by ID
+ * @throws StatusError FailedPrecondition if a service was renamed and the old one would stay
+ */
+export function checkData(
+  tx: Tx,
+  earlier: readonly Service[],
+  declared: ReadonlyMap<string, Service | undefined>,
+  nowMs: number,
+): readonly string[] {
+  const added = [...declared].flatMap(([id, before]) =>
+    before ? [] : (tx.get('service', id) ?? []),
+  )
+  return earlier.flatMap(old => {
+    if (declared.has(old.id))
+      return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
+    if (tx.get('service', old.id)) return added.flatMap(service => checkLeftOver(old, service))
+    if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
+    return []
+  })
+}
+
+/**
+ * A service that a profile leaves out, or that another file declares, may share data on purpose.
+ * It is taken to be renamed only if the new service has the same mount target or image.
+ */
+function checkLeftOver(old: Service, added: Service): readonly string[] {
+  if (!isServer(old) || !isServer(added)) return []
+  const isSameImage = repositoryOf(imageOf(old.spec)) === repositoryOf(imageOf(added.spec))
+  return sharedData(old, added).map(([theirs, ours]) => {
+    const text = `service ${nameOf(added)}: ${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`
+    if (isSameImage || normalPath(theirs.mount.target) === normalPath(ours.mount.target))
+      throw new StatusError('FailedPrecondition', text)
+    return text
+  })
+}
+
+function isServer({ spec }: Service): boolean {
+  return spec !== null && !isJob(spec) && desiredReplicas(spec) !== 0
+}
+
+function sharedData(a: Service, b: Service): readonly (readonly [DataMount, DataMount])[] {
+  const written = ({ spec }: Service): readonly DataMount[] =>
+    dataMounts(spec).filter(({ mount }) => !mount.readOnly)
+  return written(a).flatMap(first =>
+    written(b)
+      .filter(second => pathsOverlap(first.location, second.location))
+      .map(second => [first, second] as const),
+  )
+}
+
+/**
+ * A node starts a task only after stopping tasks have released its data. The reaper would stop the
+ * tasks of the removed service too, but possibly after the new task has reached the node.
+ */
+function stopTasks(tx: Tx, { id, spec: lastSpec }: Service, nowMs: number): void {
+  const [tasks, nodes] = [tx.tasksOfService(id), nodesById(tx)]
+  const plan = reap({ service: undefined, tasks, nodes, historyLimit: 0, nowMs, lastSpec })
+  for (const task of plan.remove) tx.update('task', task)
+}

@@ -1,0 +1,77 @@
+// Makes the services of a deploy keep or renew their anonymous volumes.
+import { type Service, UpdateOrder } from '../../../proto/index.ts'
+import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { normalPath } from '../../../services/model/host-path.ts'
+import { hasExplicitMount, isAnonymousMount } from '../../../services/model/kept-volumes.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { desiredReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
+import { KEPT_SLOTS_MAX } from '../../data/anonymous/record.ts'
+import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import type { DeclaredStack } from './declared.ts'
+
+/** Whether the deploy has to replace the service's tasks to give them new anonymous volumes. */
+export function renewsVolumes(stored: Service, declared: DeclaredStack): boolean {
+  return declared.renewsVolumes === true && anonymousTargets(stored, declared).length > 0
+}
+
+/**
+ * Sets `keptVolumes` on the deployed services, and returns warnings for the plan.
+ * @param before the declared services as they were before the deploy, by ID
+ */
+export function deployKeptVolumes(
+  tx: Tx,
+  declared: DeclaredStack,
+  before: ReadonlyMap<string, Service | undefined>,
+): readonly string[] {
+  if (declared.renewsVolumes)
+    requireFormat(tx.cluster(), PROJECT_DATA_FORMAT, 'deploys with --renew-anon-volumes')
+  const isSupported = mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)
+  return [...before].flatMap(([id, stored]) => {
+    const service = tx.get('service', id)
+    if (!service?.spec || isJob(service.spec)) return []
+    const isRenewed = stored !== undefined && renewsVolumes(stored, declared)
+    const sinceSpecVersion = isRenewed ? (stored.meta?.specVersion ?? 0) + 1 : 0
+    if (isSupported && (isRenewed || !service.keptVolumes))
+      tx.update('service', { ...service, keptVolumes: { slots: [], sinceSpecVersion } })
+    const targets = anonymousTargets(service, declared).join(', ')
+    if (targets === '') return []
+    const texts = isRenewed
+      ? ['is replaced by a new one; skein volume prune removes the old data']
+      : isSupported
+        ? risksOf(tx, service)
+        : ['is lost with its task until you run skein upgrade --finish and deploy again']
+    return texts.map(
+      text => `service ${nameOf(service)}: the anonymous volume at ${targets} ${text}`,
+    )
+  })
+}
+
+function risksOf(tx: ReadTx, { spec }: Service): readonly string[] {
+  if (!spec) return []
+  const risks: string[] = []
+  if (!isGlobal(spec))
+    risks.push(
+      'is lost if its node fails or is drained; use a named volume for data that must survive',
+    )
+  if (spec.update?.order === UpdateOrder.START_FIRST)
+    risks.push(
+      'can have only one writer, so updates are stop-first; mount a tmpfs there if the data is not needed',
+    )
+  if ((desiredReplicas(spec) ?? tx.list('node').length) > KEPT_SLOTS_MAX)
+    risks.push(`is kept for only ${KEPT_SLOTS_MAX} tasks`)
+  return risks
+}
+
+/** An image's volumes are known only once some node has the image. */
+function anonymousTargets(service: Service, { images }: DeclaredStack): readonly string[] {
+  const { spec, keptVolumes } = service
+  if (!spec || isJob(spec)) return []
+  const listed = spec.task?.container?.mounts.filter(isAnonymousMount) ?? []
+  const targets = new Set([
+    ...listed.map(({ target }) => normalPath(target)),
+    ...(images?.get(nameOf(service))?.volumeTargets ?? []),
+    ...(keptVolumes?.slots.flatMap(({ volumes }) => Object.keys(volumes)) ?? []),
+  ])
+  return [...targets].filter(target => !hasExplicitMount(spec.task, target)).toSorted()
+}

@@ -1,0 +1,106 @@
+// Goal: a deployed service keeps its anonymous volumes while their node is available, and every
+// loss is announced.
+// Method: run the leader's loops with in-memory agents, in virtual time.
+import t from 'tap'
+import { immovableReason } from '../../../../manager/workloads/rebalance/eligible.ts'
+import { type ServiceSpecInit, TaskState, UpdateOrder } from '../../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../../proto/log-format.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { aSpec, caller } from '../../api/fixture.ts'
+import { SECOND } from '../../world.ts'
+import { volumeCluster } from './volume-cluster.ts'
+
+/** Two such tasks do not fit on one node. */
+const resources = { reservations: { nanoCpus: 3e9 } }
+const db = (version: number, more: ServiceSpecInit = {}) =>
+  aSpec('shop_db', { task: { container: { image: `db:${version}` }, resources }, ...more })
+
+t.test('the volume survives a crash, updates, a canary and scaling to zero', async t => {
+  const { w, deploy, task, data, losses } = await volumeCluster(t)
+  await deploy(db(1))
+  const [first, original] = [task(), data()]
+  w.agent(first.nodeId).report(first, TaskState.FAILED)
+  await w.run(8 * SECOND)
+  t.not(task().id, first.id)
+  t.equal(data(), original)
+  const { warnings } = await deploy(db(2, { update: { order: UpdateOrder.START_FIRST } }))
+  t.match(warnings, [/data is lost if its node fails/, /updates are stop-first/])
+  t.same([task().spec?.container?.image, data()], ['db:2', original])
+  await deploy(db(3, { rollout: { canary: { tasks: 1, bakeMs: SECOND } } }))
+  await w.run(20 * SECOND)
+  t.same([task().spec?.container?.image, data()], ['db:3', original])
+  await deploy(db(3, { replicated: { replicas: 0 } }))
+  await deploy(db(3))
+  t.same([data(), losses()], [original, []])
+  t.match(
+    w.store.view(tx => immovableReason(tx.resolve('service', 'shop_db'))),
+    /anonymous/,
+  )
+})
+
+t.test('a task does not wait for a lost node, and an event reports the loss', async t => {
+  const { w, deploy, task, data, losses } = await volumeCluster(t)
+  await deploy(db(1))
+  const first = task()
+  const { details } = w.agent(first.nodeId)
+  w.agent(first.nodeId).silent = true
+  await w.run(40 * SECOND)
+  const moved = data()
+  t.match(losses(), [
+    { serviceName: 'shop_db', message: `volume of-${first.id} was left on ${first.nodeId}` },
+  ])
+  w.connect(first.nodeId).details = details
+  await w.run(5 * SECOND)
+  await deploy(db(2))
+  t.same([data(), losses().length], [moved, 1], 'the outdated volume does not come back')
+})
+
+t.test('a drain warns, and a pruned volume is reported', async t => {
+  const { w, deploy, task, plan, drain, losses, pruned, volumeOf } = await volumeCluster(t)
+  await deploy(db(1))
+  t.match((await plan(task().nodeId)).steps, [{ text: /without the data in the anonymous volume/ }])
+  await drain(task().nodeId)
+  await w.run(8 * SECOND)
+  pruned.add(volumeOf(task()))
+  await deploy(db(2))
+  t.match(losses(), [{ message: /was left on/ }, { message: /is no longer available/ }])
+})
+
+t.test('--renew-anon-volumes replaces the volume once', async t => {
+  const { deploy, data, losses } = await volumeCluster(t)
+  await deploy(db(1))
+  const original = data()
+  await deploy(db(1), { renewAnonymousVolumes: true })
+  const renewed = data()
+  t.not(renewed, original)
+  await deploy(db(2))
+  t.same([data(), losses()], [renewed, []])
+})
+
+t.test('the first deploy adopts the volume of a running task before it updates it', async t => {
+  const { w, control, deploy, task, data } = await volumeCluster(t)
+  const annotations = { name: 'shop_db', labels: { [STACK_LABEL]: 'shop' } }
+  await control.createService({ spec: { ...db(1), annotations } }, caller)
+  await w.run(8 * SECOND)
+  const [first, original] = [task(), data()]
+  t.equal(first.storage, null, "service create keeps Swarm's behaviour")
+  await w.store.update(tx => {
+    const node = tx.resolve('node', first.nodeId)
+    const description = node.description && { ...node.description, logFormat: LOG_FORMAT }
+    tx.update('node', { ...node, description })
+  })
+  await deploy(db(2))
+  t.equal(task().id, first.id)
+  const agent = w.agent(first.nodeId)
+  agent.report(agent.tasks.get(first.id) ?? first, TaskState.RUNNING)
+  await w.run(8 * SECOND)
+  t.same([task().spec?.container?.image, data()], ['db:2', original])
+})
+
+t.test('nothing is stored before the upgrade is finished', async t => {
+  const { w, deploy, task } = await volumeCluster(t)
+  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
+  const { services } = await deploy(db(1))
+  t.same([services?.[0]?.keptVolumes, task().storage], [null, null])
+  await t.rejects(deploy(db(1), { renewAnonymousVolumes: true }), /upgrade --finish/)
+})

@@ -1,0 +1,74 @@
+// Goal: a plan rejects a second writer after a rename, and warns if tasks lose access to data.
+// Method: call the Control handlers on an in-memory store.
+import t from 'tap'
+import { make } from '../../../../proto/codec.ts'
+import { MountType, type ServiceSpec, TaskState, v1 } from '../../../../proto/index.ts'
+import { aSpec, aTask, bench, caller } from '../../api/fixture.ts'
+import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+
+function writer(
+  name: string,
+  source: string,
+  { image = 'db:1', target = '/data', replicas = 1 } = {},
+) {
+  const kind = source.startsWith('/')
+    ? { type: MountType.BIND }
+    : { type: MountType.VOLUME, volumeLabels: { [STACK_LABEL]: 'shop' } }
+  const mounts = [{ ...kind, source, target }]
+  return aSpec(name, { task: { container: { image, mounts } }, replicated: { replicas } })
+}
+
+async function deployed(source: string) {
+  const { control, store } = await bench()
+  const deploy = (services: readonly ServiceSpec[], prune = false) =>
+    control.deployStack(make(v1.DeployStackRequest, { name: 'shop', services, prune }), caller)
+  const serviceId = (await deploy([writer('db', source)])).services?.[0]?.id ?? ''
+  await store.update(tx => {
+    const copies = [{ nodeId: 'h7', owner: 'db.1' }]
+    tx.create('node', make(v1.Node, { id: 'h7' }))
+    tx.create('volume', make(v1.Volume, { id: 'v', spec: { annotations: { name: 'pg' } }, copies }))
+    const status = make(v1.TaskStatus, { state: TaskState.RUNNING })
+    tx.create('task', aTask('t1', { serviceId, nodeId: 'h7', status }))
+  })
+  return { control, store, deploy }
+}
+
+for (const source of ['pg', '/srv/pg'])
+  t.test(`renaming a service that writes to ${source} requires --prune`, async t => {
+    const { store, deploy } = await deployed(source)
+    await t.rejects(deploy([writer('postgres', source)]), {
+      code: 'FailedPrecondition',
+      message: /also written by service db.*--prune/,
+    })
+    await deploy([writer('postgres', source)], true)
+    t.equal(
+      store.view(tx => tx.get('task', 't1')?.desiredState),
+      TaskState.REMOVE,
+    )
+  })
+
+t.test('services may share data on purpose', async t => {
+  const { deploy } = await deployed('pg')
+  await t.resolves(deploy([writer('db', 'pg'), writer('twin', 'pg')]))
+  const { warnings } = await deploy([writer('dump', 'pg', { image: 'dump:1', target: '/in' })])
+  t.match(warnings, [/pg is also written by service/])
+  const socket = await deployed('/var/run/docker.sock')
+  await t.resolves(socket.deploy([writer('other', '/var/run/docker.sock')]))
+})
+
+t.test('a changed mount warns about the data that is left behind', async t => {
+  const { deploy } = await deployed('pg')
+  t.same((await deploy([writer('db', 'pg', { image: 'db:2' })])).warnings, [])
+  t.match((await deploy([writer('db', 'pg2')])).warnings, [/volume pg .* left behind on h7/])
+})
+
+t.test('scaling warns about empty copies', async t => {
+  const { control, deploy } = await deployed('pg')
+  t.match((await deploy([writer('db', 'pg', { replicas: 2 })])).warnings, [/an empty copy/])
+  const spec = writer('db', 'pg', { replicas: 3 })
+  const scaled = await control.updateService(
+    { id: 'db', specVersion: 0, rollback: false, spec },
+    caller,
+  )
+  t.match(scaled.dataWarnings, [/an empty copy/])
+})
