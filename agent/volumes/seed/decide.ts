@@ -94,7 +94,9 @@ async function update(comparison: Comparison): Promise<Verdict> {
 /** A file that merely equals the client's may be a container's, so it never becomes removable. */
 function alreadyPresent({ rule, entry, recorded, base }: Comparison): Verdict {
   if (rule === 'first-copy') return { action: SEED_NONE, attributes: entry, next: written(entry) }
-  if (!base && rule !== 'sync') return { action: SEED_NONE }
+  // A directory that was moved into a volume has no record. Git would call this file unmodified.
+  const isClean = rule === 'tracked' && entry.tracked && !recorded.seeded
+  if (!base && !isClean && rule !== 'sync') return { action: SEED_NONE }
   const { tracked, mtimeUs } = base ? recorded : {}
   return { action: SEED_NONE, next: { seeded: versionOf(entry), tracked, mtimeUs } }
 }

@@ -127,7 +127,9 @@ class ChangeFinder {
     if (!isFirstCopy && (key === '' || (!isChanged && !isSynced))) return
     const local = { ...found, tracked: git?.tracked.has(key) ?? false }
     const entry = isUnenforced && !isFirstCopy ? this.#forOldRelease(key, local) : local
-    const updatesRecord = isFirstCopy || before?.pending === true || (isSynced && isChanged)
+    const isUnrecorded = !before && local.tracked && !isDirectory && !isUnenforced
+    const updatesRecord =
+      isFirstCopy || isUnrecorded || before?.pending === true || (isSynced && isChanged)
     if (entry) this.#changes.push({ entry, mode, isDirectory, updatesRecord })
     else this.#withheld.set(key, SKIP_REASONS.oldRelease)
   }

@@ -196,3 +196,20 @@ t.test('a 0.3 node is sent no removals, untracked files or new owners', async t 
   )
   await t.rejects(push(SYNC), /syncing requires Skein 0.4/)
 })
+
+t.test(
+  'in a moved directory, tracked files that once matched are updated, never removed',
+  async t => {
+    const { source, data, push, restartAgent } = await seedBench(t)
+    writeTree(source, { 'conf/a': 'v1', b: 'v1', rows: 'v1' })
+    await push()
+    fs.rmSync(join(data, '../.skein-seed'), { recursive: true })
+    restartAgent()
+    writeTree(data, { rows: 'orders' })
+    t.equal((await push()).copied, 0)
+    writeTree(source, { 'conf/a': 'v22', rows: 'v22', added: 'v22' })
+    remove(source, 'b')
+    await push()
+    t.same(readTree(data), { 'conf/a': 'v22', added: 'v22', b: 'v1', rows: 'orders' })
+  },
+)
