@@ -10,6 +10,7 @@ import {
   type ServiceSpecInit,
 } from '../../../proto/index.ts'
 import { fileConfigPrefix } from '../../model/carried-files.ts'
+import { PAYLOAD_NAME_MAX } from '../../model/names.ts'
 import { content } from './secrets-and-configs.ts'
 import { type FileTree, type FoundFile, smallTree } from './file-tree.ts'
 import { type ComposeOptions, type DeclaredObject, shortened, STACK_LABEL } from '../stack.ts'
@@ -21,7 +22,6 @@ type Configs = ReadonlyMap<string, DeclaredObject<ConfigSpecInit>>
  * single transaction.
  */
 const TOTAL_MAX = 1024 * 1024
-const CONFIG_NAME_MAX = 64
 /** Maximum length of the part of a generated config name that comes from the file's path. */
 const NAME_MAX = 40
 /**
@@ -136,10 +136,10 @@ export class CarriedFiles {
     const directory = `${this.#options.directory ?? ''}/`
     const below = path.startsWith(directory) ? path.slice(directory.length) : path
     const words = below.replaceAll(/[^a-zA-Z0-9.]+/g, '-').slice(-NAME_MAX)
-    const base = `${fileConfigPrefix(this.#stack)}${words.replaceAll(/^[-.]+|[-.]+$/g, '')}`
+    const base = `${fileConfigPrefix(this.#stack)}${words.replaceAll(/^[-.]+|[-.]+$/g, '') || 'unnamed'}`
     const taken = new Set(this.#names.values())
     for (let count = 1; ; count++) {
-      const name = shortened(count === 1 ? base : `${base}-${count}`, CONFIG_NAME_MAX)
+      const name = shortened(count === 1 ? base : `${base}-${count}`, PAYLOAD_NAME_MAX)
       if (!taken.has(name)) return name
     }
   }

@@ -92,11 +92,13 @@ t.test('size selects only the encoding, up to the limit', async t => {
   t.match(await plan(await classify(SITE, site(101))), /~ path[^]*app_web +tasks will be replaced/)
 })
 
-t.test('a long path in a stack with a long name gets a valid config name', async t => {
+t.test('long and non-ASCII paths get valid config names', async t => {
   const { classify, deploy } = await cluster()
   const files = { ...site(0), projectName: 's'.repeat(30) }
-  const { steps } = await deploy(await classify(SITE.replace('site', 'p'.repeat(50)), files))
-  t.equal(steps.filter(step => step.kind === 'config').length, 1)
+  for (const name of ['p'.repeat(50), '設定']) {
+    const { steps } = await deploy(await classify(SITE.replace('site', name), files), true)
+    t.equal(steps.filter(step => step.kind === 'config').length, 1)
+  }
 })
 
 t.test('each file is examined about once', async t => {
