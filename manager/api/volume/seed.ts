@@ -73,12 +73,10 @@ export async function writeSeed(
 
 /** @throws StatusError InvalidArgument, or in the same cases as sendSeedStep() */
 async function runStep(
-  { openStream, ...deps }: ControlDeps,
+  deps: ControlDeps,
   id: string,
   step: SeedStepInit,
 ): Promise<{ report: SeedReport }> {
   if (!STEP_ID.test(step.stepId)) throw new StatusError('InvalidArgument', 'seed: invalid step_id')
-  if (!openStream)
-    throw new StatusError('Unimplemented', 'this manager cannot send requests to nodes')
-  return { report: await sendSeedStep({ ...deps, openStream }, id, step) }
+  return { report: await sendSeedStep(deps, id, step) }
 }

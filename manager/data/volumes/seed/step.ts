@@ -26,6 +26,11 @@ import { oldestVersion } from './versions.ts'
  */
 const LIMIT_MS = 14_000
 
+interface SeedStepDeps extends Omit<NodeOrdersDeps, 'openStream'> {
+  readonly store: Pick<Store, 'view'>
+  readonly openStream?: NodeOrdersDeps['openStream'] | undefined
+}
+
 export type SeedStepInit = Parameters<typeof make<typeof v1.SeedOrder>>[1] & {
   readonly stepId: string
 }
@@ -36,11 +41,13 @@ export type SeedStepInit = Parameters<typeof make<typeof v1.SeedOrder>>[1] & {
  * FailedPrecondition, or the error reported by the node
  */
 export async function sendSeedStep(
-  { clock, random, store, openStream }: NodeOrdersDeps & { readonly store: Pick<Store, 'view'> },
+  { clock, random, store, openStream }: SeedStepDeps,
   id: string,
   step: SeedStepInit,
 ): Promise<SeedReport> {
   const { nodeId, host, volume, labels, stored } = store.view(tx => seedHome(tx, id, step))
+  if (!openStream)
+    throw new StatusError('Unimplemented', 'this manager cannot send requests to nodes')
   const given = make(v1.SeedOrder, step)
   const isLast = given.kind === 'revert' || (given.kind === 'apply' && given.apply.last)
   const seed: SeedOrder = {
