@@ -13,6 +13,8 @@ import { nodeEnforcer } from './workloads/orchestrator/enforcer.ts'
 import { orchestrator } from './workloads/orchestrator/orchestrator.ts'
 import { reaper } from './workloads/orchestrator/reaper.ts'
 import { withdrawal } from './workloads/orchestrator/withdrawal.ts'
+import { directoryVolumes } from './workloads/stack/paths/loop.ts'
+import { dataMarker } from './data/marks/loop.ts'
 import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/keeper.ts'
@@ -25,6 +27,7 @@ import { timekeeper } from './loops/timekeeper.ts'
 import { backupHolders } from './data/volumes/holders/loop.ts'
 import { volumeBackups } from './data/volumes/backup/loop.ts'
 import { leftoverCleaner } from './data/volumes/move/leftovers.ts'
+import { seedReverts } from './data/volumes/seed/revert-loop.ts'
 import { volumeMover } from './data/volumes/move/mover.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
 
@@ -60,12 +63,15 @@ export function leaderLoops(given: LeaderDeps): {
       deployOutcomes(deps, declaredSettings),
       volumeInventory(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
       pathSurveyor(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
+      directoryVolumes(deps, dispatcher),
+      dataMarker(deps, dispatcher),
       rootRotation(deps),
       floatingAssigner(deps),
       certificateKeeper(deps),
       volumeMover(deps, dispatcher, recreateContainer),
       drainFinisher(deps),
       leftoverCleaner(deps, dispatcher),
+      seedReverts(deps, dispatcher),
       volumeBackups(deps, dispatcher),
       backupHolders(deps, dispatcher),
       volumeFailovers(deps),

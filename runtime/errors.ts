@@ -51,6 +51,8 @@ export const TASK_FAILURES = [
  */
 export const REASONS = [
   'busy',
+  'data-missing',
+  'content-unavailable',
   'holder-unreachable',
   'name-taken',
   'needs-force',

@@ -15,7 +15,9 @@ import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { type AgentFrameStream, reply } from '../reply.ts'
 import { type BackupDeps, backupVolumes, listBackups } from './backup.ts'
+import { checkData, requireData } from './marks.ts'
 import { probeStorage } from './probe.ts'
+import { withDirectories } from './directories.ts'
 import { changedVolume, cleanUpLeftover } from './leftover.ts'
 import { restoreVolume } from './restore.ts'
 import { copyRepository } from './holder/copy.ts'
@@ -99,6 +101,7 @@ export class VolumeOrders {
     // Listing a repository does not interfere with other work on the volume.
     if (order.kind === 'list') report(await listBackups(this.#deps, order.list, abort.signal))
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
+    else if (order.kind === 'check') report({ checked: await checkData(this.#deps, order.check) })
     else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })
     else if (order.kind === 'serve')
       await this.#held.serve(order.serve, abort.signal, link => report({ link }))
@@ -134,10 +137,13 @@ export class VolumeOrders {
   async #do(order: VolumeOrder, signal: AbortSignal, report: Report): Promise<void> {
     const { volume, moveId } = order
     if (order.kind === 'offer') {
-      const offered = await offerVolume(this.#deps, volume, order.offer)
-      report({ offer: offered.offer })
-      await new Promise<void>(resolve => onAbort(signal, resolve))
-      return offered.close()
+      await requireData(this.#deps, order.offer.directory || volume, order.offer.dataMark)
+      return withDirectories(this.#deps, directoriesOf(order), async deps => {
+        const offered = await offerVolume(deps, volume, order.offer)
+        report({ offer: offered.offer })
+        await new Promise<void>(resolve => onAbort(signal, resolve))
+        await offered.close()
+      })
     }
     if (order.kind === 'fetch') {
       const fetch = { volume, moveId, fetch: order.fetch }
@@ -148,7 +154,10 @@ export class VolumeOrders {
       const onPhase = (backupPhase: BackupPhase): void => report({ backupPhase })
       const set = { id: moveId, members: membersOf(order) }
       const deps = { ...this.#deps, onProgress: (copiedBytes: number) => report({ copiedBytes }) }
-      for (const result of await backupVolumes(deps, set, signal, onPhase)) report(result)
+      const results = await withDirectories(deps, directoriesOf(order), reading =>
+        backupVolumes(reading, set, signal, onPhase),
+      )
+      for (const result of results) report(result)
       return
     }
     if (order.kind === 'restore')
@@ -183,4 +192,15 @@ function membersOf(order: VolumeOrder): readonly BackupMember[] {
 
 function volumesOf(order: VolumeOrder): readonly string[] {
   return [...new Set([changedVolume(order), ...membersOf(order).map(({ volume }) => volume)])]
+}
+
+/** Returns the host paths that a request reads in place of engine volumes, by volume name. */
+function directoriesOf(request: VolumeOrder): ReadonlyMap<string, string> {
+  const sources =
+    request.kind === 'offer'
+      ? [{ volume: request.volume, order: request.offer }]
+      : membersOf(request)
+  return new Map(
+    sources.flatMap(({ volume, order }) => (order?.directory ? [[volume, order.directory]] : [])),
+  )
 }

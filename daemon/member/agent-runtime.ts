@@ -7,6 +7,8 @@ import type { Registry } from 'prom-client'
 import { nodeFs } from 'raft-ts/storage'
 import type { NodeProblem } from '../../agent/readiness.ts'
 import { Agent, type AgentDeps } from '../../agent/agent.ts'
+import { bundleSource } from '../../agent/bundles/source.ts'
+import { BundleStore } from '../../agent/bundles/store.ts'
 import { EngineStorage, engineDirectories } from '../../agent/disk/engine-storage.ts'
 import { DiskKeeper } from '../../agent/disk/keeper.ts'
 import { Engine } from '../../agent/executor/docker/engine.ts'
@@ -48,8 +50,9 @@ import { isTerminal, observedState } from '../../services/model/task.ts'
 import { parseNodeGeneric } from '../../services/resource/generic.ts'
 import { clearEngine } from './clear-engine.ts'
 import type { Dialer } from './dialer.ts'
-import type { EngineFrames } from '../engine/frames.ts'
+import type { EngineFrames } from '../../proto/frame-stream.ts'
 import { type ImageDeps, transferImage, claimImage, reviewRemoval } from '../engine/image.ts'
+import { downloadBundle } from '../engine/bundles.ts'
 import { PortForwarder } from '../engine/port-forward.ts'
 import { serveEngineCall } from '../engine/serve.ts'
 import type { Interfaces } from '../host/choose-addresses.ts'
@@ -62,6 +65,7 @@ import type { RegistryRateLimits } from '../../services/docker/images/rate-limit
 import { nodeProxy } from '../proxy/node-proxy.ts'
 import type { NodeDeps } from './options.ts'
 import { type TrustFacts, trustFacts } from './trust-facts.ts'
+import { createdKeptVolume } from '../../services/model/kept-volumes.ts'
 
 export interface AgentRuntimeOptions extends NodeDeps {
   readonly registry: Registry
@@ -129,7 +133,11 @@ export class AgentRuntime {
     this.#networks = this.#buildNetworks()
     this.disk = this.#buildDiskKeeper()
     const { tracker } = this.disk
+    const bundles = new BundleStore(options, config.dataDir)
     this.#executor = new DockerExecutor({
+      bundles: bundleSource(bundles, (key, signal) =>
+        downloadBundle(this.#imageDeps(), key, signal),
+      ),
       docker: this.#docker,
       clock,
       random,
@@ -182,6 +190,7 @@ export class AgentRuntime {
           clock,
           hostPaths: systemHostPaths(config.hostRoot),
           ports,
+          bundles,
           tracker,
         }),
       volumeOrder: this.#volumeOrder(),
@@ -244,8 +253,13 @@ export class AgentRuntime {
         return measureDisks(config.hostRoot, directories)
       },
       review: async removal => reviewRemoval(this.#imageDeps(), removal),
+      // The collector removes containers together with the anonymous volumes that they created.
       hasFinished: id =>
-        this.agent.status().tasks.some(task => task.id === id && isTerminal(observedState(task))),
+        this.agent
+          .status()
+          .tasks.some(
+            task => task.id === id && isTerminal(observedState(task)) && !createdKeptVolume(task),
+          ),
       changed: () => this.agent.describe(),
     })
   }
@@ -269,6 +283,7 @@ export class AgentRuntime {
     const deps = { clock, fs, links, ...dirs, volumes, hostFiles, commands: hostCommands }
     const orders = new VolumeOrders({
       ...deps,
+      hostPaths: systemHostPaths(config.hostRoot),
       claimed: new Set(),
       registry: this.#options.registry,
       pinDirectory: systemPinDirectory,

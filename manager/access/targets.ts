@@ -52,6 +52,11 @@ export const TARGETS = {
    */
   'volume or repository': (call: TargetContext, request: ById & { readonly repository: string }) =>
     request.repository === '' ? existing('volume')(call, request) : request,
+  /** A host path belongs to no stack, and the services of any stack may use it. */
+  'volume or path': (call: TargetContext, request: ById) =>
+    request.id.startsWith('/')
+      ? requireEverywhere(call.person, 'host', `host path ${request.id}`)
+      : existing('volume')(call, request),
   container,
   /**
    * The error messages of these calls reveal details about the network, so the user must be allowed

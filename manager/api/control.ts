@@ -18,6 +18,8 @@ import {
 import { connectContainer, disconnectContainer } from './container/networks.ts'
 import { getObject, listObjects } from './objects.ts'
 import { createConfig, createSecret, removePayload, updatePayload } from './payload.ts'
+import { BundleUploads } from '../nodes/content/uploads.ts'
+import { putBundle } from './stack/bundle.ts'
 import { locatePaths } from './stack/paths.ts'
 import { listEvents } from './watch/events.ts'
 import { finishUpgrade } from '../nodes/role/finish-upgrade.ts'
@@ -58,6 +60,7 @@ import {
 import { listVolumeBackups } from './volume/backup/list.ts'
 import { cancelVolumeMove, moveVolume } from './volume/move.ts'
 import { prepareSeed, readSeed, writeSeed } from './volume/seed.ts'
+import { acceptData } from './volume/accept.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
 import { watch } from './watch/watch.ts'
 
@@ -74,6 +77,7 @@ export function controlHandlers(
   shared: ControlDeps & { readonly registry: Registry },
 ): HandlersOf<'Control'> {
   const watches = new ResourcePool(shared.registry, 'watches')
+  const uploads = new BundleUploads()
   // Serializes calls that depend on objects they read but do not write (such as the service that
   // owns a port, or the services attached to a network), because the store detects only conflicting
   // writes to the same object.
@@ -157,6 +161,7 @@ export function controlHandlers(
     removeConfig: serialized((deps, request) => removePayload(deps, 'config', request)),
 
     locatePaths: call(locatePaths),
+    putBundle: call((deps, request) => putBundle(deps, request, uploads)),
     deployStack: serialized(deployStack),
     listStackRevisions: read(listStackRevisions),
     getStackSource: read(getStackSource),
@@ -181,6 +186,7 @@ export function controlHandlers(
     readSeed: read(readSeed),
     writeSeed: read(writeSeed),
     cancelVolumeMove: call(cancelVolumeMove),
+    acceptData: call(acceptData),
     settleVolume: call(settleVolume),
     removeVolume: serialized(removeVolume),
 

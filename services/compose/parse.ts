@@ -3,11 +3,9 @@ import type { ServiceSpecInit } from '../../proto/index.ts'
 import { checkObjectName, isObjectName } from '../model/names.ts'
 import { readPayloads, secretSources } from './objects/secrets-and-configs.ts'
 import { readBuilds } from './service/build.ts'
-import { CarriedFiles } from './objects/carried-files.ts'
 import { checkService } from './reader/check.ts'
 import { ComposeDiagnostics } from './file/diagnostics.ts'
 import { FILE, FILE_EXTRA } from './keys.ts'
-import { writtenPaths } from './service/mounts.ts'
 import { linkAliases } from './service/networking.ts'
 import { readNetworks } from './objects/networks.ts'
 import { oneOffs } from './service/one-offs.ts'
@@ -23,6 +21,7 @@ import { usedKeys } from './objects/used-keys.ts'
 import { readVolumes } from './objects/volumes.ts'
 import { backupSecretKeys } from './x-skein/volume-policy.ts'
 import { type ComposeProject, readProject } from './merge/whole-tree.ts'
+import { readPathSettings } from './x-skein/paths.ts'
 import { certificateKeys } from './x-skein/routes.ts'
 
 /** Like parseComposeFiles(), but for a single file. */
@@ -116,7 +115,6 @@ function readStack(
     oneOffs: oneOffs(declared),
     linkAliases: linkAliases(declared),
     volumesFromSources: volumesFromSources(declared),
-    carried: new CarriedFiles(stack, options, writtenPaths(root, options)),
     hostPaths: [],
     services: declared,
     sources: secretSources(root.get('secrets'), options),
@@ -147,10 +145,11 @@ function readStack(
     services,
     networks: new Map([...context.networks].filter(([, { name }]) => used.has(name))),
     secrets: context.secrets,
-    configs: new Map([...context.configs, ...context.carried.configsOf(services.values())]),
+    configs: context.configs,
     volumes: context.volumes,
     builds: readBuilds(context),
     hostPaths: context.hostPaths,
+    pathSettings: readPathSettings(root.get('x-skein')?.get('paths'), context),
     places: placesOf(root, context),
   }
 }

@@ -84,7 +84,7 @@ export interface VolumeDeclaration {
   readonly policy?: VolumePolicy
 }
 
-/** A bind mount whose source is in or near the project directory and is not uploaded as configs. */
+/** A bind mount whose source is in or near the project directory. */
 export interface HostPath {
   /** The path relative to the project directory, such as `./data`. */
   readonly name: string
@@ -94,6 +94,14 @@ export interface HostPath {
   readonly service: string
   readonly source: string
   readonly target: string
+}
+
+/** An entry of the top-level `x-skein.paths` section. */
+export interface PathSettings {
+  /** Whether the path is data or project files. By default, this depends on how it is mounted. */
+  readonly kind?: 'data' | 'files'
+  /** Whether a deploy replaces the files in the data with the client's versions. */
+  readonly sync: boolean
 }
 
 /** A `build:` section. */
@@ -135,6 +143,8 @@ export interface Stack {
   readonly volumes: ReadonlyMap<string, DeclaredObject<VolumeDeclaration>>
   readonly builds: readonly ComposeBuild[]
   readonly hostPaths: readonly HostPath[]
+  /** The settings in `x-skein.paths`, keyed by HostPath.name. */
+  readonly pathSettings: ReadonlyMap<string, PathSettings>
   /**
    * Source positions of services, networks, secrets and configs, keyed by kind and name in the
    * cluster (for example `service shop_web`).

@@ -31,6 +31,11 @@ export function pathBelow(name: string, directory: string): string | undefined {
   return rest === undefined || isAbove(rest) ? undefined : rest
 }
 
+/** Returns the key that identifies a project path in PathCopy.projectPaths. */
+export function projectKey(stack: string, name: string): string {
+  return `${stack}:${name}`
+}
+
 const isAbove = (relative: string): boolean => relative === '..' || relative.startsWith('../')
 
 /** Returns the most deeply nested storage location that contains a path. */
@@ -63,7 +68,7 @@ export function projectMounts(
     const below = pathBelow(location.name, name)
     if (!below || location === base.location) return []
     const shown = posix.join(base.location.path, base.below, below)
-    if (base.location.path !== '' && location.path === shown) return []
+    if (base.location.path !== '' && location.path === shown && !location.movedVolume) return []
     return mountOf(stack, location, '', { ...mount, target: posix.join(mount.target ?? '', below) })
   })
   return [mountOf(stack, base.location, base.below, mount), ...inner]

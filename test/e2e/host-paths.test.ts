@@ -77,6 +77,26 @@ function docker(host: Host, ...args: string[]): ReturnType<Host['exec']> {
   return host.exec(['docker', '-H', 'unix:///run/skein/skein.sock', ...args])
 }
 
+await t.test('project files reach every node, and a rollback restores them', async t => {
+  for (let page = 0; page < 120; page++) outside.disk.write(`/home/ann/docs/site/p${page}`, 'one\n')
+  const mounts = ['./site:/site:ro', '/etc/passwd:/site/nested/users:ro']
+  const rollout = '{ parallelism: 0, monitor: 1s }'
+  const everywhere = `deploy: { mode: global, update_config: ${rollout}, rollback_config: ${rollout} }`
+  const text = service('web', 'true', mounts, everywhere)
+  t.match(
+    await deploy(outside, '/home/ann/docs', text),
+    /\+ path +\.\/site +project files \(120 files/,
+  )
+  t.same(await nodesOf('docs_web'), ['h1', 'h2', 'h3'])
+  await deploy(outside, '/home/ann/docs', text, '--dry-run', '--exit-code')
+  outside.disk.write('/home/ann/docs/site/p7', 'two\n')
+  await deploy(outside, '/home/ann/docs', text)
+  t.equal(await inside('docs_web', '/site/p7'), 'two')
+  await cluster.run(h1, 'stack', 'rollback', 'docs')
+  t.equal(await inside('docs_web', '/site/p7'), 'one')
+  await cluster.run(h1, 'stack', 'rm', 'docs')
+})
+
 await t.test('when deploying from a node, relative paths refer to files on that node', async t => {
   h2.disk.write('/srv/blog/app.conf', 'given\n')
   const text =
@@ -101,6 +121,16 @@ await t.test('when deploying from a node, relative paths refer to files on that 
     /\.\/app\.conf remains in \S+ on its node, where an earlier deploy put it/,
   )
   t.equal(await inside('blog_dump', '/data/log'), 'start\nstart')
+
+  t.match(
+    await cluster.run(h1, 'volume', 'move', 'blog_path-data', '--to', 'h3'),
+    '/srv/blog/data remains on h2 and is no longer used',
+  )
+  t.match(await deploy(h2, '/srv/blog', text), 'volume blog_path-data on h3')
+  t.same([await nodesOf('blog_db'), having('/srv/blog/data')], [['h3'], ['h2']])
+  t.equal(await inside('blog_dump', '/data/log'), 'start\nstart\nstart')
+  t.equal(await inside('blog_db', '/app.conf'), 'given\nwritten\nwritten\nwritten')
+  t.equal(h2.disk.read('/srv/blog/data/log'), 'start\nstart\n')
   await cluster.run(h1, 'stack', 'rm', 'blog')
 })
 
@@ -120,7 +150,7 @@ await t.test('copies the files when the service is constrained to another node',
   h1.disk.write('/srv/shop/data/db/rows', 'other rows\n')
   t.match(
     await deploy(h1, '/srv/shop', text),
-    './data: these files were not updated because containers also changed them: db/rows',
+    './data: skipped 1 file (db/rows), because containers have written to this path',
   )
   t.equal(await inside('shop_db', '/etc/app.conf'), 'two')
   t.equal(await inside('shop_db', '/db/rows'), 'rows\nmore')
@@ -137,7 +167,10 @@ await t.test(
     const to = (await nodesOf('wiki_app'))[0] === 'h2' ? 'h3' : 'h2'
     await cluster.run(h1, 'volume', 'move', 'wiki_path-pages', '--to', to)
     outside.disk.write('/home/ci/wiki/pages/start', 'again\n')
-    t.match(await deploy(outside, '/home/ci/wiki', text), `volume wiki_path-pages on ${to}`)
+    t.match(
+      await deploy(outside, '/home/ci/wiki', text, '--sync', './pages'),
+      `volume wiki_path-pages on ${to}`,
+    )
     t.same(
       [await inside('wiki_app', '/pages/start'), await inside('wiki_app', '/pages/log')],
       ['again', 'edit\nedit'],

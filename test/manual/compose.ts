@@ -15,6 +15,7 @@ import { cell, table } from './table.ts'
 export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
   '': tables.FILE,
   'x-skein': tables.FILE_EXTRA,
+  'x-skein.paths.PATH': tables.PATH_EXTRA,
   'include[]': tables.INCLUDE,
   'services.NAME': tables.SERVICE,
   'services.NAME.extends': tables.EXTENDS,
@@ -96,8 +97,8 @@ As in \`docker compose\`, a service waits for the services in its \`depends_on\`
 other services start concurrently. The order applies to deploys, not to restarts; see [dependencies](guides/rollouts.md#dependencies).
 
 ## Local files
-Small files and directories that are mounted with \`:ro\` are copied to the nodes. Other bind mounts tie the service to the node that holds
-the data. See [host paths](guides/host-paths.md).
+A relative path that is mounted with \`:ro\` holds project files, which belong to the revision and are available on every node. Other bind
+mounts are data, and tie the service to the node that holds it. \`x-skein.paths\` overrides this. See [host paths](guides/host-paths.md).
 
 ## Values and overrides
 Files are interpreted as in Docker Compose 2.40. They can be UTF-8 or UTF-16, with any line endings. There are
@@ -139,7 +140,7 @@ deploy prints the resulting name. Other services can still reach the service by 
 anonymous volume that is shared in this way becomes a named volume of the stack, such as \`shop_app-3f0a71c2-1\`, which persists across
 updates and \`skein stack rm\`. A \`VOLUME\` declared in an image is shared only if its service lists the path under \`volumes:\`.
 
-Other anonymous volumes are removed together with their task. To avoid losing their data, a deploy does not replace running tasks just to
+Other [anonymous volumes](guides/volumes.md#anonymous-volumes) belong to one replica. To avoid losing their data, a deploy does not replace running tasks just to
 share their anonymous volumes, and prints a warning instead.
 
 ## Ports

@@ -6,6 +6,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { RESOURCE_LIMITS } from '../../../runtime/resource-limits.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
+import type { InspectedImage } from '../../../services/docker/images/content.ts'
 import { writeRestartPolicy } from '../../../services/docker/containers/restart-policy.ts'
 import type { LocalEngineVolume } from '../../volumes/engine-volumes.ts'
 import type { FileLink } from '../files.ts'
@@ -175,10 +176,11 @@ export class EngineAdapter {
 
   /**
    * Removes a container and its anonymous volumes. Also succeeds if the container does not exist.
+   * The engine never removes a volume that the container mounts by name.
    */
-  async remove(id: string): Promise<void> {
+  async remove(id: string, keepsVolumes = false): Promise<void> {
     const path = `/containers/${id}`
-    const query = { v: true, force: true }
+    const query = { v: !keepsVolumes, force: true }
     try {
       await this.#engine.find(del('remove container', path, { query }))
     } catch (error) {
@@ -188,17 +190,19 @@ export class EngineAdapter {
     }
   }
 
+  inspectImage(reference: string): Promise<InspectedImage | undefined> {
+    return this.#engine.find(get('inspect image', `/images/${reference}/json`))
+  }
+
   async createVolume(body: VolumeBody): Promise<void> {
     await this.#engine.call(post('create volume', '/volumes/create', { body }))
   }
 
-  async inspectVolume(
-    name: string,
-  ): Promise<Pick<LocalEngineVolume, 'driver' | 'options' | 'path'>> {
+  async inspectVolume(name: string): Promise<Omit<LocalEngineVolume, 'name'>> {
     const request = get('inspect volume', `/volumes/${encodeURIComponent(name)}`)
-    const { Driver, Options, Mountpoint } =
+    const { Driver, Options, Mountpoint, Labels } =
       await this.#engine.call<Dockerode.VolumeInspectInfo>(request)
-    return { driver: Driver, options: { ...Options }, path: Mountpoint }
+    return { driver: Driver, options: { ...Options }, path: Mountpoint, labels: { ...Labels } }
   }
 
   /** Finds the ID of the task's container by label, regardless of the container's name. */

@@ -1,5 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import {
+  type Mount,
   type Task,
   type TaskSpec,
   TaskState,
@@ -10,7 +11,6 @@ import { type Clock, sleep } from '../../../runtime/clock.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { StatusError, hasCode, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
-import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
 import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
@@ -21,6 +21,8 @@ import { untilAccepted } from '../backlog.ts'
 import { liveLinks, type TaskFiles } from '../files.ts'
 import { ABSENT, type Controller, type Observation, type TaskObjects } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
+import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
+import { observedVolumes, withInheritedVolumes } from './anonymous-volumes.ts'
 import { containerSpec, createBody, stopTimeoutSeconds } from './convert.ts'
 import { type ContainerCreateDeps, createContainer } from './create.ts'
 import {
@@ -36,13 +38,13 @@ import { probedHealth } from './health.ts'
 import { LifecycleHooks } from './lifecycle-hooks.ts'
 import type { LocalNetworks } from './local-networks.ts'
 import { chosenMacs } from './macs.ts'
-import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
 import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
 import { boundPorts, routablePorts } from './ports.ts'
 import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.ts'
 import type { Processes } from './processes.ts'
 import { type Subpaths, subpathMounts } from './subpaths.ts'
 import type { TaskImage, TaskImages } from './task-images.ts'
+import { prepareMounts, requireTaskData, type TaskMountDeps } from './task-mounts.ts'
 import { prepareNetworks } from './task-networks.ts'
 
 /**
@@ -83,7 +85,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
   changed(): void
 }
 
-export type TaskDeps = ControllerDeps & { readonly hostPaths: Pick<HostPaths, 'create'> }
+export type TaskDeps = ControllerDeps & TaskMountDeps
 
 /**
  * Controls one task's container on a Docker Engine. The container's name is unique to the task, so
@@ -127,9 +129,11 @@ export class DockerController implements Controller {
    * adopts that container.
    */
   #isNew: boolean
+  /** The container's mounts, once this agent process has prepared them. */
+  #mounts: readonly Mount[] | undefined
 
   constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
-    this.#task = task
+    this.#task = withUnboundMounts(task)
     this.#objects = objects
     this.#deps = deps
     this.#name = containerName(task)
@@ -172,6 +176,7 @@ export class DockerController implements Controller {
         exposedPorts: routablePorts(this.#task, inspect),
       },
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
+      ...observedVolumes(this.#task, inspect),
     }
     if (phase === 'running' && observed.health === '') this.#running = observed
     return observed
@@ -210,7 +215,7 @@ export class DockerController implements Controller {
 
   amend(task: Task): void {
     this.#olderSpec ??= this.#task.spec
-    this.#task = { ...this.#task, spec: task.spec }
+    this.#task = withUnboundMounts({ ...this.#task, spec: task.spec })
   }
 
   async refresh(): Promise<void> {
@@ -246,26 +251,14 @@ export class DockerController implements Controller {
     requireRunnable(image, spec, this.#objects.node().description)
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
     const allFiles = [...payloads, ...resolv]
-    const files = await this.#deps.files.write(task.id, allFiles, spec.mounts, spec.usernsMode)
-    if (!existing) {
-      // Order matters: the first create call sets a volume's options, and later calls just return
-      // the existing volume.
-      const created = task.volumes.map(createdVolumeBody)
-      for (const volume of [...created, ...volumeBodies(spec.mounts)])
-        await adapter.createVolume(volume).catch(failAs('mount'))
-      for (const path of createdSources(task, spec.mounts)) await this.#deps.hostPaths.create(path)
-    }
+    const declared = await withInheritedVolumes(adapter, task, image).catch(failAs('mount'))
+    const mounts = (this.#mounts = await prepareMounts(this.#deps, task, declared, signal))
+    const files = await this.#deps.files.write(task.id, allFiles, mounts, spec.usernsMode)
     signal.throwIfAborted()
-    const container = { ...spec, mounts: image.mounts }
+    const container = { ...spec, mounts }
     const body = createBody(
       { ...task, spec: { ...task.spec, container } },
-      {
-        clusterId,
-        networking,
-        files,
-        apiVersion,
-        image: image.reference,
-      },
+      { clusterId, networking, files, apiVersion, image: image.reference },
     )
     const create = (given: typeof body): Promise<string> => this.#create(given, spec)
     const id =
@@ -281,7 +274,7 @@ export class DockerController implements Controller {
     const { adapter, networks, log } = this.#deps
     // A task's container is never started a second time.
     if (!(await this.#isFresh())) return
-    if (this.#hasSubpaths) await this.#provideSubpaths().catch(failAs('mount'))
+    await this.#provideMounts().catch(failAs('mount'))
     try {
       await adapter.start(this.#name)
     } catch (error) {
@@ -299,13 +292,18 @@ export class DockerController implements Controller {
   }
 
   get #hasSubpaths(): boolean {
-    return subpathMounts(this.#task.spec?.container?.mounts ?? []).length > 0
+    return subpathMounts(this.#mounts ?? this.#task.spec?.container?.mounts ?? []).length > 0
   }
 
-  async #provideSubpaths(): Promise<void> {
-    const { adapter, subpaths } = this.#deps
+  async #provideMounts(): Promise<void> {
+    const { adapter, subpaths, newDirectories } = this.#deps
     const task = { ...this.#task, spec: expandTask(this.#task, this.#objects.node()) }
-    await subpaths.provide(task.id, subpathMounts(containerSpec(task).mounts))
+    const mounts = this.#mounts ?? containerSpec(task).mounts
+    if (mounts.length === 0) return
+    await requireTaskData(this.#deps, task)
+    if (this.#hasSubpaths) await subpaths.provide(task.id, subpathMounts(mounts))
+    await newDirectories.grant(task, this.#name, mounts)
+    if (!this.#hasSubpaths) return
     // Create the symbolic links only at this point, because the engine has to mount the container's
     // volumes to write the links.
     await adapter.link(this.#name, liveLinks(payloadFiles(task, this.#objects)))
@@ -352,11 +350,12 @@ export class DockerController implements Controller {
   async release(): Promise<void> {
     await this.#deps.localNetworks.leave(this.#task)
     await this.#deps.files.wipe(this.#task.id)
+    await this.#deps.unpacked?.release(this.#task)
     if (this.#hasSubpaths) await this.#deps.subpaths.release(this.#task.id)
   }
 
-  async remove(): Promise<void> {
-    await this.#deps.adapter.remove(this.#name)
+  async remove(keepsVolumes = false): Promise<void> {
+    await this.#deps.adapter.remove(this.#name, keepsVolumes)
     this.#deps.outOfMemory.delete(this.#task.id)
     await this.release()
   }

@@ -18,7 +18,11 @@ import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { Random } from '../../../runtime/random.ts'
+import type { BundleSource } from '../../../services/model/bundle.ts'
+import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { containerName } from '../../../services/model/task.ts'
+import { UnpackedBundles } from '../../bundles/unpacked.ts'
+import { runTool } from '../../volumes/workspace.ts'
 import { ContainerController } from '../../containers/controller.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
 import type { AgentMetrics } from '../../metrics.ts'
@@ -27,7 +31,7 @@ import type { RegistryRateLimits } from '../../../services/docker/images/rate-li
 import { findEmulators } from '../emulators.ts'
 import { findDevices } from '../devices.ts'
 import type { Commands } from '../../tools/commands.ts'
-import { engineFileAccess } from './file-access.ts'
+import { engineFileAccess, shareFiles } from './file-access.ts'
 import { TaskFiles } from '../files.ts'
 import type {
   ChangeListener,
@@ -38,6 +42,7 @@ import type {
   TaskObjects,
 } from '../types.ts'
 import { EngineAdapter, type EngineInfo, graceMsOf } from './adapter.ts'
+import { containerUser } from './container-user.ts'
 import { DockerController } from './controller.ts'
 import { splitFrames } from '../../../services/docker/output-frames.ts'
 import { readLines } from './demux.ts'
@@ -47,11 +52,14 @@ import { EngineInfoCache } from './engine-facts.ts'
 import { type EventListeners, followEvents } from './events.ts'
 import { LocalNetworks } from './local-networks.ts'
 import { LogRotation, type LogRotationSettings } from './log-rotation.ts'
+import { NewDirectories } from './new-directories.ts'
 import { Processes } from './processes.ts'
 import { type CopyImageFromPeer, Puller } from './pull.ts'
 import { Subpaths } from './subpaths.ts'
 import { setAsideSuffix } from './summary.ts'
 import { type ClaimImage, TaskImages } from './task-images.ts'
+
+const SYNC_TIMEOUT_MS = 600_000
 
 export interface DockerExecutorDeps {
   readonly docker: Dockerode
@@ -71,6 +79,8 @@ export interface DockerExecutorDeps {
   readonly rateLimits: RegistryRateLimits
   /** See Puller. */
   readonly bringImage?: CopyImageFromPeer
+  /** If undefined, tasks that mount a bundle are rejected. */
+  readonly bundles?: BundleSource
   /** Records the images that tasks pull and use. */
   readonly tracker?: ImageTracker
   /** If undefined, containers get the engine's log settings. */
@@ -94,8 +104,10 @@ export class DockerExecutor implements Executor {
   readonly #deps: DockerExecutorDeps
   readonly #adapter: EngineAdapter
   readonly #images: TaskImages
+  readonly #unpacked: UnpackedBundles | undefined
   readonly #files: TaskFiles
   readonly #subpaths: Subpaths
+  readonly #newDirectories: NewDirectories
   /** IDs of tasks whose containers ran out of memory and have not been removed yet. */
   readonly #outOfMemory = new Set<string>()
   readonly #facts: EngineInfoCache
@@ -119,12 +131,30 @@ export class DockerExecutor implements Executor {
       adapter: this.#adapter,
       info: () => this.#facts.info(),
     })
+    this.#unpacked =
+      deps.bundles &&
+      new UnpackedBundles({
+        ...deps,
+        ...access,
+        bundles: deps.bundles,
+        directory: `${deps.stateDir}/project-files`,
+        finish: async path => {
+          await shareFiles({ ...deps, info: () => this.#facts.info() }, path)
+          await runTool(deps.commands, SYNC_TIMEOUT_MS, ['sync', '-f', path])
+        },
+      })
     this.#files = new TaskFiles(
       deps.privateFiles,
       `${deps.runDir}/files`,
       `${deps.stateDir}/files`,
       access,
     )
+    this.#newDirectories = new NewDirectories({
+      ...deps,
+      ...access,
+      inspectVolume: name => this.#adapter.inspectVolume(name),
+      userOf: container => containerUser(engine, deps.clock, container),
+    })
     this.#subpaths = new Subpaths({
       ...deps,
       // Keep the mount points outside the run directory, which is deleted recursively when Skein is
@@ -143,8 +173,10 @@ export class DockerExecutor implements Executor {
       adapter: this.#adapter,
       logRotation: this.#logRotation,
       images: this.#images,
+      unpacked: this.#unpacked,
       files: this.#files,
       subpaths: this.#subpaths,
+      newDirectories: this.#newDirectories,
       localNetworks: this.#localNetworks,
       log: this.#deps.log.child({ task_id: task.id }),
       apiVersion: async () => (await this.#facts.version()).ApiVersion,
@@ -164,7 +196,8 @@ export class DockerExecutor implements Executor {
     const inspect = await this.#adapter.inspect(containerId)
     if (!inspect) return
     await this.#adapter.stop(containerId, graceMsOf(inspect))
-    await this.#adapter.remove(containerId)
+    // Without the task, it is unknown whether a stack's service still needs its anonymous volumes.
+    await this.#adapter.remove(containerId, STACK_LABEL in inspect.Config.Labels)
   }
 
   async setAside(containerId: string): Promise<void> {
@@ -207,7 +240,11 @@ export class DockerExecutor implements Executor {
   }
 
   async cleanUp(taskIds: ReadonlySet<string>): Promise<void> {
-    await Promise.all([this.#files.keepOnly(taskIds), this.#subpaths.keepOnly(taskIds)])
+    await Promise.all([
+      this.#files.keepOnly(taskIds),
+      this.#unpacked?.keepOnly(taskIds),
+      this.#subpaths.keepOnly(taskIds),
+    ])
   }
 
   checkResponsive(): Promise<void> {

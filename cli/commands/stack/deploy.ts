@@ -7,6 +7,8 @@ import { collect } from '../../filters.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
 import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
 import { type BuildFlags, buildImages, withSkippedBuilds } from '../../stack/builds.ts'
+import { withProjectFiles } from '../../stack/bundle/plan.ts'
+import { uploadBundle } from '../../stack/bundle/upload.ts'
 import {
   composeFiles,
   defaultFiles,
@@ -17,7 +19,9 @@ import {
 import { withSourcePositions } from '../../../services/compose/request/error-positions.ts'
 import { deployRequest, requireAtomicSupport } from '../../../services/compose/request/request.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
-import { locatePaths, pathWarnings, seedsOf, withSeeded } from '../../stack/paths.ts'
+import { locatePaths, pathWarnings } from '../../stack/paths.ts'
+import { seedWarnings, withSeeded } from '../../stack/seed/report.ts'
+import { seedsOf, syncedPaths } from '../../stack/seed/seeds.ts'
 import { seedVolumes } from '../../stack/seed/seed-volumes.ts'
 import { ignoredPolicies, printWarnings } from '../../stack/warnings.ts'
 import { projectDirectory } from '../../../services/compose/reader/path.ts'
@@ -29,9 +33,11 @@ import { addReadOptions } from './options.ts'
 
 export interface DeployFlags extends ApplyFlags, ReadFlags, BuildFlags {
   readonly prune?: boolean
+  readonly sync?: readonly string[]
   readonly atomic?: boolean
   readonly withRegistryAuth?: boolean
   readonly resolveImage?: string
+  readonly renewAnonVolumes?: boolean
 }
 
 /**
@@ -61,6 +67,11 @@ export function addDeployOptions(command: Command): Command {
       '--build',
       'build the images of all services with a build section (default: only missing images)',
     )
+    .option(
+      '--sync <path>',
+      "overwrite and remove files in a data path to match this machine's, even if containers changed them (repeatable)",
+      collect,
+    )
     .option('--push', 'push the built images to their registries')
     .option(
       '--prune',
@@ -71,6 +82,10 @@ export function addDeployOptions(command: Command): Command {
       'roll back the whole stack if any service fails (default: the value of x-skein.atomic)',
     )
     .option('--no-atomic', 'if a service fails, leave the other services on the new version')
+    .option(
+      '--renew-anon-volumes',
+      'replace the tasks that have anonymous volumes, and give them new volumes',
+    )
     .option(
       '--with-registry-auth',
       'send the registry credentials stored by docker login to the nodes',
@@ -101,7 +116,10 @@ export async function deploy(
   const api = await context.connect()
   const read = await withDeployedNames(api, written, files, name)
   printWarnings(context, read.warnings)
-  const located = await withPositions(read.places, () => locatePaths(api, read, files.options))
+  const located = await withPositions(read.places, () =>
+    locatePaths(context, api, read, files.options),
+  )
+  const synced = syncedPaths(located, projectDirectory(files.options), flags.sync)
   const notes = flags.format === undefined ? context.stdout : context.stderr
   const built = await buildImages({ ...context, stdout: notes }, api, read.builds, flags)
   const authorised =
@@ -115,6 +133,7 @@ export async function deploy(
     message: flags.message ?? '',
     locations,
     keepImages,
+    ...(flags.renewAnonVolumes === true && { renewAnonymousVolumes: true }),
     atomic,
     source: sourceOfFiles(files.files, files.options, located),
   }
@@ -122,10 +141,13 @@ export async function deploy(
     withPositions(stack.places, () =>
       api.control.deployStack(deployRequest(stack, { ...options, dryRun })),
     )
-  const seeds = seedsOf(located, projectDirectory(files.options))
+  const seeds = seedsOf(located, projectDirectory(files.options), synced)
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
-  const plan = isDryRun || atomic || seeds.length > 0 ? await send(true) : undefined
+  const plan =
+    isDryRun || atomic || seeds.length + located.bundles.length > 0 ? await send(true) : undefined
   if (plan && atomic) requireAtomicSupport(plan)
+  if (!isDryRun)
+    for (const { bundle } of located.bundles) await uploadBundle(context, api, stack.name, bundle)
   const seeded = await seedVolumes(context, api, seeds, { dryRun: isDryRun })
   const response = plan && isDryRun ? withSkippedBuilds(plan, stack, built) : await send(false)
   // Use the dry run's plan steps for local paths. Copying the files has since created the volumes
@@ -133,12 +155,13 @@ export async function deploy(
   const ofPaths = (plan ?? response).steps.filter(({ kind }) => kind === 'path')
   const steps = [
     ...response.steps.filter(({ kind }) => kind !== 'path'),
-    ...withSeeded(ofPaths, seeded),
+    ...withProjectFiles(withSeeded(ofPaths, seeded), located),
   ]
   const warnings = [
     ...response.warnings,
     ...ignoredPolicies(stack, response.steps),
-    ...(await pathWarnings(api, located, seeded)),
+    ...seedWarnings(seeds, seeded),
+    ...(await pathWarnings(api, located)),
   ]
   await showDeploy(context, api, stack.name, { ...response, steps, warnings }, flags)
 }

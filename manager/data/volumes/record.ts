@@ -10,8 +10,9 @@ import { OWNERS_FORMAT } from '../../../proto/log-format.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { ownerOf, ownerOfMounted } from '../../state/owner.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
+import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { copiesAfter, isHeldForBackup, blockingMove, ownerOn } from './home.ts'
+import { copiesAfter, isHeldForBackup, isHeldForRollback, blockingMove, ownerOn } from './home.ts'
 import { type MountedVolume, mountedVolumes } from './mounted.ts'
 import { hasWrongDataOn } from './restore/state.ts'
 import type { VolumeIndex } from './volume-index.ts'
@@ -38,6 +39,7 @@ export function volumesAllow(
     const { nodeIds } = volumes.home(task, mounted, volume)
     const isThere = !mounted.isRequired || nodeIds.length === 0 || nodeIds.includes(nodeId)
     if (hasWrongDataOn(volume, nodeId)) return false
+    if (isHeldForRollback(volume)) return false
     return isThere && !blockingMove(volume?.move, nodeId) && !isHeldForBackup(volume)
   })
 }
@@ -50,7 +52,8 @@ export function createdVolumes(tx: ReadTx, task: Task): VolumeSpec[] {
   return mountedVolumes(task)
     .filter(mounted => !isDescribed(mounted))
     .flatMap(({ name }) => {
-      const spec = tx.byName('volume', name)[0]?.spec
+      const [volume] = tx.byName('volume', name)
+      const spec = boundDirectory(volume) ? undefined : volume?.spec
       const { annotations = null, driver = '', options = {} } = spec ?? {}
       const described = { driver, options, labels: annotations?.labels ?? {} }
       return spec && isDescribed(described) ? [spec] : []
@@ -105,6 +108,16 @@ export function homeVolume(
   if (volume) tx.update('volume', { ...volume, ...home, firstUsedAtMs: nowMs })
   else tx.create('volume', { ...make(v1.Volume, { id, spec }), ...home, firstUsedAtMs: nowMs })
   return nodeId
+}
+
+/** Builds the record of a global service's volume, whose copies on the nodes are not listed. */
+export function volumeWithoutCopies(
+  tx: ReadTx,
+  task: Task,
+  mounted: MountedVolume,
+  id: string,
+): Volume {
+  return withOwner(tx, task, newVolume(mounted, id, [], 0))
 }
 
 function newVolume(

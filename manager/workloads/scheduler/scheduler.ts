@@ -6,11 +6,13 @@ import { finalizeAttachments } from '../../allocator/settle.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { duration, incrementCounter, PHASE_SECONDS, SIZE } from '../../metrics/instruments.ts'
+import { withDataMarks } from '../../data/marks/record.ts'
 import { recordPaths } from '../../data/paths/record.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { BatchResult } from '../../state/store/batch.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import { exclusiveVolumesFree } from '../../data/volumes/exclusive.ts'
+import { withUnboundVolumes } from '../../data/volumes/directories/mounts.ts'
 import { createdVolumes, recordVolumes, volumesAllow } from '../../data/volumes/record.ts'
 import { InlinePlacer, type Placer } from './inline-placer.ts'
 import { ClusterView } from './cluster-view.ts'
@@ -22,6 +24,7 @@ import { placeAll } from './place-all.ts'
 import { type PlacementResult, toAssignedTask } from './place.ts'
 import { isPending, PendingQueue } from './waiting.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
+import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
 /**
  * Backoff delay after the store rejects placements in two consecutive scheduling passes, since the
@@ -150,7 +153,10 @@ export function scheduler(
       subject: ({ task }) => ({ kind: 'task', id: task.id }),
       change: (tx, placement, reservation) => {
         const { task, nodeId } = placement
-        const current = tx.get('task', task.id)
+        const stored = tx.get('task', task.id)
+        const current = stored?.storage?.keepsVolumes
+          ? withKeptVolumes(stored, tx.get('service', task.serviceId), nodeId)
+          : stored
         const isOpen = current && isPending(current) && acceptsTasks(tx.get('node', nodeId))
         if (!isOpen || !volumesAllow(tx, current, nodeId, volumes)) return false
         if (!exclusiveVolumesFree(tx, current, exclusiveVolumes)) return false
@@ -161,8 +167,12 @@ export function scheduler(
         const volumesOfTask = createdVolumes(tx, current)
         const newPaths = recordPaths(tx, current, nodeId)
         const known = { ...current, networks, volumes: volumesOfTask, joinedTaskId, newPaths }
-        const written = toAssignedTask(known, placement, clock.now())
-        tx.update('task', written)
+        const written = toAssignedTask(
+          withUnboundVolumes(tx, known, nodeId),
+          placement,
+          clock.now(),
+        )
+        tx.update('task', withDataMarks(tx, written))
         recordVolumes(tx, written, { volumes, newId: () => newId(random), nowMs: clock.now() })
         return true
       },

@@ -58,6 +58,8 @@ export interface DeclaredStack {
    */
   readonly locations?: readonly { readonly location: PathLocation; readonly newId: string }[]
   readonly prune: boolean
+  /** Whether tasks with anonymous volumes are replaced by tasks with new ones. */
+  readonly renewsVolumes?: boolean
   /** The compose file that declares the stack, if the client sent it. */
   readonly source: ComposeSource | null
   /** The resolved images. By default, no images are resolved. */
@@ -67,6 +69,8 @@ export interface DeclaredStack {
    * rollout phases.
    */
   readonly isRollback?: boolean
+  /** For a rollback, the version of each volume's files to restore. An absent volume has 0. */
+  readonly seedVersions?: Readonly<Record<string, number>>
   /** The value of `x-skein.atomic` in the Compose file. Defaults to the recorded value. */
   readonly declaresAtomic?: boolean
   /**
@@ -146,6 +150,7 @@ export function declaredStack(
     }),
     locations: request.locations.map(location => ({ location, newId: newId() })),
     prune,
+    renewsVolumes: request.renewAnonymousVolumes === true,
     source: request.source && withinSizeLimit(request.source),
     declaresAtomic: request.declaresAtomic === true,
     nowMs,

@@ -18,7 +18,9 @@ import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import { isUnfinished, rollbackTarget } from '../../../services/model/deploy-outcome.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { NO_POLICY, policyOf } from '../../../services/model/volume-policy.ts'
+import { withPlainBinds } from '../../../services/model/bound-volume.ts'
 import { REVISION_LIMIT, revisionId } from '../revisions/history.ts'
+import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
@@ -117,15 +119,19 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
     partsOf(tx, kind, name).filter(({ id }) => !leaving.has(id))
   const payloads = (kind: 'secret' | 'config'): StackPart[] =>
     parts(kind).map(({ id }) => ({ kind, id }))
+  const specs = servicesOf(tx, name).flatMap(({ spec }) => spec ?? [])
   return {
     name,
-    services: servicesOf(tx, name).flatMap(({ spec }) => (spec ? [portable(tx, spec)] : [])),
+    services: specs.map(spec => portable(tx, spec)),
     networks: parts('network').flatMap(({ spec }) => spec ?? []),
     payloads: [...payloads('secret'), ...payloads('config')],
     volumes: volumesWithPolicy(tx, name).map(volume => ({
       spec: volume.spec,
       ...policyOf(volume),
     })),
+    seedVersions: Object.fromEntries(
+      versionedVolumes(tx, name, specs).map(volume => [nameOf(volume), volume.seed?.version ?? 0]),
+    ),
   }
 }
 
@@ -133,7 +139,8 @@ export function contentOf(tx: ReadTx, stack: Stack): StackContent {
  * Returns the spec with network IDs replaced by names, because a recreated network has a different
  * ID.
  */
-export function portable(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
+export function portable(tx: ReadTx, stored: ServiceSpec): ServiceSpec {
+  const spec = withPlainBinds(stored)
   if (!spec.task) return spec
   const networks = spec.task.networks.map(each => ({
     ...each,
@@ -187,6 +194,7 @@ export function declaredAt(
     volumes: [...volumes, ...since].map(volume => ({ volume, newId: newId() })),
     prune: true,
     isRollback: true,
+    seedVersions: stack?.seedVersions ?? {},
     source: tx.get('source', sourceId)?.content ?? null,
     ...metadata,
     message: metadata.message || `rollback to revision ${number}`,

@@ -147,11 +147,13 @@ export const RPC_CALLS: readonly Drill[] = [
     spec: { annotations: { name: 'seeded' } },
     nodeId: 'unknown',
   }),
+  rejected('Control.putBundle', 'InvalidArgument', { name: 'drill' }),
   rejected('Control.readSeed', 'NotFound', { ...unknown, stepId: 'drill', list: {} }),
   rejected('Control.writeSeed', 'NotFound', { ...unknown, stepId: 'drill', apply: {} }),
   rejected('Access.changePassword', 'FailedPrecondition'),
   rejected('Access.openSession', 'Unauthenticated', { code: 'unknown' }, manager),
 
+  rejected('Control.acceptData', 'NotFound', unknown),
   rejected('Control.settleVolume', 'NotFound', unknown),
   rejected('Control.cancelVolumeBackup', 'NotFound', unknown),
   rejected('Control.cancelVolumeMove', 'NotFound', unknown),

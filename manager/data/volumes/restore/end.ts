@@ -2,8 +2,11 @@
 import { v1, type Volume, type VolumeLeftover } from '../../../../proto/index.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { withMoveEnded, movedCopies } from '../move/end.ts'
+import { boundDirectory } from '../../../../services/model/bound-volume.ts'
+import { releaseDirectory } from '../directories/release.ts'
 import { blocksTasks, isRestoreInPlace } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
+import { marksExcept } from '../marks.ts'
 
 const { Kind } = v1.VolumeLeftover
 /** Maximum number of leftover data records to keep for removed nodes that might rejoin. */
@@ -37,10 +40,11 @@ export function commitRestore(
   const left: Pick<VolumeLeftover, 'nodeId' | 'kind'>[] = [
     { nodeId: toNodeId, kind: Kind.WORKSPACE },
   ]
-  if (isElsewhere) left.push({ nodeId: fromNodeId, kind: Kind.SUPERSEDED })
+  const isBound = boundDirectory(volume) !== undefined
+  if (isElsewhere && !isBound) left.push({ nodeId: fromNodeId, kind: Kind.SUPERSEDED })
   // A lost node's data is kept, because it is newer than the backup and no user chose to discard
   // it.
-  const isReplaced = isElsewhere ? restore?.homeLost === false : hasSetAside
+  const isReplaced = isElsewhere ? restore?.homeLost === false : hasSetAside || isBound
   if (isReplaced) left.push({ nodeId: fromNodeId, kind: Kind.REPLACED })
   const { lastMove, leftovers } = withMoveEnded(volume, '', nowMs, left)
   const forgotten = leftovers
@@ -48,11 +52,13 @@ export function commitRestore(
     .slice(0, -REMOVED_HOMES_MAX)
   tx.update('volume', {
     ...volume,
+    marks: marksExcept(volume, fromNodeId, toNodeId),
     move: null,
     lastMove,
     leftovers: leftovers.filter(each => !forgotten.includes(each)),
     copies: isElsewhere ? movedCopies(volume, move, nowMs) : volume.copies,
   })
+  releaseDirectory(tx, volume.id)
   if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, id)
 }
 

@@ -31,11 +31,14 @@ import {
   stateName,
   taskName,
 } from '../../../../services/model/task.ts'
+import { boundDirectory, leftDirectoryNote } from '../../../../services/model/bound-volume.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { describeLoss } from '../../../../services/model/volume-policy.ts'
 import { nodeStateName, availabilityName } from '../../../../services/model/enum-names.ts'
 import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type Cause, type EventContext } from './causes.ts'
+import { markEvents } from './data-marks.ts'
+import { lostVolumes } from './lost-volumes.ts'
 
 /** Receives the events. The ring buffer assigns each event its position in the log. */
 export interface EventSink {
@@ -65,7 +68,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'node':
       return emitNodeEvents(change.before, change.after, to)
     case 'service':
-      return emitServiceEvents(change.before, change.after, to)
+      return emitServiceEvents(change.before, change.after, facts, to)
     case 'cluster':
       return emitClusterEvents(change, to)
     case 'network':
@@ -83,9 +86,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'revision':
       return emitDeployEvents(change.before, change.after, to)
     case 'path':
-      // Emit no events for path objects, because their locations already appear in deploy plans and
-      // in the status of pending tasks.
-      return undefined
+      return emitMarkEvents(change, facts, to)
     case 'source':
       // The stack that refers to the source emits the event.
       return undefined
@@ -93,6 +94,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
       return emitCertificateEvents(change, to)
     case 'volume':
       emitObjectEvents(change, to)
+      emitMarkEvents(change, facts, to)
       return emitVolumeEvents(change.before, change.after, facts, to)
     default:
       return change satisfies never
@@ -158,6 +160,7 @@ function unacknowledgedBy(before: Task | undefined, { leaving }: Task): string {
 function emitServiceEvents(
   before: Service | undefined,
   after: Service | undefined,
+  facts: EventContext,
   to: EventSink,
 ): void {
   const service = after ?? before
@@ -174,6 +177,11 @@ function emitServiceEvents(
     const [old, size] = [sizeOf(before), sizeOf(after)]
     to.tell(subject, 'update', old === size ? {} : { from: old, to: size })
   }
+  const shortage = after.contentProblem ?? ''
+  if (shortage !== (before.contentProblem ?? ''))
+    to.tell(subject, shortage ? 'copies-missing' : 'copies-complete', { detail: shortage })
+  for (const detail of lostVolumes(before, after, facts))
+    to.tell(subject, 'volume-lost', { detail })
   const { updateStatus } = after
   const state = updateStatus?.state ?? UpdateState.UPDATE_NONE
   if (state !== (before.updateStatus?.state ?? UpdateState.UPDATE_NONE) && updateStatus) {
@@ -348,11 +356,29 @@ function emitVolumeEvents(
     else to.tell(subject, 'restore', way(move, move.restore.reason))
   }
   if (!isEnded) return
+  const left = boundDirectory(before)
+  const note = left ? leftDirectoryNote(left, nodeNameOf(facts, lastMove.fromNodeId)) : ''
   if (lastMove.restored) {
     const { error, reason, snapshot } = lastMove
-    const result = error || reason || `snapshot ${snapshot.slice(0, 8)}`
+    const result = error || (reason || `snapshot ${snapshot.slice(0, 8)}`) + (note && `; ${note}`)
     to.tell(subject, error === '' ? 'restored' : 'restore-failed', way(lastMove, result))
-  } else to.tell(subject, lastMove.error ? 'move-failed' : 'moved', way(lastMove, lastMove.error))
+  } else
+    to.tell(
+      subject,
+      lastMove.error ? 'move-failed' : 'moved',
+      way(lastMove, lastMove.error || note),
+    )
+}
+
+function emitMarkEvents(
+  { kind, before, after }: Extract<StoreChange, { kind: 'volume' | 'path' }>,
+  facts: EventContext,
+  to: EventSink,
+): void {
+  if (!after || before?.marks === after.marks) return
+  const subject = subjectOf(kind, after.id, kind === 'path' ? after.id : nameOf(after))
+  for (const { action, nodeId, detail } of markEvents(before?.marks, after.marks))
+    to.tell({ ...subject, nodeId, nodeName: nodeNameOf(facts, nodeId) }, action, { detail })
 }
 
 function emitBackupEvents(

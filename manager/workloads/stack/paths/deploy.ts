@@ -12,15 +12,16 @@ import {
 } from '../../../../proto/index.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { specName } from '../../../../services/model/object-names.ts'
-import { projectVolume } from '../../../../services/model/project-path.ts'
+import { projectVolume, projectKey } from '../../../../services/model/project-path.ts'
 import { isGlobal, isJob, desiredReplicas } from '../../../../services/model/service.ts'
 import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { literalVolumes } from '../../../data/volumes/mounted.ts'
+import { rebindDirectory } from './adopt.ts'
+import { withHostDirectories } from '../../../data/volumes/directories/mounts.ts'
 import { homeVolume } from '../../../data/volumes/record.ts'
 import { describePath, firstTask, hasOneNode, pathContextOf } from '../../../data/paths/advice.ts'
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
-import { projectKey } from './known-locations.ts'
 import { hostnames, pathHome } from '../../../data/paths/placement.ts'
 import { changeCopies, recordsPaths, withUser } from '../../../data/paths/record.ts'
 import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
@@ -41,8 +42,9 @@ export interface DeployedPaths {
  * @returns a plan step for each path that holds data
  */
 export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep[] {
-  const { stack, specs, locations, nowMs } = deployed
+  const { stack, locations, nowMs } = deployed
   if (!recordsPaths(tx)) return []
+  const specs = deployed.specs.map(spec => withHostDirectories(tx, spec))
   const paths = new Set(specs.flatMap(dataPaths))
   const before = new Map([...paths].map(path => [path, tx.get('path', path)]))
   const volumes = new Set(
@@ -55,9 +57,11 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
       steps.push(volumeStep(tx, stack, location, { id: newId, nowMs }))
     if (!paths.has(location.path)) continue
     names.set(location.path, location.name)
-    if (tx.get('node', location.nodeId)) pin(tx, deployed, location)
+    if (!tx.get('node', location.nodeId)) continue
+    pin(tx, { ...deployed, specs }, location)
+    rebindDirectory(tx, stack, location, nowMs)
   }
-  chooseHomes(tx, specs, nowMs)
+  chooseHomes(tx, deployed.specs, nowMs)
   const around = pathContextOf(tx)
   for (const path of paths) {
     const users = specs.filter(spec => dataPaths(spec).includes(path))

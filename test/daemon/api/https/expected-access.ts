@@ -57,11 +57,12 @@ export const METHOD_ACCESS = byEntry({
   deploy: `
     Control.createService, Control.updateService, Control.removeService, Control.runJob
     Control.decideRollout, Control.pauseUpdate, Control.pinRevision
-    Control.locatePaths, Control.renewCertificate
+    Control.locatePaths, Control.putBundle, Control.renewCertificate
     Control.deployStack, Control.rollBackStack, Control.pinStackRevision, Control.removeStack
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork
+    Control.acceptData
     Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
     Control.cancelVolumeBackup
     Control.cancelVolumeMove, Control.backupVolume, Control.listVolumeBackups, Control.restoreVolume,

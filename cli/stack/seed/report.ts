@@ -1,0 +1,43 @@
+import { StackChange, type StackStep } from '../../../proto/index.ts'
+import { pluralize } from '../../../services/format/counted.ts'
+import type { Seed, SeedResult } from './seed-volumes.ts'
+import { describeFiles } from '../../../services/model/seed.ts'
+
+/** Adds the number of copied and removed files to the plan's steps. */
+export function withSeeded(
+  steps: readonly StackStep[],
+  results: ReadonlyMap<string, SeedResult>,
+): readonly StackStep[] {
+  return steps.map(step => {
+    const { copied = 0, removed = 0 } = (step.kind === 'path' && results.get(step.name)) || {}
+    if (copied + removed === 0) return step
+    const details = [
+      ...(copied > 0 ? [`${pluralize(copied, 'file')} from this machine`] : []),
+      ...(removed > 0 ? [`${pluralize(removed, 'file')} removed`] : []),
+    ]
+    const change = step.change === StackChange.KEEP ? StackChange.CHANGE : step.change
+    return { ...step, change, details }
+  })
+}
+
+/** Lists the skipped files of each path, and how to sync them. */
+export function seedWarnings(
+  seeds: readonly Seed[],
+  results: ReadonlyMap<string, SeedResult>,
+): readonly string[] {
+  return [...results].flatMap(([name, { skipped, isIrreversible }]) => {
+    const warnings = Object.entries(skipped).map(
+      ([reason, paths]) => `skipped ${describeFiles(paths)}, because ${reason}`,
+    )
+    const isSynced = seeds.some(seed => seed.name === name && seed.synced?.includes(''))
+    if (warnings.length > 0 && !isSynced)
+      warnings.push(
+        `to overwrite and remove files in the cluster's data so that it matches this machine, deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
+      )
+    if (isIrreversible)
+      warnings.push(
+        'a rollback will not undo these file changes; to enable that for later deploys, upgrade all nodes and run: skein upgrade --finish',
+      )
+    return warnings.map(warning => `${name}: ${warning}`)
+  })
+}
