@@ -14,7 +14,6 @@ import {
   type Volume,
   type VolumeBackup,
   type VolumeMove,
-  type EventFields,
   NodeAvailability,
   RolloutCode,
   RolloutStage,
@@ -36,26 +35,10 @@ import { isPaused } from '../../../../services/model/update.ts'
 import { describeLoss } from '../../../../services/model/volume-policy.ts'
 import { nodeStateName, availabilityName } from '../../../../services/model/enum-names.ts'
 import type { StoreChange } from '../types.ts'
-import { whyMoved, whyCreated, whyStopped, type Cause, type EventContext } from './causes.ts'
-import { markEvents } from './data-marks.ts'
+import { whyMoved, whyCreated, whyStopped, type EventContext } from './causes.ts'
+import { emitMarkEvents } from './data-marks.ts'
 import { lostVolumes } from './lost-volumes.ts'
-
-/** Receives the events. The ring buffer assigns each event its position in the log. */
-export interface EventSink {
-  tell(subject: EventSubject, action: string, fields?: Partial<EventFields>, cause?: Cause): void
-}
-
-/** The object that an event refers to. */
-export interface EventSubject {
-  readonly kind: string
-  readonly id: string
-  readonly name: string
-  readonly serviceId: string
-  readonly serviceName: string
-  readonly nodeId: string
-  readonly nodeName: string
-  readonly askedDriver?: string
-}
+import { type EventSink, type EventSubject, subjectOf } from './sink.ts'
 
 /**
  * Emits the events for one change. Bookkeeping changes emit no events. This is called for every
@@ -370,17 +353,6 @@ function emitVolumeEvents(
     )
 }
 
-function emitMarkEvents(
-  { kind, before, after }: Extract<StoreChange, { kind: 'volume' | 'path' }>,
-  facts: EventContext,
-  to: EventSink,
-): void {
-  if (!after || before?.marks === after.marks) return
-  const subject = subjectOf(kind, after.id, kind === 'path' ? after.id : nameOf(after))
-  for (const { action, nodeId, detail } of markEvents(before?.marks, after.marks))
-    to.tell({ ...subject, nodeId, nodeName: nodeNameOf(facts, nodeId) }, action, { detail })
-}
-
 function emitBackupEvents(
   before: VolumeBackup | null | undefined,
   { runId, error, succeededAtMs, late, requests, copiesError }: VolumeBackup,
@@ -399,8 +371,4 @@ function emitBackupEvents(
     to.tell(subject, extra.error === '' ? 'backup' : 'backup-failed', { detail: extra.error })
   else if (error !== '') to.tell(subject, 'backup-failed', { detail: error })
   else if (succeededAtMs !== before.succeededAtMs) to.tell(subject, 'backup')
-}
-
-function subjectOf(kind: string, id: string, name: string): EventSubject {
-  return { kind, id, name, serviceId: '', serviceName: '', nodeId: '', nodeName: '' }
 }

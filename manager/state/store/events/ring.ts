@@ -5,7 +5,8 @@ import { ownerOf } from '../../owner.ts'
 import { timeOf } from '../kinds.ts'
 import type { StoreChange } from '../types.ts'
 import type { Cause, EventContext } from './causes.ts'
-import { type EventSubject, type EventSink, emitChangeEvents } from './derive.ts'
+import { emitChangeEvents } from './derive.ts'
+import type { EventSubject, EventSink } from './sink.ts'
 
 /** Maximum number of events to retain. */
 export const EVENTS_MAX = 5_000

@@ -4,6 +4,7 @@
 import t, { type Test } from 'tap'
 import { acceptData } from '../../../../manager/api/volume/accept.ts'
 import { withMoveAborted, withMoveCommitted } from '../../../../manager/data/volumes/move/end.ts'
+import { commitRestore } from '../../../../manager/data/volumes/restore/end.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type StreamFrame, TaskState, v1 } from '../../../../proto/index.ts'
 import { LOG_FORMAT, PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
@@ -166,4 +167,20 @@ t.test('a move drops the mark only if it is committed', async t => {
   const volume = make(v1.Volume, { marks: [{ nodeId: 'n1', mark: 'a' }], move })
   t.same(withMoveCommitted(volume, 1).marks, [])
   t.same(withMoveAborted(volume, 'failed', 1).marks, volume.marks)
+})
+
+t.test('a waiting task starts on restored data, which keeps its ID', async t => {
+  const r = await rig(t)
+  await r.deploy(stack('data'))
+  r.data.clear()
+  await r.deploy(stack('data', '', 'user: "7"'))
+  const volume = r.volume() ?? make(v1.Volume, {})
+  const move = make(v1.VolumeMove, { id: 'm', fromNodeId: 'n1', toNodeId: 'n1', restore: {} })
+  r.data.set('shop_data', 'restored')
+  await r.world.store.update(tx =>
+    commitRestore(tx, { ...volume, move }, { hasSetAside: false, id: '', nowMs: 1 }),
+  )
+  await r.world.run(3 * SECOND)
+  t.ok(r.running())
+  t.has(r.volume(), { dataId: volume.dataId, marks: [{ mark: 'restored', missing: '' }] })
 })
