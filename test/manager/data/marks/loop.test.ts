@@ -32,6 +32,7 @@ function equip(agent: FakeAgent, data: Map<string, string>): void {
     world.dispatcher.attachStream({ nodeId }, make(v1.StreamFrame, { streamId }), theirs)
     ours.send(make(v1.StreamFrame, { streamId, volume: { checked }, end: true }))
   }
+  agent.details = () => ({ anonymousVolumes: { names: {} } })
   agent.outcome = task => {
     const marks = Object.entries(task.storage?.dataMarks ?? {})
     if (marks.some(([source, mark]) => data.get(source) !== mark)) {
@@ -99,8 +100,10 @@ t.test('a running task is left alone, and its successor starts when the data is 
   const [first, token = '', dataId] = [r.running(), r.data.get('shop_data'), r.volume()?.dataId]
   r.data.clear()
   // The leader checks a node's data when the node returns.
+  const { details } = r.world.agent('n1')
   r.world.agent('n1').cut()
   r.p.connect('n1')
+  r.world.agent('n1').details = details
   await r.world.run(SECOND)
   r.equipNode()
   await r.world.run(SECOND)
