@@ -16,7 +16,7 @@ import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { recordKeptVolumes } from '../../data/anonymous/record.ts'
+import { recordKeptVolumes } from '../../state/kept-volumes.ts'
 
 const BATCH_MAX = 500
 const DEBOUNCE_MS = 1

@@ -181,6 +181,7 @@ t.test('a prune spares the anonymous volumes that a service keeps', async t => {
   const Volumes = [kept, old].map(Name => ({ Name, Labels, UsageData: { Size: 7, RefCount: 0 } }))
   const api = await rig(t, {
     m1: line => (line.startsWith('DELETE') ? { status: 204 } : { json: { Volumes } }),
+    w1: () => ({ json: {} }),
   })
   const keptVolumes = { slots: [{ slot: 1, nodeId: 'm1', volumes: { '/data': kept } }] }
   const service = make(v1.Service, { id: 's1', spec: { annotations: { name: 'db' } }, keptVolumes })

@@ -1,8 +1,8 @@
 // Records the anonymous volumes that tasks report.
-import { type Task, TaskState } from '../../../proto/index.ts'
-import { isSameSlot } from '../../../services/model/kept-volumes.ts'
-import { byAge, isDesired, observedState } from '../../../services/model/task.ts'
-import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { type Task, TaskState } from '../../proto/index.ts'
+import { isSameSlot } from '../../services/model/kept-volumes.ts'
+import { byAge, isDesired, observedState } from '../../services/model/task.ts'
+import type { ReadTx, Tx } from './store/types.ts'
 
 /** Maximum number of slots whose volumes are kept. It bounds the size of the service. */
 export const KEPT_SLOTS_MAX = 1_000
