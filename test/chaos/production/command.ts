@@ -15,16 +15,15 @@ interface Flags {
   readonly steps: string
   readonly only?: string | undefined
   readonly replay?: string | undefined
-  readonly strict: boolean
 }
 
 /** @throws an error that names the invalid option */
-export function planOf(seed: number, { steps, only, replay, strict }: Flags): Plan {
+export function planOf(seed: number, { steps, only, replay }: Flags): Plan {
   if (replay !== undefined) return readPlan(replay)
   if (!/^[1-9]\d{0,3}$/.test(steps)) throw new Error('--steps must be a number from 1 to 9999')
   const groups: Record<string, readonly Step['do'][]> = { actions: ACTIONS, faults: FAULTS }
   const kinds = only?.split(',').flatMap(name => groups[name] ?? requireKind(name))
-  return drawPlan({ seed, steps: Number(steps), only: kinds, strict })
+  return drawPlan({ seed, steps: Number(steps), only: kinds })
 }
 
 export function readPlan(file: string): Plan {

@@ -1,6 +1,5 @@
 // Generates a plan from a seed. This module has no side effects.
 import { randomBelow, seededRandom } from '../../../runtime/random.ts'
-import { isAvoided } from './known-failures.ts'
 import {
   type Action,
   type App,
@@ -19,8 +18,6 @@ export interface DrawOptions {
   readonly steps: number
   /** The kinds of steps to draw. @default all */
   readonly only?: readonly Step['do'][] | undefined
-  /** Whether to include the combinations that are known to fail. */
-  readonly strict?: boolean
 }
 
 type Choose = <const T>(...choices: readonly T[]) => T
@@ -61,13 +58,11 @@ const PARAMETERS: {
 export const ACTIONS = Object.keys(PARAMETERS) as readonly Action['do'][]
 
 /** Every kind of step is drawn once before any is repeated. */
-export function drawPlan({ seed, steps: count, only, strict = false }: DrawOptions): Plan {
+export function drawPlan({ seed, steps: count, only }: DrawOptions): Plan {
   const random = seededRandom(seed)
   const choose: Choose = (...choices) => choices[randomBelow(random, choices.length)] as never
-  const app = (stack: StackName, name: string, port: number, fixed: Partial<App> = {}): App => {
-    const drawn = drawApp(choose, { stack, name, port, ...fixed })
-    return strict || !isAvoided(drawn) ? drawn : app(stack, name, port, fixed)
-  }
+  const app = (stack: StackName, name: string, port: number, fixed: Partial<App> = {}): App =>
+    drawApp(choose, { stack, name, port, ...fixed })
   const storage = choose('volume', 'relative')
   const apps = [
     app('shop', 'db', 5432, { ...POSTGRES, storage }),
@@ -89,7 +84,7 @@ export function drawPlan({ seed, steps: count, only, strict = false }: DrawOptio
     const [kind = 'deploy'] = bag.splice(randomBelow(random, bag.length), 1)
     const candidates = apps.flatMap(app => {
       const step = isFaultName(kind) ? drawFault(kind, app, choose) : drawAction(kind, app, choose)
-      return step && (strict || !apps.some(each => isAvoided(each, step))) ? [step] : []
+      return step || []
     })
     if (candidates.length > 0) steps.push(choose(...candidates))
   }

@@ -1,7 +1,7 @@
 // The combinations in which Skein is known to break a promise. The production scenario and the
 // simulation report these violations without failing, unless they run with --strict.
 import type { Episode, Violation } from './oracle/episode.ts'
-import type { App, FaultName, Step } from './plan.ts'
+import type { FaultName } from './plan.ts'
 
 export const PROMISES = [
   'data is kept',
@@ -18,8 +18,6 @@ interface KnownFailure {
   readonly summary: string
   /** Whether a violation in the production scenario is a case of this failure. */
   readonly explains?: (violation: Violation, episode: Episode) => boolean
-  /** The combinations that the scenario does not draw, because it could not continue after them. */
-  readonly avoids?: (app: App, step?: Step) => boolean
 }
 
 /** The faults during which a node seems lost although its containers are running. */
@@ -30,25 +28,6 @@ const during = ({ fault }: Episode, ...kinds: readonly FaultName[]): boolean =>
 
 export const KNOWN_FAILURES = [
   {
-    id: 'deploy-removes-data',
-    promise: 'data is kept',
-    summary: "a deploy removes or takes over live files according to the client's directory",
-    avoids: (app, step) =>
-      app.storage === 'relative' && step?.do === 'run-locally' && step.app === app.id,
-  },
-  {
-    id: 'image-volume-lost',
-    promise: 'data is kept',
-    summary: "the data in an image's VOLUME is lost whenever its task is replaced",
-    explains: ({ check, app }) => check === 'records-lost' && app.storage === 'image',
-  },
-  {
-    id: 'rename-adds-writer',
-    promise: 'data is kept',
-    summary: 'a renamed service starts while the old one is still writing to its data',
-    avoids: (app, step) => app.storage !== 'none' && step?.do === 'rename' && step.app === app.id,
-  },
-  {
     id: 'file-owner-restarts',
     promise: 'healthy work is left alone',
     summary: "a deploy restarts a service because its read-only files have another user's ID",
@@ -56,24 +35,6 @@ export const KNOWN_FAILURES = [
       check === 'container-stopped' &&
       app.config === 'read-only' &&
       (step?.do === 'run-locally' || (step !== undefined && 'from' in step)),
-  },
-  {
-    id: 'directory-not-writable',
-    promise: 'requests are served',
-    summary: 'a non-root image cannot write to a new ./data directory',
-    avoids: app => app.storage === 'relative' && !app.isRoot,
-  },
-  {
-    id: 'files-outside-revision',
-    promise: 'status is true',
-    summary: 'a read-only directory with many files is not part of the revision',
-    avoids: app => app.config === 'site',
-  },
-  {
-    id: 'rolled-back-image-returns',
-    promise: 'status is true',
-    summary: 'a restart after a rollback returns to the build that was rolled back',
-    avoids: (app, step) => app.image === 'built' && step?.do === 'restart' && step.app === app.id,
   },
   {
     id: 'restart-after-absence',
@@ -152,8 +113,4 @@ const ALL: readonly KnownFailure[] = KNOWN_FAILURES
 
 export function knownFailureOf(violation: Violation, episode: Episode): string | undefined {
   return ALL.find(({ explains }) => explains?.(violation, episode))?.id
-}
-
-export function isAvoided(app: App, step?: Step): boolean {
-  return ALL.some(({ avoids }) => avoids?.(app, step))
 }

@@ -9,7 +9,7 @@ import { FAULTS } from './plan.ts'
 import { type Activity, shortfallsOf } from './report.ts'
 
 t.test('a seed determines the plan, which includes every action and fault', async t => {
-  const options = { seed: 5, steps: ACTIONS.length + FAULTS.length, strict: true }
+  const options = { seed: 5, steps: ACTIONS.length + FAULTS.length }
   const plan = drawPlan(options)
   t.strictSame(drawPlan(options), plan)
   t.notSame(drawPlan({ ...options, seed: 6 }), plan)
@@ -24,7 +24,7 @@ t.test('reads a saved plan, and names what is wrong with an invalid one', async 
   })
   t.strictSame(readPlan(join(dir, 'saved')), plan)
   t.throws(() => readPlan(join(dir, 'mistyped')), /unknown application "web"/)
-  t.throws(() => planOf(1, { steps: '5', only: 'rebot', strict: false }), /unknown step "rebot"/)
+  t.throws(() => planOf(1, { steps: '5', only: 'rebot' }), /unknown step "rebot"/)
 })
 
 t.test('a run fails if too little happened', async t => {

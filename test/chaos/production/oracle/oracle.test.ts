@@ -57,6 +57,12 @@ t.test('data is kept', async t => {
   t.strictSame(lost(guarded, episode('power-cut'), 50, [event]), ['records-lost'])
   t.strictSame(lost(guarded, episode('power-cut'), 70), ['records-lost'], 'without an event')
 
+  const inImage: App = { ...DB, storage: 'image' }
+  const reported = [{ Action: 'volume-lost', Service: 'shop_db' }]
+  t.strictSame(lost(inImage, episode('power-cut'), 50, reported), [])
+  t.strictSame(lost(inImage, episode('power-cut'), 50), ['records-lost'], 'without an event')
+  t.strictSame(lost(inImage, episode(), 50, reported), ['records-lost'], 'its node was available')
+
   const writers = (app: App, stop: number) =>
     checksOf(checkWriters(app, episode(), [container('h1', 0, stop), container('h2', 110)], 2e5))
   t.strictSame(writers(DB, 115), ['second-writer'])
