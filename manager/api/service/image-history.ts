@@ -30,14 +30,17 @@ export function objectionTo(
   )
   const isBuild = pin.digest === '' && isKnownVersion(current)
   const name = imageOf(spec)
+  const isNodeMissing = readyNodes(tx).length < tx.list('node').length
+  // The times come from two hosts' clocks, so they are compared only if something may be unseen.
+  const isIncomplete = isNodeMissing || revisions.length < (revisions.at(-1)?.number ?? 0)
   if (!isNamed)
-    return hasRun || (isBuild && taggedAtMs < pinnedAtMs(tx, service))
+    return hasRun || (isBuild && isIncomplete && taggedAtMs < pinnedAtMs(tx, service))
       ? `the current image is kept, because ${name} refers to a version that was rolled back or is older; to use that version, run: skein service update --image ${name} ${nameOf(service)}`
       : undefined
   // If the node that built the current image is gone, the tag may remain only on an older build.
   const first = revisions.find(each => hasSameImage(each, service))
   const isOlder = isBuild && current.digest === '' && taggedAtMs < (first?.atMs ?? 0)
-  return isOlder && (hasRun || readyNodes(tx).length < tx.list('node').length)
+  return isOlder && (hasRun || isNodeMissing)
     ? `the current image is kept, because the available nodes have only an older build of ${name}; to use that build, tag it again`
     : undefined
 }

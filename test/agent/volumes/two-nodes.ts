@@ -21,7 +21,9 @@ import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { systemRandom } from '../../../runtime/random.ts'
 import { testCluster } from '../../daemon/api/rpc/fixture.ts'
 
-export interface Side extends BackupDeps, SeederDeps, HolderDeps {
+type AgentDeps = BackupDeps & SeederDeps & HolderDeps
+
+export interface Side extends AgentDeps {
   readonly nodeId: string
   readonly volumes: EngineVolumes & {
     readonly users: Set<string>
