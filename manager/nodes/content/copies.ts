@@ -14,7 +14,7 @@ import { CONTENT_COPIES, copyTargets, hasEnoughCopies } from './placement.ts'
 
 export const RECHECK_MS = 300_000
 /** Lets a new revision's tasks fetch its image first. Unlike a spare copy, theirs has the tag. */
-const FIRST_CHECK_MS = 10_000
+export const FIRST_CHECK_MS = 10_000
 const RETRY_MS = 10_000
 const REPORT_AFTER_MS = 30_000
 
@@ -65,6 +65,15 @@ export class ContentCopies {
         ? 'a second copy is being made'
         : 'no other node can store a copy')
     return `only node ${store.view(tx => nodeNameOf(tx, holder.nodeId))} has ${label}: ${cause}`
+  }
+
+  /** Whether the first check is not due yet. */
+  get isWaiting(): boolean {
+    return !this.#holders && this.#dueMs > this.#deps.clock.monotonic()
+  }
+
+  stopWaiting(): void {
+    this.#dueMs = this.#deps.clock.monotonic()
   }
 
   /** Brings the next check forward if a change to these nodes could affect its result. */

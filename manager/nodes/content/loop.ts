@@ -1,6 +1,6 @@
 // Keeps each built image and bundle on two nodes for as long as a retained revision needs it.
 // @see docs/design/images.md
-import type { Node } from '../../../proto/index.ts'
+import { type Node, TaskState } from '../../../proto/index.ts'
 import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { BUNDLE_GRACE_MS } from '../../../services/model/bundle-transfer.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
@@ -13,8 +13,8 @@ import type { LoopWriter } from '../../loops/writer.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import { storesBundles } from './bundles.ts'
-import { ContentCopies, RECHECK_MS } from './copies.ts'
-import { type ContentNeed, contentNeeds } from './needs.ts'
+import { ContentCopies, FIRST_CHECK_MS, RECHECK_MS } from './copies.ts'
+import { type ContentNeed, contentNeeds, isRolledOut } from './needs.ts'
 import { acceptsCopies } from './placement.ts'
 import { type BundleSweepDeps, sweepBundles } from './sweep.ts'
 
@@ -30,6 +30,7 @@ export class ContentKeeper implements LeaderLoop {
   readonly #changedNodes = new Set<string>()
   #needs = new Map<string, ContentNeed & { readonly copies: ContentCopies }>()
   #unneeded: ReadonlyMap<string, number> = new Map()
+  #startedAtMs = 0
   #scanAtMs = 0
   #sweepAtMs = 0
 
@@ -43,7 +44,8 @@ export class ContentKeeper implements LeaderLoop {
   }
 
   start(): void {
-    this.#scanAtMs = this.#deps.clock.monotonic()
+    this.#startedAtMs = this.#deps.clock.monotonic()
+    this.#scanAtMs = this.#startedAtMs
     this.#sweepAtMs = this.#scanAtMs + SWEEP_MS
     this.#runner.start()
   }
@@ -53,6 +55,11 @@ export class ContentKeeper implements LeaderLoop {
   }
 
   #notice(change: StoreChange): boolean {
+    if (change.kind === 'task') {
+      const { spec, status } = change.after ?? {}
+      if (status?.state !== TaskState.RUNNING) return false
+      return this.#needs.get(spec?.container?.imageId ?? '')?.copies.isWaiting ?? false
+    }
     if (change.kind === 'node') {
       if (storageState(change.before) === storageState(change.after)) return false
       this.#changedNodes.add((change.after ?? change.before)?.id ?? '')
@@ -71,6 +78,8 @@ export class ContentKeeper implements LeaderLoop {
     const { clock } = this.#deps
     const nowMs = clock.monotonic()
     if (nowMs >= this.#scanAtMs) this.#scan()
+    // A new leader cannot find existing copies until the nodes have connected to it.
+    if (nowMs >= this.#startedAtMs + FIRST_CHECK_MS) this.#checkRolledOut()
     await this.#report(writer)
     const operations = [...this.#steps('check'), ...this.#steps('copy')]
     if (nowMs >= this.#sweepAtMs) operations.push(operation('sweep', signal => this.#sweep(signal)))
@@ -91,6 +100,12 @@ export class ContentKeeper implements LeaderLoop {
     }
     this.#changedNodes.clear()
     this.#scanAtMs = this.#deps.clock.monotonic() + RECHECK_MS
+  }
+
+  #checkRolledOut(): void {
+    for (const need of this.#needs.values())
+      if (need.copies.isWaiting && this.#deps.store.view(tx => isRolledOut(tx, need)))
+        need.copies.stopWaiting()
   }
 
   /** Lists running steps first, because the runner cancels those that are not listed. */

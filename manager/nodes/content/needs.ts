@@ -1,5 +1,5 @@
 // Lists the built images and bundles that the cluster state refers to. This module performs no I/O.
-import type { ContainerSpec, Service } from '../../../proto/index.ts'
+import { type ContainerSpec, type Service, TaskState } from '../../../proto/index.ts'
 import { builtImagesOf } from '../../../services/model/built-images.ts'
 import { bundleKey } from '../../../services/model/bundle-transfer.ts'
 import { bundlesOf } from '../../../services/model/bundle.ts'
@@ -18,6 +18,18 @@ export interface ContentNeed {
 }
 
 type Container = ContainerSpec | null | undefined
+
+/** Whether the need is a current image that all tasks of its services already run. */
+export function isRolledOut(tx: ReadTx, { content, serviceIds }: ContentNeed): boolean {
+  const tasks = [...serviceIds].flatMap(id => tx.tasksOfService(id).filter(isLive))
+  return (
+    tasks.length > 0 &&
+    tasks.every(
+      ({ spec, status }) =>
+        spec?.container?.imageId === content.key && status?.state === TaskState.RUNNING,
+    )
+  )
+}
 
 /** Returns the needs by key, starting with those of current specs. */
 export function contentNeeds(tx: ReadTx): ReadonlyMap<string, ContentNeed> {

@@ -4,7 +4,7 @@
 import t from 'tap'
 import { copyTargets } from '../../../../manager/nodes/content/placement.ts'
 import { make } from '../../../../proto/codec.ts'
-import { NodeAvailability, NodeState, v1 } from '../../../../proto/index.ts'
+import { NodeAvailability, NodeState, TaskState, v1 } from '../../../../proto/index.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { NODES, aBundle, contentWorld } from './content-world.ts'
 
@@ -45,6 +45,26 @@ t.test(
     )
   },
 )
+
+t.test('copies a new build as soon as its tasks are running', async t => {
+  const { store, node, holders, advance, startLoop } = await contentWorld(t)
+  const spec = running('sha256:new')
+  node('n2').images.add('sha256:new')
+  startLoop()
+  await advance(MINUTE_MS)
+  await store.update(tx => {
+    tx.create('service', service(spec))
+    tx.create('task', make(v1.Task, { id: 't', serviceId: 's', spec: spec.task }))
+  })
+  await advance(3_000)
+  t.same(await holders('sha256:new'), ['n2'], 'the task may still fetch a tagged copy')
+  await store.update(tx => {
+    const status = make(v1.TaskStatus, { state: TaskState.RUNNING })
+    for (const task of tx.list('task')) tx.update('task', { ...task, status })
+  })
+  await advance(1_000)
+  t.equal((await holders('sha256:new')).length, 2)
+})
 
 t.test('reports a lasting shortage with its cause, until it is repaired', async t => {
   const { store, node, holders, advance, startLoop, setState } = await contentWorld(t)
