@@ -32,7 +32,7 @@ export function seedWarnings(
     const isSynced = seeds.some(seed => seed.name === name && seed.synced?.includes(''))
     if (warnings.length > 0 && !isSynced)
       warnings.push(
-        `to overwrite and remove files in the cluster's data so that it matches this machine, deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
+        `to overwrite and remove files in the cluster's data (never do this to a database), deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
       )
     if (isIrreversible)
       warnings.push(
