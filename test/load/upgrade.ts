@@ -102,7 +102,11 @@ async function visitSite(cluster: Cluster, { perSecond }: ShopPlan): Promise<Cli
 }
 
 /** Waits until a node is ready again and every manager has caught up with the Raft log. */
-async function untilReady(cluster: Cluster, host: Host, managers: readonly Host[]): Promise<void> {
+export async function untilReady(
+  cluster: Cluster,
+  host: Host,
+  managers: readonly Host[],
+): Promise<void> {
   const via = managers.find(manager => manager !== host) ?? host
   let seen: unknown
   await until(
@@ -128,7 +132,7 @@ async function answersNames(host: Host): Promise<boolean> {
 }
 
 /** Returns the ID and start time of each running container. */
-async function containersOf(hosts: readonly Host[]): Promise<readonly string[]> {
+export async function containersOf(hosts: readonly Host[]): Promise<readonly string[]> {
   const lists = await Promise.all(
     hosts.map(async host => {
       const ids = await host.docker('ps', '-q', '--no-trunc')

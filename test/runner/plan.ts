@@ -42,6 +42,7 @@ const RUN_PAIRED = [
   'docker/containers',
   'docker/compose',
   'docker/cli',
+  'kept-data',
   'trust',
   'etcd',
   'lab',

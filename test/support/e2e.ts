@@ -64,6 +64,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   disk: '10.80.105',
   sets: '10.80.135',
   seed: '10.80.91',
+  'kept-data': '10.80.92',
   wordpress: '10.80.81',
   tutorial: '10.80.220',
   firewall: '10.80.190',
