@@ -169,7 +169,7 @@ t.test('invalid archives are rejected', async t => {
   const cases: readonly [RegExp, ...(Partial<Header> & { name: string })[]][] = [
     [/is empty/],
     [/normalized/, root, { name: '../../../outside/x' }],
-    [/normalized/, root, { name: `${linkname}/x` }],
+    [/normalized/, root, { name: '/outside/x' }],
     [/not inside/, root, { name: 'l', type: 'symlink', linkname }, { name: 'l/x' }],
     [/unsupported type/, { name: '.', type: 'symlink', linkname }],
     [/unsupported type/, root, { name: 'l', type: 'link', linkname }],
