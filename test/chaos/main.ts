@@ -76,7 +76,7 @@ const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   async production() {
     const plan = orReject(() => planOf(seed, values))
     const report = await runProduction(plan, { ...values, log })
-    finish(describeProduction(report), report.failures)
+    finish(describeProduction(report, values.strict), report.failures)
   },
   async idle() {
     const failures = await runIdle(lasting('2100'))
@@ -107,4 +107,9 @@ const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
 
 const scenario = SCENARIOS[values.scenario] ?? reject(`unknown scenario "${values.scenario}"`)
 log(values.replay === undefined ? `seed ${seed}` : `replaying ${values.replay}`)
+// The lab's hosts outlive this process.
+process.once('SIGINT', () => {
+  log(`interrupted; remove the lab with: npm run lab -- down --name ${values.lab}`)
+  process.exit(130)
+})
 await scenario()

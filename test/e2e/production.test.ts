@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { readPlan } from '../chaos/production/command.ts'
+import { readPlan } from '../chaos/production/plan-file.ts'
 import { drawPlan } from '../chaos/production/draw.ts'
 import { describeProduction } from '../chaos/production/report.ts'
 import { runProduction } from '../chaos/production/run.ts'

@@ -1,7 +1,7 @@
 // The options of `npm run chaos -- --scenario production`.
-import { readFileSync } from 'node:fs'
 import { ACTIONS, drawPlan } from './draw.ts'
 import { FAULTS, type Plan, type Step } from './plan.ts'
+import { readPlan } from './plan-file.ts'
 
 export const PRODUCTION_FLAGS = {
   steps: { type: 'string', default: '20' },
@@ -24,22 +24,6 @@ export function planOf(seed: number, { steps, only, replay }: Flags): Plan {
   const groups: Record<string, readonly Step['do'][]> = { actions: ACTIONS, faults: FAULTS }
   const kinds = only?.split(',').flatMap(name => groups[name] ?? requireKind(name))
   return drawPlan({ seed, steps: Number(steps), only: kinds })
-}
-
-export function readPlan(file: string): Plan {
-  try {
-    const plan = JSON.parse(readFileSync(file, 'utf8').trim()) as Plan
-    if (!plan.stacks || !Array.isArray(plan.apps) || !Array.isArray(plan.steps))
-      throw new Error('a plan must have "apps", "stacks" and "steps"')
-    for (const step of plan.steps) {
-      requireKind(step.do)
-      if (!plan.apps.some(({ id }) => id === step.app))
-        throw new Error(`unknown application "${step.app}"`)
-    }
-    return plan
-  } catch (cause) {
-    throw new Error(`cannot replay ${file}: ${(cause as Error).message}`, { cause })
-  }
 }
 
 function requireKind(name: string): Step['do'] {

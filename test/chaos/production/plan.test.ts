@@ -3,9 +3,10 @@
 // Method: draw plans and evaluate written-out results, without a lab.
 import { join } from 'node:path'
 import t from 'tap'
-import { planOf, readPlan } from './command.ts'
+import { planOf } from './command.ts'
 import { ACTIONS, drawPlan } from './draw.ts'
 import { FAULTS } from './plan.ts'
+import { readPlan } from './plan-file.ts'
 import { type Activity, shortfallsOf } from './report.ts'
 
 t.test('a seed determines the plan, which includes every action and fault', async t => {
@@ -20,10 +21,12 @@ t.test('reads a saved plan, and names what is wrong with an invalid one', async 
   const plan = drawPlan({ seed: 1, steps: 30 })
   const dir = t.testdir({
     saved: `\ufeff${JSON.stringify(plan, undefined, 2).replaceAll('\n', '\r\n')}`,
+    incomplete: JSON.stringify({ ...plan, steps: [{ do: 'ship-bad-version', app: 'shop-web' }] }),
     mistyped: JSON.stringify({ ...plan, steps: [{ do: 'scale', app: 'web' }] }),
   })
   t.strictSame(readPlan(join(dir, 'saved')), plan)
-  t.throws(() => readPlan(join(dir, 'mistyped')), /unknown application "web"/)
+  t.throws(() => readPlan(join(dir, 'mistyped')), /step 1: "app" must be one of shop-db, /)
+  t.throws(() => readPlan(join(dir, 'incomplete')), /step 1: "flaw" must be one of crash, /)
   t.throws(() => planOf(1, { steps: '5', only: 'rebot' }), /unknown step "rebot"/)
 })
 

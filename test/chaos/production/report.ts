@@ -3,7 +3,7 @@ import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describeKnownFailures } from './known-failures.ts'
-import { CHECKS, type Container, type Request, type Violation } from './oracle/episode.ts'
+import { CHECKS, type Container, type Request, timeOf, type Violation } from './oracle/episode.ts'
 import { isFault, type Plan, serviceOf, type Step } from './plan.ts'
 import type { Site } from './site.ts'
 
@@ -50,7 +50,7 @@ export function describeFinding(step: number, violation: Violation, known?: stri
   return `${title} (${check}${known ? `, known: ${known}` : ''})\n${evidence.replaceAll(/^/gm, '  ')}`
 }
 
-export function describeProduction(report: ProductionReport): string {
+export function describeProduction(report: ProductionReport, strict = false): string {
   const { outcomes, requests, verified, failures, known, evidenceDir } = report
   const served = requests.filter(({ error }) => error === '').length
   const records = [...verified.values()].reduce((sum, count) => sum + count, 0)
@@ -67,7 +67,7 @@ export function describeProduction(report: ProductionReport): string {
     ...summary,
     ...failures.map(failure => `FAILED: ${failure}`),
     `command output, events and logs: ${evidenceDir}`,
-    `replay: npm run chaos -- --scenario production --replay ${evidenceDir}/plan.json`,
+    `replay: npm run chaos -- --scenario production --replay ${evidenceDir}/plan.json${strict ? ' --strict' : ''}`,
   ].join('\n')
 }
 
@@ -79,7 +79,8 @@ export async function saveEvidence(
 ): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), 'skein-production-'))
   const save = (name: string, text: string): void => writeFileSync(join(dir, name), `${text}\n`)
-  const lines = (rows: readonly object[]): string => rows.map(row => JSON.stringify(row)).join('\n')
+  const lines = (rows: readonly object[]): string =>
+    rows.map(row => JSON.stringify(row, withTimes)).join('\n')
   save('plan.json', JSON.stringify({ ...plan, steps: plan.steps.slice(0, played) }, undefined, 2))
   save('transcript.txt', site.transcript.join('\n'))
   save('failed-requests.jsonl', lines(requests.filter(({ error }) => error !== '')))
@@ -88,4 +89,8 @@ export async function saveEvidence(
   for (const node of site.nodes)
     copyFileSync(site.cluster.logFile(node), join(dir, `${node.name}.log`))
   return dir
+}
+
+function withTimes(key: string, value: unknown): unknown {
+  return key.endsWith('Ms') && Number.isFinite(value) ? timeOf(value as number) : value
 }

@@ -75,13 +75,17 @@ async function play(
       played = number
       const title = `step ${number}: ${step ? JSON.stringify(step) : 'first deploy'}`
       site.note(title)
+      log(title)
       const episode = new Episode(step, apps(), Date.now())
       if (step) outcomes.push({ step, isDone: await take(step, teams, { site, episode, oracle }) })
       else await deployAll(plan, site, teams, episode)
-      if (!step) oracle.clients.ca = await site.run(site.manager, 'skein certificate authority')
+      if (!step && plan.apps.some(app => app.hasRoute))
+        oracle.clients.ca = await site.run(site.manager, 'skein certificate authority')
       const violations = await oracle.judge(episode)
       const seconds = Math.round((Date.now() - episode.fromMs) / 1_000)
-      log(`${title} (${seconds} s${outcomes.at(-1)?.isDone === false ? ', rejected' : ''})`)
+      const failed = oracle.clients.requests.filter(r => r.error && r.toMs >= episode.fromMs).length
+      const outcome = outcomes.at(-1)?.isDone === false ? 'rejected' : 'done'
+      log(`  ${seconds} s, ${outcome}; ${failed} requests failed, including permitted failures`)
       for (const violation of violations) {
         const id = knownFailureOf(violation, episode)
         const finding = describeFinding(number, violation, id)

@@ -60,7 +60,7 @@ export class Site {
     if (result.code !== 0) {
       const output = (result.stderr || result.stdout).trim()
       this.note(
-        `exit code ${result.code}: ${/^Error: .*/m.exec(output)?.[0] ?? output.slice(-300)}`,
+        `exit code ${result.code}: ${/^Error: [^]{0,600}/m.exec(output)?.[0] ?? output.slice(-600)}`,
       )
     }
     return result
