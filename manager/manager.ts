@@ -12,11 +12,9 @@ import { detach, logBackgroundFailure } from '../runtime/detach.ts'
 import { StatusError, toStatusError } from '../runtime/errors.ts'
 import { onFirstMessage } from '../runtime/first-message.ts'
 import type { Log } from '../runtime/log.ts'
-import type { Addresses } from './allocator/addresses.ts'
 import { type AccessHandlers, accessHandlers } from './access/handlers.ts'
-import { clusterBackups, type SaveState } from './data/backups/loop.ts'
+import type { SaveState } from './data/backups/loop.ts'
 import type { ListSavedStates } from './api/deps.ts'
-import { acmeCertificates } from './certificates/acme/loop.ts'
 import type { InternetClient } from './certificates/internet.ts'
 import type { ExternalCaClient } from './nodes/ca/cfssl.ts'
 import { caHandlers } from './nodes/ca/server.ts'
@@ -26,14 +24,11 @@ import { type ManagerGroupStatus, getManagerStatus } from './api/cluster/manager
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { locateBundle } from './nodes/content/bundles.ts'
-import { ContentKeeper } from './nodes/content/loop.ts'
 import { ImageRemovals } from './nodes/engines/image-removal.ts'
 import { imageHandler } from './nodes/engines/images.ts'
 import { engineHandlers } from './nodes/engines/relay.ts'
 import { logsHandlers } from './nodes/logbroker/logs.ts'
-import { type LeaderDeps, type LeaderLoop, loopDeps } from './loops/loop.ts'
-import { leaderLoops } from './leader-loops.ts'
-import { RoleLoop, type RaftGroup } from './nodes/role/loop.ts'
+import type { LeaderLoop } from './loops/loop.ts'
 import { raftHandlers } from './nodes/role/raft-service.ts'
 import { explain } from './workloads/scheduler/explain.ts'
 import { raftStatusOf, type ManagerDisk, managerFacts } from './api/cluster/self-report.ts'
@@ -42,6 +37,7 @@ import type { EtcdPlacement } from './state/etcd/member.ts'
 import type { ManagerGroupMember, MemberStatus } from './state/group.ts'
 import { RaftMember, type RaftMemberOptions } from './state/raft/member.ts'
 import type { ReadTx, Store, Tx } from './state/store/types.ts'
+import { type LeaderTerm, leaderTerm } from './leader-term.ts'
 
 export interface ManagerOptions extends RaftMemberOptions {
   readonly nodeId: string
@@ -287,31 +283,7 @@ export class Manager {
   }
 
   #beginTerm(number: number): void {
-    const { clock, random, registry, isReachable, save, internet } = this.#options
-    const deps: LeaderDeps = {
-      store: this.store,
-      clock,
-      random,
-      registry,
-      isReachable,
-      log: this.#log,
-    }
-    const { loops, dispatcher, addresses } = leaderLoops(deps)
-    const role = new RoleLoop(loopDeps(deps), this.#raftGroup())
-    const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
-    const current = (): Promise<void> => this.#member.readIndex()
-    const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
-    const optional = [
-      save && clusterBackups(loopDeps(deps), save),
-      internet && acmeCertificates({ ...loopDeps(deps), internet, openStream }),
-    ]
-    const term: LeaderTerm = {
-      number,
-      dispatcher,
-      addresses,
-      role,
-      loops: [...loops, role, content, ...optional.filter(loop => loop !== undefined)],
-    }
+    const term = leaderTerm(number, this.#member, { ...this.#options, log: this.#log })
     this.#term = term
     this.#log.info('became the leader', { term: number })
     this.#startLoops(term).catch(this.#options.onFatal)
@@ -347,22 +319,6 @@ export class Manager {
     await Promise.all(term.loops.map(stop))
   }
 
-  #raftGroup(): RaftGroup {
-    return {
-      members: () => {
-        const { members, leader, peers } = this.#member.status()
-        return members.map(member => ({
-          ...member,
-          leader: member.id === leader,
-          lastContactMs:
-            member.id === leader ? 0 : peers.find(peer => peer.id === member.id)?.lastContactMs,
-        }))
-      },
-      remove: id => this.#member.leave(id),
-      transferLeadership: () => this.#member.transferLeadership(),
-    }
-  }
-
   #asked(): NonNullable<ControlDeps['raft']> {
     return {
       status: () => raftStatusOf(this.#member.status()),
@@ -389,12 +345,4 @@ async function openMember(options: ManagerOptions): Promise<ManagerGroupMember> 
 interface DiskState {
   isLow: boolean
   readonly syncs: FsyncWindow
-}
-
-interface LeaderTerm {
-  readonly number: number
-  readonly dispatcher: Dispatcher
-  readonly addresses: Addresses
-  readonly role: RoleLoop
-  readonly loops: readonly LeaderLoop[]
 }

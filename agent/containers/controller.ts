@@ -2,7 +2,7 @@ import type { ContainerSpec, NetworkAttachment, Task } from '../../proto/index.t
 import { hasCode, messageOf, toStatusError, failAs } from '../../runtime/errors.ts'
 import { hasProcess } from '../../services/model/task.ts'
 import { type ContainerInspectData, graceMsOf } from '../executor/docker/adapter.ts'
-import type { TaskDeps } from '../executor/docker/controller.ts'
+import type { TaskDeps } from '../executor/docker/controller-deps.ts'
 import { createContainer } from '../executor/docker/create.ts'
 import { containerSpec } from '../executor/docker/convert.ts'
 import { LAST_LINES, containerStatus, healthOf, runFailure } from '../executor/docker/failure.ts'

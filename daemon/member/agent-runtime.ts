@@ -15,21 +15,11 @@ import { Engine } from '../../agent/executor/docker/engine.ts'
 import { DockerExecutor } from '../../agent/executor/docker/executor.ts'
 import { AgentMetrics } from '../../agent/metrics.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
-import { Forwarder } from '../../agent/network/dns/forward.ts'
-import { DnsServer } from '../../agent/network/dns/server.ts'
-import { systemDnsSockets } from '../../agent/network/dns/sockets.ts'
 import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
 import { HostFactsReader } from '../../agent/network/kernel/facts.ts'
-import { HostFirewall } from '../../agent/network/host-firewall/host-firewall.ts'
-import { Firewall } from '../../agent/network/nft/firewall.ts'
-import { PortHolder, systemPortSockets } from '../../agent/network/ports/hold.ts'
-import { Relay } from '../../agent/network/ports/relay.ts'
-import { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
-import { NetworkMetrics } from '../../agent/network/metrics.ts'
-import { CommandOutputCache } from '../../agent/network/readings.ts'
+import type { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
 import { newPrivateKey } from '../../agent/network/wireguard/key.ts'
 import { WireguardKeys } from '../../agent/network/wireguard/keys.ts'
-import { Tunnel } from '../../agent/network/wireguard/tunnel.ts'
 import type { NodeProxy } from '../../agent/proxy/types.ts'
 import { dockerVolumes } from '../../agent/volumes/engine-volumes.ts'
 import { VolumeLinks } from '../../agent/volumes/links.ts'
@@ -66,6 +56,7 @@ import { nodeProxy } from '../proxy/node-proxy.ts'
 import type { NodeDeps } from './options.ts'
 import { type TrustFacts, trustFacts } from './trust-facts.ts'
 import { createdKeptVolume } from '../../services/model/kept-volumes.ts'
+import { agentNetworks } from './agent-networks.ts'
 
 export interface AgentRuntimeOptions extends NodeDeps {
   readonly registry: Registry
@@ -130,7 +121,9 @@ export class AgentRuntime {
     const metrics = new AgentMetrics(registry)
     this.#metrics = metrics
     metrics.watchDisks(registry, config.dataDir, path => nodeFs.freeBytes(path))
-    this.#networks = this.#buildNetworks()
+    this.#networks = agentNetworks(options, this.#docker, this.#keys, () =>
+      this.agent.networksChanged(),
+    )
     this.disk = this.#buildDiskKeeper()
     const { tracker } = this.disk
     const bundles = new BundleStore(options, config.dataDir)
@@ -309,48 +302,6 @@ export class AgentRuntime {
       await orders.serve(request, order, stream)
       if (order.kind === 'backup' || order.kind === 'backupSet') this.#resumeLoop?.trigger()
     }
-  }
-
-  #buildNetworks(): OverlayNetworks {
-    const { config, clock, random, fs, log, registry } = this.#options
-    const commands = new CommandOutputCache(this.#options.commands)
-    const sockets = systemDnsSockets(clock, registry)
-    const metrics = new NetworkMetrics(registry, systemKernelFiles)
-    const networkLog = log.child({ room: 'network' })
-    const forwarder = new Forwarder({
-      clock,
-      random,
-      fs,
-      sockets,
-      registry,
-      own: () => dns.addresses(),
-    })
-    const dns: DnsServer = new DnsServer({
-      clock,
-      random,
-      log: networkLog,
-      sockets,
-      forwarder,
-      metrics,
-    })
-    return new OverlayNetworks({
-      clock,
-      random,
-      log: networkLog,
-      commands,
-      engine: dockerNetworkEngine(this.#docker, clock),
-      firewall: new Firewall(commands),
-      hostFirewall: new HostFirewall({ clock, log: networkLog, commands: this.#options.commands }),
-      holder: new PortHolder(
-        systemPortSockets,
-        new Relay({ clock, registry, relayed: result => metrics.relayed(result) }),
-      ),
-      tunnel: new Tunnel(commands, this.#keys),
-      dns,
-      metrics,
-      nodeName: config.hostname,
-      problemsChanged: () => this.agent.networksChanged(),
-    })
   }
 
   #hostProblems(): Promise<readonly NodeProblem[]> {

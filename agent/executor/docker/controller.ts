@@ -7,24 +7,19 @@ import {
   v1,
   type ContainerSpec,
 } from '../../../proto/index.ts'
-import { type Clock, sleep } from '../../../runtime/clock.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { StatusError, hasCode, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
-import type { Fs } from '../../../runtime/fs.ts'
-import type { Log } from '../../../runtime/log.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
 import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
 import { expandTask } from '../../../services/template/expand.ts'
-import type { ImageTracker } from '../../disk/tracker.ts'
-import type { NodeNetworks } from '../../network/types.ts'
 import { untilAccepted } from '../backlog.ts'
-import { liveLinks, type TaskFiles } from '../files.ts'
+import { liveLinks } from '../files.ts'
 import { ABSENT, type Controller, type Observation, type TaskObjects } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
 import { observedVolumes, withInheritedVolumes } from './anonymous-volumes.ts'
 import { containerSpec, createBody, stopTimeoutSeconds } from './convert.ts'
-import { type ContainerCreateDeps, createContainer } from './create.ts'
+import { createContainer } from './create.ts'
 import {
   LAST_LINES,
   containerStatus,
@@ -36,56 +31,21 @@ import {
 } from './failure.ts'
 import { probedHealth } from './health.ts'
 import { LifecycleHooks } from './lifecycle-hooks.ts'
-import type { LocalNetworks } from './local-networks.ts'
 import { chosenMacs } from './macs.ts'
 import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
 import { boundPorts, routablePorts } from './ports.ts'
 import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.ts'
-import type { Processes } from './processes.ts'
-import { type Subpaths, subpathMounts } from './subpaths.ts'
-import type { TaskImage, TaskImages } from './task-images.ts'
-import { prepareMounts, requireTaskData, type TaskMountDeps } from './task-mounts.ts'
+import { subpathMounts } from './subpaths.ts'
+import type { TaskImage } from './task-images.ts'
+import { prepareMounts, requireTaskData } from './task-mounts.ts'
 import { prepareNetworks } from './task-networks.ts'
+import type { TaskDeps } from './controller-deps.ts'
+import { ContainerInspector } from './inspector.ts'
 
 /**
  * How long to wait for a server to accept its pending connections before the stop signal is sent.
  */
 const ACCEPT_LIMIT_MS = 10_000
-/** The engine may report an out-of-memory kill up to this long after the container's exit. */
-const OOM_LAG_MS = 250
-/** How long to wait for a busy engine to notice that a container has exited. */
-const EXIT_LAG_MS = 10_000
-const EXIT_POLL_MS = 100
-const SIGKILL_EXIT = 137
-
-export interface ControllerDeps extends ContainerCreateDeps {
-  readonly images: TaskImages
-  readonly tracker?: Pick<ImageTracker, 'used'> | undefined
-  readonly networks: NodeNetworks
-  readonly localNetworks: LocalNetworks
-  readonly files: TaskFiles
-  readonly subpaths: Subpaths
-  readonly clusterId: string
-  readonly clock: Clock
-  /** Used to read the kernel's TCP connection tables. */
-  readonly fs: Fs
-  readonly log: Log
-  /**
-   * IDs of tasks in which a process was OOM-killed. An entry is deleted when the task's container
-   * is removed.
-   */
-  readonly outOfMemory: Set<string>
-  readonly processes: Pick<Processes, 'hasExited' | 'isRunning'>
-  /** The engine's API version. */
-  apiVersion(): Promise<string>
-  /**
-   * Triggers a new inspection of the task's container after a change for which the engine emits no
-   * event.
-   */
-  changed(): void
-}
-
-export type TaskDeps = ControllerDeps & TaskMountDeps
 
 /**
  * Controls one task's container on a Docker Engine. The container's name is unique to the task, so
@@ -107,7 +67,7 @@ export class DockerController implements Controller {
    */
   #lastLines: readonly string[] | undefined
   #stopping = false
-  #waited = false
+  readonly #inspector: ContainerInspector
   /** The phase from the last `observe` call, or undefined before the first call. */
   #phase: Observation['phase'] | undefined
   /** The container's process ID if it was last observed running and not unhealthy, otherwise 0. */
@@ -137,6 +97,7 @@ export class DockerController implements Controller {
     this.#objects = objects
     this.#deps = deps
     this.#name = containerName(task)
+    this.#inspector = new ContainerInspector(task, deps, () => this.#stopping)
     this.#hooks = new LifecycleHooks(task, deps)
     this.#wasHealthy = observedState(task) === TaskState.RUNNING
     this.#isNew = observedState(task) < TaskState.ACCEPTED && task.desiredState < TaskState.SHUTDOWN
@@ -152,10 +113,9 @@ export class DockerController implements Controller {
       this.#phase = known.phase
       return known
     }
-    const found = await this.#inspect()
-    this.#phase = found ? phaseOf(found.State.Status) : 'absent'
-    if (!found) return ABSENT
-    const inspect = await this.#withMemoryKill(found)
+    const inspect = await this.#inspector.inspect()
+    this.#phase = inspect ? phaseOf(inspect.State.Status) : 'absent'
+    if (!inspect) return ABSENT
     const phase = phaseOf(inspect.State.Status)
     const health = probedHealth(inspect, this.#wasHealthy)
     this.#wasHealthy ||= health === 'healthy'
@@ -180,19 +140,6 @@ export class DockerController implements Controller {
     }
     if (phase === 'running' && observed.health === '') this.#running = observed
     return observed
-  }
-
-  /** Inspects the container. If its process has already exited, waits for the engine to notice. */
-  async #inspect(): Promise<ContainerInspectData | undefined> {
-    const { adapter, clock, processes } = this.#deps
-    const untilMs = clock.monotonic() + EXIT_LAG_MS
-    for (;;) {
-      const inspect = await adapter.inspect(this.#name)
-      const hasExited =
-        inspect?.State.Status === 'running' && processes.hasExited(inspect.State.Pid, inspect.Id)
-      if (!hasExited || clock.monotonic() >= untilMs) return inspect
-      await sleep(clock, EXIT_POLL_MS)
-    }
   }
 
   /**
@@ -358,21 +305,6 @@ export class DockerController implements Controller {
     await this.#deps.adapter.remove(this.#name, keepsVolumes)
     this.#deps.outOfMemory.delete(this.#task.id)
     await this.release()
-  }
-
-  /**
-   * Sets OOMKilled if the engine emitted an OOM event for the container. Under load, the engine may
-   * detect the kill only after the exit, and then never records it in the container's state.
-   */
-  async #withMemoryKill(inspect: ContainerInspectData): Promise<ContainerInspectData> {
-    const { State: state, HostConfig: host } = inspect
-    const suspect = !state.Running && state.ExitCode === SIGKILL_EXIT && !state.OOMKilled
-    if (!suspect || this.#stopping || !host.Memory) return inspect
-    const { clock, outOfMemory } = this.#deps
-    if (!outOfMemory.has(this.#task.id) && !this.#waited) await sleep(clock, OOM_LAG_MS)
-    this.#waited = true
-    if (!outOfMemory.has(this.#task.id)) return inspect
-    return { ...inspect, State: { ...state, OOMKilled: true } }
   }
 
   async #errorOf(

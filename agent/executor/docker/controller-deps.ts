@@ -1,0 +1,41 @@
+import type { Clock } from '../../../runtime/clock.ts'
+import type { Fs } from '../../../runtime/fs.ts'
+import type { Log } from '../../../runtime/log.ts'
+import type { ImageTracker } from '../../disk/tracker.ts'
+import type { NodeNetworks } from '../../network/types.ts'
+import type { TaskFiles } from '../files.ts'
+import type { ContainerCreateDeps } from './create.ts'
+import type { LocalNetworks } from './local-networks.ts'
+import type { Processes } from './processes.ts'
+import type { Subpaths } from './subpaths.ts'
+import type { TaskImages } from './task-images.ts'
+import type { TaskMountDeps } from './task-mounts.ts'
+
+export interface ControllerDeps extends ContainerCreateDeps {
+  readonly images: TaskImages
+  readonly tracker?: Pick<ImageTracker, 'used'> | undefined
+  readonly networks: NodeNetworks
+  readonly localNetworks: LocalNetworks
+  readonly files: TaskFiles
+  readonly subpaths: Subpaths
+  readonly clusterId: string
+  readonly clock: Clock
+  /** Used to read the kernel's TCP connection tables. */
+  readonly fs: Fs
+  readonly log: Log
+  /**
+   * IDs of tasks in which a process was OOM-killed. An entry is deleted when the task's container
+   * is removed.
+   */
+  readonly outOfMemory: Set<string>
+  readonly processes: Pick<Processes, 'hasExited' | 'isRunning'>
+  /** The engine's API version. */
+  apiVersion(): Promise<string>
+  /**
+   * Triggers a new inspection of the task's container after a change for which the engine emits no
+   * event.
+   */
+  changed(): void
+}
+
+export type TaskDeps = ControllerDeps & TaskMountDeps

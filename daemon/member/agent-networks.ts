@@ -1,0 +1,65 @@
+// Wires the agent's networking to the real kernel, sockets and Docker Engine.
+import type Dockerode from 'dockerode'
+import type { Registry } from 'prom-client'
+import { Forwarder } from '../../agent/network/dns/forward.ts'
+import { DnsServer } from '../../agent/network/dns/server.ts'
+import { systemDnsSockets } from '../../agent/network/dns/sockets.ts'
+import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
+import { HostFirewall } from '../../agent/network/host-firewall/host-firewall.ts'
+import { Firewall } from '../../agent/network/nft/firewall.ts'
+import { PortHolder, systemPortSockets } from '../../agent/network/ports/hold.ts'
+import { Relay } from '../../agent/network/ports/relay.ts'
+import { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
+import { NetworkMetrics } from '../../agent/network/metrics.ts'
+import { CommandOutputCache } from '../../agent/network/readings.ts'
+import type { WireguardKeys } from '../../agent/network/wireguard/keys.ts'
+import { Tunnel } from '../../agent/network/wireguard/tunnel.ts'
+import { systemKernelFiles } from '../../runtime/kernel-files.ts'
+import type { NodeDeps } from './options.ts'
+
+export function agentNetworks(
+  options: NodeDeps & { readonly registry: Registry },
+  docker: Dockerode,
+  keys: WireguardKeys,
+  problemsChanged: () => void,
+): OverlayNetworks {
+  const { config, clock, random, fs, log, registry } = options
+  const commands = new CommandOutputCache(options.commands)
+  const sockets = systemDnsSockets(clock, registry)
+  const metrics = new NetworkMetrics(registry, systemKernelFiles)
+  const networkLog = log.child({ room: 'network' })
+  const forwarder = new Forwarder({
+    clock,
+    random,
+    fs,
+    sockets,
+    registry,
+    own: () => dns.addresses(),
+  })
+  const dns: DnsServer = new DnsServer({
+    clock,
+    random,
+    log: networkLog,
+    sockets,
+    forwarder,
+    metrics,
+  })
+  return new OverlayNetworks({
+    clock,
+    random,
+    log: networkLog,
+    commands,
+    engine: dockerNetworkEngine(docker, clock),
+    firewall: new Firewall(commands),
+    hostFirewall: new HostFirewall({ clock, log: networkLog, commands: options.commands }),
+    holder: new PortHolder(
+      systemPortSockets,
+      new Relay({ clock, registry, relayed: result => metrics.relayed(result) }),
+    ),
+    tunnel: new Tunnel(commands, keys),
+    dns,
+    metrics,
+    nodeName: config.hostname,
+    problemsChanged,
+  })
+}

@@ -1,0 +1,74 @@
+// Builds the components that exist only while a manager is the leader.
+import type { Addresses } from './allocator/addresses.ts'
+import { clusterBackups, type SaveState } from './data/backups/loop.ts'
+import { acmeCertificates } from './certificates/acme/loop.ts'
+import type { InternetClient } from './certificates/internet.ts'
+import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
+import type { OpenStream } from './nodes/dispatcher/streams.ts'
+import { ContentKeeper } from './nodes/content/loop.ts'
+import { type LeaderDeps, type LeaderLoop, loopDeps } from './loops/loop.ts'
+import { leaderLoops } from './leader-loops.ts'
+import { RoleLoop, type RaftGroup } from './nodes/role/loop.ts'
+import type { ManagerGroupMember } from './state/group.ts'
+
+export interface LeaderTerm {
+  readonly number: number
+  readonly dispatcher: Dispatcher
+  readonly addresses: Addresses
+  readonly role: RoleLoop
+  readonly loops: readonly LeaderLoop[]
+}
+
+interface TermOptions extends Omit<LeaderDeps, 'store'> {
+  readonly save?: SaveState
+  readonly internet?: InternetClient | undefined
+}
+
+/** The caller starts and stops the loops. */
+export function leaderTerm(
+  number: number,
+  member: ManagerGroupMember,
+  options: TermOptions,
+): LeaderTerm {
+  const { clock, random, registry, log, isReachable, save, internet } = options
+  const deps: LeaderDeps = {
+    store: member.store,
+    clock,
+    random,
+    registry,
+    isReachable,
+    log,
+  }
+  const { loops, dispatcher, addresses } = leaderLoops(deps)
+  const role = new RoleLoop(loopDeps(deps), raftGroup(member))
+  const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
+  const current = (): Promise<void> => member.readIndex()
+  const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
+  const optional = [
+    save && clusterBackups(loopDeps(deps), save),
+    internet && acmeCertificates({ ...loopDeps(deps), internet, openStream }),
+  ]
+  return {
+    number,
+    dispatcher,
+    addresses,
+    role,
+    loops: [...loops, role, content, ...optional.filter(loop => loop !== undefined)],
+  }
+}
+
+function raftGroup(group: ManagerGroupMember): RaftGroup {
+  return {
+    members: () => {
+      const { members, leader, peers } = group.status()
+      return members.map(member => ({
+        ...member,
+        leader: member.id === leader,
+        lastContactMs:
+          member.id === leader ? 0 : peers.find(peer => peer.id === member.id)?.lastContactMs,
+      }))
+    },
+    remove: id => group.leave(id),
+    transferLeadership: () => group.transferLeadership(),
+  }
+}
