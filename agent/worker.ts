@@ -280,7 +280,8 @@ export class Worker {
     const node = this.#deps.objects.node()
     const writer = earlierWriter(task, node, this.#entries.values())
     if (writer !== '') return `${writer} has stopped`
-    return this.#strays.blockingCondition(writtenSources(task, node))
+    const inherited = Object.values(task.storage?.inheritedVolumes ?? {})
+    return this.#strays.blockingCondition([...writtenSources(task, node), ...inherited])
   }
 
   #keepOnly(ids: ReadonlySet<string>): void {

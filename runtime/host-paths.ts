@@ -23,6 +23,8 @@ export interface PathIdentity {
   readonly file: string
   /** The mount points that contain the path, outermost first. */
   readonly mountPoints: readonly string[]
+  /** True if the path exists on a RAM disk. */
+  readonly isInMemory?: boolean
 }
 
 export interface HostPaths {
@@ -72,11 +74,13 @@ export function systemHostPaths(root = '/'): HostPaths {
       // Open the directory before reading the mount table, because that triggers an automount.
       const state = kind === 'directory' && (await isEmpty(here)) ? 'empty' : kind
       const table = (await fs.readFile(mountTable, 'utf8').catch(ignoreErrors('ENOENT'))) ?? ''
-      const mountPoints = mountsAround(table, real).map(({ point }) => point)
+      const mounts = mountsAround(table, real)
+      const mountPoints = mounts.map(({ point }) => point)
       if (kind === '' || kind === 'other') return { state, file: '', mountPoints }
       const { ino, birthtimeNs } = await fs.stat(here, { bigint: true })
       const file = `${ino}:${birthtimeNs}`
-      return { state: isOnNetwork(table, real) ? 'network' : state, file, mountPoints }
+      const isInMemory = ['tmpfs', 'ramfs'].includes(mounts.at(-1)?.type ?? '')
+      return { state: isOnNetwork(table, real) ? 'network' : state, file, mountPoints, isInMemory }
     },
 
     locate: async path => posix.join(root, await resolved(root, path)),

@@ -20,7 +20,8 @@ import { configOf, runBody } from './body.ts'
 import { ContainerConnections, mountedFile } from './connections.ts'
 import { CrashLoopDetector } from './crash-loop.ts'
 import { laterNetworks } from './endpoints.ts'
-import { filesToCopy, withCopiedFiles } from './host-files.ts'
+import { filesToCopy, withCopiedFiles, provideWritableCopy, writtenPaths } from './host-files.ts'
+import { recordDisks, removeDiskRecord } from './disks.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -125,9 +126,13 @@ export class ContainerController implements Controller {
     const { resolvConf } = networking
     const resolv = resolvConf === undefined ? [] : [resolvFile(resolvConf)]
     await requireTaskData(this.#deps, task)
-    const files = await this.#deps.files.writeToDisk(task.id, [...resolv, ...copies])
+    await recordDisks(this.#deps, task).catch(failAs('mount'))
+    const writable = copies.filter(({ target }) => writtenPaths(task).includes(target))
+    const kept = await Promise.all(writable.map(file => provideWritableCopy(this.#deps, file)))
+    const readOnly = copies.filter(file => !writable.includes(file))
+    const files = await this.#deps.files.writeToDisk(task.id, [...resolv, ...readOnly])
     const context = { clusterId, networking, files: files.slice(0, resolv.length), apiVersion }
-    const body = withCopiedFiles(runBody(task, context), files.slice(resolv.length))
+    const body = withCopiedFiles(runBody(task, context), [...files.slice(resolv.length), ...kept])
     requireNativeSubpaths(body, apiVersion)
     for (const volume of task.volumes)
       await adapter.createVolume(createdVolumeBody(volume)).catch(failAs('mount'))
@@ -175,6 +180,7 @@ export class ContainerController implements Controller {
   async release(): Promise<void> {
     await this.#deps.localNetworks.leave(this.#task)
     await this.#deps.files.wipe(this.#task.id)
+    await removeDiskRecord(this.#deps, this.#task)
   }
 
   async remove(): Promise<void> {

@@ -1,12 +1,21 @@
 // Mounts the files that were stored with a standalone container (`docker run -v FILE`). Another
 // node may have an outdated file at the same path, so the container gets its own copy there.
+import { createHash } from 'node:crypto'
+import { posix } from 'node:path'
+import pLimit from 'p-limit'
 import type { Task } from '../../proto/index.ts'
 import type { HostFiles } from '../../runtime/host-files.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { asObject, type JsonObject } from '../../runtime/json.ts'
-import { normalPath } from '../../services/model/host-path.ts'
+import { normalPath, boundPaths } from '../../services/model/host-path.ts'
 import type { FileMount } from '../executor/files.ts'
 import type { TaskFile } from '../executor/task-file.ts'
+import { runBinds } from '../../services/docker/containers/run-binds.ts'
+import type { TaskDeps } from '../executor/docker/controller-deps.ts'
+import { configOf } from './body.ts'
+
+/** Containers that are created together must not replace each other's copy. */
+const copying = pLimit(1)
 
 /** Returns the files whose original is not on this node. Each target is the original's path. */
 export async function filesToCopy(
@@ -42,4 +51,28 @@ export function withCopiedFiles(body: JsonObject, copies: readonly FileMount[]):
       ...(Array.isArray(mounts) && { Mounts: mounts.map(asObject).map(remount) }),
     },
   }
+}
+
+/** Returns the host paths that a standalone container mounts for writing. */
+export function writtenPaths(task: Task): readonly string[] {
+  const paths = boundPaths(runBinds(asObject(configOf(task)['HostConfig'])))
+  return paths.filter(({ writes }) => writes).map(({ path }) => path)
+}
+
+/**
+ * Provides the copy of a writable file. It is data, so it outlives the container, and the node's
+ * containers share it for as long as the original has the same content.
+ */
+export async function provideWritableCopy(
+  { hostFiles, privateFiles, stateDir }: Pick<TaskDeps, 'hostFiles' | 'privateFiles' | 'stateDir'>,
+  file: TaskFile,
+): Promise<FileMount> {
+  const { target, data } = file
+  const hash = createHash('sha256').update(`${target}\0`).update(data).digest('hex')
+  // The agent's own directory is removed when the node leaves the cluster.
+  const source = posix.join(stateDir, '../file-copies', hash, posix.basename(target))
+  await copying(async () => {
+    if ((await hostFiles.kind(source)) === '') await privateFiles.write(source, data, file)
+  })
+  return { source, target }
 }

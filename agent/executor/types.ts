@@ -102,6 +102,8 @@ export interface Controller {
    * updated in a running container.
    */
   amend?(task: Task): void
+  /** Called if the task starts to keep its anonymous volumes after it was assigned. */
+  keepVolumes?(): void
   /**
    * Writes the updated spec's secrets and configs into the running container, and sends any signals
    * configured for them.

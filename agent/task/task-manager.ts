@@ -21,7 +21,7 @@ import {
   step,
   shouldRetry,
 } from './step.ts'
-import { hasUnreportedVolumes, volumeReport } from './volume-report.ts'
+import { hasUnreportedVolumes, volumeReport, leavesVolumes } from './volume-report.ts'
 
 /**
  * Runs one task until it is done. Each iteration observes the container, calls step() and executes
@@ -116,8 +116,10 @@ export class TaskManager {
       this.#task = { ...this.#task, networks }
       controller.rewire(networks)
     }
-    if (files.storage?.keepsVolumes && !before.storage?.keepsVolumes)
+    if (files.storage?.keepsVolumes && !before.storage?.keepsVolumes) {
       this.#task = { ...this.#task, storage: files.storage }
+      controller.keepVolumes?.()
+    }
     if (desiredState > before.desiredState) this.#task = { ...this.#task, desiredState }
     this.#isJob ||= isJobTask(this.#task)
     if (leaving?.withdrawnAtMs !== before.leaving?.withdrawnAtMs) {
@@ -281,7 +283,7 @@ export class TaskManager {
           this.#released = true
           break
         case 'remove':
-          await controller.remove(volumeReport(this.#task, this.seen) !== null)
+          await controller.remove(leavesVolumes(this.#task, this.seen))
           this.#removed = true
           break
       }

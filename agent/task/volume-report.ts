@@ -19,3 +19,8 @@ export function hasUnreportedVolumes(task: Task, seen: Observation): boolean {
   if (task.status?.anonymousVolumes || !volumeReport(task, seen)) return false
   return seen.anonymousVolumes !== undefined || task.status?.state === TaskState.RUNNING
 }
+
+/** Whether the task's container must be removed without its anonymous volumes. */
+export function leavesVolumes(task: Task, seen: Observation): boolean {
+  return Object.keys(volumeReport(task, seen)?.names ?? {}).length > 0
+}

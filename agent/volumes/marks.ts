@@ -9,8 +9,9 @@ import type { Fs } from '../../runtime/fs.ts'
 import type { HostFiles } from '../../runtime/host-files.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { newId, type Random } from '../../runtime/random.ts'
-import { dataName } from '../../services/model/missing-data.ts'
+import { dataName, diskMark, isDiskMark } from '../../services/model/missing-data.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
+import { isWithin } from '../../services/model/host-path.ts'
 
 export interface DataMarkDeps {
   readonly volumes: {
@@ -67,42 +68,67 @@ async function compare(deps: DataMarkDeps, source: string, mark: string): Promis
   if (source.startsWith('/')) return comparePath(deps, source, mark)
   const volume = await deps.volumes.inspect(source)
   if (!volume) return { mark, missing: 'Docker Engine no longer has the volume' }
-  if ((await deps.hostFiles.kind(volume.path)) !== 'directory')
-    return { mark, missing: "the volume's directory does not exist" }
-  const isSame = (await readMark(deps, volume.path)) === mark
-  return { mark, missing: isSame ? '' : 'the volume was removed and created again' }
+  if ((await deps.hostFiles.kind(volume.path)) !== 'directory') {
+    // A daemon that runs in a container may no longer see the engine's data directory.
+    const isVisible = (await deps.hostFiles.kind(posix.join(volume.path, '../..'))) !== ''
+    return { mark, missing: isVisible ? "the volume's directory does not exist" : '' }
+  }
+  // A stand-in has no mark. Another mark is newer than cluster state that came from a backup.
+  const found = await readMark(deps, volume.path)
+  return { mark: found || mark, missing: found ? '' : 'the volume was removed and created again' }
 }
 
-/** A path's mark has the form INODE:BIRTH_TIME:MOUNT_POINT. */
-async function comparePath(deps: DataMarkDeps, path: string, mark: string): Promise<Finding> {
-  const { state, file, mountPoints } = await deps.hostPaths.identify(path)
-  const current = { mark: file && `${file}:${mountPoints.at(-1) ?? '/'}`, missing: '' }
+/** A path's mark has the form INODE:BIRTH_TIME:MOUNT_POINT. See also diskMark(). */
+export async function comparePath(
+  deps: Pick<DataMarkDeps, 'hostPaths'>,
+  path: string,
+  mark: string,
+): Promise<Finding> {
+  const { state, file, mountPoints, isInMemory } = await deps.hostPaths.identify(path)
+  const disk = mountPoints.at(-1) ?? '/'
+  const full = file && `${file}:${disk}`
+  // Every reboot replaces the files of a RAM disk.
+  const current = { mark: isInMemory ? diskMark(full) : full, missing: '' }
   if (mark === '' || current.mark === mark) return current
   const [inode, birthTime, ...rest] = mark.split(':')
   // Without a birth time, the inode may belong to another file system.
   if (file === `${inode}:${birthTime}` && birthTime !== '0') return current
   const mountPoint = rest.join(':')
-  if (mountPoint !== '/' && !mountPoints.includes(mountPoint))
+  // Unmounting uncovers an outer file system. Any other one means that the user moved the path.
+  if (disk !== mountPoint && isWithin(mountPoint, disk))
     return { mark, missing: `nothing is mounted at ${mountPoint}` }
+  if (isDiskMark(mark)) return current
   if (state === '') return { mark, missing: 'the path does not exist' }
   if (state === 'empty') return { mark, missing: 'a different, empty directory is in its place' }
   // The user has copied the data back, or an editor has replaced the file.
   return current
 }
 
-async function markVolume(
-  deps: DataMarkDeps & { readonly random: Random },
-  name: string,
-): Promise<string> {
+/** Whether the volume is known to have no mark. */
+export async function isUnmarked(deps: DataMarkDeps, name: string): Promise<boolean> {
+  const path = await markablePath(deps, name)
+  return path !== '' && (await readMark(deps, path)) === ''
+}
+
+async function markablePath(deps: DataMarkDeps, name: string): Promise<string> {
   const volume = await deps.volumes.inspect(name)
   if (volume?.driver !== 'local' || 'device' in volume.options) return ''
   // A daemon that runs in a container may not see the engine's data directory.
-  if ((await deps.hostFiles.kind(volume.path)) !== 'directory') return ''
+  return (await deps.hostFiles.kind(volume.path)) === 'directory' ? volume.path : ''
+}
+
+/** Returns the volume's mark, and creates it if necessary. Returns '' if it cannot have one. */
+export async function markVolume(
+  deps: DataMarkDeps & { readonly random: Random },
+  name: string,
+): Promise<string> {
+  const path = await markablePath(deps, name)
+  if (path === '') return ''
   return marking(async () => {
-    const existing = await readMark(deps, volume.path)
+    const existing = await readMark(deps, path)
     if (existing !== '') return existing
     const mark = newId(deps.random)
-    await deps.fs.write(markPath(volume.path), mark)
+    await deps.fs.write(markPath(path), mark)
     return mark
   })
 }

@@ -26,7 +26,11 @@ export interface EngineServerDeps {
   readonly bundles?: BundleStore
   /** Records the images that calls add to the engine. */
   readonly tracker?: Pick<ImageTracker, 'observe'>
+  /** Rejects if the container must not be started or restarted. */
+  beforeStart?(containerId: string): Promise<void>
 }
+
+const START = /^(?:\/v\d+\.\d+)?\/containers\/(\w+)\/(?:re)?start(?:\?|$)/
 
 /**
  * The engine API routes that managers may call: containers, images, volumes, builds, and the
@@ -52,6 +56,8 @@ export async function serveEngineCall(
       await pipeline([await hostPathsResponse(call.path, serving.hostPaths)], stream)
       return
     }
+    const [, started] = START.exec(call.path) ?? []
+    if (started) await serving.beforeStart?.(started)
     const watch = await serving.tracker?.observe(call.method, call.path)
     const response = await respond(call, stream, serving, aborter.signal)
     watch?.(response.output)

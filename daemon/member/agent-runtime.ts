@@ -36,7 +36,6 @@ import { Loop } from '../../runtime/loop.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import type { Identity } from '../../agent/identity/identity.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
 import { parseNodeGeneric } from '../../services/resource/generic.ts'
 import { clearEngine } from './clear-engine.ts'
 import type { Dialer } from './dialer.ts'
@@ -55,7 +54,7 @@ import type { RegistryRateLimits } from '../../services/docker/images/rate-limit
 import { nodeProxy } from '../proxy/node-proxy.ts'
 import type { NodeDeps } from './options.ts'
 import { type TrustFacts, trustFacts } from './trust-facts.ts'
-import { createdKeptVolume } from '../../services/model/kept-volumes.ts'
+import { isDisposable } from '../../services/model/kept-volumes.ts'
 import { agentNetworks } from './agent-networks.ts'
 
 export interface AgentRuntimeOptions extends NodeDeps {
@@ -183,6 +182,7 @@ export class AgentRuntime {
           clock,
           hostPaths: systemHostPaths(config.hostRoot),
           ports,
+          beforeStart: id => this.#executor.requireDisks(id),
           bundles,
           tracker,
         }),
@@ -248,11 +248,7 @@ export class AgentRuntime {
       review: async removal => reviewRemoval(this.#imageDeps(), removal),
       // The collector removes containers together with the anonymous volumes that they created.
       hasFinished: id =>
-        this.agent
-          .status()
-          .tasks.some(
-            task => task.id === id && isTerminal(observedState(task)) && !createdKeptVolume(task),
-          ),
+        this.agent.status().tasks.some(task => task.id === id && isDisposable(task)),
       changed: () => this.agent.describe(),
     })
   }

@@ -1,6 +1,6 @@
 // Records the anonymous volumes that tasks report.
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isSameSlot } from '../../services/model/kept-volumes.ts'
+import { isSameSlot, isRenewedSpec } from '../../services/model/kept-volumes.ts'
 import { byAge, isDesired, observedState } from '../../services/model/task.ts'
 import type { ReadTx, Tx } from './store/types.ts'
 
@@ -17,18 +17,20 @@ export function recordKeptVolumes(tx: Tx, before: Task, task: Task): void {
   if (!names || Object.keys(names).length === 0) return
   const service = tx.get('service', task.serviceId)
   const kept = service?.keptVolumes
-  if (!kept || task.specVersion < kept.sinceSpecVersion) return
+  if (!kept) return
   const { slot, nodeId } = task
   const known = kept.slots.find(each => isSameSlot(each, task))
+  const predatesRenewal = !isRenewedSpec(service, task.spec)
+  const isRenewed = known?.predatesRenewal && !predatesRenewal
   // Volumes that the task does not mount stay recorded, because a rollback may need them.
-  const earlier = known?.nodeId === nodeId ? known.volumes : {}
+  const earlier = known?.nodeId === nodeId && !isRenewed ? known.volumes : {}
   if (Object.entries(names).every(([target, name]) => earlier[target] === name)) return
   if (known && !hasTakenOver(tx, before, task)) return
   // The slot of a global service ends with its node.
   const others = kept.slots.filter(
     each => each !== known && (each.slot !== 0 || tx.get('node', each.nodeId)),
   )
-  const slots = [...others, { slot, nodeId, volumes: { ...earlier, ...names } }]
+  const slots = [...others, { slot, nodeId, predatesRenewal, volumes: { ...earlier, ...names } }]
   if (slots.length > KEPT_SLOTS_MAX || JSON.stringify(slots).length > RECORD_CHARS_MAX) return
   tx.update('service', { ...service, keptVolumes: { ...kept, slots } })
 }

@@ -12,9 +12,35 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { normalPath } from './host-path.ts'
+import { isTerminal, observedState } from './task.ts'
 
 /** Engine volume names by mount target. */
 export type VolumesByTarget = SlotVolumes['volumes']
+
+const SCRATCH = /^\/(?:(?:var\/)?(?:tmp|run(?:\/.*)?)|var\/cache\/nginx)$/
+
+/**
+ * Whether a mount target is for temporary files. Many stateless images declare such volumes, and
+ * keeping them would rule out start-first updates.
+ */
+export function isScratchTarget(target: string): boolean {
+  return SCRATCH.test(target)
+}
+
+/** Whether the spec includes the service's latest `--renew-anon-volumes`, if there is one. */
+export function isRenewedSpec(
+  service: Service | undefined,
+  spec: TaskSpec | null | undefined,
+): boolean {
+  return (spec?.forceUpdate ?? 0) >= (service?.keptVolumes?.renewal ?? 0)
+}
+
+/** @param renewal see KeptVolumes.renewal. 0 lets the slots keep the volumes that they have. */
+export function withRenewal(service: Service, renewal: number): Service {
+  const predatesRenewal = renewal > 0
+  const slots = service.keptVolumes?.slots.map(slot => ({ ...slot, predatesRenewal })) ?? []
+  return { ...service, keptVolumes: { slots, renewal } }
+}
 
 export function isAnonymousMount({ type, source }: Mount): boolean {
   return type === MountType.VOLUME && source === ''
@@ -40,7 +66,7 @@ export function keptVolumesOf(
   spec = service?.spec?.task,
 ): SlotVolumes | undefined {
   const kept = service?.keptVolumes?.slots.find(each => isSameSlot(each, slot))
-  if (!kept) return undefined
+  if (!kept || (kept.predatesRenewal && isRenewedSpec(service, spec))) return undefined
   const used = Object.entries(kept.volumes).filter(([target]) => !hasExplicitMount(spec, target))
   return used.length > 0 ? { ...kept, volumes: Object.fromEntries(used) } : undefined
 }
@@ -66,8 +92,11 @@ export function inheritsVolumes({ storage }: Task): boolean {
   return Object.keys(storage?.inheritedVolumes ?? {}).length > 0
 }
 
-/** Whether the task's container created a kept volume, which `docker rm -v` would delete. */
-export function createdKeptVolume({ status, storage }: Task): boolean {
-  const reported = Object.entries(status?.anonymousVolumes?.names ?? {})
-  return reported.some(([target, name]) => storage?.inheritedVolumes[target] !== name)
+/** Whether the task has finished, and `docker rm -v` of its container deletes no kept volume. */
+export function isDisposable(task: Task): boolean {
+  const reported = Object.entries(task.status?.anonymousVolumes?.names ?? {})
+  return (
+    isTerminal(observedState(task)) &&
+    reported.every(([target, name]) => task.storage?.inheritedVolumes[target] === name)
+  )
 }

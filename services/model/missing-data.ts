@@ -20,3 +20,17 @@ export function missingDataAdvice(source: string, node: string, hasBackup = fals
     : 'restore it or mount its disk'
   return `${restore}; to start with what is there now, even if it is empty, run: skein volume accept ${name} --node ${shellQuote(node)}`
 }
+
+/**
+ * Reduces a path's mark to one that only requires its disk to be mounted. Returns '' for a path on
+ * the root file system.
+ * @param mark INODE:BIRTH_TIME:MOUNT_POINT
+ */
+export function diskMark(mark: string): string {
+  const mountPoint = mark.split(':').slice(2).join(':')
+  return mountPoint.length > 1 ? `::${mountPoint}` : ''
+}
+
+export function isDiskMark(mark: string): boolean {
+  return mark.startsWith('::')
+}

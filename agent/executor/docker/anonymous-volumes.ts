@@ -4,20 +4,27 @@ import { type Mount, MountType, type Task, v1 } from '../../../proto/index.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { volumeTargetsOf } from '../../../services/docker/images/content.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
-import { hasExplicitMount, isAnonymousMount } from '../../../services/model/kept-volumes.ts'
+import {
+  hasExplicitMount,
+  isAnonymousMount,
+  isScratchTarget,
+} from '../../../services/model/kept-volumes.ts'
 import type { Observation } from '../types.ts'
 import type { ContainerInspectData, EngineAdapter } from './adapter.ts'
+import { type DataMarkDeps, isUnmarked } from '../../volumes/marks.ts'
+import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 
 const GENERATED_NAME = /^[0-9a-f]{64}$/
 
 /** Returns the container's anonymous volumes, including those that it has inherited. */
 export function observedVolumes(
-  { spec }: Task,
+  { spec }: Pick<Task, 'spec'>,
   { Mounts: mounts }: Partial<ContainerInspectData>,
 ): Pick<Observation, 'anonymousVolumes'> {
   const entries = (mounts ?? [])
     .map(({ Destination, Name = '' }) => [normalPath(Destination), Name] as const)
     .filter(([target, name]) => GENERATED_NAME.test(name) && !hasExplicitMount(spec, target))
+    .filter(([target]) => !isScratchTarget(target))
   return entries.length > 0 ? { anonymousVolumes: Object.fromEntries(entries) } : {}
 }
 
@@ -44,4 +51,18 @@ export async function withInheritedVolumes(
     mounts = [...mounts.filter(other => other !== listed), { ...mount, source }]
   }
   return mounts
+}
+
+/**
+ * Whether a container that belongs to no task may have volumes that its service keeps. Kept volumes
+ * have a mark, unless the daemon cannot access them.
+ */
+export async function mayHaveKeptVolumes(
+  deps: DataMarkDeps,
+  inspect: ContainerInspectData,
+): Promise<boolean> {
+  if (!(STACK_LABEL in inspect.Config.Labels)) return false
+  for (const name of Object.values(observedVolumes({ spec: null }, inspect).anonymousVolumes ?? {}))
+    if (!(await isUnmarked(deps, name))) return true
+  return false
 }

@@ -10,6 +10,8 @@ import type { Processes } from './processes.ts'
 import type { Subpaths } from './subpaths.ts'
 import type { TaskImages } from './task-images.ts'
 import type { TaskMountDeps } from './task-mounts.ts'
+import type { Random } from '../../../runtime/random.ts'
+import type { PrivateFiles } from '../../../runtime/private-files.ts'
 
 export interface ControllerDeps extends ContainerCreateDeps {
   readonly images: TaskImages
@@ -20,6 +22,10 @@ export interface ControllerDeps extends ContainerCreateDeps {
   readonly subpaths: Subpaths
   readonly clusterId: string
   readonly clock: Clock
+  readonly random: Random
+  readonly privateFiles: Pick<PrivateFiles, 'write'>
+  /** The agent's subdirectory of the data directory. */
+  readonly stateDir: string
   /** Used to read the kernel's TCP connection tables. */
   readonly fs: Fs
   readonly log: Log

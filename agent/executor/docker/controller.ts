@@ -37,10 +37,11 @@ import { boundPorts, routablePorts } from './ports.ts'
 import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.ts'
 import { subpathMounts } from './subpaths.ts'
 import type { TaskImage } from './task-images.ts'
-import { prepareMounts, requireTaskData } from './task-mounts.ts'
+import { prepareMounts, requireTaskData, markDeps } from './task-mounts.ts'
 import { prepareNetworks } from './task-networks.ts'
 import type { TaskDeps } from './controller-deps.ts'
 import { ContainerInspector } from './inspector.ts'
+import { markVolume } from '../../volumes/marks.ts'
 
 /**
  * How long to wait for a server to accept its pending connections before the stop signal is sent.
@@ -91,10 +92,13 @@ export class DockerController implements Controller {
   #isNew: boolean
   /** The container's mounts, once this agent process has prepared them. */
   #mounts: readonly Mount[] | undefined
+  /** True until the anonymous volumes that the task keeps have been marked. */
+  #needsMarks: boolean
 
   constructor(task: Task, objects: TaskObjects, deps: TaskDeps) {
     this.#task = withUnboundMounts(task)
     this.#objects = objects
+    this.#needsMarks = task.storage?.keepsVolumes ?? false
     this.#deps = deps
     this.#name = containerName(task)
     this.#inspector = new ContainerInspector(task, deps, () => this.#stopping)
@@ -138,6 +142,7 @@ export class DockerController implements Controller {
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
       ...observedVolumes(this.#task, inspect),
     }
+    if (this.#needsMarks) await this.#markVolumes(observed)
     if (phase === 'running' && observed.health === '') this.#running = observed
     return observed
   }
@@ -154,6 +159,23 @@ export class DockerController implements Controller {
     if (containerId === undefined) return undefined
     const container = make(v1.ContainerStatus, { containerId })
     return { ...ABSENT, phase: 'created', container }
+  }
+
+  keepVolumes(): void {
+    this.#needsMarks = true
+    this.#running = undefined
+  }
+
+  /** The marks protect the volumes if the container outlives its task. */
+  async #markVolumes({ anonymousVolumes = {} }: Observation): Promise<void> {
+    const { adapter, log } = this.#deps
+    try {
+      for (const name of Object.values(anonymousVolumes))
+        await markVolume(markDeps(this.#deps, adapter), name)
+      this.#needsMarks = false
+    } catch (error) {
+      log.warn('failed to mark an anonymous volume; will retry', { error: messageOf(error) })
+    }
   }
 
   missing(): readonly string[] {

@@ -19,7 +19,6 @@ import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { Random } from '../../../runtime/random.ts'
 import type { BundleSource } from '../../../services/model/bundle.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { containerName } from '../../../services/model/task.ts'
 import { UnpackedBundles } from '../../bundles/unpacked.ts'
 import { runTool } from '../../volumes/workspace.ts'
@@ -58,6 +57,10 @@ import { type CopyImageFromPeer, Puller } from './pull.ts'
 import { Subpaths } from './subpaths.ts'
 import { setAsideSuffix } from './summary.ts'
 import { type ClaimImage, TaskImages } from './task-images.ts'
+import { mayHaveKeptVolumes } from './anonymous-volumes.ts'
+import { markDeps } from './task-mounts.ts'
+import { TASK_ID } from './labels.ts'
+import { keepDiskRecords, requireRecordedDisks } from '../../containers/disks.ts'
 
 const SYNC_TIMEOUT_MS = 600_000
 
@@ -196,8 +199,14 @@ export class DockerExecutor implements Executor {
     const inspect = await this.#adapter.inspect(containerId)
     if (!inspect) return
     await this.#adapter.stop(containerId, graceMsOf(inspect))
-    // Without the task, it is unknown whether a stack's service still needs its anonymous volumes.
-    await this.#adapter.remove(containerId, STACK_LABEL in inspect.Config.Labels)
+    const isKept = await mayHaveKeptVolumes(markDeps(this.#deps, this.#adapter), inspect)
+    await this.#adapter.remove(containerId, isKept)
+  }
+
+  /** Checks a standalone container before a user starts it. See requireRecordedDisks(). */
+  async requireDisks(containerId: string): Promise<void> {
+    const taskId = (await this.#adapter.inspect(containerId))?.Config.Labels[TASK_ID]
+    if (taskId) await requireRecordedDisks(this.#deps, taskId)
   }
 
   async setAside(containerId: string): Promise<void> {
@@ -242,6 +251,7 @@ export class DockerExecutor implements Executor {
   async cleanUp(taskIds: ReadonlySet<string>): Promise<void> {
     await Promise.all([
       this.#files.keepOnly(taskIds),
+      keepDiskRecords(this.#deps, taskIds),
       this.#unpacked?.keepOnly(taskIds),
       this.#subpaths.keepOnly(taskIds),
     ])

@@ -5,7 +5,7 @@ import type { Fs } from '../../../runtime/fs.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import { type BundleMountDeps, withUnpackedBundles } from '../../bundles/mounts.ts'
-import { requireData } from '../../volumes/marks.ts'
+import { requireData, type DataMarkDeps } from '../../volumes/marks.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { createdSources, createdVolumeBody, volumeBodies } from './mounts.ts'
 import type { NewDirectories } from './new-directories.ts'
@@ -21,16 +21,15 @@ export interface TaskMountDeps extends BundleMountDeps {
 /**
  * Creates the volumes and directories that the task mounts. It is idempotent, and runs again if the
  * agent restarts before the container has started.
- * @param declared the mounts in the task's spec, with templates expanded
+ * @param mounts the mounts in the task's spec, with templates expanded
  * @returns the mounts that the container gets
  */
 export async function prepareMounts(
   deps: TaskMountDeps,
   task: Task,
-  declared: readonly Mount[],
+  mounts: readonly Mount[],
   signal: AbortSignal,
 ): Promise<readonly Mount[]> {
-  const mounts = declared
   await requireTaskData(deps, task)
   await createSources(deps, task, mounts)
   signal.throwIfAborted()
@@ -43,9 +42,14 @@ export async function prepareMounts(
  * @throws StatusError see requireData()
  */
 export async function requireTaskData(deps: TaskMountDeps, { storage }: Task): Promise<void> {
-  const inspect = (name: string) => deps.adapter.inspectVolume(name).catch(ignoreCodes('NotFound'))
   for (const [source, mark] of Object.entries(storage?.dataMarks ?? {}))
-    await requireData({ ...deps, volumes: { inspect } }, source, mark)
+    await requireData(markDeps(deps, deps.adapter), source, mark)
+}
+
+/** Adds access to the engine's volumes, for reading and writing marks. */
+export function markDeps<T>(deps: T, adapter: EngineAdapter): T & Pick<DataMarkDeps, 'volumes'> {
+  const inspect = (name: string) => adapter.inspectVolume(name).catch(ignoreCodes('NotFound'))
+  return { ...deps, volumes: { inspect } }
 }
 
 async function createSources(

@@ -17,7 +17,11 @@ import {
   withDeployedNames,
 } from '../../stack/file.ts'
 import { withSourcePositions } from '../../../services/compose/request/error-positions.ts'
-import { deployRequest, requireAtomicSupport } from '../../../services/compose/request/request.ts'
+import {
+  deployRequest,
+  requireAtomicSupport,
+  requireRenewalSupport,
+} from '../../../services/compose/request/request.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 import { locatePaths, pathWarnings } from '../../stack/paths.ts'
 import { seedWarnings, withSeeded } from '../../stack/seed/report.ts'
@@ -114,6 +118,7 @@ export async function deploy(
   )
   const written = await withPositions(new Map(), () => readStack(files, name))
   const api = await context.connect()
+  if (flags.renewAnonVolumes) requireRenewalSupport((await api.control.getCluster({})).cluster)
   const read = await withDeployedNames(api, written, files, name)
   printWarnings(context, read.warnings)
   const located = await withPositions(read.places, () =>

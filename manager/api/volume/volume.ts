@@ -18,6 +18,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { requireUnused } from '../usage.ts'
+import { marksExcept } from '../../data/volumes/marks.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -122,13 +123,14 @@ export async function removeVolume(
     const name = displayName(volume)
     const isLeft = ({ nodeId }: VolumeCopy): boolean => nodeId !== request.nodeId
     const left = request.nodeId === '' ? [] : volume.copies.filter(isLeft)
-    if (left.some(copy => !copy.unclaimed)) return tx.update('volume', { ...volume, copies: left })
+    const rest = { ...volume, copies: left, marks: marksExcept(volume, request.nodeId) }
+    if (left.some(copy => !copy.unclaimed)) return tx.update('volume', rest)
     const { services = [], tasks = [], containers = [] } = volumeUses(tx).get(name) ?? {}
     const users = { services: [...services], tasks: [...tasks, ...containers] }
     // Without the record, services would return to the files that a move left behind.
     if (!request.force || (volume.directory && users.services.length > 0))
       requireUnused(`volume ${name}`, users)
-    if (left.length > 0) tx.update('volume', { ...volume, copies: left })
+    if (left.length > 0) tx.update('volume', rest)
     else tx.delete('volume', volume.id)
   })
   return {}

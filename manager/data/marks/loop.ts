@@ -14,7 +14,6 @@ import { type LeaderOperation, OperationRunner } from '../../loops/operations.ts
 import type { LoopWriter } from '../../loops/writer.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
-import { marksExcept } from '../volumes/marks.ts'
 import { type NodeOrdersDeps, orderNode, withNodes } from '../volumes/node-orders.ts'
 import { recordMark } from './record.ts'
 import {
@@ -28,6 +27,7 @@ import {
   siteQuery,
   storedMark,
 } from './sites.ts'
+import { diskMark } from '../../../services/model/missing-data.ts'
 
 const PERIOD_MS = 600_000
 /** Interval between checks of missing data, so that tasks start soon after a disk is mounted. */
@@ -77,9 +77,9 @@ export function dataMarker(given: LoopDeps, nodes: Pick<NodeOrdersDeps, 'openStr
       store.view(tx => obsoleteMarks(tx, sites)),
       {
         subject: ({ kind, id }) => ({ kind, id }),
-        change: (tx, { kind, id, nodeIds }) => {
+        change: (tx, { kind, id }) => {
           const data = tx.get(kind, id)
-          if (data) tx.update(kind, { ...data, marks: marksExcept(data, ...nodeIds) })
+          if (data) tx.update(kind, { ...data, marks: remainingMarks(tx, sites, kind, data) })
         },
       },
     )
@@ -142,17 +142,29 @@ async function queryNode(
 function obsoleteMarks(
   tx: ReadTx,
   sites: ReadonlyMap<string, DataSite>,
-): readonly { kind: DataSite['kind']; id: string; nodeIds: readonly string[] }[] {
-  const of = (kind: DataSite['kind'], name: string, { id, marks }: HostPath | Volume) => {
-    const nodeIds = marks
-      .map(({ nodeId }) => nodeId)
-      .filter(nodeId => !sites.has(siteKey({ kind, name, nodeId })))
-    return nodeIds.length > 0 ? { kind, id, nodeIds } : []
-  }
-  return [
-    ...tx.list('volume').flatMap(volume => of('volume', nameOf(volume), volume)),
-    ...tx.list('path').flatMap(record => of('path', record.id, record)),
-  ]
+): readonly { kind: DataSite['kind']; id: string }[] {
+  return (['volume', 'path'] as const).flatMap(kind =>
+    tx
+      .list(kind)
+      .filter(data => !equal(data.marks, remainingMarks(tx, sites, kind, data)))
+      .map(({ id }) => ({ kind, id })),
+  )
+}
+
+/** Users may delete a path that nothing mounts, but a later deploy still requires its disk. */
+function remainingMarks(
+  tx: ReadTx,
+  sites: ReadonlyMap<string, DataSite>,
+  kind: DataSite['kind'],
+  data: HostPath | Volume,
+): readonly DataMark[] {
+  const name = 'spec' in data ? nameOf(data) : data.id
+  return data.marks.flatMap(stored => {
+    const { nodeId } = stored
+    if (sites.has(siteKey({ kind, name, nodeId }))) return stored
+    const mark = kind === 'path' && tx.get('node', nodeId) ? diskMark(stored.mark) : ''
+    return mark === '' ? [] : { nodeId, mark, missing: '' }
+  })
 }
 
 function affectsSites({ kind, before, after }: StoreChange): boolean {

@@ -2,13 +2,14 @@
 import { make } from '../../../proto/codec.ts'
 import { type DataMark, type Task, v1, type Volume } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { isDesired, isStandalone } from '../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { isPerNode, pathsOfTask } from '../paths/task-paths.ts'
 import { markedSource, marksExcept, markOn } from '../volumes/marks.ts'
 import { mountedVolumes } from '../volumes/mounted.ts'
 import { volumeWithoutCopies } from '../volumes/record.ts'
 import { type DataSite, type SiteQuery, siteQuery, storedMark } from './sites.ts'
+import { isDiskMark } from '../../../services/model/missing-data.ts'
 
 /** Maximum number of nodes on which one volume or path is marked. */
 const MARKS_MAX = 1_000
@@ -21,7 +22,11 @@ export function withDataMarks(tx: ReadTx, task: Task): Task {
     .map(volume => [markedSource(volume, nodeId), markOn(volume, nodeId)] as const)
   const ofPaths = pathsOfTask(task)
     .filter(({ isOptional }) => !isOptional)
-    .map(({ path }) => [path, markOn(tx.get('path', path), nodeId)] as const)
+    .map(({ path, writes }) => {
+      const mark = markOn(tx.get('path', path), nodeId)
+      // The disk of an unused path is checked, and can be accepted, only for a service's writes.
+      return [path, isDiskMark(mark) && (!writes || isStandalone(task)) ? '' : mark] as const
+    })
   const marks = [...ofVolumes, ...ofPaths].filter(([, mark]) => mark !== '')
   if (marks.length === 0) return task
   const dataMarks = Object.fromEntries(marks)

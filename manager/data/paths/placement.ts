@@ -64,6 +64,16 @@ export function pathLimits(
   const free = homes.filter(({ bound }) => !isSystemPath(bound.path))
   for (const { bound } of free.filter(({ bound }) => !bound.isOptional))
     narrow(bound.path, context.paths.usedAround(bound.path, task.engine?.clientNodeId), false)
+  // A path that no node reports may be on a disk that is not mounted.
+  for (const { bound, home } of free) {
+    if (home.is !== 'open' || !bound.writes || task.engine) continue
+    const marked = context.paths.marks(bound.path).map(({ nodeId }) => nodeId)
+    narrow(
+      bound.path,
+      marked.filter(id => isAvailable(context.node(id))),
+      true,
+    )
+  }
   for (const { bound, home } of free)
     if (home.is === 'open')
       narrow(

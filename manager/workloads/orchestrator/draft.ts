@@ -1,4 +1,12 @@
-import type { LogDriver, Node, Service, ServiceSpec, Task, TaskSpec } from '../../../proto/index.ts'
+import {
+  type LogDriver,
+  type Node,
+  type Service,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+  type TaskStorage,
+} from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeAvailability, NodeState, TaskState, v1 } from '../../../proto/index.ts'
 import { monitorMs } from '../../../services/model/monitor.ts'
@@ -265,9 +273,8 @@ export class PlanDraft {
     })
   }
 
-  /** Makes the task's agent report and keep the anonymous volumes of its container. */
-  keepVolumes(task: Task): void {
-    this.#put({ ...task, storage: make(v1.TaskStorage, { ...task.storage, keepsVolumes: true }) })
+  setStorage(task: Task, change: Partial<TaskStorage>): void {
+    this.#put({ ...task, storage: make(v1.TaskStorage, { ...task.storage, ...change }) })
   }
 
   /** Cancels the task's move to another node. */

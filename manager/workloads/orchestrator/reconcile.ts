@@ -8,7 +8,7 @@ import { scale } from './replicated.ts'
 import { restartSlot } from './restart.ts'
 import { slotsOf } from './slots.ts'
 import { settleSlot, stepUpdate } from './update.ts'
-import { adoptVolumes } from './adopt-volumes.ts'
+import { reconcileKeptVolumes } from './kept-volumes.ts'
 
 const ROUNDS_MAX = 8
 
@@ -22,10 +22,10 @@ export function reconcile(input: ReconcileInput): ReconcilePlan {
   const { spec } = draft.service
   // A service has no tasks while its first revision is waiting to be rolled out.
   if (!spec) return draft.plan()
-  adoptVolumes(draft)
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const before = draft.writes
     draft.beginRound()
+    reconcileKeptVolumes(draft)
     if (isJob(spec)) runJob(draft, isGlobal(spec))
     else runRound(draft, isGlobal(spec))
     if (draft.writes === before || draft.rolledBack) break

@@ -9,6 +9,7 @@ import { isDesired, observedState } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
 import type { ReconcilePlan, ReconcileInput } from './draft.ts'
 import { isStopped } from './slots.ts'
+import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 
 /** The empty plan, used for a service that needs no changes. */
 export const NO_CHANGES: ReconcilePlan = {
@@ -40,6 +41,7 @@ export function isSettled({ service, tasks, nodes }: ReconcileInput): boolean {
     if (filled.has(task.slot) || task.specVersion !== meta?.specVersion) return false
     if (!isUndisturbed(task, nodes.get(task.nodeId))) return false
     if (service.keptVolumes && !task.storage?.keepsVolumes) return false
+    if (task.nodeId === '' && inheritsVolumes(task)) return false
     filled.add(task.slot)
   }
   const { replicas } = spec.replicated

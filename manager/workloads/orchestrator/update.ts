@@ -16,11 +16,14 @@ import { activeConfig, isPaused, isRollback, isUpdating } from '../../../service
 import { hasOldFiles } from '../../../services/model/outdated.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { type RolloutEvent, transition } from '../rollout/machine.ts'
-import { lacksDiskSpace, reportDiskWait } from './disk-wait.ts'
+import { reportWait, updateObstacle } from './update-wait.ts'
 import { type PlanDraft, isFromFuture, onDrainedNode, onLostNode } from './draft.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
-import { inheritsVolumes, keptVolumesOf } from '../../../services/model/kept-volumes.ts'
-import { awaitsVolumeReport } from './adopt-volumes.ts'
+import {
+  inheritsVolumes,
+  keptVolumesOf,
+  hasKeptVolumes,
+} from '../../../services/model/kept-volumes.ts'
 
 // Rolling updates. So that a new leader can continue an update, each step is derived from stored
 // state: which slots are outdated, which have a task with the new version, and when that task first
@@ -294,7 +297,13 @@ function startSlots(
   config: UpdateConfig | null | undefined,
 ): void {
   const delayMs = config?.delayMs ?? 0
-  const parallelism = config?.parallelism ?? 1
+  // A parallelism that was chosen for start-first could stop all replicas at once.
+  const mustStopFirst = config?.order === UpdateOrder.START_FIRST && hasKeptVolumes(draft.service)
+  const parallelism = mustStopFirst ? 1 : (config?.parallelism ?? 1)
+  // For the same reason, the previous slot's new task must be receiving traffic.
+  const isUnserved = (task: Task): boolean =>
+    isRunning(task) && !draft.isDirty(task) && !draft.serves(task)
+  if (mustStopFirst && progress.some(({ slot }) => wanted(slot).some(isUnserved))) return
   let free = parallelism === 0 ? Infinity : parallelism
   for (const { doneAtMs, underWay, dirty } of progress) {
     const restingUntilMs = doneAtMs === undefined ? -Infinity : doneAtMs + delayMs
@@ -304,20 +313,20 @@ function startSlots(
       draft.due(restingUntilMs)
     }
   }
-  let awaitsDisk = false
+  let waitsFor = ''
   for (const { slot, dirty, underWay, doneAtMs, refreshable } of progress) {
     // If a new task has failed while its predecessor is still running, the restart policy handles
     // the slot instead of the update.
     if (!dirty || underWay || doneAtMs !== undefined || free <= 0) continue
     free -= 1
-    if (awaitsVolumeReport(draft, slot)) continue
     const startFirst =
       config?.order === UpdateOrder.START_FIRST && !keptVolumesOf(draft.service, slot)
+    const obstacle = updateObstacle(draft, slot, startFirst)
     if (refreshable.length > 0) for (const task of refreshable) draft.refresh(task)
-    else if (!startFirst && lacksDiskSpace(draft, slot)) awaitsDisk = true
+    else if (obstacle !== '') waitsFor = obstacle
     else replaceSlot(draft, slot, startFirst)
   }
-  reportDiskWait(draft, awaitsDisk)
+  reportWait(draft, waitsFor)
 }
 
 /**

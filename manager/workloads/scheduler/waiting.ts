@@ -11,6 +11,7 @@ import { type Filter, passesAll } from './filters/filter.ts'
 import { filtersFor } from './filters.ts'
 import type { SchedulerNodeInfo } from './node-info.ts'
 import { shapeKey } from './shape.ts'
+import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 
 /** A set of pending tasks that are unschedulable for the same reasons. */
 interface ParkedGroup {
@@ -149,8 +150,9 @@ export class PendingQueue {
     if (after && isPending(after)) {
       // Ignore updates to a task that is already pending, such as a change to the reason why it is
       // pending.
-      if (before && isPending(before)) return false
-      this.#awake.add(id)
+      if (before && isPending(before) && inheritsVolumes(before) === inheritsVolumes(after))
+        return false
+      this.wake(id)
       return true
     }
     this.#awake.delete(id)

@@ -1,14 +1,21 @@
 // Makes the services of a deploy keep or renew their anonymous volumes.
-import { type Service, UpdateOrder } from '../../../proto/index.ts'
+import { type Service, UpdateOrder, type Task } from '../../../proto/index.ts'
 import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
-import { hasExplicitMount, isAnonymousMount } from '../../../services/model/kept-volumes.ts'
+import {
+  hasExplicitMount,
+  isAnonymousMount,
+  isScratchTarget,
+  withRenewal,
+} from '../../../services/model/kept-volumes.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { desiredReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
 import { KEPT_SLOTS_MAX } from '../../state/kept-volumes.ts'
 import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
+import { isActive } from '../../../services/model/task.ts'
 
 /** Whether the deploy has to replace the service's tasks to give them new anonymous volumes. */
 export function renewsVolumes(stored: Service, declared: DeclaredStack): boolean {
@@ -31,9 +38,12 @@ export function deployKeptVolumes(
     const service = tx.get('service', id)
     if (!service?.spec || isJob(service.spec)) return []
     const isRenewed = stored !== undefined && renewsVolumes(stored, declared)
-    const sinceSpecVersion = isRenewed ? (stored.meta?.specVersion ?? 0) + 1 : 0
-    if (isSupported && (isRenewed || !service.keptVolumes))
-      tx.update('service', { ...service, keptVolumes: { slots: [], sinceSpecVersion } })
+    // Only a deploy with the option may begin to discard volumes.
+    const isCancelled =
+      stored?.keptVolumes?.renewal && (declared.isRollback || isRolloutHeld(stored))
+    const renewal = isRenewed ? (service.spec.task?.forceUpdate ?? 0) : 0
+    if (isSupported && (isRenewed || isCancelled || !service.keptVolumes))
+      tx.update('service', withRenewal(service, renewal))
     const targets = anonymousTargets(service, declared).join(', ')
     if (targets === '') return []
     const texts = isRenewed
@@ -47,7 +57,7 @@ export function deployKeptVolumes(
   })
 }
 
-function risksOf(tx: ReadTx, { spec }: Service): readonly string[] {
+function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
   if (!spec) return []
   const risks: string[] = []
   if (!isGlobal(spec))
@@ -60,6 +70,14 @@ function risksOf(tx: ReadTx, { spec }: Service): readonly string[] {
     )
   if ((desiredReplicas(spec) ?? tx.list('node').length) > KEPT_SLOTS_MAX)
     risks.push(`is kept for only ${KEPT_SLOTS_MAX} tasks`)
+  const isTooOld = ({ nodeId }: Task): boolean => {
+    const description = tx.get('node', nodeId)?.description
+    return Boolean(description) && (description?.logFormat ?? 0) < PROJECT_DATA_FORMAT
+  }
+  if (tx.tasksOfService(id).filter(isActive).some(isTooOld))
+    risks.push(
+      'is lost with its task on nodes that run an earlier release; run skein upgrade first',
+    )
   return risks
 }
 
@@ -73,5 +91,7 @@ function anonymousTargets(service: Service, { images }: DeclaredStack): readonly
     ...(images?.get(nameOf(service))?.volumeTargets ?? []),
     ...(keptVolumes?.slots.flatMap(({ volumes }) => Object.keys(volumes)) ?? []),
   ])
-  return [...targets].filter(target => !hasExplicitMount(spec.task, target)).toSorted()
+  return [...targets]
+    .filter(target => !isScratchTarget(target) && !hasExplicitMount(spec.task, target))
+    .toSorted()
 }

@@ -6,10 +6,12 @@ import {
   type DeployStackResponse,
   type PathLocation,
   v1,
+  type Cluster,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { DeclaredObject, Stack, VolumeDeclaration } from '../stack.ts'
 import { LIMITS } from '../../spec/limits.ts'
+import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 
 const requests = codec(v1.DeployStackRequest)
 
@@ -58,6 +60,18 @@ export function requireAtomicSupport(plan: DeployStackResponse): void {
   throw new StatusError(
     'FailedPrecondition',
     'the leader does not support atomic deploys; upgrade all managers, then run: skein upgrade --finish',
+  )
+}
+
+/**
+ * A leader that runs an earlier release would ignore `--renew-anon-volumes`.
+ * @throws StatusError FailedPrecondition
+ */
+export function requireRenewalSupport(cluster: Pick<Cluster, 'logFormat'> | null): void {
+  if ((cluster?.logFormat ?? 0) >= PROJECT_DATA_FORMAT) return
+  throw new StatusError(
+    'FailedPrecondition',
+    'the cluster does not support --renew-anon-volumes yet; upgrade all managers, then run: skein upgrade --finish',
   )
 }
 

@@ -101,8 +101,15 @@ function rig(task: Task, reboot: Reboot = { lost: false, mountinfo: '' }) {
       restore: async (path: string) => void files.push(path),
       wipe: async () => undefined,
     },
-    fs: { read: async () => Buffer.from(reboot.mountinfo) },
-    hostPaths: { locate: async (path: string) => path },
+    fs: { read: async () => Buffer.from(reboot.mountinfo), remove: async () => undefined },
+    stateDir: '/state/agent',
+    privateFiles: {
+      write: async (path: string, data: Uint8Array) => void onHost.set(path, String(data)),
+    },
+    hostPaths: {
+      locate: async (path: string) => path,
+      identify: async () => ({ mountPoints: [] }),
+    },
     hostFiles: {
       kind: async (path: string) => (onHost.has(path) ? 'file' : ''),
       read: async (path: string) =>
@@ -410,7 +417,7 @@ t.test('removing a container discards the record that it ran out of memory', asy
 
 t.test('a bind-mounted file is never an outdated file of another node', async t => {
   const hostConfig = async (content: string | undefined, clientNodeId: string) => {
-    const Mounts = [{ Type: 'bind', Source: '/mydata//redis.conf', Target: '/a' }]
+    const Mounts = [{ Type: 'bind', Source: '/mydata//redis.conf', Target: '/a', ReadOnly: true }]
     const Binds = ['/mydata/redis.conf:/b:ro', '/mydata:/c']
     const task = aTask({ ...CONFIG, HostConfig: { Binds, Mounts } })
     const { controller, held, onHost } = rig({
@@ -429,4 +436,18 @@ t.test('a bind-mounted file is never an outdated file of another node', async t 
   t.has(await hostConfig('port 1111', 'n2'), copied)
   t.has(await hostConfig(undefined, 'n2'), copied)
   t.has(await hostConfig('edited since', 'n1'), { Binds: ['/mydata/redis.conf:/b:ro'] })
+})
+
+t.test('writes to a copied file outlive the container', async t => {
+  const { controller, held, onHost } = rig(
+    aTask({ ...CONFIG, HostConfig: { Binds: ['/mydata/redis.conf:/b'] } }),
+  )
+  onHost.clear()
+  await controller.prepare(new AbortController().signal)
+  const [copy = ''] = onHost.keys()
+  onHost.set(copy, 'rewritten')
+  await controller.remove()
+  await controller.prepare(new AbortController().signal)
+  t.has([...held.values()][0]?.body.HostConfig, { Binds: [`${copy}:/b`] })
+  t.equal(onHost.get(copy), 'rewritten')
 })

@@ -12,17 +12,19 @@ import { make } from '../../../proto/codec.ts'
 import { MountType, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { aTask } from '../builders.ts'
+import { isDisposable } from '../../../services/model/kept-volumes.ts'
 
 const NAME = 'a'.repeat(64)
 const volume = (target: string, source = '') =>
   make(v1.Mount, { type: MountType.VOLUME, target, source })
 
-t.test('named volumes and bind mounts are not reported', async t => {
+t.test('named volumes, bind mounts and temporary files are not reported', async t => {
   const task = aTask({ spec: { container: { mounts: [volume('/named/', NAME)] } } })
   const Mounts = [
     { Destination: '/data', Name: NAME },
     { Destination: '/named', Name: NAME },
     { Destination: '/bind' },
+    { Destination: '/tmp', Name: NAME },
   ]
   t.strictSame(observedVolumes(task, { Mounts } as never), { anonymousVolumes: { '/data': NAME } })
 })
@@ -59,4 +61,12 @@ t.test('a task waits for the previous writer of an anonymous volume or a host pa
   t.match(obstacle(aTask({ storage: { inheritedVolumes: { '/data': NAME } } }), old), /task old/)
   t.equal(obstacle(aTask({ spec }), old), '')
   t.match(obstacle(aTask({ spec }), { ...old, desiredState: TaskState.REMOVE }), /task old/)
+})
+
+t.test('the disk collector spares the container that created a kept volume', async t => {
+  const names = { '/data': NAME }
+  const status = { state: TaskState.FAILED, anonymousVolumes: { names } }
+  t.notOk(isDisposable(aTask({ status })))
+  t.ok(isDisposable(aTask({ status, storage: { inheritedVolumes: names } })))
+  t.ok(isDisposable(aTask({ status: { state: TaskState.FAILED } })))
 })

@@ -9,6 +9,7 @@ import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { ensurePackages } from '../../lab/install.ts'
 import { twoNodes } from './two-nodes.ts'
+import { markPath, markVolume } from '../../../agent/volumes/marks.ts'
 
 await ensurePackages(['restic'])
 
@@ -53,4 +54,25 @@ t.test('a set succeeds or fails as a whole', async t => {
       ['set=good'],
     )
   }
+})
+
+t.test('data that is replaced during a backup does not displace older backups', async t => {
+  const [side] = await twoNodes(t)
+  const { signal } = new AbortController()
+  const repository = `${side.stateDir}/repository`
+  mkdirSync(side.stateDir, { recursive: true })
+  const { path } = await side.volumes.create({ name: 'db', labels: {}, options: {} })
+  writeFileSync(`${path}/file`, 'stand-in')
+  const order = make(v1.BackupOrder, {
+    dataMark: await markVolume(side, 'db'),
+    backup: { repository, before: 'sync' },
+  })
+  side.volumes.users.add('db')
+  const deps = { ...side, volumes: { ...side.volumes, exec: () => side.fs.remove(markPath(path)) } }
+  const set = { id: 's', members: [{ volume: 'db', order }] }
+  await t.rejects(
+    backupVolumes(deps, set, signal, () => undefined),
+    /the data of volume db is missing/,
+  )
+  t.same(await new Restic(side, { repository, environment: {} }, signal).list(), [])
 })

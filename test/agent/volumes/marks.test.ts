@@ -6,9 +6,14 @@ import { backupVolumes } from '../../../agent/volumes/backup.ts'
 import type { VolumeLinks } from '../../../agent/volumes/links.ts'
 import { checkData, requireData } from '../../../agent/volumes/marks.ts'
 import { make } from '../../../proto/codec.ts'
-import { v1 } from '../../../proto/index.ts'
+import { v1, type StreamFrame } from '../../../proto/index.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { directoryNode } from './two-nodes.ts'
+import { recordDisks, requireRecordedDisks } from '../../../agent/containers/disks.ts'
+import { mayHaveKeptVolumes } from '../../../agent/executor/docker/anonymous-volumes.ts'
+import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { VolumeOrders } from '../../../agent/volumes/orders.ts'
+import { duplexPair } from '../../../runtime/duplex.ts'
 
 const MISSING = { code: 'FailedPrecondition', reason: 'data-missing' }
 const DB = { name: 'db', labels: {}, options: {} }
@@ -57,4 +62,58 @@ t.test('a path may be emptied or copied back, but not replaced by an empty direc
   })
   writeFileSync(`${root}/proc/1/mountinfo`, '')
   await t.rejects(requireData(node, '/mnt/db', mark), /nothing is mounted at \/mnt/)
+})
+
+t.test('restored cluster state and a hidden data root do not block a volume', async t => {
+  const { root, node, markOf } = rig(t)
+  const volume = await node.volumes.create(DB)
+  const mark = await markOf('db')
+  t.has(await checkData(node, { source: 'db', mark: 'older' }), { mark, missing: '' })
+  const volumes = { inspect: async () => ({ ...volume, path: `${root}/hidden/db/_data` }) }
+  await t.resolves(requireData({ ...node, volumes }, 'db', mark))
+  rmSync(volume.path, { recursive: true })
+  await t.rejects(requireData(node, 'db', mark), MISSING)
+})
+
+t.test('a path may move to another disk, and a RAM disk may be empty after a reboot', async t => {
+  const { root, node, markOf } = rig(t)
+  await t.resolves(requireData(node, '/mnt/db', '1:1:/old'))
+  writeFileSync(`${root}/proc/1/mountinfo`, '2 1 0:9 / /mnt rw - tmpfs tmpfs rw\n')
+  const mark = await markOf('/mnt/db')
+  renameSync(`${root}/mnt/db`, `${root}/old`)
+  mkdirSync(`${root}/mnt/db`)
+  await t.resolves(requireData(node, '/mnt/db', mark))
+})
+
+t.test("docker start requires a container's disk, but not its directory", async t => {
+  const { root, node } = rig(t)
+  const config = Buffer.from(JSON.stringify({ HostConfig: { Binds: ['/mnt/db:/db'] } }))
+  await recordDisks(node, make(v1.Task, { id: 't1', engine: { config } }))
+  rmSync(`${root}/mnt/db`, { recursive: true })
+  await t.resolves(requireRecordedDisks(node, 't1'))
+  writeFileSync(`${root}/proc/1/mountinfo`, '')
+  await t.rejects(requireRecordedDisks(node, 't1'), MISSING)
+  await t.resolves(requireRecordedDisks(node, 'other'))
+})
+
+t.test('a stray container is removed with its volumes only if none is kept', async t => {
+  const { node, markOf } = rig(t)
+  const { name } = await node.volumes.create({ ...DB, name: 'a'.repeat(64) })
+  const stray = {
+    Config: { Labels: { [STACK_LABEL]: 'shop' } },
+    Mounts: [{ Destination: '/data', Name: name }],
+  }
+  t.notOk(await mayHaveKeptVolumes(node, stray as never))
+  await markOf(name)
+  t.ok(await mayHaveKeptVolumes(node, stray as never))
+})
+
+t.test('a stand-in is not offered for a move', async t => {
+  const { node } = rig(t)
+  await node.volumes.create(DB)
+  const order = make(v1.VolumeOrder, { volume: 'db', offer: { dataMark: 'pruned' } })
+  const [stream] = duplexPair<StreamFrame, StreamFrame>()
+  const sent = t.capture(stream, 'send', () => true)
+  await new VolumeOrders(node).serve(make(v1.StreamRequest, {}), order, stream)
+  t.match(JSON.stringify(sent.args()), 'the data of volume db is missing')
 })

@@ -11,9 +11,9 @@ export function lostVolumes(
 ): readonly string[] {
   if (!before.keptVolumes || before.keptVolumes === after.keptVolumes) return []
   const current = new Map(after.keptVolumes?.slots.map(each => [each.slot || each.nodeId, each]))
-  return before.keptVolumes.slots.flatMap(({ slot, nodeId, volumes }) => {
+  return before.keptVolumes.slots.flatMap(({ slot, nodeId, volumes, predatesRenewal }) => {
     const now = current.get(slot || nodeId)
-    if (!now) return []
+    if (!now || (predatesRenewal && !now.predatesRenewal)) return []
     const fate = now.nodeId === nodeId ? 'is no longer available on' : 'was left on'
     return Object.entries(volumes)
       .filter(([at, name]) => now.volumes[at] !== name && !hasExplicitMount(after.spec?.task, at))

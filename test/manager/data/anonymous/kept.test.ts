@@ -3,12 +3,19 @@
 // Method: run the leader's loops with in-memory agents, in virtual time.
 import t from 'tap'
 import { immovableReason } from '../../../../manager/workloads/rebalance/eligible.ts'
-import { type ServiceSpecInit, TaskState, UpdateOrder } from '../../../../proto/index.ts'
+import {
+  type ServiceSpecInit,
+  TaskState,
+  UpdateOrder,
+  NodeAvailability,
+  UpdateFailureAction,
+} from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
-import { SECOND } from '../../world.ts'
+import { SECOND, aDescription } from '../../world.ts'
 import { volumeCluster } from './volume-cluster.ts'
+import { requireRenewalSupport } from '../../../../services/compose/request/request.ts'
 
 /** Two such tasks do not fit on one node. */
 const resources = { reservations: { nanoCpus: 3e9 } }
@@ -90,7 +97,12 @@ t.test('the first deploy adopts the volume of a running task before it updates i
     tx.update('node', { ...node, description })
   })
   await deploy(db(2))
+  await w.run(70 * SECOND)
   t.equal(task().id, first.id)
+  t.match(
+    w.store.view(tx => tx.resolve('service', 'shop_db').updateStatus?.message),
+    /to report/,
+  )
   const agent = w.agent(first.nodeId)
   agent.report(agent.tasks.get(first.id) ?? first, TaskState.RUNNING)
   await w.run(8 * SECOND)
@@ -103,4 +115,70 @@ t.test('nothing is stored before the upgrade is finished', async t => {
   const { services } = await deploy(db(1))
   t.same([services?.[0]?.keptVolumes, task().storage], [null, null])
   await t.rejects(deploy(db(1), { renewAnonymousVolumes: true }), /upgrade --finish/)
+  t.throws(() => requireRenewalSupport({ logFormat: 5 }), /upgrade --finish/)
+})
+
+t.test('a renewal that is rolled back keeps the volume, even after a forced update', async t => {
+  const { w, deploy, task, data, losses } = await volumeCluster(t)
+  const update = {
+    order: UpdateOrder.START_FIRST,
+    failureAction: UpdateFailureAction.FAILURE_ROLLBACK,
+  }
+  await deploy(db(1, { update }))
+  const [first, original] = [task(), data()]
+  for (const agent of w.agents.values())
+    agent.outcome = ({ spec }) =>
+      spec?.container?.image === 'db:2' ? TaskState.FAILED : TaskState.RUNNING
+  await deploy(db(2, { update }), { renewAnonymousVolumes: true })
+  await w.update(first.serviceId, spec => ({
+    ...spec,
+    task: spec.task && { ...spec.task, forceUpdate: 1 },
+  }))
+  await w.run(8 * SECOND)
+  t.not(task().id, first.id)
+  t.same([data(), losses()], [original, []])
+})
+
+t.test('a task waits for an engine restart, but not for a dead engine', async t => {
+  const { w, deploy, task, data, losses } = await volumeCluster(t)
+  await deploy(db(1))
+  const first = task()
+  const problems = [{ part: 'engine', reason: 'connection refused' }]
+  w.agent(first.nodeId).send({ description: { ...aDescription(first.nodeId), problems } })
+  w.agent(first.nodeId).report(first, TaskState.FAILED)
+  await w.run(60 * SECOND)
+  t.equal(data(), '')
+  await w.run(70 * SECOND)
+  t.match(losses(), [{ message: /was left on/ }])
+})
+
+t.test('an update does not stop a task whose volume is on a paused node', async t => {
+  const { w, deploy, task } = await volumeCluster(t)
+  await deploy(db(1))
+  const first = task()
+  await w.store.update(tx => {
+    const node = tx.resolve('node', first.nodeId)
+    tx.update('node', {
+      ...node,
+      spec: node.spec && { ...node.spec, availability: NodeAvailability.PAUSE },
+    })
+  })
+  await deploy(db(2))
+  t.equal(task().id, first.id)
+})
+
+t.test('a start-first update never stops all replicas', async t => {
+  const { w, deploy, task } = await volumeCluster(t)
+  const more = {
+    replicated: { replicas: 2 },
+    update: { order: UpdateOrder.START_FIRST, parallelism: 0 },
+  }
+  await deploy(db(1, more))
+  const { serviceId } = task()
+  const images = () => w.running(serviceId).map(({ spec }) => spec?.container?.image)
+  await deploy(db(2, more))
+  t.same(images(), ['db:2', 'db:2'])
+  for (const agent of w.agents.values()) agent.outcome = () => TaskState.STARTING
+  await deploy(db(3, more))
+  t.same(images(), ['db:2'])
 })

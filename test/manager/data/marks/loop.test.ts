@@ -187,3 +187,21 @@ t.test('a waiting task starts on restored data, which keeps its ID', async t => 
   t.ok(r.running())
   t.has(r.volume(), { dataId: volume.dataId, marks: [{ mark: 'restored', missing: '' }] })
 })
+
+t.test('a stack that is removed and deployed again waits for its unmounted disk', async t => {
+  const r = await rig(t)
+  r.data.set('/mnt/db', '7:7:/mnt')
+  await r.deploy(stack('/mnt/db'))
+  await r.p.remove()
+  await r.world.run(15 * SECOND)
+  t.has(
+    r.world.store.view(tx => tx.get('path', '/mnt/db')?.marks),
+    [{ mark: '::/mnt' }],
+  )
+  for (const lost of [r.data, r.p.disk]) lost.clear()
+  await r.deploy(service('db', ['/mnt/db:/data']))
+  t.match(r.p.where('db')[0], 'skein volume accept /mnt/db --node n1')
+  await r.accept('/mnt/db')
+  await r.world.run(3 * SECOND)
+  t.ok(r.running())
+})
