@@ -1,4 +1,5 @@
-// Presents host paths as volumes for the duration of one move or backup. The paths are only read.
+// Presents host paths as volumes for the duration of one move or backup. Their contents are
+// never changed, but a backup updates the access time of changed files (see restic/read.ts).
 import { basename } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
 import type { BackupDeps } from './backup.ts'

@@ -23,6 +23,7 @@ import { restoreVolume } from './restore.ts'
 import { copyRepository } from './holder/copy.ts'
 import { type HolderDeps, Repositories } from './holder/repositories.ts'
 import { linkedOrder, type OpenLink, withTunnels } from './holder/tunnel.ts'
+import { RollbackPriority } from './seed/priority.ts'
 import { Seeder, type SeederDeps } from './seed/seeder.ts'
 import { isSeedWrite } from './seed/step.ts'
 import { resumeAll } from './suspension.ts'
@@ -46,11 +47,13 @@ export class VolumeOrders {
   readonly #held: Repositories
   readonly #work = new LatestWork()
   readonly #seeder: Seeder
+  readonly #rollbacks: RollbackPriority
 
   constructor(deps: BackupDeps & SeederDeps & HolderDeps) {
     this.#deps = deps
     this.#held = new Repositories(deps)
     this.#seeder = new Seeder(deps)
+    this.#rollbacks = new RollbackPriority(deps.clock)
   }
 
   /**
@@ -108,16 +111,23 @@ export class VolumeOrders {
     else if (order.kind === 'copy')
       report(await copyRepository(this.#deps, this.#held, order.copy, open, abort.signal))
     else if (order.kind === 'sweep') report({ held: await this.#held.sweep(order.sweep) })
-    else
-      await this.#runExclusive(volumesOf(order), abort, () => this.#do(order, abort.signal, report))
+    else {
+      const volumes = volumesOf(order)
+      const run = (): Promise<void> =>
+        this.#runExclusive(volumes, abort, () => this.#do(order, abort.signal, report))
+      await (membersOf(order).length > 0 ? this.#rollbacks.runBackup(volumes, abort, run) : run())
+    }
   }
 
-  /** Unlike other volume requests, a seed request never cancels earlier work on its volume. */
-  #seed(volume: string, order: SeedOrder): Promise<SeedReport> {
-    return this.#seeder.serve(volume, order, () => {
+  /** A seed request cancels no earlier work, except that a rollback interrupts a backup. */
+  async #seed(volume: string, order: SeedOrder): Promise<SeedReport> {
+    if (order.kind === 'revert') this.#rollbacks.claim(volume)
+    const report = await this.#seeder.serve(volume, order, () => {
       if (isSeedWrite(order) && this.#work.has(volume))
         throw new StatusError('Unavailable', `volume ${volume} is being backed up or moved`)
     })
+    if (order.kind === 'revert' && !report.running) this.#rollbacks.release(volume)
+    return report
   }
 
   async #runExclusive(

@@ -18,7 +18,7 @@ const { SEED_NONE, SEED_COPY, SEED_REMOVE, SEED_KEEP } = SeedAction
 const SET_ID = 0o6000
 
 /** What a batch may change. It follows from the client's SeedMode and the volume's state. */
-export type SeedRule = 'first-copy' | 'tracked' | 'sync' | 'unwritten' | 'written'
+export type SeedRule = 'first-copy' | 'tracked' | 'sync' | 'force' | 'unwritten' | 'written'
 
 export interface SeedDecision {
   readonly key: string
@@ -48,6 +48,8 @@ interface Comparison {
 
 const SKIPPED: Verdict = { action: SEED_KEEP }
 
+const isSync = (rule: SeedRule): boolean => rule === 'sync' || rule === 'force'
+
 export async function decide(
   view: SeedView,
   rule: SeedRule,
@@ -72,7 +74,7 @@ async function removal(comparison: Comparison): Promise<Verdict> {
   const { rule, recorded, file, base } = comparison
   if (!mayRemove(rule, recorded)) return SKIPPED
   if (!file.facts) return { action: SEED_NONE, next: {} }
-  const isForced = rule === 'sync' && KINDS[file.facts.kind] === recorded.seeded?.kind
+  const isForced = rule === 'force' && KINDS[file.facts.kind] === recorded.seeded?.kind
   if (file.facts.kind === 'other' || (!base && !isForced)) return SKIPPED
   return { action: (await hasOnlyRemovable(comparison)) ? SEED_REMOVE : SEED_NONE, next: {} }
 }
@@ -84,7 +86,7 @@ async function update(comparison: Comparison): Promise<Verdict> {
   const hasMode = entry.kind !== SeedKind.FILE || attributes.mode === file.facts?.mode
   if (hasMode && (await file.firstMatch([entry]))) return alreadyPresent(comparison)
   const isSeeded = !pending && seeded?.kind === entry.kind && seeded.hash === entry.hash
-  if (isSeeded && !comparison.base && rule !== 'sync') return { action: SEED_NONE }
+  if (isSeeded && !comparison.base && !isSync(rule)) return { action: SEED_NONE }
   // A half-written file is repaired even if containers have written to other files since.
   if ((rule === 'written' && !isMixed) || (rule === 'tracked' && !entry.tracked)) return SKIPPED
   const isAllowed = await (file.facts ? mayReplace(comparison, file.facts) : mayAdd(comparison))
@@ -95,14 +97,14 @@ async function update(comparison: Comparison): Promise<Verdict> {
 function alreadyPresent({ rule, entry, recorded, base }: Comparison): Verdict {
   if (rule === 'first-copy') return { action: SEED_NONE, attributes: entry, next: written(entry) }
   // A directory that was moved into a volume has no record. Git would call this file unmodified.
-  const isClean = rule === 'tracked' && entry.tracked && !recorded.seeded
-  if (!base && !isClean && rule !== 'sync') return { action: SEED_NONE }
+  const isClean = entry.committed && !recorded.seeded
+  if (!base && !isClean && rule !== 'force') return { action: SEED_NONE }
   const { tracked, mtimeUs } = base ? recorded : {}
   return { action: SEED_NONE, next: { seeded: versionOf(entry), tracked, mtimeUs } }
 }
 
 async function mayAdd({ view, rule, recorded, file }: Comparison): Promise<boolean> {
-  if (rule === 'sync') return true
+  if (rule === 'force') return true
   // A container deleted the file, unless a removal or a change of type was interrupted.
   const { seeded, pending } = recorded
   if (seeded && (pending ?? seeded).kind === seeded.kind) return false
@@ -115,14 +117,14 @@ async function mayAdd({ view, rule, recorded, file }: Comparison): Promise<boole
 
 async function mayReplace(comparison: Comparison, found: FileFacts): Promise<boolean> {
   const { rule, entry, recorded, base } = comparison
-  if (found.kind === 'other' || (!base && rule !== 'sync')) return false
+  if (found.kind === 'other' || (!base && rule !== 'force')) return false
   if (KINDS[found.kind] === entry.kind) return true
-  return (rule === 'sync' || mayRemove(rule, recorded)) && hasOnlyRemovable(comparison)
+  return (rule === 'force' || mayRemove(rule, recorded)) && hasOnlyRemovable(comparison)
 }
 
 function mayRemove(rule: SeedRule, { tracked }: RecordedPath): boolean {
   if (rule === 'tracked') return tracked === true
-  return (rule === 'sync' || rule === 'first-copy') && tracked !== undefined
+  return (isSync(rule) || rule === 'first-copy') && tracked !== undefined
 }
 
 /** Whether earlier entries may remove everything that is directly below the path. */
@@ -141,7 +143,7 @@ async function attributesFor(comparison: Comparison): Promise<FileAttributes> {
   const wanted = (uid === entry.uid && gid === entry.gid ? entry : withoutSetId(entry)).mode
   if (!found || KINDS[found.kind] !== entry.kind) return { mode: wanted, uid, gid }
   const before = recorded.seeded?.mode ?? entry.mode
-  if (rule === 'sync' && before !== entry.mode) return { mode: wanted, uid, gid }
+  if (isSync(rule) && before !== entry.mode) return { mode: wanted, uid, gid }
   const isToggled = withExecutableBit(before, wanted) !== before
   const mode = isToggled ? withExecutableBit(found.mode, wanted) : found.mode
   // New content must not inherit set-ID bits that the client is not permitted to set.

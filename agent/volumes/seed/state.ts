@@ -16,6 +16,8 @@ export interface SeedStateView extends SeedView {
   readonly recordDirectory: PinnedFile | undefined
   /** Whether the managers have recorded that the volume holds a task's data. */
   readonly isMarked: boolean
+  /** False for a step that must not store anything. */
+  readonly mayRecord: boolean
   isMounted(): Promise<boolean>
 }
 
@@ -34,6 +36,7 @@ export class SeedStateCache {
 
   async ruleFor(view: SeedStateView, { mode }: SeedBatch): Promise<SeedRule> {
     if (await this.isFirstCopy(view)) return 'first-copy'
+    if (mode === SeedMode.SEED_FORCE) return 'force'
     if (mode === SeedMode.SEED_SYNC) return 'sync'
     if (mode === SeedMode.SEED_TRACKED) return 'tracked'
     return (await this.#isUnwritten(view)) ? 'unwritten' : 'written'
@@ -48,7 +51,7 @@ export class SeedStateCache {
   async #isUnwritten(view: SeedStateView): Promise<boolean> {
     if (await isKnownWritten(view)) return false
     this.#isIntact ??= await equalsRecord(view)
-    if (this.#isIntact) return true
+    if (this.#isIntact || !view.mayRecord) return this.#isIntact
     // On a full disk, the next deploy searches again.
     await view.recordDirectory
       ?.append(WRITTEN, new Uint8Array())

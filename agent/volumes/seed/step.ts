@@ -89,10 +89,13 @@ export async function runSeedStep(deps: SeedDeps, step: SeedStep): Promise<Parti
     state.enter(order.kind)
     const isMounted = async (): Promise<boolean> =>
       (await deps.volumes.running(step.volume)).length > 0
-    const view = { tree, record, recordDirectory, signal, isMounted, isMarked: !!order.dataMark }
+    const mayRecord = isSeedWrite(order) || (order.kind === 'plan' && !!order.plan.recordsWrites)
+    const isMarked = !!order.dataMark
+    const view = { tree, record, recordDirectory, signal, isMounted, isMarked, mayRecord }
     if (order.kind === 'list') {
       const page = { ...listPage(record, order.list.offset), unfinished: staging !== undefined }
-      return order.list.offset > 0 ? page : { ...page, state: await stateOf(state, view) }
+      if (order.list.offset > 0) return page
+      return { ...page, state: await stateOf(state, view), mounted: await isMounted() }
     }
     if (order.kind === 'plan') return await plan(state, view, order.plan)
     if (!volume || !tree || !home || !recordDirectory || !staging)

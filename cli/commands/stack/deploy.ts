@@ -73,7 +73,7 @@ export function addDeployOptions(command: Command): Command {
     )
     .option(
       '--sync <path>',
-      "overwrite and remove files in a data path to match this machine's, even if containers changed them (repeatable)",
+      "overwrite and remove files in a data path to match this machine's (repeatable)",
       collect,
     )
     .option('--push', 'push the built images to their registries')

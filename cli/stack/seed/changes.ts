@@ -12,10 +12,12 @@ import type { SourceFiles, WalkOptions } from './walk.ts'
 import {
   SKIP_REASONS,
   type SeedPolicy,
+  isSynced,
   modeFor,
   proposesRemoval,
   reasonToWithhold,
 } from './policy.ts'
+import { isBlob } from './git.ts'
 
 export interface SeedChange {
   readonly entry: SeedEntry
@@ -95,7 +97,8 @@ class ChangeFinder {
       if (isDirectory) this.#propose(key, found)
       else if (before && hasSameStamp(found, before))
         this.#propose(key, { ...found, hash: before.hash })
-      else this.#propose(key, await this.#files.hashed(found, onChunk))
+      else
+        this.#propose(key, await this.#withCommitted(key, await this.#files.hashed(found, onChunk)))
     }
     const removals = [...missing]
       .filter(([key]) => key !== '' && !this.#files.isExcluded(key))
@@ -105,6 +108,16 @@ class ChangeFinder {
       ? this.#changes.filter(each => each.isDirectory)
       : []
     return { changes: [...removals, ...this.#changes], directories, withheld: this.#withheld }
+  }
+
+  /**
+   * The node may start to update an unrecorded file that equals the client's, but only if Git has
+   * that content. Otherwise the client's file may be a copy of what containers wrote.
+   */
+  async #withCommitted(key: string, entry: SeedEntry): Promise<SeedEntry> {
+    const id = this.#policy.git?.committed.get(key)
+    if (id === undefined || this.#policy.isFirstCopy || this.#recorded.has(key)) return entry
+    return { ...entry, committed: await isBlob(id, entry.size, this.#files.read(entry, 0)) }
   }
 
   /** A local database's directory is often unreadable, which matters only if it is to be copied. */
@@ -121,15 +134,15 @@ class ChangeFinder {
     const before = this.#recorded.get(key)
     const mode = modeFor(this.#policy, key)
     const isDirectory = found.kind === SeedKind.DIRECTORY
-    const isSynced = mode === SeedMode.SEED_SYNC
+    const syncs = isSynced(this.#policy, key)
     const isChanged = !before || differs(found, before)
     // Only the node can tell whether a container has changed a synced file.
-    if (!isFirstCopy && (key === '' || (!isChanged && !isSynced))) return
+    if (!isFirstCopy && (key === '' || (!isChanged && !syncs))) return
     const local = { ...found, tracked: git?.tracked.has(key) ?? false }
     const entry = isUnenforced && !isFirstCopy ? this.#forOldRelease(key, local) : local
-    const isUnrecorded = !before && local.tracked && !isDirectory && !isUnenforced
+    const isUnrecorded = local.committed === true && !isUnenforced
     const updatesRecord =
-      isFirstCopy || isUnrecorded || before?.pending === true || (isSynced && isChanged)
+      isFirstCopy || isUnrecorded || before?.pending === true || (syncs && isChanged)
     if (entry) this.#changes.push({ entry, mode, isDirectory, updatesRecord })
     else this.#withheld.set(key, SKIP_REASONS.oldRelease)
   }

@@ -1,5 +1,6 @@
 // Asks Git which of a path's files it tracks.
 import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { existsSync, realpathSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
@@ -13,6 +14,8 @@ const TIMEOUT_MS = 60_000
 export interface GitCheckout {
   /** The keys of the tracked files and of the directories above them. */
   readonly tracked: ReadonlySet<string>
+  /** The object IDs of the files in the current commit, by key. */
+  readonly committed: ReadonlyMap<string, string>
   readonly hasSubmodules: boolean
   /** Why the tracked files are unknown. */
   readonly error?: string
@@ -29,27 +32,33 @@ export async function readCheckout(
   if (top === undefined) return undefined
   const checkout = {
     tracked: new Set<string>(),
+    committed: new Map<string, string>(),
     hasSubmodules: existsSync(join(top, '.gitmodules')),
   }
   // Git sets these variables for its hooks, relative to another directory.
   const { GIT_DIR: _dir, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...inherited } = env
   const only = fileName === '' ? [] : ['--', `:(literal)${basename(path)}`]
+  const list = async (...args: readonly string[]): Promise<readonly string[]> => {
+    const { stdout } = await promisify(execFile)('git', [...args, '-z', ...only], {
+      cwd,
+      env: inherited,
+      encoding: 'latin1',
+      maxBuffer: 2 * SEED_LIMITS.totalPathBytes,
+      timeout: TIMEOUT_MS,
+      signal: interrupt,
+    })
+    return stdout.split('\0').slice(0, -1)
+  }
+  const keyOf = (listed: string): string =>
+    fileName === '' ? listed : pathKey(Buffer.from(fileName))
   try {
-    const { stdout } = await promisify(execFile)(
-      'git',
-      ['ls-files', '-z', '--recurse-submodules', ...only],
-      {
-        cwd,
-        env: inherited,
-        encoding: 'latin1',
-        maxBuffer: 2 * SEED_LIMITS.totalPathBytes,
-        timeout: TIMEOUT_MS,
-        signal: interrupt,
-      },
-    )
-    for (const listed of stdout.split('\0').slice(0, -1)) {
-      let key = fileName === '' ? listed : pathKey(Buffer.from(fileName))
-      for (; !checkout.tracked.has(key); key = parentKey(key)) checkout.tracked.add(key)
+    for (const listed of await list('ls-files', '--recurse-submodules'))
+      for (let key = keyOf(listed); !checkout.tracked.has(key); key = parentKey(key))
+        checkout.tracked.add(key)
+    // A repository without commits has no HEAD.
+    for (const line of await list('ls-tree', '-r', 'HEAD').catch(() => [])) {
+      const [, id, listed] = /^\d+ blob (\w+)\t(.+)$/s.exec(line) ?? []
+      if (id && listed) checkout.committed.set(keyOf(listed), id)
     }
     return checkout
   } catch (cause) {
@@ -57,6 +66,17 @@ export async function readCheckout(
     const [reason = ''] = (stderr || message).split('\n')
     return { ...checkout, error: code === 'ENOENT' ? 'git is not installed' : sanitizeLine(reason) }
   }
+}
+
+/** Whether the content has this object ID. `git status` can be configured to overlook changes. */
+export async function isBlob(
+  id: string,
+  size: number,
+  content: AsyncIterable<Uint8Array>,
+): Promise<boolean> {
+  const hash = createHash(id.length === 40 ? 'sha1' : 'sha256').update(`blob ${size}\0`)
+  for await (const chunk of content) hash.update(chunk)
+  return hash.digest('hex') === id
 }
 
 function workTreeOf(directory: string): string | undefined {

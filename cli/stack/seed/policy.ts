@@ -4,7 +4,7 @@ import { type SeedEntry, SeedMode } from '../../../proto/index.ts'
 import { isKeyWithin, pathKey } from '../../../services/model/seed.ts'
 import type { GitCheckout } from './git.ts'
 
-const { SEED_UNTIL_WRITTEN, SEED_TRACKED, SEED_SYNC } = SeedMode
+const { SEED_UNTIL_WRITTEN, SEED_TRACKED, SEED_SYNC, SEED_FORCE } = SeedMode
 
 /** Each reason completes the sentence "skipped 2 files, because …". */
 export const SKIP_REASONS = {
@@ -12,6 +12,7 @@ export const SKIP_REASONS = {
   written: 'containers have written to this path',
   untracked: 'Git does not track them',
   missing: 'files that are missing on this machine are not removed',
+  outdated: 'this directory has been outdated since its data was moved or restored',
   oldRelease: "the volume's node or a manager must be upgraded to update data safely",
 } as const
 
@@ -23,20 +24,41 @@ export interface SeedPolicy {
   readonly isReadOnly?: boolean
   /** The synced paths, relative to the source. `''` is the source itself. */
   readonly synced?: readonly string[]
+  /** The synced paths that `--sync` selects for this deploy, as opposed to a standing setting. */
+  readonly requested?: readonly string[]
+  /** Whether a running container mounts the volume. */
+  readonly isMounted?: boolean
+  /** Whether the source is the directory that a move or restore left behind. */
+  readonly isOutdated?: boolean
   readonly git?: GitCheckout | undefined
 }
 
-export function modeFor({ synced = [], git }: SeedPolicy, key: string): SeedMode {
-  if (synced.some(path => isKeyWithin(key, pathKey(Buffer.from(path))))) return SEED_SYNC
-  return git ? SEED_TRACKED : SEED_UNTIL_WRITTEN
+const keyOf = (path: string): string => pathKey(Buffer.from(path))
+
+export function isSynced({ synced = [] }: SeedPolicy, key: string): boolean {
+  return synced.some(path => isKeyWithin(key, keyOf(path)))
+}
+
+/**
+ * A synced directory may be a database's, which no rollback can repair once its files have been
+ * replaced while it runs. Containers' changes are therefore overwritten only in a file that the
+ * user names, or on request if the file is tracked or no container is running.
+ */
+export function modeFor(policy: SeedPolicy, key: string): SeedMode {
+  const { synced = [], requested = [], isMounted, git } = policy
+  if (!isSynced(policy, key)) return git ? SEED_TRACKED : SEED_UNTIL_WRITTEN
+  if (synced.some(path => keyOf(path) === key)) return SEED_FORCE
+  const isRequested = requested.some(path => isKeyWithin(key, keyOf(path)))
+  return isRequested && (!isMounted || git?.tracked.has(key)) ? SEED_FORCE : SEED_SYNC
 }
 
 /** Returns the reason why a local file is neither read nor sent, if there is one. */
 export function reasonToWithhold(policy: SeedPolicy, key: string): string | undefined {
   const { isFirstCopy, isUnenforced, isReadOnly, git } = policy
-  if (isFirstCopy || modeFor(policy, key) === SEED_SYNC) return undefined
+  if (isFirstCopy || isSynced(policy, key)) return undefined
   if (git?.error !== undefined) return `the tracked files could not be listed (${git.error})`
   if (git) return git.tracked.has(key) ? undefined : SKIP_REASONS.untracked
+  if (policy.isOutdated) return SKIP_REASONS.outdated
   return isUnenforced && !isReadOnly ? SKIP_REASONS.oldRelease : undefined
 }
 
@@ -44,6 +66,6 @@ export function reasonToWithhold(policy: SeedPolicy, key: string): string | unde
 export function proposesRemoval(policy: SeedPolicy, key: string, { tracked }: SeedEntry): boolean {
   const { isFirstCopy, isUnenforced, git } = policy
   if (isUnenforced || typeof tracked !== 'boolean') return false
-  if (isFirstCopy || modeFor(policy, key) === SEED_SYNC) return true
+  if (isFirstCopy || isSynced(policy, key)) return true
   return tracked && git !== undefined && git.error === undefined && !git.tracked.has(key)
 }

@@ -28,6 +28,8 @@ export interface RecordedFiles {
   readonly entries: Map<string, SeedEntry>
   readonly isUnfinished: boolean
   readonly state: SeedState
+  /** Whether a running container mounts the volume. */
+  readonly isMounted: boolean
 }
 
 type StepCall = (step: {
@@ -55,12 +57,14 @@ export class RemoteVolume {
   async list(): Promise<RecordedFiles> {
     const entries = new Map<string, SeedEntry>()
     let state: SeedState | undefined
+    let isMounted = false
     for (let offset = 0; ; ) {
       const page = await this.#step(step => this.#control.readSeed({ ...step, list: { offset } }))
       for (const entry of page.entries) entries.set(pathKey(entry.path), entry)
       state ??= page.state ?? SeedState.UNKNOWN
+      isMounted ||= page.mounted === true
       offset += page.entries.length
-      if (!page.more) return { entries, isUnfinished: page.unfinished, state }
+      if (!page.more) return { entries, isUnfinished: page.unfinished, state, isMounted }
     }
   }
 

@@ -29,8 +29,10 @@ export function seedWarnings(
     const warnings = Object.entries(skipped).map(
       ([reason, paths]) => `skipped ${describeFiles(paths)}, because ${reason}`,
     )
-    const isSynced = seeds.some(seed => seed.name === name && seed.synced?.includes(''))
-    if (warnings.length > 0 && !isSynced)
+    const seed = seeds.find(each => each.name === name)
+    if (warnings.length > 0 && seed?.isOutdated)
+      warnings.push("to overwrite a file in the cluster's data, deploy with --sync FILE")
+    else if (warnings.length > 0 && !seed?.synced?.includes(seed.fileName))
       warnings.push(
         `to overwrite and remove files in the cluster's data (never do this to a database), deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
       )

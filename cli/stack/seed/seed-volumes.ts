@@ -4,7 +4,7 @@ import type { VolumeSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 import { specName } from '../../../services/model/object-names.ts'
-import { SeedState } from '../../../services/model/seed.ts'
+import { SeedState, describeFiles } from '../../../services/model/seed.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
@@ -20,6 +20,7 @@ import {
   effectiveChanges,
   planChanges,
   resultOf,
+  syncConflicts,
 } from './transfer.ts'
 import { type SeedSource, SourceFiles } from './walk.ts'
 
@@ -28,7 +29,9 @@ export type { SeedResult }
 const NO_CHANGES: SeedResult = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
 const WARNINGS_MAX = 10
 
-export interface Seed extends SeedSource, Pick<SeedPolicy, 'synced' | 'isReadOnly'> {
+export interface Seed
+  extends SeedSource,
+    Pick<SeedPolicy, 'synced' | 'requested' | 'isReadOnly' | 'isOutdated'> {
   /** The path as shown to users, e.g. `./data`. */
   readonly name: string
   /** The volume's name and labels, including the stack label. The volume may not exist yet. */
@@ -50,6 +53,9 @@ export async function seedVolumes(
   seeds: readonly Seed[],
   options: { readonly dryRun: boolean },
 ): Promise<ReadonlyMap<string, SeedResult>> {
+  // A rejected sync must not leave the paths before it changed.
+  const checked = options.dryRun ? [] : seeds.slice(1).filter(({ synced }) => synced?.length)
+  if (checked.length > 0) await seedVolumes(context, api, checked, { dryRun: true })
   const results = new Map<string, SeedResult>()
   for (const seed of seeds) {
     const progress = new SeedProgress(context, seed.name)
@@ -90,7 +96,8 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
     onSkipped: path => special.push(path),
     onProgress: (entries, hashedBytes) => progress.reading(entries, hashedBytes),
   })
-  let plan = await planChanges(recorded && volume, found)
+  let plan = await planChanges(recorded && volume, found, dryRun)
+  rejectConflicts(seed, syncConflicts(plan))
   const isChange = !dryRun && !policy.isFirstCopy && changesFiles(plan)
   const begun =
     isChange && !policy.isUnenforced
@@ -104,13 +111,27 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   return { ...resultOf(found, plan), ...(isChange && !begun?.version && { isIrreversible: true }) }
 }
 
+/** Syncing only the other files would mix two versions of the data. */
+function rejectConflicts({ name }: Seed, paths: readonly string[]): void {
+  if (paths.length === 0) return
+  throw new Failure(`syncing would overwrite containers' changes to ${describeFiles(paths)}`, {
+    next: [
+      "to keep the cluster's data, deploy without syncing this path",
+      `to overwrite single files, name each one: --sync ${name}/${sanitizeLine(paths[0] ?? '')}`,
+      `to overwrite all of them, scale the services that mount the path to 0, then deploy with --sync ${name}`,
+    ],
+  })
+}
+
 async function policyFor(
   { context, api }: SeedRun,
   seed: Seed,
   recorded: RecordedFiles | undefined,
 ): Promise<SeedPolicy> {
-  const { synced = [], isReadOnly = false } = seed
-  const policy = { synced, isReadOnly, git: await readCheckout(context, seed) }
+  const { synced = [], isOutdated } = seed
+  const git = await readCheckout(context, seed)
+  const policy = { ...seed, git, isMounted: recorded?.isMounted ?? false }
+  if (isOutdated) return policy
   if (recorded?.state !== SeedState.UNKNOWN)
     return { ...policy, isFirstCopy: !recorded || recorded.state === SeedState.FIRST_COPY }
   const isIncomplete = recorded.entries.size === 0 || recorded.isUnfinished

@@ -1,4 +1,6 @@
+import { statSync } from 'node:fs'
 import { posix } from 'node:path'
+import type { PathLocation } from '../../../proto/index.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
 import {
   locationOf,
@@ -9,16 +11,27 @@ import {
 import type { Seed } from './seed-volumes.ts'
 import { usage } from '../../failure.ts'
 
+export interface SyncedPaths {
+  readonly synced: readonly string[]
+  /** The paths that `--sync` selects. */
+  readonly requested: readonly string[]
+}
+
 /**
  * Returns the volumes to populate from local paths. Each volume excludes any subpaths that are
  * mapped to a separate storage location.
- * @param synced the result of syncedPaths()
  */
 export function seedsOf(
-  { stack, paths, locations }: LocatedStack,
+  located: LocatedStack,
   directory: string,
-  synced: readonly string[] = [],
+  { synced, requested }: SyncedPaths = { synced: [], requested: [] },
 ): readonly Seed[] {
+  const { stack, locations } = located
+  const within = (location: PathLocation, names: readonly string[]): readonly string[] =>
+    names.flatMap(name => {
+      const found = locationOf(name, locations)
+      return found?.location === location ? found.below || location.fileName : []
+    })
   return locations
     .filter(({ volume, nodeId }) => volume !== '' && nodeId !== '')
     .map(location => ({
@@ -28,17 +41,33 @@ export function seedsOf(
       excluded: locations.flatMap(other => pathBelow(other.name, location.name) || []),
       volume: projectVolume(stack.name, location),
       nodeId: location.nodeId,
-      synced: synced.flatMap(name => {
-        const found = locationOf(name, locations)
-        return found?.location === location ? found.below : []
-      }),
-      isReadOnly: paths
-        .filter(
-          ({ name }) =>
-            (pathBelow(name, location.name) ?? pathBelow(location.name, name)) !== undefined,
-        )
-        .every(({ mounts }) => mounts.every(({ readOnly }) => readOnly)),
+      synced: within(location, synced),
+      requested: within(location, requested),
+      isReadOnly: isReadOnly(located, location),
+      isOutdated: isOutdated(located, location),
     }))
+}
+
+function isReadOnly({ paths }: LocatedStack, location: PathLocation): boolean {
+  return paths
+    .filter(
+      ({ name }) =>
+        (pathBelow(name, location.name) ?? pathBelow(location.name, name)) !== undefined,
+    )
+    .every(({ mounts }) => mounts.every(({ readOnly }) => readOnly))
+}
+
+/**
+ * Whether the client's path is the one that containers wrote to until a move or restore. Only then
+ * do the specs bind the client's path although the data is in a volume.
+ */
+function isOutdated(located: LocatedStack, location: PathLocation): boolean {
+  const { stack, paths, locations } = located
+  if (location.volume === '' || isReadOnly(located, location)) return false
+  const mounts = [...stack.services.values()].flatMap(({ task }) => task?.container?.mounts ?? [])
+  return paths
+    .filter(({ name }) => locationOf(name, locations)?.location === location)
+    .some(path => mounts.some(({ source }) => source === path.source))
 }
 
 /**
@@ -46,10 +75,11 @@ export function seedsOf(
  * @throws Failure if a path cannot be synced
  */
 export function syncedPaths(
-  { stack, locations }: LocatedStack,
+  located: LocatedStack,
   directory: string,
   flags: readonly string[] = [],
-): readonly string[] {
+): SyncedPaths {
+  const { stack, locations } = located
   const given = flags.map(path => {
     const name = projectPathName(directory, posix.resolve(directory, path))
     if (path !== '' && locationOf(name, locations)) return name
@@ -67,6 +97,12 @@ export function syncedPaths(
       throw usage(
         `cannot sync ${name}: it is mounted from ${location.path} on its node; change the files there`,
       )
+    if (!location || !isOutdated(located, location)) continue
+    const source = posix.resolve(directory, name)
+    if (!given.includes(name) || !statSync(source, { throwIfNoEntry: false })?.isFile())
+      throw usage(
+        `cannot sync ${name}: ${source} has been outdated since its data was moved to volume ${location.volume}; sync single files with --sync FILE, or deploy from a checkout in another directory`,
+      )
   }
-  return names
+  return { synced: names, requested: given }
 }

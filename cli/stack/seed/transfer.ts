@@ -44,11 +44,12 @@ export interface SeedPlan {
 export async function planChanges(
   volume: RemoteVolume | undefined,
   { changes }: SeedChanges,
+  dryRun: boolean,
 ): Promise<SeedPlan> {
   const actions = new Map<SeedChange, SeedAction | undefined>()
   let isWritten = false
   for (const batch of batches(changes, () => false)) {
-    const report = await volume?.plan(requestFor(batch))
+    const report = await volume?.plan({ ...requestFor(batch), recordsWrites: !dryRun })
     batch.forEach((change, at) => actions.set(change, report ? report.actions[at] : SEED_COPY))
     isWritten ||= report?.state === SeedState.WRITTEN
   }
@@ -60,6 +61,13 @@ const isFileChange = (action: SeedAction | undefined): boolean =>
 
 export function changesFiles({ actions }: SeedPlan): boolean {
   return [...actions.values()].some(isFileChange)
+}
+
+/** Returns the synced paths at which containers made changes that may not be overwritten. */
+export function syncConflicts({ actions }: SeedPlan): readonly string[] {
+  return [...actions].flatMap(([{ entry, mode }, action]) =>
+    mode === SeedMode.SEED_SYNC && action === SEED_KEEP ? keyText(pathKey(entry.path)) : [],
+  )
 }
 
 /** Returns the changes that affect the volume or its record of copied files. */

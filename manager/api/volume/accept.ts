@@ -36,7 +36,7 @@ export async function acceptData(
     }
     // The mounted subdirectories of a volume's directory have their own records.
     const nested =
-      path && volumes.length > 0
+      path && (volumes.length > 0 || path.copies.some(copy => copy.outdatedFor))
         ? tx.list('path').filter(({ id }) => id.startsWith(`${path.id}/`))
         : []
     for (const each of path ? [path, ...nested] : []) acceptPath(tx, each, nodeId)
@@ -66,7 +66,8 @@ function missingPath(tx: ReadTx, request: AcceptDataRequest): MissingData {
     .list('volume')
     .filter(({ directory }) => directory?.path === id && directory.nodeId !== '')
   const vanished = path.copies.filter(
-    ({ state, existed }) => existed && state === v1.PathCopy.State.MISSING,
+    ({ state, existed, outdatedFor }) =>
+      outdatedFor || (existed && state === v1.PathCopy.State.MISSING),
   )
   const nodeIds = [...[path, ...bound].flatMap(missingOn), ...vanished.map(copy => copy.nodeId)]
   const nodeId = chooseNode(tx, `path ${id}`, [...new Set(nodeIds)], request.nodeId)
@@ -100,7 +101,9 @@ function chooseNode(
 /** Clearing `existed` allows the next task to create the directory. */
 function acceptPath(tx: Tx, path: HostPath, nodeId: string): void {
   const copies = path.copies.map(copy =>
-    copy.nodeId === nodeId ? { ...copy, existed: false } : copy,
+    copy.nodeId === nodeId
+      ? { ...copy, existed: false, ...(copy.outdatedFor && { outdatedFor: '' }) }
+      : copy,
   )
   tx.update('path', { ...path, copies, marks: marksExcept(path, nodeId) })
 }

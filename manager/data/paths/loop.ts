@@ -192,7 +192,7 @@ function outdatedFor(tx: ReadTx, task: Task): readonly string[] {
  */
 function surplus(idle: readonly HostPath[]): readonly HostPath[] {
   const rank = ({ copies }: HostPath): number =>
-    Number(copies.some(({ projectPaths }) => projectPaths.length > 0))
+    Number(copies.some(copy => copy.projectPaths.length > 0 || copy.outdatedFor))
   return idle
     .toSorted((a, b) => rank(b) - rank(a) || (b.meta?.version ?? 0) - (a.meta?.version ?? 0))
     .slice(IDLE_MAX)

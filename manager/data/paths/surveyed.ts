@@ -71,7 +71,8 @@ function withShared(copies: readonly PathCopy[]): readonly PathCopy[] {
  */
 function updateObservedCopy(tx: ReadTx, path: string, copy: PathCopy): PathCopy | undefined {
   const { state } = copy
-  const now = withCurrentUsers(tx, path, copy)
+  const isCleared = copy.outdatedFor && (state === MISSING || state === EMPTY)
+  const now = withCurrentUsers(tx, path, isCleared ? { ...copy, outdatedFor: '' } : copy)
   if (now.users.length > 0) return { ...now, existed: now.existed || state !== MISSING }
   if (state === MISSING) return undefined
   return { ...now, existed: false, ...(state === EMPTY && { formerUsers: [] }) }

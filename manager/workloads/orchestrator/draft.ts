@@ -56,6 +56,8 @@ export interface ReconcileInput {
   mayStay(task: Task): boolean
   /** Whether the task joins the namespaces of another task that has stopped or is being stopped. */
   hasLostJoinedTask(task: Task): boolean
+  /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
+  awaitsFileRollback?(): boolean
   /** The cluster's default log driver, for tasks whose service does not specify one. */
   readonly defaultLogDriver: LogDriver | null
 }

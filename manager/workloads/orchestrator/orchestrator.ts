@@ -35,6 +35,8 @@ import { saveService } from '../revisions/history.ts'
 import { countVerdict } from '../rollout/loop.ts'
 import { JoiningServices } from './joining-services.ts'
 import { findRollbackConflict } from '../../nodes/routes/changes.ts'
+import { isHeldForRollback } from '../../data/volumes/home.ts'
+import { literalVolumes } from '../../data/volumes/mounted.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -189,6 +191,10 @@ export function orchestrator(
             rooms.set(task.id, known)
             return known
           },
+          awaitsFileRollback: () =>
+            literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
+              isHeldForRollback(tx.byName('volume', name)[0]),
+            ),
           portConflict: spec =>
             findPortConflict(tx, spec, id) ?? findRollbackConflict(tx, service, spec),
           mayStay: ({ id: taskId, nodeId }) => {

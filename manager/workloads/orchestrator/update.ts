@@ -42,6 +42,8 @@ const REFRESH_LIMIT_MS = 30_000
  */
 const CAPACITY_WAIT_MS = 5_000
 
+const FILES_RECHECK_MS = 500
+
 const ONE_WRITER = 'only one task at a time may write to its anonymous volumes'
 
 /** The progress of an update in one slot. */
@@ -84,6 +86,8 @@ export function stepUpdate(draft: PlanDraft, slots: readonly TaskSlot[]): void {
   if (tooManyFailures(draft, progress, config)) return
   if (startFirst) freeCapacity(draft, slots)
   if (!progress.some(p => p.dirty || p.underWay)) complete(draft, progress, config)
+  // Running tasks keep serving for as long as their replacements could not start.
+  else if (draft.situation.awaitsFileRollback?.()) draft.due(draft.nowMs + FILES_RECHECK_MS)
   else startSlots(draft, progress, config)
 }
 

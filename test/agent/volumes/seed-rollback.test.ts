@@ -1,10 +1,12 @@
 // Goal: a rollback puts back what deploys replaced or removed, and keeps what containers wrote.
 // Method: deploy a stack with a seeded volume, with the client, the manager, its control loops and
 // the agent in one process.
+import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
+import { RollbackPriority } from '../../../agent/volumes/seed/priority.ts'
 import { waitForFiles } from '../../../cli/stack/seed/reverts.ts'
 import { declaredSettings } from '../../../manager/api/volume/backup/declared-settings.ts'
 import { isHeldForRollback } from '../../../manager/data/volumes/home.ts'
@@ -13,6 +15,7 @@ import { loopDeps } from '../../../manager/loops/loop.ts'
 import { deployOutcomes } from '../../../manager/workloads/stack/outcome-loop.ts'
 import { make } from '../../../proto/codec.ts'
 import { DeployState, MountType, NodeState, v1 } from '../../../proto/index.ts'
+import { SimClock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
@@ -42,7 +45,7 @@ async function withStack(t: Test, files: Readonly<Record<string, string>>) {
   })
   const deploy = async (changed: typeof files, synced: readonly string[] = []) => {
     writeTree(b.source, changed)
-    await b.push({ synced })
+    await b.push({ synced, requested: synced })
     const request = make(v1.DeployStackRequest, { name: 'shop', services: [web] })
     return (await control.deployStack(request, caller)).revision
   }
@@ -162,4 +165,25 @@ t.test('before the upgrade is finished, replaced files are kept without a versio
     null,
   )
   t.ok(Object.values(readTree(join(data, '../.skein-seed/undo/0'))).includes('v1'))
+})
+
+t.test("a rollback interrupts its volume's backup, which can be retried afterwards", async t => {
+  const clock = new SimClock(0)
+  const priority = new RollbackPriority(clock)
+  const abort = new AbortController()
+  const running = priority.runBackup(['a', 'b'], abort, async () => {
+    await once(abort.signal, 'abort')
+    throw new Error('restic was killed')
+  })
+  const retry = () => priority.runBackup(['b'], new AbortController(), async () => undefined)
+  priority.claim('other')
+  t.notOk(abort.signal.aborted)
+  priority.claim('b')
+  await t.rejects(running, { code: 'Unavailable' })
+  await t.rejects(retry(), /interrupted by a rollback/)
+  priority.release('b')
+  await t.resolves(retry())
+  priority.claim('b')
+  clock.advance(10_000)
+  await t.resolves(retry(), 'an abandoned rollback does not block backups')
 })

@@ -15,7 +15,7 @@ import { VOLUME, git, readTree, remove, seedBench, writeTree } from './seed-fixt
 const WRITTEN = 'containers have written to this path'
 const UNTRACKED = 'Git does not track them'
 const MISSING = 'files that are missing on this machine are not removed'
-const SYNC = { synced: [''] }
+const SYNC = { synced: [''], requested: [''] }
 
 for (const via of ['seed', 'push'] as const)
   t.test(
@@ -81,6 +81,7 @@ t.test('outside Git, files are added and updated until a container writes', asyn
   writeTree(data, { 'mount/lock': '' })
   writeTree(source, { a: 'v3', b: 'v1', d: 'v3' })
   t.equal(await compare(), 'written')
+  await seed()
   remove(data, 'mount')
   restartAgent()
   t.match(seedWarnings([], new Map([['./data', await seed()]])), [
@@ -96,7 +97,7 @@ t.test('sync overwrites and removes deployed files, only below the given path', 
   await seed()
   writeTree(data, { 'theme/a': 'c1', 'theme/own': 'c1', db: 'c1' })
   remove(source, 'theme/gone', 'db')
-  await seed({ synced: ['theme'] })
+  await seed({ synced: ['theme'], requested: ['theme'] })
   t.same(readTree(data), { 'theme/a': 'v1', 'theme/own': 'c1', db: 'c1' })
   t.match(await seed({ synced: ['theme'] }), { copied: 0, removed: 0 })
 })
@@ -196,20 +197,3 @@ t.test('a 0.3 node is sent no removals, untracked files or new owners', async t 
   )
   await t.rejects(push(SYNC), /syncing requires Skein 0.4/)
 })
-
-t.test(
-  'in a moved directory, tracked files that once matched are updated, never removed',
-  async t => {
-    const { source, data, push, restartAgent } = await seedBench(t)
-    writeTree(source, { 'conf/a': 'v1', b: 'v1', rows: 'v1' })
-    await push()
-    fs.rmSync(join(data, '../.skein-seed'), { recursive: true })
-    restartAgent()
-    writeTree(data, { rows: 'orders' })
-    t.equal((await push()).copied, 0)
-    writeTree(source, { 'conf/a': 'v22', rows: 'v22', added: 'v22' })
-    remove(source, 'b')
-    await push()
-    t.same(readTree(data), { 'conf/a': 'v22', added: 'v22', b: 'v1', rows: 'orders' })
-  },
-)

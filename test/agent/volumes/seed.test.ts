@@ -312,7 +312,7 @@ t.test('a large record is listed in pages, and its invalid lines are ignored', a
   const lines = keys.map(key => `${JSON.stringify([key, { seeded, tracked: true }])}\n`)
   fs.appendFileSync(join(dirname(data), '.skein-seed/record'), lines.join(''))
   orders.length = 0
-  await seed({ synced: [''] }, true)
+  await seed({ synced: [''], requested: [''] }, true)
   const sizes = orders.map(order =>
     order.kind === 'plan' ? order.plan.entries.length : order.kind,
   )

@@ -3,24 +3,47 @@ import type { PathCopy } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { isWithin } from '../../../../services/model/host-path.ts'
 import { projectKey } from '../../../../services/model/project-path.ts'
-import type { Tx } from '../../../state/store/types.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import { nodeNameOf } from '../../../../services/model/object-names.ts'
 
 /**
  * Unbinds the volume, in the transaction that commits its move or restore. The host path records
- * stop referring to the stack, so that a deploy cannot find the outdated files even after the
- * volume has been removed.
+ * flag the files as outdated, so that no deploy uses them even after the volume has been removed.
  */
 export function releaseDirectory(tx: Tx, volumeId: string): void {
   const volume = tx.get('volume', volumeId)
   const directory = volume?.directory
   if (!volume || !directory?.nodeId) return
   tx.update('volume', { ...volume, directory: { ...directory, nodeId: '' } })
-  const prefix = projectKey(volume.spec?.annotations?.labels[STACK_LABEL] ?? '', '')
+  const stack = volume.spec?.annotations?.labels[STACK_LABEL] ?? ''
+  const prefix = projectKey(stack, '')
   const released = (copy: PathCopy): PathCopy => ({
     ...copy,
+    ...(copy.nodeId === directory.nodeId && { outdatedFor: stack }),
     projectPaths: copy.projectPaths.filter(key => !key.startsWith(prefix)),
   })
   for (const record of tx.list('path'))
     if (isWithin(record.id, directory.path))
       tx.update('path', { ...record, copies: record.copies.map(released) })
+}
+
+/**
+ * @param nodeId the node whose files the stack would use, or undefined if it may be any node
+ * @throws StatusError FailedPrecondition if a move or restore has left outdated files at the path
+ */
+export function requireCurrentFiles(
+  tx: ReadTx,
+  stack: string,
+  path: string,
+  nodeId: string | undefined,
+): void {
+  const copy = tx
+    .get('path', path)
+    ?.copies.find(each => each.outdatedFor === stack && each.nodeId === (nodeId ?? each.nodeId))
+  if (!copy) return
+  throw new StatusError(
+    'FailedPrecondition',
+    `stack ${stack}: ${path} on node ${nodeNameOf(tx, copy.nodeId)} is outdated, because its data was moved to a volume that has since been removed; rename the path to start empty, or to use its files, run: skein volume accept ${path}`,
+  )
 }

@@ -10,6 +10,7 @@ import { isReverting } from '../../../../services/model/seed.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { literalVolumes } from '../mounted.ts'
+import { withDirectoryVolumes } from '../directories/mounts.ts'
 
 /** Returns the stack's own volumes that the services mount and whose files deploys have changed. */
 export function versionedVolumes(
@@ -59,7 +60,9 @@ function retainedVersions(tx: ReadTx, volume: Volume): readonly number[] {
   const name = nameOf(volume)
   return tx.list('revision').flatMap(({ stack }) => {
     if (!stack || stack.name !== stackOf(volume)) return []
-    return stack.seedVersions[name] ?? (stack.services.flatMap(volumeNames).includes(name) ? 0 : [])
+    // Revisions do not store which bind mounts refer to a volume.
+    const specs = stack.services.map(spec => withDirectoryVolumes(tx, spec))
+    return stack.seedVersions[name] ?? (specs.flatMap(volumeNames).includes(name) ? 0 : [])
   })
 }
 

@@ -22,6 +22,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import { stackOf } from '../labels.ts'
 import { knownLocations, volumeName } from './known-locations.ts'
+import { requireCurrentFiles } from '../../../data/volumes/directories/release.ts'
 
 const { MISSING, EMPTY } = v1.PathCopy.State
 
@@ -42,6 +43,7 @@ export function locateProjectPaths(
   const all = (): readonly PathLocation[] => [...known, ...fresh.keys()]
   for (const path of request.paths.toSorted((a, b) => a.name.length - b.name.length)) {
     if (locationOf(path.name, all()) || isOrdinary(tx, path, request.clientNodeId)) continue
+    requireCurrentFiles(tx, stack, path.source, request.clientNodeId)
     const fileName = path.isFile ? posix.basename(path.source) : ''
     const volume = volumeName(stack, path.name)
     fresh.set(make(v1.PathLocation, { name: path.name, volume, fileName }), path)

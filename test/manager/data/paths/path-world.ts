@@ -38,6 +38,7 @@ export interface DeployOrigin {
   /** The project directory. Defaults to /app. */
   readonly directory?: string
   readonly dryRun?: boolean
+  readonly atomic?: boolean
 }
 
 export class PathWorld {
@@ -82,7 +83,7 @@ export class PathWorld {
 
   async deployStack(
     read: Stack,
-    { on = '', dryRun = false }: DeployOrigin,
+    { on = '', dryRun = false, atomic = false }: DeployOrigin,
     findPath: ComposeOptions['findPath'],
   ): Promise<DeployStackResponse> {
     const client = {
@@ -91,7 +92,7 @@ export class PathWorld {
       locatePaths: (request: Parameters<typeof locatePaths>[1]) => locatePaths(this.deps, request),
     }
     const { stack, locations } = await this.during(locate(read, client))
-    const request = deployRequest(stack, { prune: true, dryRun, locations })
+    const request = deployRequest(stack, { prune: true, dryRun, atomic, locations })
     const response = await this.during(
       deployStack(this.deps, request, { nodeId: 'test', role: 'local', address: '' }),
     )
