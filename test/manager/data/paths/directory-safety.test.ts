@@ -10,7 +10,6 @@ import { beginChange, oldestVersion } from '../../../../manager/data/volumes/see
 import { planNodeDrain } from '../../../../manager/workloads/drain/plan.ts'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
 import { aDirectoryWorld, DB, type DirectoryWorld, LOCAL, VOLUME } from './directory-world.ts'
 import { constrained, service } from './path-world.ts'
 
@@ -21,11 +20,10 @@ const rollBack = (p: DirectoryWorld) =>
   )
 const accept = (p: DirectoryWorld, id: string) => acceptData(p.deps, { id, nodeId: '' })
 
-/** Moves the directory, changes its files, and makes its node postpone every rollback. */
+/** Moves the directory and changes its files. The simulated nodes never finish a rollback. */
 async function changeFiles(p: DirectoryWorld): Promise<void> {
   await p.move('n3')
   await p.world.store.update(tx => beginChange(tx, tx.resolve('volume', VOLUME)))
-  p.disks.refusals.set('n3', new StatusError('Unavailable', 'busy'))
 }
 
 t.test('tasks keep running, and new ones wait, until the files are rolled back', async t => {
@@ -43,7 +41,7 @@ t.test('tasks keep running, and new ones wait, until the files are rolled back',
   await rollBack(p)
   await p.settle()
   t.same(ids(), before)
-  t.match(p.where('web'), [/is being rolled back .*busy/])
+  t.match(p.where('web'), [/is being rolled back/])
   const seed = make(v1.SeedHistory, { version: 2 })
   await p.world.store.update(tx => tx.update('volume', { ...p.volume(), seed }))
   await p.settle()

@@ -26,6 +26,7 @@ export class DirectoryWorld extends PathWorld {
     const agents = [...this.world.agents.values()].map(agent => ({ agent, paths: agent.onStream }))
     this.disks = new DataWorld(this.world)
     for (const { agent, paths } of agents) {
+      agent.details = () => ({ anonymousVolumes: { names: {} } })
       const volumes = agent.onStream
       agent.onStream = request => {
         if (request.kind !== 'volume' || request.volume.kind === 'check') return paths?.(request)
