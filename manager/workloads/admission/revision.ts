@@ -7,6 +7,7 @@ import { keepCredentials } from './service.ts'
 import { restored } from '../rollout/restore.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { historyOf } from '../revisions/history.ts'
+import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
 
 const MESSAGE_BYTES = 1_024
 
@@ -45,6 +46,7 @@ export function atRevision(
   }
   const requested = keepCredentials(resolveReferences(tx, spec), service)
   if (equal(requested, service.spec)) return undefined
+  requireCurrentMounts(tx, requested)
   return restored(tx, service, requested, {
     nowMs,
     message: message || `rollback to revision ${number}`,

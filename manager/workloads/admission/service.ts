@@ -36,6 +36,7 @@ import {
 import { transition } from '../rollout/machine.ts'
 import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
+import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -213,5 +214,6 @@ export function rolledBack(
       `service ${name} does not have a previous spec to roll back to`,
     )
   }
+  requireCurrentMounts(tx, service.previousSpec)
   return restored(tx, service, service.previousSpec, { nowMs, message })
 }

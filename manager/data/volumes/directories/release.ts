@@ -1,11 +1,12 @@
 // Ends the use of a directory, once a move or restore has put its data in an engine volume.
-import type { PathCopy } from '../../../../proto/index.ts'
+import type { PathCopy, ServiceSpec } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { isWithin } from '../../../../services/model/host-path.ts'
+import { boundPaths, isWithin } from '../../../../services/model/host-path.ts'
 import { projectKey } from '../../../../services/model/project-path.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
+import { withDirectoryVolumes } from './mounts.ts'
 
 /**
  * Unbinds the volume, in the transaction that commits its move or restore. The host path records
@@ -46,4 +47,14 @@ export function requireCurrentFiles(
     'FailedPrecondition',
     `stack ${stack}: ${path} on node ${nodeNameOf(tx, copy.nodeId)} is outdated, because its data was moved to a volume that has since been removed; rename the path to start empty, or to use its files, run: skein volume accept ${path}`,
   )
+}
+
+/** Like requireCurrentFiles(), for the host paths that a stack's service mounts. */
+export function requireCurrentMounts(tx: ReadTx, spec: ServiceSpec): void {
+  const stack = spec.annotations?.labels[STACK_LABEL]
+  if (!stack) return
+  const isPinned = ({ projectPaths }: PathCopy): boolean =>
+    projectPaths.some(key => key.startsWith(projectKey(stack, '')))
+  for (const { path } of boundPaths(withDirectoryVolumes(tx, spec).task?.container?.mounts ?? []))
+    requireCurrentFiles(tx, stack, path, tx.get('path', path)?.copies.find(isPinned)?.nodeId)
 }

@@ -25,8 +25,7 @@ import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { hostnames, pathHome } from '../../../data/paths/placement.ts'
 import { changeCopies, recordsPaths, withUser } from '../../../data/paths/record.ts'
 import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
-import { requireCurrentFiles } from '../../../data/volumes/directories/release.ts'
-import { recordedLocations } from './known-locations.ts'
+import { requireCurrentMounts } from '../../../data/volumes/directories/release.ts'
 
 export interface DeployedPaths {
   readonly stack: string
@@ -64,11 +63,9 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
     rebindDirectory(tx, stack, location, nowMs)
   }
   chooseHomes(tx, deployed.specs, nowMs)
-  const recorded = paths.size > 0 ? recordedLocations(tx, stack) : []
+  for (const spec of deployed.specs) requireCurrentMounts(tx, spec)
   const around = pathContextOf(tx)
   for (const path of paths) {
-    const pinned = recorded.find(({ location }) => location.path === path)
-    requireCurrentFiles(tx, stack, path, pinned?.location.nodeId)
     const users = specs.filter(spec => dataPaths(spec).includes(path))
     const name = names.get(path) ?? path
     const change = tx.get('path', path) === before.get(path) ? StackChange.KEEP : StackChange.ADD

@@ -7,6 +7,7 @@ import { acceptData } from '../../../../manager/api/volume/accept.ts'
 import { readSeed } from '../../../../manager/api/volume/seed.ts'
 import { removeVolume } from '../../../../manager/api/volume/volume.ts'
 import { beginChange, oldestVersion } from '../../../../manager/data/volumes/seed/versions.ts'
+import { rolledBack } from '../../../../manager/workloads/admission/service.ts'
 import { planNodeDrain } from '../../../../manager/workloads/drain/plan.ts'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
@@ -70,6 +71,10 @@ for (const remedy of ['accept', 'rename'])
     await removeVolume(p.deps, { id: VOLUME, force: false, nodeId: '' })
     const outdated = /\/app\/data on node n2 is outdated/
     await t.rejects(rollBack(p), outdated)
+    t.throws(
+      () => p.world.store.view(tx => rolledBack(tx, tx.resolve('service', 'shop_db'), 0)),
+      outdated,
+    )
     await p.remove()
     for (const text of [DB, service('db', ['./data:/data'], constrained('n1'))])
       await t.rejects(p.deploy(text, { on: 'n2' }), outdated)
@@ -84,7 +89,16 @@ t.test('a drain moves a directory with "host" permission, and no absolute path',
   await p.backUp('/opt/shop')
   const access = { viewsAll: true, allows: (permission: string) => permission !== 'host' }
   const { response } = p.world.store.view(tx =>
-    planNodeDrain({ tx, node: tx.resolve('node', 'n2'), access, nowMs: p.deps.clock.now() }, true),
+    planNodeDrain(
+      {
+        tx,
+        node: tx.resolve('node', 'n2'),
+        access,
+        addresses: undefined,
+        nowMs: p.deps.clock.now(),
+      },
+      true,
+    ),
   )
   t.same(
     response.volumes.map(({ name }) => name),
