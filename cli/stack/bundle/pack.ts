@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import tar, { type Header } from 'tar-stream'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { FileOwner } from '../../../runtime/private-files.ts'
+import { type TreeEntryKind, readOnlyOwner } from '../../../services/compose/objects/file-owners.ts'
 import type { FileTree } from '../../../services/compose/objects/file-tree.ts'
 import { BUNDLE_LIMITS, type Bundle } from '../../../services/model/bundle.ts'
 import { Failure } from '../../failure.ts'
@@ -58,8 +59,13 @@ export async function packBundle(
 }
 
 function entriesOf({ root, files, entries }: FileTree, isWritable: boolean): readonly Entry[] {
-  const entry = (path: string, owner: FileOwner, rest: Partial<Header>): Entry => {
-    const { uid, gid } = isWritable || !isPublic(owner.mode) ? owner : { uid: 0, gid: 0 }
+  const entry = (
+    path: string,
+    local: FileOwner,
+    rest: Partial<Header> & { readonly type: TreeEntryKind },
+  ): Entry => {
+    const owner = isWritable ? local : readOnlyOwner(local, rest.type)
+    const { uid, gid } = owner
     const pax = Math.max(uid, gid) > HEADER_ID_MAX && { pax: { uid: `${uid}`, gid: `${gid}` } }
     const name = path.slice(root.length + 1) || '.'
     const mode = (owner.mode & 0o1777) | MODE_IS_SET
@@ -71,11 +77,6 @@ function entriesOf({ root, files, entries }: FileTree, isWritable: boolean): rea
     ),
     ...[...files].map(([path, file]) => entry(path, file, { type: 'file', size: file.sizeBytes })),
   ].toSorted((a, b) => (a.path < b.path ? -1 : 1))
-}
-
-/** Whether all users may read and execute whatever the owner and group may. */
-function isPublic(mode: number): boolean {
-  return (((mode >> 6) | (mode >> 3)) & ~mode & 0o5) === 0
 }
 
 function* chunksOf(entries: readonly Entry[]): Generator<ReadChunk> {

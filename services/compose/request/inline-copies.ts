@@ -1,9 +1,11 @@
 // Encodes small project files as configs. The result must stay the same from release to release,
 // because a different spec would restart the tasks.
-import type { MountInit, ServiceSpecInit } from '../../../proto/index.ts'
+import type { MountInit, Service, ServiceSpecInit } from '../../../proto/index.ts'
 import { pathsOverlap } from '../../model/host-path.ts'
+import { nameOf } from '../../model/object-names.ts'
 import { CarriedFiles, type MountsAndConfigs } from '../objects/carried-files.ts'
 import { joinMounts, withoutShadowedFiles } from '../objects/covered-files.ts'
+import { withReadOnlyOwners } from '../objects/file-owners.ts'
 import { type ComposeOptions, mountsOf, type Stack, withContainer } from '../stack.ts'
 import { bindsOf, type PathMounts } from './path-kinds.ts'
 
@@ -12,12 +14,19 @@ export type MountCopies = ReadonlyMap<MountInit, MountsAndConfigs>
 
 export class InlineCopies {
   readonly #carried: CarriedFiles
+  readonly #deployed: readonly Service[]
   /** Copies that every cluster accepts, by path name. They are the first to get names and space. */
   readonly #basic = new Map<string, MountCopies>()
   /** Copies that require CARRIED_FILES_FORMAT, such as writable ones, by path name. */
   readonly #extended = new Map<string, MountCopies>()
 
-  constructor(stack: Stack, paths: readonly PathMounts[], options: ComposeOptions) {
+  constructor(
+    stack: Stack,
+    paths: readonly PathMounts[],
+    options: ComposeOptions,
+    deployed: readonly Service[],
+  ) {
+    this.#deployed = deployed
     this.#carried = new CarriedFiles(stack.name, options)
     const written = bindsOf(stack).filter(({ mount }) => mount.readOnly !== true)
     for (const path of paths)
@@ -49,10 +58,11 @@ export class InlineCopies {
 
   #add({ name, binds }: PathMounts, isBasic: boolean): void {
     const copies = new Map<MountInit, MountsAndConfigs>()
-    for (const { mount } of binds) {
+    for (const { service, mount } of binds) {
       const copy = this.#carried.copyOf(mount, isBasic)
       if (copy === undefined) return
-      copies.set(mount, copy)
+      const stored = this.#deployed.find(each => nameOf(each) === service)?.spec?.task?.container
+      copies.set(mount, mount.readOnly ? withReadOnlyOwners(copy, stored) : copy)
     }
     const all = isBasic ? this.#basic : this.#extended
     all.set(name, copies)

@@ -41,7 +41,7 @@ export interface ClassifiedStack extends LocatedStack {
   readonly bundles: readonly PathBundle[]
   /** The paths that the client does not have, and whose deployed project files are kept. */
   readonly kept: readonly string[]
-  /** The reason why each read-only path with content is data, by name. */
+  /** The reason why each read-only path that has or had content is data, by name. */
   readonly dataReasons: ReadonlyMap<string, string>
 }
 
@@ -157,7 +157,8 @@ function dataReasonsOf(
     const reason = isOffered(path) ? refusal : files.obstacle(path.name)
     if (!candidate || reason === undefined) continue
     if (candidate.isDeclared) throw notProjectFiles(candidate, reason)
-    if (path.hasContent && isReadOnly(path)) reasons.set(path.name, reason)
+    if (isReadOnly(path) && (path.hasContent || files.isDeployed(candidate)))
+      reasons.set(path.name, reason)
   }
   return reasons
 }

@@ -44,7 +44,7 @@ export class ProjectFiles {
     this.#deployed = deployed
     const paths = copyablePaths(stack, path => this.#isFile(path))
     this.candidates = new Map(paths.map(path => [path.name, path]))
-    this.#inline = source.files && new InlineCopies(stack, paths, source.files)
+    this.#inline = source.files && new InlineCopies(stack, paths, source.files, deployed)
     for (const path of paths) if (!this.#inline?.has(path.name)) this.#examine(path)
   }
 
@@ -55,6 +55,11 @@ export class ProjectFiles {
 
   offer(name: string): Required<Pick<ProjectPath, 'mayTravel' | 'mayBundle'>> {
     return { mayTravel: this.#inline?.has(name) ?? false, mayBundle: this.#trees.has(name) }
+  }
+
+  /** Whether a deployed service has project files in the place of the path. */
+  isDeployed({ binds }: PathMounts): boolean {
+    return binds.some(bind => filesAt(bind, this.#deployed))
   }
 
   /** Returns the reason why a candidate's content cannot be project files. */

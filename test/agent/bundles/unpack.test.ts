@@ -98,6 +98,7 @@ t.test('the owner is part of a bundle only if it decides who can read a file', a
   fs.chmodSync(file, 0o644)
   const before = hashesOf(await pack(file, 501))
   fs.utimesSync(file, 1, 1)
+  fs.chmodSync(file, 0o664)
   t.same(hashesOf(await pack(file, 1_000)), before)
   fs.chmodSync(file, 0o600)
   t.notSame(hashesOf(await pack(file, 1_000_000)), hashesOf(await pack(file, 1_000_001)))

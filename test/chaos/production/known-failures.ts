@@ -28,15 +28,6 @@ const during = ({ fault }: Episode, ...kinds: readonly FaultName[]): boolean =>
 
 export const KNOWN_FAILURES = [
   {
-    id: 'file-owner-restarts',
-    promise: 'healthy work is left alone',
-    summary: "a deploy restarts a service because its read-only files have another user's ID",
-    explains: ({ check, app }, { step }) =>
-      check === 'container-stopped' &&
-      app.config === 'read-only' &&
-      (step?.do === 'run-locally' || (step !== undefined && 'from' in step)),
-  },
-  {
     id: 'restart-after-absence',
     promise: 'healthy work is left alone',
     summary: 'a task is stopped when its node returns, although no replacement has taken over',

@@ -200,9 +200,9 @@ t.test('uploads small read-only files as configs', async t => {
       file?.mode,
     ]),
     [
-      ['app_file-my.conf', '/etc/my.conf', '7', 0o644],
-      ['app_file-conf.d-a', '/etc/conf.d/a', '7', 0o644],
-      ['app_file-conf.d-sub-b', '/etc/conf.d/sub/b', '7', 0o644],
+      ['app_file-my.conf', '/etc/my.conf', '0', 0o644],
+      ['app_file-conf.d-a', '/etc/conf.d/a', '0', 0o644],
+      ['app_file-conf.d-sub-b', '/etc/conf.d/sub/b', '0', 0o644],
     ],
   )
   t.match(

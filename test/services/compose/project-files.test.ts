@@ -18,6 +18,7 @@ import {
   type ComposeOptions,
   type FoundPath,
   STACK_LABEL,
+  withContainer,
 } from '../../../services/compose/stack.ts'
 import { bundles } from '../../../services/compose/x-skein/carried-files.ts'
 import { PATH_LABEL } from '../../../services/model/project-path.ts'
@@ -89,6 +90,7 @@ t.test('size selects only the encoding, up to the limit', async t => {
   )
   t.equal(encodingOf(await classify(SITE, site(0))), 'data', 'an empty directory')
   await deploy(await classify(SITE, site(1)))
+  t.match(await plan(await classify(SITE, site(0))), /data, because it contains no files/)
   t.match(await plan(await classify(SITE, site(101))), /~ path[^]*app_web +tasks will be replaced/)
 })
 
@@ -211,4 +213,51 @@ t.test('small files are encoded as in 0.3, so that an upgrade restarts nothing',
     ['/b app_file-b', '/w app_file-a-b-2'],
     ['/s [.,f1]', '/s/f1 []', '/s/f2 app_file-site-f2', '/s/f0 app_file-a-b'],
   ])
+})
+
+/** A project with two files and a link, as one user has checked it out. */
+function checkout(uid: number, umask: number, fileMode = 0o666): ComposeOptions {
+  const [names, links] = [['a', 'b', 'link'], new Map([['link', 'a']])]
+  const findPath = (path: string): FoundPath =>
+    path === '/app/site'
+      ? { kind: 'folder', names, links, uid, gid: uid, mode: 0o777 & ~umask }
+      : { kind: 'file', sizeBytes: 1, uid, gid: uid, mode: fileMode & ~umask }
+  return { ...site(0), findPath }
+}
+
+function ownersOf(located: ClassifiedStack): string {
+  const { mounts, configs } = specOf(located).task!.container!
+  return [mounts[0]!.entries[0]!, configs[0]!.file!]
+    .map(({ uid, gid, mode }) => `${uid}:${gid} ${mode.toString(8)}`)
+    .join(', ')
+}
+
+t.test('world-readable files belong to root, whoever deploys them', async t => {
+  const { classify, deploy } = await cluster()
+  const first = await classify(SITE, checkout(1_001, 0o002))
+  t.equal(ownersOf(first), '0:0 755, 0:0 644')
+  await deploy(first)
+  for (const files of [checkout(0, 0o022), checkout(501, 0)])
+    t.same((await deploy(await classify(SITE, files))).steps.filter(isChange), [])
+  t.equal(ownersOf(await classify(SITE, checkout(7, 0o022, 0o744))), '0:0 755, 0:0 755')
+  t.equal(ownersOf(await classify(SITE, checkout(7, 0o027))), '7:7 750, 7:7 640')
+  const writable = SITE.replace(':ro"]', '"], deploy: { mode: global }')
+  t.equal(ownersOf(await classify(writable, checkout(7, 0o002))), '7:7 775, 7:7 664')
+})
+
+t.test('files that 0.3 deployed keep their owner until their permissions change', async t => {
+  const { classify, deploy } = await cluster(5)
+  const located = await classify(SITE, checkout(1_001, 0o002))
+  const { mounts, configs } = specOf(located).task!.container!
+  const old = withContainer(specOf(located), {
+    mounts: mounts.map(mount => ({
+      ...mount,
+      entries: mount.entries.map(each => ({ ...each, uid: 1_001, mode: each.mode && 0o2775 })),
+    })),
+    configs: configs.map(each => ({ ...each, file: { ...each.file, uid: '1001', mode: 0o664 } })),
+  })
+  await deploy({ ...located, stack: { ...located.stack, services: new Map([['web', old]]) } })
+  for (const files of [checkout(1_001, 0o002), checkout(0, 0o022)])
+    t.same((await deploy(await classify(SITE, files))).steps.filter(isChange), [])
+  t.equal(ownersOf(await classify(SITE, checkout(1_001, 0o222))), '0:0 555, 0:0 444')
 })
