@@ -17,14 +17,16 @@ import {
   rolledBack,
   admitServiceUpdate,
 } from '../../workloads/admission/service.ts'
+import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { deleteService, saveService } from '../../workloads/revisions/history.ts'
+import { deleteService, historyOf, saveService } from '../../workloads/revisions/history.ts'
 import { atRevision, requireValidMessage } from '../../workloads/admission/revision.ts'
 import { authorOf } from '../author.ts'
 import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
 import type { ControlDeps } from '../deps.ts'
 import { checkSequence, readCommitted, requireSpec } from '../sequence.ts'
+import { requireBundles } from './bundles.ts'
 import { storeLateRevisions } from './revision.ts'
 import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
@@ -83,6 +85,7 @@ export async function updateService(
       [requested],
       deps.store.view(tx => tx.resolve('service', request.id).spec),
     )
+  await requireFiles(deps, request, requested)
   const { id, dataWarnings } = await deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
     checkSequence('service', service, request.specVersion)
@@ -100,6 +103,22 @@ export async function updateService(
   })
   const response = await serviceResponse(deps, id, [...warnings.values(), ...dataWarnings])
   return { ...response, dataWarnings }
+}
+
+/** Applies requireBundles() to the spec that an update or rollback leads to. */
+async function requireFiles(
+  deps: ControlDeps,
+  { id, revision }: UpdateServiceRequest,
+  requested: ServiceSpec | undefined,
+): Promise<void> {
+  const { owner, spec } = deps.store.view(tx => {
+    const service = tx.resolve('service', id)
+    const earlier = revision
+      ? historyOf(tx, service).find(({ number }) => number === revision)?.spec
+      : service.previousSpec
+    return { owner: ownerOf(tx, 'service', service), spec: requested ?? earlier }
+  })
+  if (spec) await requireBundles(deps, owner, [spec])
 }
 
 /**

@@ -1,14 +1,11 @@
-import type { PutBundleRequest, PutBundleResponse, ServiceSpec } from '../../../proto/index.ts'
+import type { PutBundleRequest, PutBundleResponse } from '../../../proto/index.ts'
 import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { requireValidIndex } from '../../../services/model/bundle-transfer.ts'
-import { BUNDLE_LIMITS, bundlesOf } from '../../../services/model/bundle.ts'
+import { BUNDLE_LIMITS } from '../../../services/model/bundle.ts'
 import { checkObjectName } from '../../../services/model/names.ts'
-import { bundleContent, unavailableText } from '../../nodes/content/bundles.ts'
-import { findHolders } from '../../nodes/content/content.ts'
 import type { BundleUploads } from '../../nodes/content/uploads.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
-import { partsOf } from '../../workloads/stack/labels.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 
@@ -31,25 +28,4 @@ export async function putBundle(
   const { openStream } = deps
   if (!openStream) throw failedPrecondition('this manager cannot send project files to nodes')
   return uploads.put({ ...deps, openStream }, request)
-}
-
-/**
- * Prevents running tasks from being replaced by tasks that could not start.
- * @throws StatusError FailedPrecondition if the specs introduce a bundle that no ready node has
- */
-export async function requireBundles(
-  deps: ControlDeps,
-  stack: string,
-  specs: readonly (ServiceSpec | null)[],
-): Promise<void> {
-  const { openStream } = deps
-  const added = new Set(specs.flatMap(spec => bundlesOf(spec?.task?.container)))
-  if (added.size === 0 || !openStream) return
-  for (const { spec } of deps.store.view(tx => partsOf(tx, 'service', stack)))
-    for (const hash of bundlesOf(spec?.task?.container)) added.delete(hash)
-  for (const hash of added) {
-    const content = bundleContent(stack, hash)
-    const holders = await findHolders({ ...deps, openStream }, content, found => found.length > 0)
-    if (holders.length === 0) throw failedPrecondition(unavailableText(content))
-  }
 }

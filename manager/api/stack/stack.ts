@@ -39,7 +39,7 @@ import { authorOf } from '../author.ts'
 import { declaredSettings } from '../volume/backup/declared-settings.ts'
 import { spansNodes } from '../../workloads/scheduler/data-groups/advice.ts'
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
-import { requireBundles } from './bundle.ts'
+import { requireBundles } from '../service/bundles.ts'
 import { inDryRun } from './dry-run.ts'
 import type { ControlDeps } from '../deps.ts'
 import { copyWarnings, entryWarnings } from '../../workloads/stack/carried-files.ts'
@@ -113,7 +113,7 @@ async function applyStack(
     recordSuccess(tx, name, declared.nowMs)
     return deployInto(tx, declared, declaredSettings(caller, declared.nowMs))
   }
-  if (!dryRun) await requireBundles(deps, name, specs)
+  await requireBundles(deps, name, specs, dryRun)
   if (!dryRun) await releaseBeforeDeploy(deps, specs, deploy)
   const deployed = await (dryRun ? inDryRun(deps.store, deploy) : deps.store.update(deploy))
   if (!dryRun) {

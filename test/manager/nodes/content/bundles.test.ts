@@ -4,7 +4,7 @@
 import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { NodeState, v1 } from '../../../../proto/index.ts'
-import { aTask, caller } from '../../api/fixture.ts'
+import { aSpec, aTask, caller } from '../../api/fixture.ts'
 import { NODES, aBundle, contentWorld } from './content-world.ts'
 
 const PARTS = Array.from({ length: 200 }, (_, i) => `part ${i};`)
@@ -75,6 +75,10 @@ t.test('a deploy or rollback cannot introduce files that no ready node has', asy
   for (const id of NODES) node(id).fs.files.clear()
   const rollback = make(v1.RollBackStackRequest, { name: 'shop', revision: 1 })
   await t.rejects(run(control.rollBackStack(rollback, caller)), { message: /no ready node has/ })
+  for (const revision of [0, 1]) {
+    const request = make(v1.UpdateServiceRequest, { id: 'shop_web', rollback: true, revision })
+    await t.rejects(run(control.updateService(request, caller)), { message: /no ready node has/ })
+  }
   await t.resolves(deploy(two), 'files that are already deployed do not block a deploy')
 })
 
@@ -107,4 +111,28 @@ t.test("a node fetches its tasks' files, waits for a holder and repairs damage",
   t.equal(await read(nodeId, bundle), 'abac')
   await setState(sources, NodeState.DOWN)
   t.equal(await read(nodeId, bundle), 'abac', 'the local copy is enough')
+})
+
+t.test('a task on a node of an earlier release is not replaced by one with a bundle', async t => {
+  const { run, control, store } = await contentWorld(t)
+  const deploy = (spec: ReturnType<typeof aSpec>, dryRun: boolean) =>
+    run(
+      control.deployStack(
+        make(v1.DeployStackRequest, { name: 'shop', services: [spec], dryRun }),
+        caller,
+      ),
+    )
+  await deploy(aSpec('shop_web'), false)
+  await store.update(tx => {
+    const description = make(v1.NodeDescription, { hostname: 'n2', logFormat: 5 })
+    tx.update('node', { ...tx.resolve('node', 'n2'), description })
+  })
+  await t.resolves(deploy(aBundle('a').spec, true))
+  await store.update(tx =>
+    tx.create(
+      'task',
+      aTask('t', { nodeId: 'n2', serviceId: tx.resolve('service', 'shop_web').id }),
+    ),
+  )
+  await t.rejects(deploy(aBundle('a').spec, true), { message: /runs on node n2.*upgrade the node/ })
 })
