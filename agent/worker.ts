@@ -355,7 +355,9 @@ export class Worker {
     if (!this.#complete) return
     const strays = listed.filter(({ taskId }) => !this.#entries.has(taskId))
     for (const work of this.#strays.clear(strays, round)) this.#inBackground(work)
-    await executor.cleanUp(new Set(this.#entries.keys()))
+    // A stray container still reads its files while it shuts down.
+    const stopping = strays.filter(({ phase }) => phase === 'running').map(({ taskId }) => taskId)
+    await executor.cleanUp(new Set([...this.#entries.keys(), ...stopping]))
   }
 
   #inBackground(work: Promise<void>): void {

@@ -76,6 +76,16 @@ t.test(
   },
 )
 
+t.test('a container without a task keeps its files until it has stopped', async t => {
+  const on = await node()
+  on.engine.plant('stranger')
+  const kept: boolean[] = []
+  on.engine.cleanUp = async (ids?: ReadonlySet<string>) => void kept.push(ids!.has('stranger'))
+  on.worker.apply(complete([]))
+  await advance(on.clock, 120_000, 1_000)
+  t.strictSame([kept[0], kept.at(-1)], [true, false])
+})
+
 t.test('running containers survive the loss of the agent’s files', async t => {
   const before = await node()
   before.worker.apply(complete([aTask()]))
