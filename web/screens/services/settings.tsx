@@ -1,6 +1,6 @@
 // The cards that show a service's settings and environment.
 import type { ConsoleServiceRow } from '../../../proto/console.ts'
-import type { Resources } from '../../../proto/index.ts'
+import type { Mount, Resources } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { formatNanoCpus } from '../../../services/resource/parse.ts'
@@ -41,12 +41,7 @@ function Settings({ service }: { readonly service: ConsoleServiceRow }) {
         ['Command', [...container.command, ...container.args].map(shellQuote).join(' ')],
         ['Networks', task.networks.map(({ target }) => network(target)).join(', ')],
         ['Addresses', (endpoint?.virtualIps ?? []).map(({ address }) => address).join(', ')],
-        [
-          'Mounts',
-          lines(
-            container.mounts.map(({ source, target }) => `${source || 'new volume'} → ${target}`),
-          ),
-        ],
+        ['Mounts', lines(container.mounts.map(mount => `${sourceText(mount)} → ${mount.target}`))],
         ['Secrets', container.secrets.map(({ secretName }) => secretName).join(', ')],
         ['Configs', container.configs.map(({ configName }) => configName).join(', ')],
         ['Placement', (task.placement?.constraints ?? []).join(', ')],
@@ -56,6 +51,10 @@ function Settings({ service }: { readonly service: ConsoleServiceRow }) {
       ]}
     />
   )
+}
+
+function sourceText({ source, bundle, entries }: Mount): string {
+  return bundle || entries.length > 0 ? 'project files' : source || 'new volume'
 }
 
 function amounts(amounts: Resources | null | undefined): string {
