@@ -18,6 +18,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   saturation: async () => (await import('./saturation.ts')).saturationBenchmark,
   lists: async () => (await import('./lists.ts')).listsBenchmark,
   network: async () => (await import('./network.ts')).networkBenchmark,
+  'project-files': async () => (await import('./project-files.ts')).projectFilesBenchmark,
   raft: async () => (await import('./raft.ts')).raftBenchmark,
   rest: async () => (await import('./rest.ts')).restBenchmark,
   scheduler: async () => (await import('./scheduler.ts')).schedulerBenchmark,

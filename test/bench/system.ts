@@ -40,14 +40,15 @@ export const VERSION_LABEL = 'bench.version'
 
 const LAB = 'skein-bench'
 
-/** Calls `use` with a test lab of three Docker engines that can form a swarm. */
+/** Calls `use` with a test lab of Docker engines that can form a swarm. */
 export async function onLab<T>(
   use: (lab: Lab) => Promise<T>,
   log: (line: string) => void,
+  hosts = 3,
 ): Promise<T> {
   await (await Lab.attach(LAB).catch(() => undefined))?.down()
   const lab = await Lab.up({
-    hosts: 3,
+    hosts,
     name: LAB,
     engine: testedEngines(),
     subnet: '10.79.0',
