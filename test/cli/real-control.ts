@@ -49,13 +49,12 @@ function foundIn(files: ReadonlyMap<string, string>, path: string): FoundPath | 
 
 const LOCAL: Caller = { nodeId: 'm1', role: 'local', address: 'local' }
 
-/** @param local the handlers of the Local gRPC service that the test needs */
-export async function realControl(
+/** Serves the handlers until the test ends, and returns the path of the socket. */
+export async function serveControl(
   t: Test,
-  local: Partial<HandlersOf<'Local'>> = {},
-  control: Parameters<typeof bench>[0] = {},
-): Promise<RealControl> {
-  const made = await bench(control)
+  control: Bench['control'],
+  local: Partial<HandlersOf<'Local'>>,
+): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), 'skein-cli-'))
   t.teardown(() => rmSync(dir, { recursive: true }))
   const path = join(dir, 's')
@@ -66,7 +65,7 @@ export async function realControl(
     clock: systemClock,
     identify: () => LOCAL,
   }
-  addService(server, 'Control', made.control, rpc)
+  addService(server, 'Control', control, rpc)
   addService(server, 'Local', local as HandlersOf<'Local'>, rpc)
   await new Promise<void>((resolve, reject) => {
     server.bindAsync(`unix:${path}`, ServerCredentials.createInsecure(), error =>
@@ -74,6 +73,17 @@ export async function realControl(
     )
   })
   t.teardown(() => server.forceShutdown())
+  return path
+}
+
+/** @param local the handlers of the Local gRPC service that the test needs */
+export async function realControl(
+  t: Test,
+  local: Partial<HandlersOf<'Local'>> = {},
+  control: Parameters<typeof bench>[0] = {},
+): Promise<RealControl> {
+  const made = await bench(control)
+  const path = await serveControl(t, made.control, local)
   const random = seededRandom(1)
   const files = new Map<string, string>()
   const stdin = { text: '' }
