@@ -76,6 +76,7 @@ async function play(
       const title = `step ${number}: ${step ? JSON.stringify(step) : 'first deploy'}`
       site.note(title)
       log(title)
+      const journalStart = site.journal.length
       const episode = new Episode(step, apps(), Date.now())
       if (step) outcomes.push({ step, isDone: await take(step, teams, { site, episode, oracle }) })
       else await deployAll(plan, site, teams, episode)
@@ -86,6 +87,7 @@ async function play(
       const failed = oracle.clients.requests.filter(r => r.error && r.toMs >= episode.fromMs).length
       const outcome = outcomes.at(-1)?.isDone === false ? 'rejected' : 'done'
       log(`  ${seconds} s, ${outcome}; ${failed} requests failed, including permitted failures`)
+      if (outcome === 'rejected') log(site.journal.slice(journalStart).join('\n'))
       for (const violation of violations) {
         const id = knownFailureOf(violation, episode)
         const finding = describeFinding(number, violation, id)
