@@ -3,6 +3,7 @@
 import t from 'tap'
 import { NodeState, Reachability } from '../../proto/index.ts'
 import { problemsOf } from '../../web/model/problems.ts'
+import type { ServiceView } from '../../web/model/service.ts'
 import { aNode } from '../manager/world.ts'
 
 function problems(states: readonly NodeState[], oneSuffices: boolean | undefined) {
@@ -35,4 +36,16 @@ t.test('quorum is not mentioned if the state is in etcd, or may be', async t => 
     'failed: Manager m3 has been down; only one manager is left',
   ])
   t.same(problems([READY, READY, DOWN], undefined), ['lost: Manager m3 has been down'])
+})
+
+t.test('a running service with missing copies is a problem', async t => {
+  const services = ['', 'disk full'].map(
+    contentProblem =>
+      ({ id: 's', name: 'web', look: 'running', service: { contentProblem } }) as ServiceView,
+  )
+  const rest = { nodes: [], tasks: [], networks: [], volumes: [], cluster: undefined }
+  t.same(
+    problemsOf({ nowMs: 1, services, ...rest }).map(({ text }) => text),
+    ['is missing copies: disk full'],
+  )
 })

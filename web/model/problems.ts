@@ -49,6 +49,11 @@ export function problemsOf(input: ClusterOverview): readonly Problem[] {
     ...hostProblems(input),
     // Tasks on an unreachable node are reported as part of that node's problem.
     ...services.filter(({ look }) => look === 'failed' || look === 'waiting').map(serviceProblem),
+    ...services.flatMap(({ id, name, service: { contentProblem } }) =>
+      contentProblem
+        ? problem('waiting', name, `#/services/${id}`, `is missing copies: ${contentProblem}`)
+        : [],
+    ),
     ...input.tasks.flatMap(task => containerProblem(task, input)),
     ...networks
       .filter(({ blockedBy }) => blockedBy !== '')

@@ -1,5 +1,5 @@
 import { make } from '../../../proto/codec.ts'
-import { type SeedEntry, SeedMode, v1 } from '../../../proto/index.ts'
+import { type SeedEntry, type SeedMode, v1 } from '../../../proto/index.ts'
 import {
   SEED_LIMITS,
   SeedKind,
@@ -15,6 +15,7 @@ import {
   isSynced,
   modeFor,
   proposesRemoval,
+  reasonToKeep,
   reasonToWithhold,
 } from './policy.ts'
 import { isBlob } from './git.ts'
@@ -165,9 +166,8 @@ class ChangeFinder {
       const entry = make(v1.SeedEntry, { path: before.path, kind: SeedKind.REMOVED })
       return { entry, mode, isDirectory, updatesRecord: true }
     }
-    // A checkout is not expected to have the untracked files that another one copied.
-    const isExpected = mode === SeedMode.SEED_TRACKED && before.tracked === false
-    if (!isDirectory && !isExpected) this.#withheld.set(key, SKIP_REASONS.missing)
+    const reason = reasonToKeep(this.#policy, key, before)
+    if (!isDirectory && reason !== undefined) this.#withheld.set(key, reason)
     return undefined
   }
 }

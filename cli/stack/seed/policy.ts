@@ -12,6 +12,7 @@ export const SKIP_REASONS = {
   written: 'containers have written to this path',
   untracked: 'Git does not track them',
   missing: 'files that are missing on this machine are not removed',
+  oldRecord: 'a deploy never removes files that Skein 0.3 copied; remove them in a container',
   outdated: 'this directory has been outdated since its data was moved or restored',
   oldRelease: "the volume's node or a manager must be upgraded to update data safely",
 } as const
@@ -60,6 +61,19 @@ export function reasonToWithhold(policy: SeedPolicy, key: string): string | unde
   if (git) return git.tracked.has(key) ? undefined : SKIP_REASONS.untracked
   if (policy.isOutdated) return SKIP_REASONS.outdated
   return isUnenforced && !isReadOnly ? SKIP_REASONS.oldRelease : undefined
+}
+
+/** Returns the reason to report for a recorded file that the client lacks and does not remove. */
+export function reasonToKeep(
+  policy: SeedPolicy,
+  key: string,
+  { tracked }: SeedEntry,
+): string | undefined {
+  // No deploy can remove such a file, so only a user who expects that from a sync is told.
+  if (typeof tracked !== 'boolean')
+    return isSynced(policy, key) ? SKIP_REASONS.oldRecord : undefined
+  // A checkout is not expected to have the untracked files that another one copied.
+  return !tracked && modeFor(policy, key) === SEED_TRACKED ? undefined : SKIP_REASONS.missing
 }
 
 /** Whether to request the removal of a recorded file that the client does not have. */

@@ -1,5 +1,6 @@
 import { StackChange, type StackStep } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
+import { SKIP_REASONS } from './policy.ts'
 import type { Seed, SeedResult } from './seed-volumes.ts'
 import { describeFiles } from '../../../services/model/seed.ts'
 
@@ -30,9 +31,10 @@ export function seedWarnings(
       ([reason, paths]) => `skipped ${describeFiles(paths)}, because ${reason}`,
     )
     const seed = seeds.find(each => each.name === name)
-    if (warnings.length > 0 && seed?.isOutdated)
+    const canSync = Object.keys(skipped).some(reason => reason !== SKIP_REASONS.oldRecord)
+    if (canSync && seed?.isOutdated)
       warnings.push("to overwrite a file in the cluster's data, deploy with --sync FILE")
-    else if (warnings.length > 0 && !seed?.synced?.includes(seed.fileName))
+    else if (canSync && !seed?.synced?.includes(seed.fileName))
       warnings.push(
         `to overwrite and remove files in the cluster's data (never do this to a database), deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
       )

@@ -70,6 +70,8 @@ export function explainOn(
   const split = splitData(task, view)
   const why = split ? describeSplit(split, view) : reasons.join('; ') || emptyText(task)
   const moves = split ? moveSteps(split, view) : []
+  // A node that lost the data is the one that the task would run on, however many others there are.
+  const cause = rejected.find(({ filter }) => filter.name === 'missing-data') ?? rejected[0]
   return {
     ...NOTHING,
     summary: `no suitable node (${why})`,
@@ -78,7 +80,7 @@ export function explainOn(
       moves.length === 0
         ? suggestions(task, candidates, filters, waiting && { view, waiting })
         : [suggestionOf(moves)],
-    rootCause: rejected[0]?.filter.name ?? 'no-nodes',
+    rootCause: cause?.filter.name ?? 'no-nodes',
     closest: waiting ? closest(nodes) : null,
   }
 }

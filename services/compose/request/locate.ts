@@ -63,7 +63,7 @@ export async function locate(stack: Stack, client: DeployClient): Promise<Classi
     ({ name, isAbsolute }) => !files.kept.has(name) && !(isAbsolute && files.isBasic(name)),
   )
   const { paths, locations, acceptsBundles } = await findData(stack, client, files, open)
-  const dataReasons = dataReasonsOf(paths, files, acceptsBundles)
+  const dataReasons = dataReasonsOf({ paths, locations, acceptsBundles }, files)
   const data = new Set(paths.map(({ name }) => name))
   const applied = await files.apply(
     new Set(all.flatMap(({ name }) => (data.has(name) ? [] : name))),
@@ -144,23 +144,28 @@ async function outdatedPaths(
 }
 
 function dataReasonsOf(
-  paths: readonly ProjectPath[],
+  { paths, locations, acceptsBundles }: LocatedData,
   files: ProjectFiles,
-  acceptsBundles: boolean,
 ): ReadonlyMap<string, string> {
-  const refusal = acceptsBundles
-    ? 'it is already stored on a node; to make it project files, set "kind: files" in x-skein.paths'
-    : 'the cluster upgrade is not finished; run: skein upgrade --finish'
   const reasons = new Map<string, string>()
   for (const path of paths) {
     const candidate = files.candidates.get(path.name)
-    const reason = isOffered(path) ? refusal : files.obstacle(path.name)
+    const staysBound = !path.leavesData && locationOf(path.name, locations)?.location.volume === ''
+    const reason = isOffered(path) ? refusal(acceptsBundles, staysBound) : files.obstacle(path.name)
     if (!candidate || reason === undefined) continue
     if (candidate.isDeclared) throw notProjectFiles(candidate, reason)
     if (isReadOnly(path) && (path.hasContent || files.isDeployed(candidate)))
       reasons.set(path.name, reason)
   }
   return reasons
+}
+
+function refusal(acceptsBundles: boolean, staysBound: boolean): string {
+  const advice = 'to make it project files, set "kind: files" in x-skein.paths'
+  if (acceptsBundles) return `it is already stored on a node; ${advice}`
+  return staysBound
+    ? `it is mounted from a node; ${advice} after the cluster upgrade is finished`
+    : 'the cluster upgrade is not finished; run: skein upgrade --finish'
 }
 
 const isOffered = (path: ProjectPath): boolean => path.mayTravel || path.mayBundle === true

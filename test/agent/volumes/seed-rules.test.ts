@@ -197,3 +197,16 @@ t.test('a 0.3 node is sent no removals, untracked files or new owners', async t 
   )
   await t.rejects(push(SYNC), /syncing requires Skein 0.4/)
 })
+
+t.test('a deleted file that 0.3 copied is reported only by a sync, without a hint', async t => {
+  const { source, data, push } = await seedBench(t)
+  writeTree(source, { old: 'v1', other: 'v1' })
+  await push()
+  const record = join(data, '../.skein-seed/record')
+  fs.writeFileSync(record, fs.readFileSync(record, 'utf8').replaceAll(/,"tracked":[^}]*/g, ''))
+  remove(source, 'old')
+  t.same((await push()).skipped, {})
+  const warnings = seedWarnings([], new Map([['./data', await push(SYNC)]]))
+  t.match(warnings[0], /old.*Skein 0.3 copied/)
+  t.notMatch(warnings.join(), '--sync')
+})

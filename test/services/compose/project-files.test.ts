@@ -261,3 +261,11 @@ t.test('files that 0.3 deployed keep their owner until their permissions change'
     t.same((await deploy(await classify(SITE, files))).steps.filter(isChange), [])
   t.equal(ownersOf(await classify(SITE, checkout(1_001, 0o222))), '0:0 555, 0:0 444')
 })
+
+t.test('finishing the upgrade is not offered as the fix for a path on a node', async t => {
+  const { classify } = await cluster(5)
+  const locations = [{ name: './site', nodeId: 'n1', path: '/app/site' }]
+  const locatePaths = async () => make(v1.LocatePathsResponse, { locations })
+  const { dataReasons } = await classify(SITE, site(101), { locatePaths })
+  t.match(dataReasons.get('./site'), /^it is mounted from a node; .*"kind: files"/)
+})

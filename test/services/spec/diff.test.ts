@@ -3,10 +3,11 @@
 // Method: start from one valid spec and apply one mutation per case.
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
-import { type ServiceSpecInit, TaskState, v1 } from '../../../proto/index.ts'
+import { MountType, type ServiceSpecInit, TaskState, v1 } from '../../../proto/index.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { describeChange, diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
+import { summarizeSpecs } from '../../../services/spec/summary.ts'
 
 type Container = NonNullable<NonNullable<ServiceSpecInit['task']>['container']>
 type TaskInit = NonNullable<ServiceSpecInit['task']>
@@ -115,4 +116,19 @@ t.test('a diff is readable and hides credentials', async t => {
   t.ok(replacesTasks(before, after))
   t.notOk(replacesTasks(before, { ...before, annotations: null }))
   t.notOk(replacesTasks(before, web({ env: ['A=1'], pull: { registryAuth: 'other' } })))
+})
+
+t.test('a summary shows a mount of project files as one change', async t => {
+  const at = { target: '/site', readOnly: true }
+  const files = (digit: string) =>
+    web({ mounts: [{ ...at, type: MountType.TMPFS, bundle: digit.repeat(64) }] })
+  const volume = web({ mounts: [{ ...at, type: MountType.VOLUME, source: 'site' }] })
+  for (const [before, text] of [
+    [volume, 'site at /site →'],
+    [files('a'), 'project files (aaaaaaaaaaaa) at /site →'],
+    [web(), '+'],
+  ] as const)
+    t.same(summarizeSpecs(before, files('b')).map(describeChange), [
+      `task.container.mounts[0]: ${text} project files (bbbbbbbbbbbb) at /site`,
+    ])
 })

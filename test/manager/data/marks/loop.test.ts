@@ -205,3 +205,12 @@ t.test('a stack that is removed and deployed again waits for its unmounted disk'
   await r.world.run(3 * SECOND)
   t.ok(r.running())
 })
+
+t.test('missing data is the root cause, even if constraints reject more nodes', async t => {
+  const r = await rig(t)
+  await r.deploy(stack('data'))
+  r.data.clear()
+  await r.deploy(stack('data', '', 'user: "7"'))
+  t.has(r.p.tasks('db')[0]?.explanation, { rootCause: 'missing-data' })
+  t.match(r.p.where('db')[0], 'constraint')
+})
