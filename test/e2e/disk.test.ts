@@ -138,6 +138,8 @@ t.test('a node that stays full gets no tasks', async t => {
       if ((await freeMib(h1)) > 5) await fill(h1, 4)
       // Tagging an image makes the node measure its disk immediately.
       await sh(h1, `${DOCKER} tag base base`)
+      const left = (await imageIds(h1)).filter(id => built.includes(id))
+      if (new Set(left).size > REVISIONS || (await freeMib(h1)) > 5) return false
       return /revisions need images/.test(await skein('node', 'inspect', '--pretty', 'h1'))
     },
     60_000,
