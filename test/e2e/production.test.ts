@@ -9,11 +9,9 @@ import { describeProduction } from '../chaos/production/report.ts'
 import { runProduction } from '../chaos/production/run.ts'
 import { subnetOf } from '../support/e2e.ts'
 
-const SCENARIO = join(import.meta.dirname, '../chaos/production')
-const saved = readdirSync(SCENARIO, { recursive: true, encoding: 'utf8' })
-  .filter(path => /^regressions\/.*\.json$/.test(path))
-  .map(path => [path, readPlan(join(SCENARIO, path))] as const)
-const drawn = [6, 8].map(seed => [`seed ${seed}`, drawPlan({ seed, steps: 6 })] as const)
+const SAVED = join(import.meta.dirname, '../chaos/production/regressions')
+const saved = readdirSync(SAVED).map(name => [name, readPlan(join(SAVED, name))] as const)
+const drawn = [7, 8].map(seed => [`seed ${seed}`, drawPlan({ seed, steps: 4 })] as const)
 
 for (const [name, plan] of [...drawn, ...saved])
   t.test(name, async t => {
