@@ -11,14 +11,16 @@ const IMAGE_CONTEXT = 'docker-image://'
  * not count as a cycle.
  * @param readFile reads a Dockerfile. It may throw, in which case the builder reports the missing
  * file.
+ * @param optional builds that are included only if an included build uses their image
  * @throws Failure (usage) that lists the builds in a dependency cycle
  */
 export function inBuildOrder(
   builds: readonly ComposeBuild[],
   readFile: (path: string) => Uint8Array,
+  optional: readonly ComposeBuild[] = [],
 ): readonly ComposeBuild[] {
   const producers = new Map(
-    builds.flatMap(build =>
+    [...optional, ...builds].flatMap(build =>
       [build.image, ...valuesOf(build, '--tag')].map(name => [shortName(name), build] as const),
     ),
   )

@@ -7,6 +7,9 @@ import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { usage } from '../failure.ts'
 import { inBuildOrder } from './build-order.ts'
+import { hasDeployedImage } from './deployed-image.ts'
+
+const REGISTRY_LIMIT_MS = 10_000
 
 export interface BuildFlags {
   readonly build?: boolean
@@ -24,20 +27,28 @@ export interface BuildFlags {
 export async function buildImages(
   context: CommandContext,
   api: Api,
-  builds: readonly ComposeBuild[],
+  stack: Stack,
   flags: BuildFlags,
 ): Promise<ReadonlySet<string>> {
+  const { builds } = stack
   if (flags.push === true) requireRegistryNames(builds)
   // Services may share an image, which is then built once.
   const images = [...new Map(builds.map(build => [build.image, build])).values()]
-  const wanted: ComposeBuild[] = []
+  const missing: ComposeBuild[] = []
+  const untagged: ComposeBuild[] = []
+  for (const build of images) {
+    if (flags.build === true) missing.push(build)
+    else if (await imageExists(api, build)) continue
+    else if (flags.push !== true && (await keepsImage(api, stack, build))) untagged.push(build)
+    else missing.push(build)
+  }
+  const wanted = inBuildOrder(missing, context.readFileSync, untagged)
   for (const build of images)
-    if (flags.build === true || !(await imageExists(api, build))) wanted.push(build)
-    else
+    if (!wanted.includes(build))
       context.stderr.write(
         `Warning: ${build.place}: skipped because image ${build.image} already exists; use --build to rebuild it\n`,
       )
-  for (const build of inBuildOrder(wanted, context.readFileSync)) {
+  for (const build of wanted) {
     context.stdout.write(
       `${flags.dryRun === true ? 'Would build' : 'Building'} ${build.image} from ${build.context}\n`,
     )
@@ -98,6 +109,17 @@ async function imageExists(api: Api, { image, isNamed }: ComposeBuild): Promise<
       (error: unknown) => isNamed && hasCode(error, 'Unavailable'),
     )
   return (await has(`/images/${name}/json`)) || (isNamed && has(`/distribution/${name}/json`))
+}
+
+/** Whether the services can keep their deployed image, although no node has its name. */
+async function keepsImage(api: Api, stack: Stack, { image }: ComposeBuild): Promise<boolean> {
+  if (!(await hasDeployedImage(api, stack, image))) return false
+  // The managers would switch to an unrelated registry image that has the generated name.
+  const response = await api
+    .docker('GET', `/distribution/${encodeURI(image)}/json`, REGISTRY_LIMIT_MS)
+    .catch(() => undefined)
+  response?.resume()
+  return response === undefined
 }
 
 function buildArguments(context: CommandContext, build: ComposeBuild): readonly string[] {

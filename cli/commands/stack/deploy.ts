@@ -126,7 +126,7 @@ export async function deploy(
   )
   const synced = syncedPaths(located, projectDirectory(files.options), flags.sync)
   const notes = flags.format === undefined ? context.stdout : context.stderr
-  const built = await buildImages({ ...context, stdout: notes }, api, read.builds, flags)
+  const built = await buildImages({ ...context, stdout: notes }, api, read, flags)
   const authorised =
     flags.withRegistryAuth === true ? await withAuth(context, located.stack) : located.stack
   const stack = await resolvedImages(context, api, authorised, flags.resolveImage, built)
