@@ -20,6 +20,8 @@ export function keptVolumeFilter(
   replicaLimit: Filter | undefined,
 ): Filter | undefined {
   if (task.nodeId !== '' || !inheritsVolumes(task)) return undefined
+  // A drain plans its volume moves while the node is still active.
+  if (task.awaitsMove !== '') return undefined
   const kept = keptVolumesOf(view.volumeKeepers.get(task.serviceId), task, task.spec)
   const home = kept && view.nodes.get(kept.nodeId)
   if (!home || isLostNode(home.node)) return undefined
