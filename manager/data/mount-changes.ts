@@ -86,6 +86,7 @@ function coveredVolumes(tx: ReadTx, before: Service, after: Service): readonly s
         ([at]) =>
           hasExplicitMount(after.spec?.task, at) && !hasExplicitMount(before.spec?.task, at),
       )
+      .filter(([, name]) => !dataMounts(after.spec).some(({ location }) => location === name))
       .map(([target, name]) => leftBehind(tx, `anonymous volume ${name}`, target, [nodeId])),
   )
 }

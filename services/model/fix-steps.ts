@@ -72,8 +72,7 @@ export async function performStep(
       return []
     }
     case FixKind.FIX_MOVE_VOLUME:
-      await control.moveVolume({ id, toNode: nodeId })
-      return []
+      return (await control.moveVolume({ id, toNode: nodeId })).warnings
     case FixKind.FIX_SETTLE_VOLUME:
       await control.settleVolume({ id, nodeId })
       return []

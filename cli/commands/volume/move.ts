@@ -44,7 +44,13 @@ export function command(context: CommandContext): Command {
         return
       }
       const { to: toNode = '', from: fromNode = '', keep: keepSource = false } = flags
-      const { volume } = await api.control.moveVolume({ id, toNode, fromNode, keepSource })
+      const { volume, warnings } = await api.control.moveVolume({
+        id,
+        toNode,
+        fromNode,
+        keepSource,
+      })
+      for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
       if (flags.detach === true || !volume) {
         context.stdout.write(`${id}\n`)
         return

@@ -1,7 +1,8 @@
 import type { MoveVolumeRequest, Node, Volume } from '../../../proto/index.ts'
 import { VOLUMES_FORMAT } from '../../../proto/log-format.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName, nodeName } from '../../../services/model/object-names.ts'
+import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
+import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
 import { isActive } from '../../../services/model/task.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -9,6 +10,9 @@ import { beginMove, cancelMove, moveObstacle } from '../../data/volumes/move/req
 import { abandonRestore, restoredWith } from '../../data/volumes/restore/end.ts'
 import { homeNodeIds, isRestoreInPlace } from '../../data/volumes/restore/state.ts'
 import { volumesTogether } from '../../data/volumes/together.ts'
+import { leftVolumesText } from '../../data/left-volumes.ts'
+import { tasksUsingAny } from '../../data/volumes/users.ts'
+import { literalVolumes } from '../../data/volumes/mounted.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 
@@ -21,7 +25,7 @@ import { failedPrecondition } from '../sequence.ts'
 export async function moveVolume(
   deps: ControlDeps,
   request: MoveVolumeRequest,
-): Promise<{ volume: Volume }> {
+): Promise<{ volume: Volume; warnings: readonly string[] }> {
   const id = newId(deps.random)
   const volume = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
@@ -44,7 +48,26 @@ export async function moveVolume(
     })
     return first ?? volume
   })
-  return { volume }
+  return { volume, warnings: deps.store.view(tx => anonymousVolumeWarnings(tx, volume)) }
+}
+
+/** Includes services that are scaled to zero, because their next tasks follow the volume too. */
+function anonymousVolumeWarnings(tx: ReadTx, { id, move }: Volume): readonly string[] {
+  if (!move) return []
+  const names = [id, ...move.together].map(each => nameOf(tx.get('volume', each)))
+  const tasks = tasksUsingAny(tx, names, move.fromNodeId)
+  return tx.list('service').flatMap(service => {
+    const mounted = literalVolumes(service.spec?.task?.container?.mounts ?? [])
+    const follows = (slot: number): boolean =>
+      mounted.some(name => names.includes(name)) ||
+      tasks.some(task => task.serviceId === service.id && task.slot === slot)
+    const slots = (service.keptVolumes?.slots ?? [])
+      .filter(({ nodeId, slot }) => nodeId === move.fromNodeId && follows(slot))
+      .flatMap(slot => keptVolumesOf(service, slot) ?? [])
+    const left = leftVolumesText(tx, slots)
+    if (left === '') return []
+    return `service ${nameOf(service)}: anonymous volumes are not moved, so it starts with new ones. ${left}`
+  })
 }
 
 /** @throws StatusError FailedPrecondition if the volume is not being moved */

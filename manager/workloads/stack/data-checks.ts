@@ -6,6 +6,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { desiredReplicas, isJob } from '../../../services/model/service.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import { type DataMount, dataMounts, mountChangeWarnings } from '../../data/mount-changes.ts'
+import { leftVolumesText } from '../../data/left-volumes.ts'
 import { imageOf } from '../../nodes/engines/image-id.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { Tx } from '../../state/store/types.ts'
@@ -31,7 +32,9 @@ export function checkData(
       return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
     if (tx.get('service', old.id)) return added.flatMap(service => checkLeftOver(old, service))
     if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
-    return []
+    const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
+    if (left === '') return []
+    return `service ${nameOf(old)}: no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`
   })
 }
 

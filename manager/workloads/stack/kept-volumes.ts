@@ -5,11 +5,13 @@ import { normalPath } from '../../../services/model/host-path.ts'
 import {
   hasExplicitMount,
   isAnonymousMount,
+  isRenewedSpec,
   isScratchTarget,
   withRenewal,
 } from '../../../services/model/kept-volumes.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { desiredReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
+import { REMOUNT_ADVICE, leftVolumesText } from '../../data/left-volumes.ts'
 import { KEPT_SLOTS_MAX } from '../../state/kept-volumes.ts'
 import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
@@ -38,23 +40,38 @@ export function deployKeptVolumes(
     const service = tx.get('service', id)
     if (!service?.spec || isJob(service.spec)) return []
     const isRenewed = stored !== undefined && renewsVolumes(stored, declared)
+    const slots = stored?.keptVolumes?.slots ?? []
+    const crossesRenewal = isRollbackAcrossRenewal(stored, declared)
+    const endsRenewal =
+      crossesRenewal || (declared.isRollback && slots.some(slot => slot.predatesRenewal))
     // Only a deploy with the option may begin to discard volumes.
-    const isCancelled =
-      stored?.keptVolumes?.renewal && (declared.isRollback || isRolloutHeld(stored))
+    const isCancelled = stored?.keptVolumes?.renewal && (endsRenewal || isRolloutHeld(stored))
     const renewal = isRenewed ? (service.spec.task?.forceUpdate ?? 0) : 0
     if (isSupported && (isRenewed || isCancelled || !service.keptVolumes))
       tx.update('service', withRenewal(service, renewal))
     const targets = anonymousTargets(service, declared).join(', ')
     if (targets === '') return []
     const texts = isRenewed
-      ? ['is replaced by a new one; skein volume prune removes the old data']
+      ? [
+          `is replaced by a new one, and a rollback does not bring the old one back. ${leftVolumesText(tx, slots) || REMOUNT_ADVICE}`,
+        ]
       : isSupported
-        ? risksOf(tx, service)
+        ? [...risksOf(tx, service)]
         : ['is lost with its task until you run skein upgrade --finish and deploy again']
+    if (crossesRenewal && slots.some(slot => !slot.predatesRenewal))
+      texts.unshift(
+        `was renewed after this revision, and the rollback does not bring the old one back. ${REMOUNT_ADVICE}`,
+      )
     return texts.map(
       text => `service ${nameOf(service)}: the anonymous volume at ${targets} ${text}`,
     )
   })
+}
+
+function isRollbackAcrossRenewal(stored: Service | undefined, declared: DeclaredStack): boolean {
+  if (!declared.isRollback || !stored?.keptVolumes?.renewal) return false
+  const target = declared.services.find(({ spec }) => specName(spec) === nameOf(stored))
+  return !isRenewedSpec(stored, target?.spec.task)
 }
 
 function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {

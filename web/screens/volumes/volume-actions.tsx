@@ -167,9 +167,14 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
         name,
       )}
       run={async () => {
-        await control.moveVolume({ id: volume.id, toNode: to, fromNode: from, keepSource })
+        const { warnings } = await control.moveVolume({
+          id: volume.id,
+          toNode: to,
+          fromNode: from,
+          keepSource,
+        })
         reset()
-        return `${name}: moving to ${to}`
+        return [`${name}: moving to ${to}`, ...warnings].join('; ')
       }}
     >
       <p>

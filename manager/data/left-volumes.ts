@@ -1,0 +1,25 @@
+// Describes anonymous volumes that a change leaves behind.
+import type { SlotVolumes } from '../../proto/index.ts'
+import { nodeNameOf } from '../../services/model/object-names.ts'
+import type { ReadTx } from '../state/store/types.ts'
+import { dataMounts } from './mount-changes.ts'
+
+const LISTED_MAX = 10
+
+export const REMOUNT_ADVICE =
+  'To use an old volume, declare a volume with that "name:" in the compose file, mount it, and constrain the service to its node; otherwise skein volume prune removes it'
+
+/** Lists the volumes that no service mounts by name, or returns '' if there are none. */
+export function leftVolumesText(tx: ReadTx, slots: readonly SlotVolumes[]): string {
+  if (slots.length === 0) return ''
+  const mounts = tx.list('service').flatMap(({ spec }) => dataMounts(spec))
+  const mounted = new Set(mounts.map(({ mount }) => mount.source))
+  const left = slots.flatMap(({ nodeId, volumes }) =>
+    Object.entries(volumes)
+      .filter(([, name]) => !mounted.has(name))
+      .map(([target, name]) => `${name} (${target}) on ${nodeNameOf(tx, nodeId)}`),
+  )
+  if (left.length === 0) return ''
+  const more = left.length > LISTED_MAX ? ` and ${left.length - LISTED_MAX} more` : ''
+  return `Left behind: ${left.slice(0, LISTED_MAX).join(', ')}${more}. ${REMOUNT_ADVICE}`
+}
