@@ -26,6 +26,8 @@ export interface SeedTarget extends SeedView {
   /** The directory for uploads and prepared files. It is on the same file system as the volume. */
   readonly staging: PinnedFile
   readonly undo: UndoLog
+  /** Whether a running container mounts the volume. */
+  isMounted(): Promise<boolean>
   /** Flushes the volume's file system. */
   sync(): Promise<void>
   /** Returns the paths that containers mount individually. These files must keep their inodes. */
@@ -42,9 +44,14 @@ export async function applyBatch(
   entries: readonly SeedEntry[],
 ): Promise<SeedAction[]> {
   const decisions: SeedDecision[] = []
+  // Untracked files that are synced while the containers are stopped may be a database's.
+  const isOffline = rule === 'force' && !(await target.isMounted())
   for (const entry of entries) {
     target.signal.throwIfAborted()
-    decisions.push(await decide(target, rule, entry))
+    decisions.push({
+      ...(await decide(target, rule, entry)),
+      needsStop: isOffline && !entry.tracked,
+    })
   }
   return applyDecisions(
     target,

@@ -32,6 +32,8 @@ export interface SeedDecision {
   readonly attributes?: FileAttributes | undefined
   /** The path's entry in the seed record afterwards. If omitted, the entry is unchanged. */
   readonly next?: RecordedPath | undefined
+  /** Whether the change may be undone only while no container is running. */
+  readonly needsStop?: boolean
 }
 
 type Verdict = Omit<SeedDecision, 'key' | 'entry' | 'found'>
@@ -117,9 +119,15 @@ async function mayAdd({ view, rule, recorded, file }: Comparison): Promise<boole
 
 async function mayReplace(comparison: Comparison, found: FileFacts): Promise<boolean> {
   const { rule, entry, recorded, base } = comparison
-  if (found.kind === 'other' || (!base && rule !== 'force')) return false
+  if (found.kind === 'other') return false
+  if (!base && rule !== 'force' && !(await isCommittedVersion(comparison))) return false
   if (KINDS[found.kind] === entry.kind) return true
   return (rule === 'force' || mayRemove(rule, recorded)) && hasOnlyRemovable(comparison)
+}
+
+/** A moved directory has no record, so Git's history shows which of its files are unmodified. */
+async function isCommittedVersion({ entry, recorded, file }: Comparison): Promise<boolean> {
+  return !recorded.seeded && file.isBlob(entry.blobIds)
 }
 
 function mayRemove(rule: SeedRule, { tracked }: RecordedPath): boolean {

@@ -1,5 +1,5 @@
 // Reads what a volume has at a path, for comparison with seeded versions.
-import { createHash } from 'node:crypto'
+import { type Hash, createHash } from 'node:crypto'
 import type { FileFacts, PinnedFile } from '../../../runtime/pinned-file.ts'
 import { SeedKind, parentKey } from '../../../services/model/seed.ts'
 import type { VolumeTree } from '../volume-tree.ts'
@@ -22,8 +22,8 @@ export interface SeedView {
 export async function hashOf(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   signal: AbortSignal,
+  hash: Hash = createHash('sha256'),
 ): Promise<string> {
-  const hash = createHash('sha256')
   for await (const chunk of chunks) {
     signal.throwIfAborted()
     hash.update(chunk)
@@ -40,13 +40,15 @@ export interface SeedLookup {
    * once.
    */
   firstMatch(versions: readonly (SeededVersion | undefined)[]): Promise<SeededVersion | undefined>
+  /** Whether this is a regular file whose content has one of these Git object IDs. */
+  isBlob(ids: readonly string[]): Promise<boolean>
 }
 
 export async function lookUpPath({ tree, signal }: SeedView, key: string): Promise<SeedLookup> {
   const parent = await tree?.parentOf(key)
   if (parent?.kind !== 'found') {
     const blocker = parent?.kind === 'blocked' ? parent.key : undefined
-    return { blocker, firstMatch: async () => undefined }
+    return { blocker, firstMatch: async () => undefined, isBlob: async () => false }
   }
   const { directory, name } = parent
   const facts = await directory.factsOf(name)
@@ -57,6 +59,16 @@ export async function lookUpPath({ tree, signal }: SeedView, key: string): Promi
   let hashed: Promise<string | undefined> | undefined
   return {
     facts,
+    async isBlob(ids) {
+      if (!ids[0] || facts?.kind !== 'file') return false
+      const hash = createHash(ids[0].length === 40 ? 'sha1' : 'sha256').update(
+        `blob ${facts.size}\0`,
+      )
+      const id = await directory.withChild(name, async file =>
+        file.facts.version === facts.version ? hashOf(file.read(), signal, hash) : undefined,
+      )
+      return id !== undefined && ids.includes(id)
+    },
     async firstMatch(versions) {
       for (const version of versions) {
         if (!facts || !version || KINDS[facts.kind] !== version.kind) continue

@@ -2,7 +2,14 @@
 // change, so it can be repeated after an interruption, and undone by a later rollback.
 import { make } from '../../../proto/codec.ts'
 import { SeedAction, type SeedEntry, v1 } from '../../../proto/index.ts'
-import { SEED_LIMITS, SeedKind, keyBytes } from '../../../services/model/seed.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import {
+  SEED_LIMITS,
+  SeedKind,
+  describeFiles,
+  keyBytes,
+  keyText,
+} from '../../../services/model/seed.ts'
 import { type SeedTarget, applyDecisions } from './apply.ts'
 import type { SeedDecision } from './decide.ts'
 import { KINDS, hashOf, lookUpPath } from './lookup.ts'
@@ -17,11 +24,42 @@ interface Restoration extends LoggedChange {
   readonly version: number
   /** Everything that this and later changes put at the path. */
   readonly written: SeededVersion[]
+  /** Whether this or a later change needs the containers to be stopped. */
+  needsStop: boolean
 }
 
-/** @returns the paths that were not restored */
+/**
+ * Files that may be a database's are restored together or not at all, and never while it runs.
+ * @returns the paths that were not restored
+ * @throws StatusError FailedPrecondition if containers must stop, after restoring the other files
+ */
 export async function revertTo(target: SeedTarget, version: number): Promise<readonly SeedEntry[]> {
   const all = await restorationsSince(target, version)
+  const offline: SeedDecision[] = []
+  for (const each of all.filter(({ needsStop }) => needsStop)) {
+    target.signal.throwIfAborted()
+    const decision = await decideRevert(target, each)
+    if (decision.action !== SEED_NONE) offline.push(decision)
+  }
+  const hasConflict = offline.some(({ action }) => action === SEED_KEEP)
+  if (offline.length === 0 || !(hasConflict || (await target.isMounted())))
+    return restore(target, all)
+  const skipped = await restore(
+    target,
+    all.filter(({ needsStop }) => !needsStop),
+  )
+  if (hasConflict) return [...skipped, ...offline.map(({ entry }) => entry)]
+  const files = describeFiles(offline.map(({ key }) => keyText(key)))
+  throw new StatusError(
+    'FailedPrecondition',
+    `running containers may be using ${files}; scale the services that mount the path to 0 first`,
+  )
+}
+
+async function restore(
+  target: SeedTarget,
+  all: readonly Restoration[],
+): Promise<readonly SeedEntry[]> {
   const skipped: SeedEntry[] = []
   for (let at = 0; at < all.length; at += SEED_LIMITS.batchEntries) {
     const decisions: (SeedDecision & Pick<Restoration, 'version'>)[] = []
@@ -48,12 +86,14 @@ async function restorationsSince(
   await undo.readSince(since, (key, change, version) => {
     const earlier = byKey.get(key)
     const { before, after, recorded } = change
+    const needsStop = change.needsStop || earlier?.needsStop === true
     const isFound = ({ kind, hash }: SeededVersion): boolean =>
       kind === before.kind && hash === before.hash
     // If a container changed the file between two deploys, the container's version is restored.
-    if (earlier && (recorded.isMixed || [earlier.before, ...earlier.written].some(isFound)))
+    if (earlier && (recorded.isMixed || [earlier.before, ...earlier.written].some(isFound))) {
       earlier.written.push(after)
-    else if (key !== '') byKey.set(key, { ...change, key, version, written: [after] })
+      earlier.needsStop = needsStop
+    } else if (key !== '') byKey.set(key, { ...change, key, version, needsStop, written: [after] })
   })
   const sorted = [...byKey.values()].toSorted((a, b) => (a.key < b.key ? -1 : 1))
   return [
@@ -65,12 +105,12 @@ async function restorationsSince(
 const isAbsent = ({ kind }: SeededVersion): boolean => kind === SeedKind.REMOVED
 
 async function decideRevert(target: SeedTarget, restoration: Restoration): Promise<SeedDecision> {
-  const { key, before, written, mtimeUs, recorded } = restoration
+  const { key, before, written, mtimeUs, recorded, needsStop } = restoration
   const entry = make(v1.SeedEntry, { ...before, mtimeUs, path: keyBytes(key) })
   const file = await lookUpPath(target, key)
   const found = file.facts
   const { seeded, pending, isMixed } = target.record.paths.get(key) ?? {}
-  const decision = { key, entry, found, base: seeded, next: recorded }
+  const decision = { key, entry, found, base: seeded, next: recorded, needsStop }
   // Without a pending change, only the latest version counts: a container may have undone it.
   const expected =
     pending || isMixed

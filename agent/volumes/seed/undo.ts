@@ -37,6 +37,7 @@ export interface LoggedChange {
   /** The path's entry in the seed record before the change. */
   readonly recorded: RecordedPath
   readonly after: SeededVersion
+  readonly needsStop: boolean
 }
 
 export class UndoLog {
@@ -62,11 +63,12 @@ export class UndoLog {
     try {
       const lines: [string, LoggedChange][] = []
       for (const decision of decisions) {
-        const { key, entry, found } = decision
+        const { key, entry, found, needsStop = false } = decision
         const before = await keepFile(view, decision, directory)
         const recorded = view.record.paths.get(key) ?? {}
         const mtimeUs = found?.modifiedUs ?? 0
-        if (before) lines.push([key, { before, mtimeUs, recorded, after: versionOf(entry) }])
+        if (before)
+          lines.push([key, { before, mtimeUs, recorded, after: versionOf(entry), needsStop }])
       }
       // A restored backup may contain a link or a device file with the journal's name.
       if ((await directory.factsOf(JOURNAL))?.kind !== 'file') await directory.unlink(JOURNAL)
@@ -208,5 +210,11 @@ function parseChange({
   const recorded = parseRecorded(stored.recorded)
   if (!recorded || ![before, after].every(isVersion) || !Number.isSafeInteger(mtimeUs))
     return undefined
-  return { before: versionOf(before), after: versionOf(after), mtimeUs, recorded }
+  return {
+    before: versionOf(before),
+    after: versionOf(after),
+    mtimeUs,
+    recorded,
+    needsStop: stored.needsStop === true,
+  }
 }

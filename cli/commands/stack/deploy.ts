@@ -24,7 +24,7 @@ import {
 } from '../../../services/compose/request/request.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 import { locatePaths, pathWarnings } from '../../stack/paths.ts'
-import { seedWarnings, withSeeded } from '../../stack/seed/report.ts'
+import { seedWarnings, withChangedFiles, withSeeded } from '../../stack/seed/report.ts'
 import { seedsOf, syncedPaths } from '../../stack/seed/seeds.ts'
 import { seedVolumes } from '../../stack/seed/seed-volumes.ts'
 import { ignoredPolicies, printWarnings } from '../../stack/warnings.ts'
@@ -153,7 +153,11 @@ export async function deploy(
   if (plan && atomic) requireAtomicSupport(plan)
   if (!isDryRun)
     for (const { bundle } of located.bundles) await uploadBundle(context, api, stack.name, bundle)
-  const seeded = await seedVolumes(context, api, seeds, { dryRun: isDryRun })
+  const changed: string[] = []
+  const seeded = await seedVolumes(context, api, seeds, {
+    dryRun: isDryRun,
+    onChanged: path => changed.push(path),
+  })
   const response = plan && isDryRun ? withSkippedBuilds(plan, stack, built) : await send(false)
   // Use the dry run's plan steps for local paths. Copying the files has since created the volumes
   // for those paths, but the volumes should still be reported as new.
@@ -168,7 +172,12 @@ export async function deploy(
     ...seedWarnings(seeds, seeded),
     ...(await pathWarnings(api, located)),
   ]
-  await showDeploy(context, api, stack.name, { ...response, steps, warnings }, flags)
+  try {
+    await showDeploy(context, api, stack.name, { ...response, steps, warnings }, flags)
+  } catch (error) {
+    // An atomic deploy restores the files itself, and a first revision cannot be rolled back.
+    throw atomic || response.revision === 1 ? error : withChangedFiles(error, stack.name, changed)
+  }
 }
 
 /** Runs a step and annotates its errors with their positions in the Compose files. */

@@ -96,7 +96,7 @@ class ChangeFinder {
       }
       requireWithinLimits(++seen.entries, (seen.pathBytes += key.length))
       if (isDirectory) this.#propose(key, found)
-      else if (before && hasSameStamp(found, before))
+      else if (before && !before.pending && hasSameStamp(found, before))
         this.#propose(key, { ...found, hash: before.hash })
       else
         this.#propose(key, await this.#withCommitted(key, await this.#files.hashed(found, onChunk)))
@@ -116,9 +116,16 @@ class ChangeFinder {
    * that content. Otherwise the client's file may be a copy of what containers wrote.
    */
   async #withCommitted(key: string, entry: SeedEntry): Promise<SeedEntry> {
-    const id = this.#policy.git?.committed.get(key)
-    if (id === undefined || this.#policy.isFirstCopy || this.#recorded.has(key)) return entry
-    return { ...entry, committed: await isBlob(id, entry.size, this.#files.read(entry, 0)) }
+    const { git, isFirstCopy } = this.#policy
+    const id = git?.committed.get(key)
+    const before = this.#recorded.get(key)
+    if (!git || id === undefined || isFirstCopy || (before && !before.pending)) return entry
+    const blobIds = [id, ...(await git.earlierIds(key))]
+    return {
+      ...entry,
+      blobIds,
+      committed: await isBlob(id, entry.size, this.#files.read(entry, 0)),
+    }
   }
 
   /** A local database's directory is often unreadable, which matters only if it is to be copied. */

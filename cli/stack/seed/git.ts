@@ -10,12 +10,15 @@ import type { CommandContext } from '../../context.ts'
 import type { SeedSource } from './walk.ts'
 
 const TIMEOUT_MS = 60_000
+const HISTORY = { commits: 200, versionsPerFile: 10 } as const
 
 export interface GitCheckout {
   /** The keys of the tracked files and of the directories above them. */
   readonly tracked: ReadonlySet<string>
   /** The object IDs of the files in the current commit, by key. */
   readonly committed: ReadonlyMap<string, string>
+  /** Returns the object IDs of the versions of a file that recent commits replaced. */
+  earlierIds(key: string): Promise<readonly string[]>
   readonly hasSubmodules: boolean
   /** Why the tracked files are unknown. */
   readonly error?: string
@@ -30,14 +33,17 @@ export async function readCheckout(
   const cwd = fileName === '' ? path : dirname(path)
   const top = workTreeOf(cwd)
   if (top === undefined) return undefined
+  let history: Promise<ReadonlyMap<string, readonly string[]>> | undefined
   const checkout = {
+    earlierIds: async (key: string) =>
+      (await (history ??= readHistory(list, keyOf))).get(key) ?? [],
     tracked: new Set<string>(),
     committed: new Map<string, string>(),
     hasSubmodules: existsSync(join(top, '.gitmodules')),
   }
   // Git sets these variables for its hooks, relative to another directory.
   const { GIT_DIR: _dir, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...inherited } = env
-  const only = fileName === '' ? [] : ['--', `:(literal)${basename(path)}`]
+  const only = fileName === '' ? ['--', '.'] : ['--', `:(literal)${basename(path)}`]
   const list = async (...args: readonly string[]): Promise<readonly string[]> => {
     const { stdout } = await promisify(execFile)('git', [...args, '-z', ...only], {
       cwd,
@@ -66,6 +72,23 @@ export async function readCheckout(
     const [reason = ''] = (stderr || message).split('\n')
     return { ...checkout, error: code === 'ENOENT' ? 'git is not installed' : sanitizeLine(reason) }
   }
+}
+
+/** Returns nothing if Git fails, so that the files are skipped. */
+async function readHistory(
+  list: (...args: readonly string[]) => Promise<readonly string[]>,
+  keyOf: (listed: string) => string,
+): Promise<ReadonlyMap<string, readonly string[]>> {
+  const format = ['--format=', '--raw', '--no-abbrev', '--no-renames', '--relative']
+  const fields = await list('log', `-${HISTORY.commits}`, ...format).catch(() => [])
+  const history = new Map<string, readonly string[]>()
+  for (let at = 0; at < fields.length; at += 2) {
+    const [, id] = /^:100\d+ \d+ (\w+) /m.exec(fields[at] ?? '') ?? []
+    const key = keyOf(fields[at + 1] ?? '')
+    const ids = history.get(key) ?? []
+    if (id && ids.length < HISTORY.versionsPerFile) history.set(key, [...ids, id])
+  }
+  return history
 }
 
 /** Whether the content has this object ID. `git status` can be configured to overlook changes. */

@@ -9,6 +9,7 @@ const { SEED_UNTIL_WRITTEN, SEED_TRACKED, SEED_SYNC, SEED_FORCE } = SeedMode
 /** Each reason completes the sentence "skipped 2 files, because …". */
 export const SKIP_REASONS = {
   changed: 'containers also changed them',
+  unknown: "the cluster's versions match neither a deploy nor a recent commit",
   written: 'containers have written to this path',
   untracked: 'Git does not track them',
   missing: 'files that are missing on this machine are not removed',

@@ -1,5 +1,6 @@
 import { StackChange, type StackStep } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
+import { Exit, Failure } from '../../failure.ts'
 import { SKIP_REASONS } from './policy.ts'
 import type { Seed, SeedResult } from './seed-volumes.ts'
 import { describeFiles } from '../../../services/model/seed.ts'
@@ -31,9 +32,14 @@ export function seedWarnings(
       ([reason, paths]) => `skipped ${describeFiles(paths)}, because ${reason}`,
     )
     const seed = seeds.find(each => each.name === name)
-    const canSync = Object.keys(skipped).some(reason => reason !== SKIP_REASONS.oldRecord)
+    // Untracked files are typically a local database or uploads, so syncing is bad advice.
+    const canSync = Object.keys(skipped).some(
+      reason => reason !== SKIP_REASONS.oldRecord && reason !== SKIP_REASONS.untracked,
+    )
     if (canSync && seed?.isOutdated)
-      warnings.push("to overwrite a file in the cluster's data, deploy with --sync FILE")
+      warnings.push(
+        "to overwrite a file in the cluster's data (never do this to a database), deploy with --sync FILE",
+      )
     else if (canSync && !seed?.synced?.includes(seed.fileName))
       warnings.push(
         `to overwrite and remove files in the cluster's data (never do this to a database), deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
@@ -43,5 +49,20 @@ export function seedWarnings(
         'a rollback will not undo these file changes; to enable that for later deploys, upgrade all nodes and run: skein upgrade --finish',
       )
     return warnings.map(warning => `${name}: ${warning}`)
+  })
+}
+
+/** Adds the changed files to a deploy's failure, because a service's rollback leaves them. */
+export function withChangedFiles(error: unknown, stack: string, files: readonly string[]): unknown {
+  if (!(error instanceof Failure) || error.exit === Exit.INTERRUPTED || files.length === 0)
+    return error
+  return new Failure(error.message, {
+    exit: error.exit,
+    cause: error.cause,
+    why: [
+      ...error.why,
+      `this deploy also changed ${describeFiles(files)}, which only a rollback of the stack restores`,
+    ],
+    next: [`skein stack rollback ${stack}`, ...error.next],
   })
 }

@@ -36,7 +36,9 @@ export async function waitForFiles(
       const text = `${spec?.annotations?.labels[PATH_LABEL]}: ${seed?.problem}`
       if (seed?.failed)
         throw new Failure(text, {
-          next: ['fix the cause, and roll back to the same revision again'],
+          next: [
+            'fix the cause, and roll back to the same revision again: skein stack rollback --to REVISION STACK',
+          ],
         })
       if (seed?.problem && !reported.has(text)) context.stderr.write(`Warning: ${text}\n`)
       reported.add(text)

@@ -16,6 +16,7 @@ import { type RecordedFiles, RemoteVolume } from './remote-volume.ts'
 import {
   type SeedResult,
   applyChanges,
+  changedFiles,
   changesFiles,
   effectiveChanges,
   planChanges,
@@ -51,7 +52,7 @@ export async function seedVolumes(
   context: CommandContext,
   api: Api,
   seeds: readonly Seed[],
-  options: { readonly dryRun: boolean },
+  options: Pick<SeedRun, 'dryRun' | 'onChanged'>,
 ): Promise<ReadonlyMap<string, SeedResult>> {
   // A rejected sync must not leave the paths before it changed.
   const checked = options.dryRun ? [] : seeds.slice(1).filter(({ synced }) => synced?.length)
@@ -75,6 +76,8 @@ interface SeedRun {
   readonly api: Api
   readonly progress: SeedProgress
   readonly dryRun: boolean
+  /** Called for each changed file that a rollback would restore. */
+  readonly onChanged?: (path: string) => void
 }
 
 async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
@@ -105,6 +108,8 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
       : undefined
   if (!dryRun && (recorded?.isUnfinished || effectiveChanges(plan).length > 0))
     plan = await applyChanges({ files, volume, progress }, found, plan)
+  for (const path of begun?.version ? changedFiles(plan) : [])
+    run.onChanged?.(seed.fileName === '' ? `${seed.name}/${path}` : seed.name)
   progress.done(found.changes.length)
   progress.end()
   warnSkipped(context, special)
@@ -117,8 +122,8 @@ function rejectConflicts({ name }: Seed, paths: readonly string[]): void {
   throw new Failure(`syncing would overwrite containers' changes to ${describeFiles(paths)}`, {
     next: [
       "to keep the cluster's data, deploy without syncing this path",
-      `to overwrite single files, name each one: --sync ${name}/${sanitizeLine(paths[0] ?? '')}`,
-      `to overwrite all of them, scale the services that mount the path to 0, then deploy with --sync ${name}`,
+      `to overwrite single files (never a database's, which this would corrupt), name each one: --sync ${name}/FILE`,
+      `to discard all of these changes, scale the services that mount the path to 0, then deploy with --sync ${name}`,
     ],
   })
 }

@@ -63,6 +63,12 @@ export function changesFiles({ actions }: SeedPlan): boolean {
   return [...actions.values()].some(isFileChange)
 }
 
+export function changedFiles({ actions }: SeedPlan): readonly string[] {
+  return [...actions].flatMap(([{ entry, isDirectory }, action]) =>
+    isFileChange(action) && !isDirectory ? keyText(pathKey(entry.path)) : [],
+  )
+}
+
 /** Returns the synced paths at which containers made changes that may not be overwritten. */
 export function syncConflicts({ actions }: SeedPlan): readonly string[] {
   return [...actions].flatMap(([{ entry, mode }, action]) =>
@@ -120,7 +126,8 @@ export function resultOf({ withheld }: SeedChanges, { actions, isWritten }: Seed
     )
   const kept = having(SEED_KEEP).map(({ entry, mode }) => {
     const isFrozen = isWritten && mode === SeedMode.SEED_UNTIL_WRITTEN
-    return [pathKey(entry.path), isFrozen ? SKIP_REASONS.written : SKIP_REASONS.changed] as const
+    const reason = entry.blobIds.length > 0 ? SKIP_REASONS.unknown : SKIP_REASONS.changed
+    return [pathKey(entry.path), isFrozen ? SKIP_REASONS.written : reason] as const
   })
   const skipped: Record<string, string[]> = {}
   for (const [key, reason] of [...kept, ...withheld].toSorted(([a], [b]) => (a < b ? -1 : 1)))
@@ -150,7 +157,8 @@ function* batches(
   let batch: SeedChange[] = []
   let bytes = 0
   for (const change of changes) {
-    const entryBytes = change.entry.path.length + (isCopied(change) ? change.entry.size : 0)
+    const { path, blobIds, size } = change.entry
+    const entryBytes = path.length + blobIds.join().length + (isCopied(change) ? size : 0)
     const isFull =
       batch.length === SEED_LIMITS.batchEntries || bytes + entryBytes > SEED_LIMITS.batchBytes
     if (batch[0] && (isFull || batch[0].mode !== change.mode)) {

@@ -40,6 +40,8 @@ export interface SeedBench {
   /** The seed requests that the agent received. */
   readonly orders: SeedOrder[]
   readonly stderr: string[]
+  /** The files that were reported as changed. */
+  readonly changed: string[]
   /**
    * Test hooks that are called in place of the agent's `sync`, and whenever the client waits before
    * a retry.
@@ -93,6 +95,7 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
       writeSeed: (request: never) => control.writeSeed(make(v1.WriteSeedRequest, request), caller),
     },
   } as unknown as Api
+  const changed: string[] = []
   const stderr: string[] = []
   const after = (_ms: number, act: () => void): (() => void) => {
     void Promise.resolve(hooks.retry()).then(act)
@@ -112,7 +115,10 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
   const whole = { name: './data', source, fileName: '', excluded: [], volume, nodeId: 'n2' }
   const seed: SeedBench['seed'] = async (given = {}, dryRun = false) => {
     const [result] = (
-      await seedVolumes(context, api, [{ ...whole, ...given }], { dryRun })
+      await seedVolumes(context, api, [{ ...whole, ...given }], {
+        dryRun,
+        onChanged: path => changed.push(path),
+      })
     ).values()
     assert(result)
     return result
@@ -125,6 +131,7 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
     agentClock,
     orders,
     stderr,
+    changed,
     hooks,
     data: join(root, 'volumes', VOLUME, '_data'),
     restartAgent: () => void (agent = newAgent()),

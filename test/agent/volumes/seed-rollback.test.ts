@@ -7,6 +7,8 @@ import { join } from 'node:path'
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
 import { RollbackPriority } from '../../../agent/volumes/seed/priority.ts'
+import { Exit, Failure } from '../../../cli/failure.ts'
+import { withChangedFiles } from '../../../cli/stack/seed/report.ts'
 import { waitForFiles } from '../../../cli/stack/seed/reverts.ts'
 import { declaredSettings } from '../../../manager/api/volume/backup/declared-settings.ts'
 import { isHeldForRollback } from '../../../manager/data/volumes/home.ts'
@@ -186,4 +188,36 @@ t.test("a rollback interrupts its volume's backup, which can be retried afterwar
   priority.claim('b')
   clock.advance(10_000)
   await t.resolves(retry(), 'an abandoned rollback does not block backups')
+})
+
+t.test('a synced database is restored only while it is stopped, and only as a whole', async t => {
+  const { root, data, deploy, back, volumes, stderr } = await withStack(t, { conf: 'v1' })
+  writeTree(root, { '.gitignore': '*.db' })
+  const orders = { 'a.db': 'orders', 'b.db': 'orders' }
+  const dev = { 'a.db': 'dev', 'b.db': 'dev' }
+  writeTree(data, orders)
+  await deploy({ ...dev, conf: 'v2' }, [''])
+  volumes.users.add('db')
+  await t.rejects(back(1), /may be using 2 files .*scale the services/)
+  t.same(readTree(data), { ...dev, conf: 'v1' })
+  volumes.users.clear()
+  await back(1)
+  t.same(readTree(data), { ...orders, conf: 'v1' })
+  volumes.users.add('db')
+  await t.rejects(back(2), /may be using 2 files/)
+  volumes.users.clear()
+  writeTree(data, { 'a.db': 'more' })
+  await back(2)
+  t.same(readTree(data), { ...orders, 'a.db': 'more', conf: 'v2' })
+  t.match(stderr.join(''), 'the rollback skipped 2 files')
+})
+
+t.test('a failed deploy names the files that it changed, and how to restore them', async t => {
+  const { deploy, changed } = await withStack(t, { 'app.ini': 'good', other: 'v1' })
+  const failure = new Failure('web is down', { exit: Exit.ROLLBACK_FAILED })
+  t.equal(withChangedFiles(failure, 'shop', changed), failure)
+  await deploy({ 'app.ini': 'broken' })
+  const { exit, why, next } = withChangedFiles(failure, 'shop', changed) as Failure
+  t.same([exit, next], [Exit.ROLLBACK_FAILED, ['skein stack rollback shop']])
+  t.match(why[0], '1 file (./data/app.ini)')
 })

@@ -3,6 +3,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { seedWarnings } from '../../../cli/stack/seed/report.ts'
 import { seedsOf, syncedPaths } from '../../../cli/stack/seed/seeds.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
@@ -93,4 +94,33 @@ t.test('a dry run stores nothing on the node', async t => {
   writeTree(source, { a: 'v1' })
   t.same([(await seed({}, true)).copied, await compare()], [0, 'written'])
   t.same(fs.readdirSync(join(data, '../.skein-seed')), ['record'])
+})
+
+t.test('the first deploy after a move updates files that match an earlier commit', async t => {
+  const { source, data, push, restartAgent } = await seedBench(t)
+  const commit = (text: string): void => {
+    writeTree(source, { 'theme/a': text, rows: text })
+    git(source, '-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', 'commit', '-am', text)
+  }
+  writeTree(source, { 'theme/a': 'v1', rows: 'v1' })
+  await push()
+  remove(data, '../.skein-seed')
+  restartAgent()
+  writeTree(data, { rows: 'orders' })
+  for (const text of ['v1', 'v22', 'v333']) commit(text)
+  t.same((await push({ isOutdated: true })).skipped, {
+    "the cluster's versions match neither a deploy nor a recent commit": ['rows'],
+  })
+  t.same(readTree(data), { 'theme/a': 'v333', rows: 'orders' })
+  await push({ isOutdated: true, synced: ['rows'] })
+  t.equal(readTree(data)['rows'], 'v333')
+})
+
+t.test('syncing is not suggested for files that Git ignores', async t => {
+  const { root, push } = await seedBench(t)
+  await push()
+  writeTree(root, { '.gitignore': 'rows', 'source/rows': 'dev' })
+  t.same(seedWarnings([], new Map([['./data', await push()]])), [
+    './data: skipped 1 file (rows), because Git does not track them',
+  ])
 })

@@ -95,5 +95,5 @@ function problemOf(outcome: OperationOutcome<SeedReport>): string {
     entries.map(({ path }) => keyText(pathKey(path))),
     skipped,
   )
-  return `the rollback skipped ${files}, because containers have changed them or their saved copies are damaged`
+  return `the rollback skipped ${files}, because containers have changed them or files synced with them, or their saved copies are damaged`
 }
