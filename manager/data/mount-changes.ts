@@ -11,6 +11,7 @@ import { hasExplicitMount, hasKeptVolumes } from '../../services/model/kept-volu
 import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
 import { desiredReplicas } from '../../services/model/service.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { volumeOfBind } from './volumes/directories/mounts.ts'
 import { homeOf } from './volumes/home.ts'
 import { literalVolumes } from './volumes/mounted.ts'
 
@@ -68,6 +69,9 @@ function dataLeftBehind(tx: ReadTx, { id, spec }: Service): readonly string[] {
 
 function holdersOf(tx: ReadTx, mount: Mount): readonly string[] {
   const volume = volumeOfMount(mount)
+  const { path = '', nodeId: home } = volumeOfBind(tx, mount)?.directory ?? {}
+  const bound = tx.get('path', path)?.copies.find(copy => copy.nodeId === home)
+  if (bound?.state === v1.PathCopy.State.MISSING) return []
   const copies = volume
     ? tx.byName('volume', volume.name)[0]?.copies
     : tx

@@ -2,6 +2,7 @@ import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withDirectoryVolumes } from '../../data/volumes/directories/mounts.ts'
+import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { transition } from './machine.ts'
 
 /**
@@ -18,7 +19,7 @@ export function restored(
   checkPorts(tx, spec, service.id)
   return transition(
     service,
-    { kind: 'rollBack', spec: withDirectoryVolumes(tx, spec), message },
+    { kind: 'rollBack', spec: withDirectoryVolumes(tx, withRelocatedPaths(tx, spec)), message },
     nowMs,
   )
 }

@@ -20,6 +20,7 @@ import { displayName, nameOf, specName } from '../../../services/model/object-na
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { phaseTexts, effectiveService } from '../../../services/model/rollout.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { restoredImages } from '../../nodes/engines/image-id.ts'
 import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
@@ -74,7 +75,10 @@ export function deployInto(
   declared: DeclaredStack,
   applySettings: ApplyBackupSettings,
 ): StackDeployResult {
-  return new Deploy(tx, declared).run(applySettings)
+  const services = declared.isRollback
+    ? declared.services.map(each => ({ ...each, spec: withRelocatedPaths(tx, each.spec) }))
+    : declared.services
+  return new Deploy(tx, { ...declared, services }).run(applySettings)
 }
 
 class Deploy {

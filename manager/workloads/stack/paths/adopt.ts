@@ -23,8 +23,10 @@ import {
   linkedService,
   usesEachNode,
 } from '../../../data/volumes/directories/mounts.ts'
+import { withRelocatedPaths } from '../../../data/volumes/directories/relocated.ts'
 
 const { EMPTY, CONTENT } = v1.PathCopy.State
+const FORMER_PATHS_MAX = 32
 
 /**
  * Returns the stack's paths that need a volume. A path qualifies only once it exists, because until
@@ -83,13 +85,13 @@ export function adoptDirectory(
  */
 export function directoryFields(
   tx: ReadTx,
-  directory: VolumeDirectory,
+  directory: Omit<VolumeDirectory, 'formerPaths'>,
   nowMs: number,
 ): Pick<Volume, 'copies' | 'directory' | 'firstUsedAtMs' | 'marks'> {
   const { path, nodeId } = directory
   const copies = [make(v1.VolumeCopy, { nodeId, usedAtMs: nowMs })]
   const marks = (tx.get('path', path)?.marks ?? []).filter(mark => mark.nodeId === nodeId)
-  return { copies, directory, firstUsedAtMs: nowMs, marks }
+  return { copies, directory: make(v1.VolumeDirectory, directory), firstUsedAtMs: nowMs, marks }
 }
 
 /**
@@ -111,9 +113,27 @@ export function rebindDirectory(
       `volume ${nameOf(volume)} is being moved or restored; deploy again when that has finished`,
     )
   const copies = [make(v1.VolumeCopy, { nodeId, usedAtMs: nowMs })]
-  const directory = make(v1.VolumeDirectory, { path, nodeId })
+  const directory = make(v1.VolumeDirectory, {
+    path,
+    nodeId,
+    formerPaths: vacatedPaths(tx, volume),
+  })
   tx.update('volume', { ...volume, copies, directory, marks: [] })
+  // A failed update returns to the previous spec without passing through admission.
+  for (const service of partsOf(tx, 'service', stack)) {
+    const previousSpec = service.previousSpec && withRelocatedPaths(tx, service.previousSpec)
+    if (previousSpec !== service.previousSpec) tx.update('service', { ...service, previousSpec })
+  }
   linkServices(tx, stack)
+}
+
+/** A read-only path can leave a directory that still has files. A rollback then returns to it. */
+function vacatedPaths(tx: ReadTx, { directory }: Volume): readonly string[] {
+  const { path = '', nodeId = '', formerPaths = [] } = directory ?? {}
+  const copy = tx.get('path', path)?.copies.find(each => each.nodeId === nodeId)
+  const others = formerPaths.filter(former => former !== path)
+  const hasFiles = copy?.state === CONTENT && tx.get('node', nodeId) !== undefined
+  return hasFiles ? others : [...others, path].slice(-FORMER_PATHS_MAX)
 }
 
 /** Updates a bound volume if a file has replaced its directory, or the reverse. */

@@ -9,6 +9,8 @@ import { removeVolume } from '../../../../manager/api/volume/volume.ts'
 import { beginChange, oldestVersion } from '../../../../manager/data/volumes/seed/versions.ts'
 import { rolledBack } from '../../../../manager/workloads/admission/service.ts'
 import { planNodeDrain } from '../../../../manager/workloads/drain/plan.ts'
+import { historyOf } from '../../../../manager/workloads/revisions/history.ts'
+import { restored } from '../../../../manager/workloads/rollout/restore.ts'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
 import { aDirectoryWorld, DB, type DirectoryWorld, LOCAL, VOLUME } from './directory-world.ts'
@@ -136,4 +138,30 @@ t.test('a 0.3 node gets no global task that would mount the old directory', asyn
   await p.setNodeFormat('n2', 5)
   await p.deploy(DB + service('scan', ['./data:/d:ro'], 'deploy: { mode: global }'))
   t.match(p.where('scan')[1], /too old|require Skein 0.4/)
+})
+
+t.test('rollbacks follow a project that was moved to another directory', async t => {
+  const p = await aDirectoryWorld(t)
+  await p.settle()
+  for (const [from, directory] of [
+    ['/app', '/srv'],
+    ['/srv', '/opt'],
+  ] as const) {
+    p.disk.delete(`n2 ${from}/data`)
+    p.disk.set(`n2 ${directory}/data`, 'directory')
+    const { warnings } = await p.deploy(SECOND_DB, { on: 'n2', directory })
+    t.notMatch(warnings.join(), 'left behind')
+    await p.settle()
+  }
+  p.world.store.view(tx => {
+    const db = tx.resolve('service', 'shop_db')
+    const first = historyOf(tx, db).find(({ number }) => number === 1)!.spec!
+    for (const spec of [db.previousSpec, restored(tx, db, first, { nowMs: 0, message: '' }).spec])
+      t.match(spec?.task?.container?.mounts, [{ source: '/opt/data', bindVolume: VOLUME }])
+  })
+  const { steps, warnings } = await rollBack(p)
+  t.notMatch(JSON.stringify([steps, warnings]), '/app/data')
+  await p.settle()
+  t.same([p.mounted('db'), p.having('/app/data')], [['n2 /opt/data'], []])
+  t.same(p.tasks('db')[0]?.spec?.container?.env, [])
 })
