@@ -56,7 +56,8 @@ export async function pathWarnings(
         `${path.name} remains in ${location.path} on its node, where an earlier deploy put it; the local files in ${path.source} are not copied there`,
     )
   const missing = kept.map(
-    name => `${name} does not exist on this machine, so its deployed files are kept`,
+    name =>
+      `${name} is missing or empty on this machine, so its deployed files are kept; to remove them, remove the mount, or deploy a directory that contains only a placeholder file such as .keep`,
   )
   return [...missing, ...ignored, ...colocationWarnings(stack, paths)]
 }

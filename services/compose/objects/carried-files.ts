@@ -73,8 +73,8 @@ export class CarriedFiles {
    * Replaces a bind mount with configs, unless the files do not fit or cannot be read.
    * @param copyLinks see smallTree()
    */
-  copyOf(mount: MountInit, copyLinks: boolean): MountsAndConfigs | undefined {
-    const tree = smallTree(mount.source ?? '', this.#options, copyLinks)
+  copyOf(mount: MountInit, copyLinks: boolean, skipsGit: boolean): MountsAndConfigs | undefined {
+    const tree = smallTree(mount.source ?? '', this.#options, copyLinks, skipsGit)
     if (tree === undefined || !this.#fits(tree)) return undefined
     try {
       return this.#carry(mount, tree)
@@ -82,6 +82,12 @@ export class CarriedFiles {
       // The path may be data on a node. If not, the error is reported when the files are uploaded.
       return undefined
     }
+  }
+
+  /** Whether 0.3, which included `.git`, could send the path as configs. */
+  fitsWithGit(source: string): boolean {
+    const tree = smallTree(source, this.#options, true, false)
+    return tree !== undefined && this.#fits(tree)
   }
 
   #fits({ files }: FileTree): boolean {

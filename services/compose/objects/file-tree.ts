@@ -46,6 +46,8 @@ export interface TreeObstacle {
   readonly obstacle: string
 }
 
+export const NO_FILES: TreeObstacle = { obstacle: 'it contains no files' }
+
 interface TreeSize {
   files: number
   /** The number of directories and symlinks. */
@@ -73,6 +75,7 @@ export function smallTree(
   root: string,
   options: ComposeOptions,
   copyLinks: boolean,
+  skipsGit: boolean,
 ): FileTree | undefined {
   const excess = ({ files, others, largestBytes, depth }: TreeSize): string | undefined =>
     files > INLINE_FILES ||
@@ -81,7 +84,7 @@ export function smallTree(
     depth > INLINE_DEPTH
       ? 'it is too large'
       : undefined
-  const tree = walk(root, options, { copyLinks, skipsGit: false, excess })
+  const tree = walk(root, options, { copyLinks, skipsGit, excess })
   return 'obstacle' in tree || (copyLinks && tree.files.size === 0) ? undefined : tree
 }
 
@@ -135,9 +138,7 @@ function walk(root: string, options: ComposeOptions, rules: WalkRules): FileTree
   const obstacle = add(root, 0, false)
   if (obstacle !== undefined) return { obstacle }
   const isEmpty = files.size === 0 && entries.every(({ linkTarget }) => linkTarget === '')
-  return isEmpty
-    ? { obstacle: 'it contains no files' }
-    : { root, bytes: size.bytes, files, entries }
+  return isEmpty ? NO_FILES : { root, bytes: size.bytes, files, entries }
 }
 
 /**

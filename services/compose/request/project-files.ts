@@ -3,7 +3,7 @@
 import { type MountInit, MountType, type ProjectPath, type Service } from '../../../proto/index.ts'
 import { type Bundle, bundleHash } from '../../model/bundle.ts'
 import type { MountsAndConfigs } from '../objects/carried-files.ts'
-import { type FileTree, bundleTree } from '../objects/file-tree.ts'
+import { type FileTree, bundleTree, NO_FILES } from '../objects/file-tree.ts'
 import type { ComposeOptions, Stack } from '../stack.ts'
 import { InlineCopies, type MountCopies, withReplacedMounts } from './inline-copies.ts'
 import { filesAt, keptCopies } from './kept-files.ts'
@@ -112,7 +112,10 @@ export class ProjectFiles {
     }
     if (!pack) return
     const tree = bundleTree(path.source, files)
-    if (!('obstacle' in tree)) this.#trees.set(path.name, tree)
+    // Docker Compose creates an empty directory in the place of a missing path.
+    const kept = tree === NO_FILES && keptCopies(path, this.#deployed)
+    if (kept) this.kept.set(path.name, kept)
+    else if (!('obstacle' in tree)) this.#trees.set(path.name, tree)
     else if (path.isDeclared) throw notProjectFiles(path, tree.obstacle)
     else this.#obstacles.set(path.name, tree.obstacle)
   }

@@ -90,7 +90,6 @@ t.test('size selects only the encoding, up to the limit', async t => {
   )
   t.equal(encodingOf(await classify(SITE, site(0))), 'data', 'an empty directory')
   await deploy(await classify(SITE, site(1)))
-  t.match(await plan(await classify(SITE, site(0))), /data, because it contains no files/)
   t.match(await plan(await classify(SITE, site(101))), /~ path[^]*app_web +tasks will be replaced/)
 })
 
@@ -173,7 +172,8 @@ t.test('a client without the files keeps the deployed ones', async t => {
   const { classify, deploy } = await cluster()
   const text = SITE.replace('"]', '", "./a:/site/f0:ro", "./b:/b:ro"]')
   await deploy(await classify(text, site(2)))
-  for (const files of [undefined, { ...site(0), findPath: () => undefined }]) {
+  const empty = { ...site(0), findPath: () => site(0).findPath?.('/app/site') }
+  for (const files of [undefined, { ...site(0), findPath: () => undefined }, empty]) {
     const located = await classify(text, files)
     t.same(located.kept, ['./site', './a', './b'])
     t.same((await deploy(located)).steps.filter(isChange), [])
@@ -181,6 +181,7 @@ t.test('a client without the files keeps the deployed ones', async t => {
   const spec = specOf(await classify(SITE, site(101)))
   const services = async () => [make(v1.Service, { spec })]
   t.strictSame(specOf(await classify(SITE, undefined, { services })), spec)
+  t.strictSame(specOf(await classify(SITE, site(0), { services })), spec)
   t.match((await classify(SITE, site(101), { services })).bundles, [{ state: 'same' }])
 })
 
@@ -268,4 +269,31 @@ t.test('finishing the upgrade is not offered as the fix for a path on a node', a
   const locatePaths = async () => make(v1.LocatePathsResponse, { locations })
   const { dataReasons } = await classify(SITE, site(101), { locatePaths })
   t.match(dataReasons.get('./site'), /^it is mounted from a node; .*"kind: files"/)
+})
+
+/** A project in which /app/site has one file, and a subdirectory with this many files. */
+function clone(count: number, name = '.git'): ComposeOptions {
+  const findPath = (path: string): FoundPath | undefined =>
+    path === '/app/site'
+      ? { kind: 'folder', names: [name, 'f0'] }
+      : site(count).findPath?.(path.endsWith(name) ? '/app/site' : path)
+  return { ...site(0), findPath }
+}
+
+t.test('.git is left out, unless the deployed service has it', async t => {
+  const { classify } = await cluster()
+  const plain = specOf(await classify(SITE, site(1)))
+  for (const count of [1, 200]) t.strictSame(specOf(await classify(SITE, clone(count))), plain)
+  const { mounts, configs } = specOf(await classify(SITE, clone(1, '.old'))).task!.container!
+  const old = JSON.parse(JSON.stringify({ mounts, configs }).replaceAll('.old', '.git'))
+  const spec = make(v1.ServiceSpec, withContainer(plain, old))
+  const services = async () => [make(v1.Service, { spec })]
+  t.strictSame(specOf(await classify(SITE, clone(1), { services })), spec)
+})
+
+t.test('a path that was data in 0.3 because of the size of .git stays data', async t => {
+  const { classify, createVolume, deploy } = await cluster(5)
+  await createVolume()
+  await deploy(await classify(SITE, site(101)))
+  t.equal(encodingOf(await classify(SITE, clone(200))), 'data')
 })
