@@ -105,7 +105,7 @@ export class Remotes {
     return shares.at(-1)?.[0]
   }
 
-  /** Adds an address. Ignores the empty address, which the previous release may have saved. */
+  /** Adds an address. Ignores the empty address, which release 0.2 may have saved. */
   #add(address: string): void {
     if (address !== '' && !this.#weights.has(address)) this.#weights.set(address, 0)
   }

@@ -1,5 +1,5 @@
-// This is the only module that parses Skein's own message strings. Peers running the previous
-// release do not send structured reasons or fields, so these functions extract them from that
+// This is the only module that parses Skein's own message strings. Peers running release 0.2
+// do not send structured reasons or fields, so these functions extract them from that
 // release's messages, whose wording is fixed. Do not reword the patterns. Delete them once clusters
 // can no longer include that release.
 import type { Event } from '../../proto/index.ts'

@@ -199,7 +199,7 @@ t.test('listing reads both files from the end, and parses only what it needs', a
   const dataDir = t.testdir({ audit: {} })
   const lines = Array.from({ length: 1_000 }, (_, at) => {
     const who = at === 5 ? 'bob' : 'ann'
-    // These entries use the previous release's format and contain multibyte characters.
+    // These entries use release 0.2's format and contain multibyte characters.
     const entry = {
       atMs: at + 1,
       who,

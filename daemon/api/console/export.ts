@@ -30,7 +30,7 @@ export async function exportStack(control: Control, stack: string): Promise<Stac
 }
 
 async function writtenFile(control: Control, name: string): Promise<Omit<StackFiles, 'text'>> {
-  // A leader that runs the previous release does not have this method.
+  // A leader that runs release 0.2 does not have this method.
   const response = await control.getStackSource({ name }).catch(ignoreCodes('Unimplemented'))
   const { text = '', variables = '', omission = '' } = response?.source?.content ?? {}
   if (text === HIDDEN)

@@ -86,7 +86,7 @@ async function queryNodePaths(
 }
 
 /**
- * Nodes on the previous release only report the file type, so their directories are assumed to have
+ * Nodes on release 0.2 only report the file type, so their directories are assumed to have
  * content.
  */
 function observationOf(found: unknown): PathObservation {

@@ -140,7 +140,7 @@ export class LogSubscription {
   #ask(nodeId: string, taskIds: readonly string[]): void {
     for (const id of taskIds) this.#covered.add(id)
     const taskSinceMs = Object.fromEntries(taskIds.map(id => [id, this.#sinceMs(id)]))
-    // Agents from the previous release support only a single start time for all tasks.
+    // Agents from release 0.2 support only a single start time for all tasks.
     const sinceMs = Math.min(...Object.values(taskSinceMs))
     const tail = this.#planned ? -1 : this.#query.tail
     const query = { ...this.#query, taskIds, tail, sinceMs, taskSinceMs }

@@ -7,8 +7,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 
 /**
  * Returns the rollout config in its stored form, with the exact names of the services it depends
- * on. Until a cluster upgrade is finished, `depends_on` is ignored, as it was in the previous
- * release.
+ * on. Until a cluster upgrade is finished, `depends_on` is ignored, as it was in release 0.1.
  * @throws StatusError FailedPrecondition if hooks or canaries are used before the upgrade is
  * finished
  */

@@ -24,7 +24,7 @@ export function draftOf(edit: StackEdit, saved: StackEdit): string {
   return changed.length === 0 ? '' : JSON.stringify(Object.fromEntries(changed))
 }
 
-/** Applies the result of draftOf(). The previous release passes only the text, as it is. */
+/** Applies the result of draftOf(). Release 0.2 passes only the text, as it is. */
 export function withDraft(saved: StackEdit, draft: string): StackEdit {
   if (draft === '') return saved
   const fields = tryParseJson(draft)

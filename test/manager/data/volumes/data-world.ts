@@ -115,7 +115,7 @@ export class DataWorld {
         }),
       )
     else if (order.kind === 'backup' || order.kind === 'backupSet') {
-      // Requests sent to agents running the previous release do not specify the volume.
+      // Requests sent to agents running release 0.2 do not specify the volume.
       const members = order.backupSet?.members ?? [{ volume: '', order: order.backup }]
       this.backupOrders.push(members.map(({ volume }) => volume || order.volume))
       const isStill = members.some(member => member.order?.backup?.stop === true)
