@@ -51,6 +51,9 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
    */
   let [allDueAtMs, allDoneAtMs] = [0, 0]
 
+  /** The monotonic time of each waiting task's first check. Its creation time may be wrong. */
+  let firstChecks = new Map<string, number>()
+
   const noticeTask = (before: Task | undefined, after: Task | undefined): boolean => {
     if (!after || !isUnplaced(after)) waiting.delete(before?.id ?? '')
     if (!after) return false
@@ -120,8 +123,12 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
     const surveying = surveyPaths({ store, clock, random, openStream }, paths)
     const result = await loop.untilStopped(surveying)
     const times = new Map<string, number>()
+    const nowMs = clock.monotonic()
+    firstChecks = new Map(tasks.map(({ id }) => [id, firstChecks.get(id) ?? nowMs]))
+    const waitedMs = (task: Task): number =>
+      Math.max(clock.now() - createdAtMs(task), nowMs - (firstChecks.get(task.id) ?? nowMs))
     for (const task of tasks)
-      if (result.isComplete || clock.now() - createdAtMs(task) >= SURVEY_TIMEOUT_MS)
+      if (result.isComplete || waitedMs(task) >= SURVEY_TIMEOUT_MS)
         for (const path of store.view(tx => outdatedFor(tx, task)))
           times.set(path, Math.max(times.get(path) ?? 0, clock.now(), createdAtMs(task)))
     await writer.all(paths, {

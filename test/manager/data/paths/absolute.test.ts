@@ -215,6 +215,15 @@ t.test('nothing is created while a node that is up has not responded', async t =
   t.same([p.where('db'), p.having('/opt/db')], [['n3'], ['n3']])
 })
 
+t.test('the wait for an unresponsive node ends even if the clock is set back', async t => {
+  const p = await aPathWorld(t, {})
+  p.mute.add('n3')
+  await p.deploy(DB)
+  p.world.clock.wrongMs = -3_600 * SECOND
+  await p.world.run(45 * SECOND)
+  t.match(p.where('db')[0], /^n\d$/)
+})
+
 t.test('tasks of the previous release keep their nodes once the upgrade is finished', async t => {
   const p = await aPathWorld(t, Object.fromEntries(NODES.map(id => [`${id} /opt/db`, 'directory'])))
   const setFormat = (logFormat: number) =>
