@@ -62,8 +62,8 @@ export class Disks {
     const frame = path.startsWith(PATHS_ROUTE)
       ? { httpStatus: 200, data: this.#describe(hostId, path.slice(PATHS_ROUTE.length)), end: true }
       : errorFrame(new StatusError('Unimplemented', 'a simulated engine has no HTTP API'))
+    // The manager closes the stream. Closing it here would abort the connection before it opens.
     stream.send(make(v1.StreamFrame, frame))
-    stream.end()
   }
 
   #describe(hostId: string, query: string): Uint8Array {
