@@ -3,7 +3,8 @@
 // Method: use the kernel's socket tables for a server that is starved of CPU, in virtual time.
 import t from 'tap'
 import { countPendingConnections, untilAccepted } from '../../../agent/executor/backlog.ts'
-import { DockerController, type TaskDeps } from '../../../agent/executor/docker/controller.ts'
+import { DockerController } from '../../../agent/executor/docker/controller.ts'
+import type { TaskDeps } from '../../../agent/executor/docker/controller-deps.ts'
 import { Processes } from '../../../agent/executor/docker/processes.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { MemoryFs } from '../../../runtime/fs.ts'

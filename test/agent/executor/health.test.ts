@@ -3,7 +3,8 @@
 // Method: in virtual time, drive the real controller with the states that Docker Engine reports
 // around a pause. test/e2e/backup-set.test.ts covers the same case with a real engine.
 import t, { type Test } from 'tap'
-import { DockerController, type TaskDeps } from '../../../agent/executor/docker/controller.ts'
+import { DockerController } from '../../../agent/executor/docker/controller.ts'
+import type { TaskDeps } from '../../../agent/executor/docker/controller-deps.ts'
 import { TaskManager } from '../../../agent/task/task-manager.ts'
 import { TaskState } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'

@@ -2,7 +2,8 @@
 // busy.
 // Method: in virtual time, use in-memory /proc files and an engine that is slow to notice the exit.
 import t from 'tap'
-import { DockerController, type TaskDeps } from '../../../agent/executor/docker/controller.ts'
+import { DockerController } from '../../../agent/executor/docker/controller.ts'
+import type { TaskDeps } from '../../../agent/executor/docker/controller-deps.ts'
 import { Processes } from '../../../agent/executor/docker/processes.ts'
 import { TaskState } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'

@@ -218,8 +218,9 @@ t.test('nothing is created while a node that is up has not responded', async t =
 t.test('the wait for an unresponsive node ends even if the clock is set back', async t => {
   const p = await aPathWorld(t, {})
   p.mute.add('n3')
+  p.world.clock.wrongMs = 3_600 * SECOND
   await p.deploy(DB)
-  p.world.clock.wrongMs = -3_600 * SECOND
+  p.world.clock.wrongMs = 0
   await p.world.run(45 * SECOND)
   t.match(p.where('db')[0], /^n\d$/)
 })
