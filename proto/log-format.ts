@@ -86,6 +86,12 @@ export const BACKUP_REQUESTS_FORMAT = 5
  */
 export const BACKUP_SETS_FORMAT = 5
 
+/**
+ * First log format version in which a volume can have several backup destinations, and nodes back
+ * up to them concurrently.
+ */
+export const BACKUP_DESTINATIONS_FORMAT = 6
+
 /** First log format version that records which nodes have a given host path. */
 export const HOST_PATHS_FORMAT = 5
 
@@ -139,6 +145,9 @@ export const DRAIN_FORMAT = 5
 
 /** First log format version in which stacks keep their compose file. */
 export const STACK_SOURCE_FORMAT = 5
+
+/** First log format version with retention by age, and in which restores record the data's ID. */
+export const BACKUP_HISTORY_FORMAT = 6
 
 /**
  * First log format version with bundles of project files, seed versions, data marks, volumes for

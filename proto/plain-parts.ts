@@ -1,4 +1,5 @@
 // Helper functions used by the generated code in gen/messages.js.
+import { isAscii } from 'node:buffer'
 import type { Reader } from 'protobufjs/minimal.js'
 
 export const NO_BYTES: Uint8Array = Buffer.alloc(0)
@@ -16,6 +17,8 @@ const VALUE_FIELD = 2
 const LONGEST = 7
 
 const JOINED_TEXT = 13
+/** From this length on, a native call checks bytes faster than a loop. */
+const NATIVE_CHECK_BYTES = 256
 
 /**
  * An undocumented Buffer method. Calling it directly is about twice as fast as going through
@@ -52,15 +55,20 @@ export function text(reader: Reader): string {
   const length = reader.uint32()
   const [begin, end] = [reader.pos, reader.pos + length]
   if (length >= JOINED_TEXT && end <= reader.len && buf instanceof Buffer) {
-    let bits = 0
-    for (let at = begin; at < end; at++) bits |= buf[at] as number
-    if (bits < 0x80) {
+    if (isAsciiRange(buf, begin, end)) {
       reader.pos = end
       return (buf as unknown as SlicedBuffer).latin1Slice(begin, end)
     }
   }
   reader.pos = pos
   return reader.stringVerify()
+}
+
+function isAsciiRange(bytes: Buffer, begin: number, end: number): boolean {
+  if (end - begin >= NATIVE_CHECK_BYTES) return isAscii(bytes.subarray(begin, end))
+  let bits = 0
+  for (let at = begin; at < end; at++) bits |= bytes[at] as number
+  return bits < 0x80
 }
 
 export function int64(reader: Reader): number {

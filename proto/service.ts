@@ -19,6 +19,8 @@ export interface Caller {
   readonly address: string
   /** ID of the manager that forwarded the call. */
   readonly forwardedFrom?: string
+  /** Set if that manager cannot reach the leader, so the call may be forwarded once more. */
+  readonly wantsRelay?: true
   /**
    * The reason why the caller's certificate was rejected, if it presented one and its role is
    * `none`.

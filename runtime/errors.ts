@@ -51,9 +51,12 @@ export const TASK_FAILURES = [
  */
 export const REASONS = [
   'busy',
+  'clone',
   'data-missing',
   'content-unavailable',
+  'engine-down',
   'holder-unreachable',
+  'repository-damaged',
   'name-taken',
   'needs-force',
   'not-down',

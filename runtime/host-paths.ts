@@ -3,6 +3,7 @@ import * as fs from 'node:fs/promises'
 import { posix } from 'node:path'
 import { ignoreErrors } from './fs.ts'
 import { type PathKind, systemHostFiles } from './host-files.ts'
+import { isPlaceholder } from './placeholder.ts'
 
 /** `empty` means an empty directory. `network` means that the path is on a network file system. */
 export type PathState = PathKind | 'empty' | 'network'
@@ -18,6 +19,7 @@ export interface PathFacts {
 
 /** Describes a path in terms that stay the same after a reboot, unlike device numbers. */
 export interface PathIdentity {
+  /** A directory that has only placeholder files counts as empty. */
   readonly state: PathState
   /** INODE:BIRTH_TIME of a regular file or directory, and otherwise empty. */
   readonly file: string
@@ -72,7 +74,7 @@ export function systemHostPaths(root = '/'): HostPaths {
       const here = posix.join(root, real)
       const kind = await systemHostFiles.kind(here)
       // Open the directory before reading the mount table, because that triggers an automount.
-      const state = kind === 'directory' && (await isEmpty(here)) ? 'empty' : kind
+      const state = kind === 'directory' && (await isEmpty(here, isPlaceholder)) ? 'empty' : kind
       const table = (await fs.readFile(mountTable, 'utf8').catch(ignoreErrors('ENOENT'))) ?? ''
       const mounts = mountsAround(table, real)
       const mountPoints = mounts.map(({ point }) => point)
@@ -148,10 +150,12 @@ async function identityOf(path: string): Promise<string> {
   return `${boot.trim()}:${dev}:${ino}:${birthtimeNs}`
 }
 
-async function isEmpty(directory: string): Promise<boolean> {
+async function isEmpty(directory: string, ignores?: (name: string) => boolean): Promise<boolean> {
   const entries = await fs.opendir(directory, { bufferSize: 1 }).catch(() => undefined)
   try {
-    return (await entries?.read()) === null
+    let entry = await entries?.read()
+    while (entry && ignores?.(entry.name)) entry = await entries?.read()
+    return entry === null
   } finally {
     await entries?.close()
   }

@@ -32,20 +32,26 @@ export const REPOSITORY: FieldPolicy<string> = {
   hide: address => address.replace(/\/\/[^/]*@/, `//${HIDDEN}@`),
 }
 
+const RETENTION = message<P.BackupRetention>(
+  plain('last withinMs hourly daily weekly monthly yearly'),
+)
+
 const REQUESTED_BACKUP = message<P.RequestedBackup>({
   ...status('id startedAtMs ended error snapshot totalBytes addedBytes newRepository'),
   extra: message<P.ExtraBackup>({
     repository: REPOSITORY,
+    retention: RETENTION,
     ...plain('secret keep pause stop before beforeService confined withContent'),
   }),
 })
 
 const BACKUP = message<P.VolumeBackup>({
   repository: REPOSITORY,
+  retention: RETENTION,
   requests: list(REQUESTED_BACKUP),
-  ...status('cancelled readBytes'),
+  ...status('cancelled readBytes manual'),
   ...plain('copies'),
-  ...status('holders copiesError holderFailures'),
+  ...status('holders copiesError holderFailures damage'),
   ...plain('everyMs keep pause stop before secret confined'),
   ...status('runId askedAtMs succeededAtMs scheduledAtMs stoppedSinceMs'),
   ...status('error snapshot totalBytes addedBytes late'),
@@ -129,16 +135,19 @@ const FAILOVER = message<P.FailoverPolicy>(plain('afterMs maxAgeMs'))
 
 export const VOLUME = message<P.Volume>({
   ...status('lastFailover failoverObstacle policyStack marks dataId directory seed'),
+  ...status('failoverProblem'),
   failover: FAILOVER,
   ...status('id meta owner copies firstUsedAtMs lastMove leftovers'),
+  ...status('dataChangedAtMs dataRestored rolledBackAtMs'),
   spec: VOLUME_SPEC,
   backup: BACKUP,
+  otherBackups: list(BACKUP),
   move: message<P.VolumeMove>({
     ...status('id fromNodeId toNodeId owner phase startedAtMs settlingAtMs checkedAtMs'),
     ...status('copiedBytes totalBytes keepSource error together'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,
-      ...status('volumeId holderId'),
+      ...status('volumeId holderId dataId unconfirmed'),
       ...plain('snapshot secret volume'),
       ...status('reason homeLost homeSinceMs automatic'),
     }),
@@ -170,7 +179,12 @@ export const REVISION = message<P.Revision>({
     services: list(SERVICE_SPEC),
     networks: list(NETWORK_SPEC),
     volumes: list(
-      message<P.DeclaredVolume>({ spec: VOLUME_SPEC, backup: BACKUP, failover: FAILOVER }),
+      message<P.DeclaredVolume>({
+        spec: VOLUME_SPEC,
+        backup: BACKUP,
+        otherBackups: list(BACKUP),
+        failover: FAILOVER,
+      }),
     ),
   }),
   outcome: message<P.DeployOutcome>({

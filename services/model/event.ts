@@ -107,6 +107,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'copies-missing': 'image or project files have too few copies',
   'copies-complete': 'image and project files have all copies',
   'backup-failed': 'backup failed',
+  'backup-damaged': 'backups are damaged',
   'backup-late': 'backup is overdue',
   'backup-copies-missing': 'backup has too few copies',
   'backup-copies-complete': 'backup has all copies',

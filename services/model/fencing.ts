@@ -2,7 +2,8 @@
 // a partitioned node stops the task when its lease expires, and only then do the managers assign
 // the volume to another task. The same lease protects volumes that can fail over
 // (manager/workloads/failover/leases.ts).
-import type { Task } from '../../proto/index.ts'
+import { type Task, TaskState } from '../../proto/index.ts'
+import { isDesired, observedState } from './task.ts'
 
 /**
  * How long a task may keep using its exclusive volumes after the managers last acknowledged its
@@ -43,4 +44,12 @@ export function hasExclusiveVolume({ spec }: Pick<Task, 'spec'>): boolean {
 export function labelledExclusive({ spec }: Pick<Task, 'spec'>): readonly string[] {
   const text = spec?.container?.labels[EXCLUSIVE_LABEL] ?? ''
   return text === '' ? [] : text.split(',').map(name => name.trim())
+}
+
+/**
+ * Whether the agent has fenced the task, and the managers have not ended it yet. This is the only
+ * case in which a task that should be running shuts down with an error.
+ */
+export function wasFenced(task: Task): boolean {
+  return observedState(task) === TaskState.SHUTDOWN && task.status?.error !== '' && isDesired(task)
 }

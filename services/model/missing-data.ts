@@ -1,5 +1,5 @@
 // Data is missing if a node no longer finds a volume or host path that it is known to have had.
-import type { Task } from '../../proto/index.ts'
+import type { DataMark, Task } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 
 /** @param source a volume name or an absolute host path */
@@ -12,12 +12,29 @@ export function lackedData({ status }: Task): boolean {
   return status?.reason === 'data-missing'
 }
 
+/** Describes what a node found in the place of its data, and the ways to continue. */
+export function missingDataText(
+  source: string,
+  node: string,
+  { missing, replaced }: DataMark,
+  hasBackup: boolean,
+): string {
+  const advice = missingDataAdvice(source, node, hasBackup, replaced === true)
+  return `the data of ${dataName(source)} is missing on node ${node} (${missing}); ${advice}`
+}
+
 /** Lists the ways to continue when data is missing on a node. */
-export function missingDataAdvice(source: string, node: string, hasBackup = false): string {
+export function missingDataAdvice(
+  source: string,
+  node: string,
+  hasBackup = false,
+  isReplaced = false,
+): string {
   const name = shellQuote(source)
+  const recover = isReplaced ? 'move the original directory back' : 'mount its disk'
   const restore = hasBackup
-    ? `mount its disk, or restore the last backup: skein volume restore ${name}`
-    : 'restore it or mount its disk'
+    ? `${recover}, or restore the last backup: skein volume restore ${name}`
+    : `restore it or ${recover}`
   return `${restore}; to start with what is there now, even if it is empty, run: skein volume accept ${name} --node ${shellQuote(node)}`
 }
 
@@ -33,4 +50,11 @@ export function diskMark(mark: string): string {
 
 export function isDiskMark(mark: string): boolean {
   return mark.startsWith('::')
+}
+
+/** Starts the mark of a directory that no other directory may replace. See CheckData.exact. */
+export const EXACT_PREFIX = '='
+
+export function isExactMark(mark: string): boolean {
+  return mark.startsWith(EXACT_PREFIX)
 }

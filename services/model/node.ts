@@ -5,7 +5,11 @@ import { type Node, type NodeDescription, NodeState, NodeAvailability } from '..
  * until the node has connected.
  */
 export function nodeAddress({ status }: Pick<Node, 'status'>): string {
-  const address = status?.address ?? ''
+  return hostOfAddress(status?.address ?? '')
+}
+
+/** Removes the port, if any, from an address. */
+export function hostOfAddress(address: string): string {
   const [, bracketed, plain] = /^(?:\[(.*)\]|([^:]*)):\d+$/.exec(address) ?? []
   return bracketed ?? plain ?? address
 }
@@ -29,6 +33,38 @@ export function isReady(node: Pick<Node, 'status'> | undefined): boolean {
   return node?.status?.state === NodeState.NODE_READY
 }
 
+/**
+ * Whether the node's agent is connected, so that it serves files and responds to queries, even if
+ * the node cannot start tasks.
+ */
+export function isAgentUp(node: Pick<Node, 'status'> | undefined): boolean {
+  const state = node?.status?.state
+  return state === NodeState.NODE_READY || state === NodeState.UNABLE
+}
+
+/** Whether the node's agent is connected and reports that its engine does not respond. */
+export function isEngineDown(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.UNABLE && engineProblem(node) !== undefined
+}
+
+/**
+ * Whether the node's agent and engine both respond, so that its volumes, images and containers can
+ * be read and removed, even if its disk is full.
+ */
+export function isEngineUp(node: Node | undefined): boolean {
+  return isAgentUp(node) && !isEngineDown(node)
+}
+
+/** Returns why the node's engine did not respond, according to the agent's last report. */
+export function engineProblem({ description }: Node): string | undefined {
+  return description?.problems.find(({ part }) => part === 'engine')?.reason
+}
+
+/** Whether a lost node has stopped its leased containers, which it cannot do without its engine. */
+export function hasEnforcedLeases(node: Node): boolean {
+  return node.status?.fenced === true && engineProblem(node) === undefined
+}
+
 /** Whether the node's agent is connected or has only recently lost its connection. */
 export function isConnected({ status }: Pick<Node, 'status'>): boolean {
   const state = status?.state ?? NodeState.UNKNOWN
@@ -38,6 +74,19 @@ export function isConnected({ status }: Pick<Node, 'status'>): boolean {
 /** Whether the node was removed or is DOWN, so that its tasks are unreachable. */
 export function isLostNode(node: Node | undefined): boolean {
   return node === undefined || node.status?.state === NodeState.DOWN
+}
+
+/**
+ * Whether the node is lost, or has stopped responding and is not DOWN yet, as when eviction is
+ * paused. A SUSPECT node that is unattended has only lost its daemon.
+ */
+export function isUnresponsiveNode(node: Node | undefined): boolean {
+  return isLostNode(node) || (node?.status?.state === NodeState.SUSPECT && !node.status.unattended)
+}
+
+/** Whether the node's host is up without its daemon, and serves traffic from outdated tables. */
+export function isStaleHost(node: Node | undefined): boolean {
+  return node?.status?.unattended === true && node.status.staleSinceMs !== undefined
 }
 
 /** Whether the node is ready and ACTIVE, and can therefore be assigned tasks. */

@@ -83,7 +83,8 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.ROLLED_BACK_BY_FAILURE]: r => `update rolled back ${dueTo(r)}`,
   [RolloutCode.STOPPING_FIRST]: r =>
     `update in progress; ${r.name} stops before its replacement starts: ${r.detail}`,
-  [RolloutCode.TASKS_REPLACED]: r => `${direction(r)} completed${unconfirmed(r)}`,
+  [RolloutCode.TASKS_REPLACED]: r =>
+    `${direction(r)} completed${unconfirmed(r)}${r.detail && `; ${r.detail}`}`,
 }
 
 const cause = (error: string): string => error && `: ${error}`

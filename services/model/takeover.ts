@@ -4,6 +4,7 @@
 import type { Volume } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { specName } from './object-names.ts'
+import { lastSuccessMs } from './backup-destinations.ts'
 
 const MAX_LISTED = 5
 
@@ -21,7 +22,7 @@ export function requireDataOfNode(
   if (!present) return
   const names = new Set(present)
   const missing = volumes
-    .filter(({ backup }) => (backup?.succeededAtMs ?? 0) > 0)
+    .filter(volume => lastSuccessMs(volume) > 0)
     .filter(({ copies }) => copies.some(copy => copy.nodeId === nodeId && !copy.unclaimed))
     .map(({ spec }) => specName(spec))
     .filter(name => !names.has(name))

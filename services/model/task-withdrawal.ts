@@ -2,7 +2,7 @@
 // acknowledge, wait for connections to drain, then send the stop signal. Every planned stop follows
 // this sequence; callers only advance the task's desired state.
 import { type Leaving, type Task, TaskState } from '../../proto/index.ts'
-import { observedState } from './task.ts'
+import { isJobTask, isServing, observedState } from './task.ts'
 
 /**
  * How long a task's shutdown is delayed if the only missing acknowledgements are from disconnected
@@ -41,6 +41,8 @@ export interface WithdrawalOptions {
    * requirement.
    */
   readonly stopFirst?: string
+  /** Whether the task may serve again if its node turns out to be unable to stop it. */
+  readonly isFallback?: boolean
 }
 
 /**
@@ -57,7 +59,7 @@ export function beginWithdrawal(task: Task, desiredState: TaskState, how: Withdr
  */
 function leavingOf(
   task: Task,
-  { nowMs, waitMs, isLost, stopFirst = '' }: WithdrawalOptions,
+  { nowMs, waitMs, isLost, stopFirst = '', isFallback = false }: WithdrawalOptions,
 ): Leaving | null {
   // Only a running task receives requests.
   const serves = observedState(task) === TaskState.RUNNING && !isLost
@@ -69,12 +71,21 @@ function leavingOf(
     withdrawnAtMs: isNamed ? 0 : nowMs,
     unacknowledged: '',
     stopFirst,
+    ...(isNamed && isFallback && !isJobTask(task) && { fallback: true }),
   }
+}
+
+/** Whether the task has been told to stop, but still works and has not been replaced yet. */
+export function isFallbackTask(task: Task): boolean {
+  return (
+    task.leaving?.fallback === true && task.desiredState === TaskState.SHUTDOWN && isServing(task)
+  )
 }
 
 /**
  * Releases the delayed stop signal of a task once no node sends traffic to the task, the timeout
- * has expired, or the task's node is lost. Returns undefined if the shutdown must still be delayed.
+ * has expired, or the task's node is lost and the drain wait is over. Returns undefined if the
+ * shutdown must still be delayed.
  * @param senders nodes that may still send traffic to the task
  */
 export function completeWithdrawal(
@@ -85,10 +96,19 @@ export function completeWithdrawal(
 ): Task | undefined {
   const { leaving } = task
   if (leaving === null || leaving.withdrawnAtMs !== 0) return undefined
+  if (isLost && nowMs < lostDrainEndMs(task)) return undefined
   if (isLost) return { ...task, leaving: { ...leaving, withdrawnAtMs: nowMs, waitMs: 0 } }
   if (senders.length > 0 && nowMs < ackDeadlineMs(task, senders)) return undefined
   const unacknowledged = senders.map(({ name }) => name).join(', ')
   return { ...task, leaving: { ...leaving, withdrawnAtMs: nowMs, unacknowledged } }
+}
+
+/**
+ * When a stopping task on a lost node leaves the endpoint tables, in Unix ms. No agent times its
+ * drain wait, and a task that excludes its replacement is not drained.
+ */
+export function lostDrainEndMs({ leaving }: Task): number {
+  return leaving?.stopFirst === '' ? leaving.sinceMs + leaving.waitMs : 0
 }
 
 /** The deadline by which `senders` must acknowledge the endpoint withdrawal, in Unix ms. */

@@ -107,6 +107,16 @@ export function hasProcess({ status }: Task): boolean {
   return ['running', 'restarting', 'paused'].includes(status?.container?.state ?? '')
 }
 
+/** Whether a standalone container or a job's container exited while its engine was not responding. */
+export function diedWithoutEngine({ status }: Task): boolean {
+  return status?.reason === 'engine-down'
+}
+
+/** Whether the task is a standalone container that has a restart policy. */
+export function isRestartedByEngine({ engine }: Task): boolean {
+  return !['', 'no'].includes(engine?.restartPolicy ?? '')
+}
+
 /** Whether the task belongs to a standalone container (`docker run`) rather than a service. */
 export function isStandalone(task: Task): boolean {
   return task.containerWorkloadId !== ''

@@ -1,47 +1,67 @@
 // A volume's backup and failover settings, in the form that a deploy declares them.
 import { make } from '../../proto/codec.ts'
-import { type DeclaredVolume, v1, type Volume, type VolumeFailover } from '../../proto/index.ts'
+import {
+  type DeclaredVolume,
+  v1,
+  type Volume,
+  type VolumeFailover,
+  type VolumeBackup,
+} from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { destinationOf } from './backup-repository.ts'
 import { specName } from './object-names.ts'
+import { describeRetention } from './retention.ts'
+import { backupsOf } from './backup-destinations.ts'
 
-export type VolumePolicy = Pick<DeclaredVolume, 'backup' | 'failover'>
+export type VolumePolicy = Pick<DeclaredVolume, 'backup' | 'otherBackups' | 'failover'>
 
-export const NO_POLICY: VolumePolicy = { backup: null, failover: null }
+export const NO_POLICY: VolumePolicy = { backup: null, otherBackups: [], failover: null }
 
 /**
  * Extracts a volume's backup and failover settings. Backup results are omitted, and the volume's
- * repository is replaced with the backup destination.
+ * repository is replaced with the backup destination. Manual destinations are omitted.
  */
-export function policyOf({ spec, backup, failover }: Volume): VolumePolicy {
-  if (!backup || backup.everyMs === 0) return NO_POLICY
+export function policyOf(volume: Volume): VolumePolicy {
+  const [backup, ...otherBackups] = backupsOf(volume)
+    .filter(({ everyMs, manual }) => everyMs > 0 && !manual)
+    .map(each => declaredForm(volume, each))
+  return backup ? { backup, otherBackups, failover: volume.failover } : NO_POLICY
+}
+
+function declaredForm({ spec }: Volume, backup: VolumeBackup): VolumeBackup {
   const { everyMs, keep, copies, pause, stop, before, beforeService, secret } = backup
   const repository = destinationOf(backup.repository, specName(spec))
   const settings = { repository, everyMs, keep, copies, pause, stop, before, beforeService, secret }
-  return { backup: make(v1.VolumeBackup, settings), failover }
+  return make(v1.VolumeBackup, { ...settings, retention: backup.retention })
 }
 
 /**
  * Describes a volume policy for display in a deploy plan. Omits the pre-backup command and any
  * credentials in the URL.
  */
-export function describePolicy({ backup, failover }: VolumePolicy): readonly string[] {
+export function describePolicy(policy: VolumePolicy): readonly string[] {
+  const { backup, failover } = policy
   if (!backup) return ['no scheduled backups', 'no failover']
+  return [
+    ...backupsOf(policy).map(describeBackup),
+    failover
+      ? `failover after ${formatDuration(failover.afterMs)}, to a backup at most ${formatDuration(failover.maxAgeMs)} old`
+      : 'no failover',
+  ]
+}
+
+function describeBackup(backup: VolumeBackup): string {
+  const kept = describeRetention(backup)
   const parts = [
     `backup to ${backup.repository.replace(/\/\/[^/]*@/, '//')} every ${formatDuration(backup.everyMs)}`,
     backup.pause && 'pauses its containers',
     backup.stop && 'stops its containers',
     backup.before !== '' && 'runs a command first',
-    backup.keep > 0 && `keeps ${backup.keep}`,
+    kept !== '' && `keeps ${kept}`,
     backup.copies > 1 && `${backup.copies} copies`,
     backup.secret !== '' && `secret ${backup.secret}`,
   ]
-  return [
-    parts.filter(part => part !== false).join(', '),
-    failover
-      ? `failover after ${formatDuration(failover.afterMs)}, to a backup at most ${formatDuration(failover.maxAgeMs)} old`
-      : 'no failover',
-  ]
+  return parts.filter(part => part !== false).join(', ')
 }
 
 /**
@@ -56,5 +76,5 @@ export function failoverNote(volume: Volume | undefined): string {
 
 export function describeLoss({ capturedAtMs, lostMs }: VolumeFailover): string {
   const lost = formatDuration(Math.ceil(lostMs / 1_000) * 1_000)
-  return `restored the backup from ${new Date(capturedAtMs).toISOString()}; up to ${lost} of writes were lost`
+  return `restored the backup from ${new Date(capturedAtMs).toISOString()}; up to ${lost} of writes were lost, plus any that the old node accepted while it was down`
 }

@@ -78,6 +78,16 @@ export function parseDurationMs(text: string): number {
   return match[1] === '-' ? 0 - rounded : rounded
 }
 
+/** Like parseDurationMs(), but also accepts days and weeks, as Compose does: `1d12h`. */
+export function parseLongDurationMs(text: string): number {
+  return parseDurationMs(
+    text.replaceAll(
+      /(?<![\d.])(\d+(?:\.\d*)?|\.\d+)([dw])/g,
+      (_, count: string, unit: string) => `${Number(count) * (unit === 'd' ? 24 : 168)}h`,
+    ),
+  )
+}
+
 /** Formats milliseconds in Go's duration notation: 90000 → `1m30s`, 500 → `500ms`, 0 → `0s`. */
 export function formatDuration(ms: number): string {
   if (ms < 0) return `-${formatDuration(-ms)}`

@@ -24,11 +24,20 @@ export function changesBetween(
   after: Revision,
   diff: Diff = summarizeSpecs,
 ): readonly string[] {
-  return revisionChanges(before, after, diff).flatMap(({ kind, name, action, fields }) => {
-    if (kind === 'unused-secrets-or-configs') return 'secrets or configs that no service uses'
-    if (action !== 'update') return `${action === 'create' ? '+' : '-'} ${kind} ${name}`
-    return fields.map(field => `${after.stack ? `${kind} ${name}: ` : ''}${describeChange(field)}`)
-  })
+  const ofObjects = revisionChanges(before, after, diff).flatMap(
+    ({ kind, name, action, fields }) => {
+      if (kind === 'unused-secrets-or-configs') return 'secrets or configs that no service uses'
+      if (action !== 'update') return `${action === 'create' ? '+' : '-'} ${kind} ${name}`
+      return fields.map(
+        field => `${after.stack ? `${kind} ${name}: ` : ''}${describeChange(field)}`,
+      )
+    },
+  )
+  const had = before?.stack?.seedVersions
+  const ofFiles = Object.entries(after.stack?.seedVersions ?? {})
+    .filter(([volume, version]) => had && version !== (had[volume] ?? 0))
+    .map(([volume]) => `files in volume ${volume}`)
+  return [...ofObjects, ...ofFiles]
 }
 
 /** Lists the objects that differ between two revisions of a service or stack. */

@@ -5,6 +5,11 @@ import { RaftError } from '../errors.ts'
  * as separate buffers.
  */
 const MIN_BLOCK_BYTES = 4096
+/**
+ * V8 stores arrays up to this size on its heap. Creating a view moves the array off the heap, which
+ * is much slower than copying it.
+ */
+const ON_HEAP_BYTES = 64
 
 /**
  * A growable byte buffer. Integers up to 2^53-1 are encoded as LEB128, because IDs are random
@@ -18,7 +23,7 @@ export class ByteWriter {
   #parts: Uint8Array[] = []
   #partsBytes = 0
 
-  constructor(capacity = 64) {
+  constructor(capacity = ON_HEAP_BYTES) {
     this.#buffer = new Uint8Array(capacity)
   }
 
@@ -95,7 +100,11 @@ export class ByteWriter {
 
   #endPart(): void {
     if (this.#length === this.#start) return
-    this.#parts.push(this.#buffer.subarray(this.#start, this.#length))
+    this.#parts.push(
+      this.#buffer.length <= ON_HEAP_BYTES
+        ? this.#buffer.slice(this.#start, this.#length)
+        : this.#buffer.subarray(this.#start, this.#length),
+    )
     this.#partsBytes += this.#length - this.#start
     this.#start = this.#length
   }
@@ -104,7 +113,8 @@ export class ByteWriter {
     const need = this.#length + more
     if (need <= this.#buffer.length) return
     const bigger = new Uint8Array(Math.max(need, this.#buffer.length * 2))
-    bigger.set(this.#buffer.subarray(this.#start, this.#length), this.#start)
+    if (this.#buffer.length <= ON_HEAP_BYTES) bigger.set(this.#buffer)
+    else bigger.set(this.#buffer.subarray(this.#start, this.#length), this.#start)
     this.#buffer = bigger
   }
 }

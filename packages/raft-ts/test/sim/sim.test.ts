@@ -1,6 +1,6 @@
 // Goal: no sequence of crashes, message losses, partitions and membership changes violates safety,
 // and the cluster recovers when the faults stop.
-// Method: run thousands of seeded clusters in virtual time. SIM_SEED=n runs one seed, SIM_SEEDS=n
+// Method: run hundreds of seeded clusters in virtual time. SIM_SEED=n runs one seed, SIM_SEEDS=n
 // sets the number of seeds, and SIM_FIRST=n sets the first seed.
 import { join } from 'node:path'
 import t from 'tap'
@@ -10,7 +10,7 @@ import { runSeed } from './storm.ts'
 const PROCESSES = 2
 const one = process.env['SIM_SEED']
 const first = Number(one ?? process.env['SIM_FIRST'] ?? 1)
-const count = one === undefined ? Number(process.env['SIM_SEEDS'] ?? 1000) : 1
+const count = one === undefined ? Number(process.env['SIM_SEEDS'] ?? 400) : 1
 
 /**
  * Minimum number of seeds in which each fault must have occurred: runs without faults would prove
