@@ -57,9 +57,18 @@ export async function pathWarnings(
     )
   const missing = kept.map(
     name =>
-      `${name} is missing or empty on this machine, so its deployed files are kept; to remove them, remove the mount, or deploy a directory that contains only a placeholder file such as .keep`,
+      `${name} is missing or empty on this machine, so its deployed files are kept; to remove them, remove the mount, or deploy a directory that contains only a file named .empty`,
   )
-  return [...missing, ...ignored, ...colocationWarnings(stack, paths)]
+  const unseeded = paths
+    .filter(({ name, hasContent }) => {
+      const location = locationOf(name, locations)?.location
+      return hasContent && location?.volume && location.nodeId === ''
+    })
+    .map(
+      ({ name }) =>
+        `${name} remains a volume on the node of each task, and the local files are not copied there; to give each task a temporary copy of them instead, set "kind: files" in x-skein.paths`,
+    )
+  return [...missing, ...ignored, ...unseeded, ...colocationWarnings(stack, paths)]
 }
 
 /**

@@ -1,13 +1,14 @@
 import { type DeployStackResponse, type Service, StackChange } from '../../proto/index.ts'
 import { throwLast } from '../commands/each.ts'
 import { announceRoutes } from '../commands/route/announce.ts'
-import { failuresOfAll, type WaitFlags } from '../commands/wait.ts'
+import { failuresOfAll, waitForAll, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
 import { renderObject } from '../output/object.ts'
 import type { ReportFlags } from '../output/report.ts'
 import { linesText } from '../output/table.ts'
+import { relapsedServices } from '../wait/relapsed.ts'
 import { atomicFailures } from './outcome.ts'
 import { stepLines, stepReports } from './steps.ts'
 import { isChange } from '../../services/model/stack-steps.ts'
@@ -65,6 +66,8 @@ export async function showDeploy(
       ? await atomicFailures(context, api, { name, revision }, failures, flags)
       : [...failures.values()],
   )
+  if (flags.detach !== true)
+    await waitForAll(context, api, await relapsedServices(api, services), flags, 'keep')
   const state = flags.detach === true ? 'is being deployed' : await stateOf(api, services)
   context.stdout.write(
     `${name} ${state}. ${pluralize(services.length - kept.size, 'service')} changed, ${kept.size} unchanged.\n`,

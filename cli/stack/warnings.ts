@@ -1,7 +1,9 @@
 import { groupBy } from '../../runtime/collections.ts'
 import type { StackStep } from '../../proto/index.ts'
+import { BACKUP_DESTINATIONS_FORMAT } from '../../proto/log-format.ts'
 import type { Stack } from '../../services/compose/stack.ts'
 import type { CommandContext } from '../context.ts'
+import type { Api } from '../connection.ts'
 
 /**
  * Prints compose file warnings. A warning that applies to several services is printed once, with a
@@ -32,4 +34,21 @@ export function ignoredPolicies(
       ({ name }) =>
         `volume ${name} will not be backed up: x-skein on a volume requires upgrading the managers`,
     )
+}
+
+/** A leader of release 0.3 applies only the first of a volume's backup destinations. */
+export async function ignoredDestinations(
+  api: Api,
+  { volumes }: Stack,
+): Promise<readonly string[]> {
+  const affected = [...volumes.values()].filter(
+    each => !each.external && each.spec.policy?.otherBackups.length,
+  )
+  if (affected.length === 0) return []
+  const { cluster } = await api.control.getCluster({})
+  if ((cluster?.logFormat ?? 0) >= BACKUP_DESTINATIONS_FORMAT) return []
+  return affected.map(
+    ({ name }) =>
+      `volume ${name} will be backed up only to its first destination: several destinations require upgrading the managers`,
+  )
 }

@@ -9,7 +9,7 @@ import { deployRequest } from '../../services/compose/request/request.ts'
 import { loopDeps } from '../../manager/loops/loop.ts'
 import { stackReconciler } from '../../manager/workloads/stack/keeper.ts'
 import { make } from '../../proto/codec.ts'
-import { UpdateState, v1 } from '../../proto/index.ts'
+import { TaskState, UpdateState, v1 } from '../../proto/index.ts'
 import { aTask } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
 
@@ -172,6 +172,28 @@ t.test('a deploy without changes still waits for an earlier deploy to converge',
     code: 0,
     stdout: /shop is up\. 0 services changed, 1 unchanged\.\n$/,
   })
+})
+
+t.test('a stack is not up if a service failed while the deploy waited for another', async t => {
+  const { skein, files, store } = await realControl(t)
+  const service = '{ image: "img:1", healthcheck: { test: "true" } }'
+  files.set('/stack.yml', `name: shop\nservices: { db: ${service}, web: ${service} }`)
+  await skein('deploy', '-d', '/stack.yml')
+  const taskOf = (id: string, serviceName: string, more = {}) => {
+    const { id: serviceId, meta } = store.view(tx => tx.resolve('service', serviceName))
+    const specVersion = meta?.specVersion ?? 0
+    return aTask(id, { serviceId, serviceName, specVersion, slot: 1, nodeId: 'm1', ...more })
+  }
+  await store.update(tx => tx.create('task', taskOf('db1', 'shop_db')))
+  const deploying = skein('deploy', '--timeout', '3s', '/stack.yml')
+  await new Promise(resume => setTimeout(resume, 1_500))
+  await store.update(tx => {
+    const status = make(v1.TaskStatus, { state: TaskState.FAILED })
+    tx.update('task', { ...tx.resolve('task', 'db1'), status, desiredState: TaskState.SHUTDOWN })
+    tx.create('task', taskOf('db2', 'shop_db', { status: { state: TaskState.PREPARING } }))
+    tx.create('task', taskOf('web1', 'shop_web'))
+  })
+  t.match(await deploying, { code: 3, stderr: /did not converge/ })
 })
 
 t.test('a plan with changes exits with 2 when --exit-code is set', async t => {

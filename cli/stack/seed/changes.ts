@@ -10,7 +10,6 @@ import {
 import { Failure } from '../../failure.ts'
 import type { SourceFiles, WalkOptions } from './walk.ts'
 import {
-  SKIP_REASONS,
   type SeedPolicy,
   isSynced,
   modeFor,
@@ -138,7 +137,7 @@ class ChangeFinder {
   }
 
   #propose(key: string, found: SeedEntry): void {
-    const { isFirstCopy = false, isUnenforced, git } = this.#policy
+    const { isFirstCopy = false, git } = this.#policy
     const before = this.#recorded.get(key)
     const mode = modeFor(this.#policy, key)
     const isDirectory = found.kind === SeedKind.DIRECTORY
@@ -146,21 +145,10 @@ class ChangeFinder {
     const isChanged = !before || differs(found, before)
     // Only the node can tell whether a container has changed a synced file.
     if (!isFirstCopy && (key === '' || (!isChanged && !syncs))) return
-    const local = { ...found, tracked: git?.tracked.has(key) ?? false }
-    const entry = isUnenforced && !isFirstCopy ? this.#forOldRelease(key, local) : local
-    const isUnrecorded = local.committed === true && !isUnenforced
+    const entry = { ...found, tracked: git?.tracked.has(key) ?? false }
     const updatesRecord =
-      isFirstCopy || isUnrecorded || before?.pending === true || (syncs && isChanged)
-    if (entry) this.#changes.push({ entry, mode, isDirectory, updatesRecord })
-    else this.#withheld.set(key, SKIP_REASONS.oldRelease)
-  }
-
-  /** Release 0.3 would apply the client's owner and mode, and replace a file of another type. */
-  #forOldRelease(key: string, entry: SeedEntry): SeedEntry | undefined {
-    const before = this.#recorded.get(key)
-    if (before && before.kind !== entry.kind) return undefined
-    const { uid, gid } = lineage(key).flatMap(at => this.#recorded.get(at) ?? [])[0] ?? entry
-    return { ...entry, uid, gid, mode: withExecutableBit((before ?? entry).mode, entry.mode) }
+      isFirstCopy || entry.committed === true || before?.pending === true || (syncs && isChanged)
+    this.#changes.push({ entry, mode, isDirectory, updatesRecord })
   }
 
   #removal(key: string, before: SeedEntry): SeedChange | undefined {
@@ -180,7 +168,7 @@ class ChangeFinder {
 }
 
 /** Returns the key, followed by the keys of the directories above it. */
-function lineage(key: string): readonly string[] {
+export function lineage(key: string): readonly string[] {
   return key === '' ? [''] : [key, ...lineage(parentKey(key))]
 }
 

@@ -9,29 +9,25 @@ const { SEED_UNTIL_WRITTEN, SEED_TRACKED, SEED_SYNC, SEED_FORCE } = SeedMode
 /** Each reason completes the sentence "skipped 2 files, because …". */
 export const SKIP_REASONS = {
   changed: 'containers also changed them',
+  conflict: 'other tracked files conflict, and a partial update could corrupt the data',
   unknown: "the cluster's versions match neither a deploy nor a recent commit",
   written: 'containers have written to this path',
   untracked: 'Git does not track them',
   missing: 'files that are missing on this machine are not removed',
   oldRecord: 'a deploy never removes files that Skein 0.3 copied; remove them in a container',
   outdated: 'this directory has been outdated since its data was moved or restored',
-  oldRelease: "the volume's node or a manager must be upgraded to update data safely",
 } as const
 
 export interface SeedPolicy {
   readonly isFirstCopy?: boolean
-  /** Whether the node or a manager runs release 0.3, which applies whatever the client sends. */
-  readonly isUnenforced?: boolean
-  /** Whether no service can write below the path. */
-  readonly isReadOnly?: boolean
+  /** If set, the reason why nothing is updated from outside a Git checkout. */
+  readonly requiresGit?: string
   /** The synced paths, relative to the source. `''` is the source itself. */
   readonly synced?: readonly string[]
   /** The synced paths that `--sync` selects for this deploy, as opposed to a standing setting. */
   readonly requested?: readonly string[]
   /** Whether a running container mounts the volume. */
   readonly isMounted?: boolean
-  /** Whether the source is the directory that a move or restore left behind. */
-  readonly isOutdated?: boolean
   readonly git?: GitCheckout | undefined
 }
 
@@ -56,12 +52,11 @@ export function modeFor(policy: SeedPolicy, key: string): SeedMode {
 
 /** Returns the reason why a local file is neither read nor sent, if there is one. */
 export function reasonToWithhold(policy: SeedPolicy, key: string): string | undefined {
-  const { isFirstCopy, isUnenforced, isReadOnly, git } = policy
+  const { isFirstCopy, git } = policy
   if (isFirstCopy || isSynced(policy, key)) return undefined
   if (git?.error !== undefined) return `the tracked files could not be listed (${git.error})`
   if (git) return git.tracked.has(key) ? undefined : SKIP_REASONS.untracked
-  if (policy.isOutdated) return SKIP_REASONS.outdated
-  return isUnenforced && !isReadOnly ? SKIP_REASONS.oldRelease : undefined
+  return policy.requiresGit
 }
 
 /** Returns the reason to report for a recorded file that the client lacks and does not remove. */
@@ -79,8 +74,8 @@ export function reasonToKeep(
 
 /** Whether to request the removal of a recorded file that the client does not have. */
 export function proposesRemoval(policy: SeedPolicy, key: string, { tracked }: SeedEntry): boolean {
-  const { isFirstCopy, isUnenforced, git } = policy
-  if (isUnenforced || typeof tracked !== 'boolean') return false
+  const { isFirstCopy, git } = policy
+  if (typeof tracked !== 'boolean') return false
   if (isFirstCopy || isSynced(policy, key)) return true
   return tracked && git !== undefined && git.error === undefined && !git.tracked.has(key)
 }

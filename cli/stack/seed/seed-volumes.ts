@@ -1,5 +1,6 @@
 // Copies local files into the volumes of a stack ("seeding").
 // @see docs/guides/volumes.md
+import { statSync } from 'node:fs'
 import type { VolumeSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
@@ -9,8 +10,10 @@ import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { findChanges } from './changes.ts'
+import { forOldRelease, isOldRelease, oldReleasePolicy } from './compat.ts'
+import { withoutPartialUpdate } from './conflicts.ts'
 import { readCheckout } from './git.ts'
-import type { SeedPolicy } from './policy.ts'
+import { SKIP_REASONS, type SeedPolicy } from './policy.ts'
 import { SeedProgress } from './progress.ts'
 import { type RecordedFiles, RemoteVolume } from './remote-volume.ts'
 import {
@@ -30,15 +33,19 @@ export type { SeedResult }
 const NO_CHANGES: SeedResult = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
 const WARNINGS_MAX = 10
 
-export interface Seed
-  extends SeedSource,
-    Pick<SeedPolicy, 'synced' | 'requested' | 'isReadOnly' | 'isOutdated'> {
+export interface Seed extends SeedSource, Pick<SeedPolicy, 'synced' | 'requested'> {
   /** The path as shown to users, e.g. `./data`. */
   readonly name: string
   /** The volume's name and labels, including the stack label. The volume may not exist yet. */
   readonly volume: VolumeSpec
   /** The node to create the volume on, if the volume is not assigned to a node yet. */
   readonly nodeId: string
+  /** Whether no service can write below the path. */
+  readonly isReadOnly?: boolean
+  /** Whether the source is the directory that a move or restore left behind. */
+  readonly isOutdated?: boolean
+  /** The files that services mount individually, relative to the source. */
+  readonly mountedFiles?: readonly string[]
 }
 
 /**
@@ -87,6 +94,7 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   if (!dryRun) await api.control.prepareSeed(home)
   if (!files) return NO_CHANGES
   const name = specName(seed.volume)
+  requireSameType(seed)
   const volume = new RemoteVolume(context, api, name, reason => progress.waiting(reason))
   const recorded = await volume.list().catch((error: unknown) => {
     if (dryRun && hasCode(error, 'NotFound')) return undefined
@@ -94,18 +102,22 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   })
   const policy = await policyFor(run, seed, recorded)
   const special: string[] = []
-  const found = await findChanges(files, recorded?.entries ?? new Map(), policy, {
+  const local = await findChanges(files, recorded?.entries ?? new Map(), policy, {
     nowMs: context.clock.now(),
     onSkipped: path => special.push(path),
     onProgress: (entries, hashedBytes) => progress.reading(entries, hashedBytes),
   })
-  let plan = await planChanges(recorded && volume, found, dryRun)
-  rejectConflicts(seed, syncConflicts(plan))
+  const isOld = recorded !== undefined && isOldRelease(recorded)
+  const proposed = isOld ? forOldRelease(local, recorded, policy) : local
+  const planned = await planChanges(recorded && volume, proposed, dryRun)
+  rejectConflicts(seed, syncConflicts(planned))
+  const [found, safe] = policy.isFirstCopy
+    ? [proposed, planned]
+    : withoutPartialUpdate(proposed, planned, seed.mountedFiles)
+  let plan = safe
   const isChange = !dryRun && !policy.isFirstCopy && changesFiles(plan)
   const begun =
-    isChange && !policy.isUnenforced
-      ? await api.control.prepareSeed({ ...home, beginsChange: true })
-      : undefined
+    isChange && !isOld ? await api.control.prepareSeed({ ...home, beginsChange: true }) : undefined
   if (!dryRun && (recorded?.isUnfinished || effectiveChanges(plan).length > 0))
     plan = await applyChanges({ files, volume, progress }, found, plan)
   for (const path of begun?.version ? changedFiles(plan) : [])
@@ -114,6 +126,17 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   progress.end()
   warnSkipped(context, special)
   return { ...resultOf(found, plan), ...(isChange && !begun?.version && { isIrreversible: true }) }
+}
+
+/** The managers replace a deployed directory with a file only if the directory is empty. */
+function requireSameType({ source, fileName, volume }: Seed): void {
+  if (statSync(source).isDirectory() === (fileName === '')) return
+  const [was, is] = fileName === '' ? ['directory', 'file'] : ['file', 'directory']
+  throw new Failure(`it is a ${is} on this machine, but an earlier deploy made it a ${was}`, {
+    next: [
+      `to discard the deployed ${was}, deploy without this mount, run: skein volume rm ${specName(volume)}, and deploy with it again`,
+    ],
+  })
 }
 
 /** Syncing only the other files would mix two versions of the data. */
@@ -133,25 +156,11 @@ async function policyFor(
   seed: Seed,
   recorded: RecordedFiles | undefined,
 ): Promise<SeedPolicy> {
-  const { synced = [], isOutdated } = seed
   const git = await readCheckout(context, seed)
   const policy = { ...seed, git, isMounted: recorded?.isMounted ?? false }
-  if (isOutdated) return policy
-  if (recorded?.state !== SeedState.UNKNOWN)
-    return { ...policy, isFirstCopy: !recorded || recorded.state === SeedState.FIRST_COPY }
-  const isIncomplete = recorded.entries.size === 0 || recorded.isUnfinished
-  const isFirstCopy = isIncomplete && !(await isMounted(api, specName(seed.volume)))
-  if (isFirstCopy || synced.length === 0) return { ...policy, isFirstCopy, isUnenforced: true }
-  throw new Failure("syncing requires Skein 0.4 on the managers and on the volume's node", {
-    next: ['upgrade these nodes, or deploy without syncing this path'],
-  })
-}
-
-async function isMounted(api: Api, volume: string): Promise<boolean> {
-  const { services } = await api.control.listServices({})
-  return services.some(({ spec }) =>
-    spec?.task?.container?.mounts.some(({ source }) => source === volume),
-  )
+  if (seed.isOutdated) return { ...policy, requiresGit: SKIP_REASONS.outdated }
+  if (recorded && isOldRelease(recorded)) return oldReleasePolicy(api, policy, recorded)
+  return { ...policy, isFirstCopy: !recorded || recorded.state === SeedState.FIRST_COPY }
 }
 
 function warnSkipped({ stderr }: CommandContext, paths: readonly string[]): void {

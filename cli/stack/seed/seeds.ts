@@ -27,6 +27,7 @@ export function seedsOf(
   { synced, requested }: SyncedPaths = { synced: [], requested: [] },
 ): readonly Seed[] {
   const { stack, locations } = located
+  const files = located.paths.flatMap(({ name, isFile }) => (isFile ? name : []))
   const within = (location: PathLocation, names: readonly string[]): readonly string[] =>
     names.flatMap(name => {
       const found = locationOf(name, locations)
@@ -43,6 +44,7 @@ export function seedsOf(
       nodeId: location.nodeId,
       synced: within(location, synced),
       requested: within(location, requested),
+      mountedFiles: within(location, files),
       isReadOnly: isReadOnly(located, location),
       isOutdated: isOutdated(located, location),
     }))

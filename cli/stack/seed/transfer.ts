@@ -56,7 +56,7 @@ export async function planChanges(
   return { actions, isWritten }
 }
 
-const isFileChange = (action: SeedAction | undefined): boolean =>
+export const isFileChange = (action: SeedAction | undefined): boolean =>
   action === SEED_COPY || action === SEED_REMOVE
 
 export function changesFiles({ actions }: SeedPlan): boolean {

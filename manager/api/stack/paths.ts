@@ -12,6 +12,7 @@ import { recordsPaths } from '../../data/paths/record.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
 import { declaredStack, PARTS_MAX } from '../../workloads/stack/declared.ts'
 import type { ControlDeps } from '../deps.ts'
+import { withLateFiles } from './late-files.ts'
 
 /**
  * Determines where the relative paths of a compose file are located. It does not modify the stack;
@@ -56,7 +57,7 @@ export async function locatePaths(
       'Unavailable',
       `stack ${stack.name}: this node did not respond when the managers checked it for ${paths[0]?.source}; check its status with skein node ls, then deploy again`,
     )
-  return deps.store.view(tx => {
+  const located = deps.store.view(tx => {
     const shipped = carriedPaths(tx, request)
     const staying = { ...request, paths: paths.filter(({ name }) => !shipped.includes(name)) }
     return {
@@ -65,4 +66,7 @@ export async function locatePaths(
       acceptsBundles: acceptsBundles(tx),
     }
   })
+  // After a downgrade, 0.3 would not find a file's new volume.
+  if (!located.acceptsBundles) return located
+  return { ...located, locations: await withLateFiles(deps, request, located.locations) }
 }

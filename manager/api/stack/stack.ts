@@ -40,9 +40,11 @@ import { declaredSettings } from '../volume/backup/declared-settings.ts'
 import { spansNodes } from '../../workloads/scheduler/data-groups/advice.ts'
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
 import { requireBundles } from '../service/bundles.ts'
+import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
 import { inDryRun } from './dry-run.ts'
 import type { ControlDeps } from '../deps.ts'
-import { copyWarnings, entryWarnings } from '../../workloads/stack/carried-files.ts'
+import { copyWarnings } from '../../workloads/stack/data-checks.ts'
+import { entryWarnings } from '../../workloads/stack/paths/compat.ts'
 import { storeLateRevisions } from '../service/revision.ts'
 import { serviceWarnings } from '../service/warnings.ts'
 
@@ -59,9 +61,11 @@ export async function deployStack(
   const about = { nowMs: deps.clock.now(), author: authorOf(caller) }
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
-  const resolution = await resolveImages(deps, specs, request.keepImages ? 'nodes' : 'registry')
+  const scope = request.keepImages ? 'nodes' : 'registry'
+  const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages)
   await discoverMountedData(deps, specs)
   if (!request.dryRun) await requirePreviousDeploymentStopped(deps, declared.name, specs)
+  await requireOriginalDirectories(deps, declared.name, specs, request.locations)
   const isAtomic = request.atomic ?? declared.declaresAtomic
   const credentialId = caller.person?.credentialId ?? ''
   const whole = {
@@ -96,6 +100,7 @@ export async function rollBackStack(
   const about = { nowMs: deps.clock.now(), author: authorOf(caller), message }
   const specs = deps.store.view(tx => revisionAt(tx, name, number)).stack?.services ?? []
   await discoverMountedData(deps, specs)
+  await requireOriginalDirectories(deps, name, specs)
   return applyStack(deps, request, caller, specs, tx =>
     declaredAt(tx, name, number, () => newId(deps.random), about),
   )

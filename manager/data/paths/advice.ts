@@ -1,6 +1,6 @@
 // Describes where services' host paths are located, for deploy plans and warnings.
 import { make } from '../../../proto/codec.ts'
-import { NodeState, type ServiceSpec, type Task, v1 } from '../../../proto/index.ts'
+import { type ServiceSpec, type Task, v1 } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
 import { isGlobal } from '../../../services/model/service.ts'
@@ -8,6 +8,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { PathIndex } from './path-index.ts'
 import { hostnames, pathHome, pathLimits, type HostPathContext } from './placement.ts'
 import { pathsOfService } from './task-paths.ts'
+import { isAgentUp } from '../../../services/model/node.ts'
 
 const { MISSING, EMPTY, CONTENT, NETWORK } = v1.PathCopy.State
 
@@ -71,7 +72,7 @@ export function pathAdvice(tx: ReadTx, spec: ServiceSpec): readonly string[] {
   const task = firstTask(spec)
   const waits = pathLimits(task, context).filter(({ nodeIds }) => nodeIds.length === 0)
   if (waits.length > 0) return waits.map(({ reason }) => `tasks are pending: ${reason}`)
-  const down = tx.list('node').filter(({ status }) => status?.state !== NodeState.NODE_READY)
+  const down = tx.list('node').filter(node => !isAgentUp(node))
   const downIds = down.map(({ id }) => id)
   return paths.flatMap(
     bound => ambiguity(spec, bound, context) ?? creation(spec, bound, downIds, context) ?? [],

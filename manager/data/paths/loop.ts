@@ -1,15 +1,20 @@
 // Checks which nodes have the host paths that tasks need (a survey), and deletes path records that
 // are no longer needed.
-import { type HostPath, type Task, TaskState } from '../../../proto/index.ts'
+import { type HostPath, type PathCopy, type Task, TaskState } from '../../../proto/index.ts'
 import type { BoundPath } from '../../../services/model/host-path.ts'
-import { isReady } from '../../../services/model/node.ts'
-import { createdAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { isAgentUp } from '../../../services/model/node.ts'
+import {
+  createdAtMs,
+  holdsResources,
+  isDesired,
+  observedState,
+} from '../../../services/model/task.ts'
 import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
-import { SURVEY_AGE_MS } from './placement.ts'
+import { copiesLeftAsEmpty, isSurveyCurrent } from './placement.ts'
 import { recordsPaths } from './record.ts'
 import { surveyPaths } from './survey.ts'
 import { applySurvey, isIdle } from './surveyed.ts'
@@ -78,7 +83,7 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
       return true
     }
     if (change.kind !== 'node') return false
-    const hasConnected = isReady(change.after) && !isReady(change.before)
+    const hasConnected = isAgentUp(change.after) && !isAgentUp(change.before)
     if (change.after && !hasConnected) return false
     allDueAtMs = Math.min(allDueAtMs, allDoneAtMs + PAUSE_MS)
     return true
@@ -120,6 +125,7 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
   const survey = async (writer: LoopWriter, tasks: readonly Task[]): Promise<void> => {
     const paths = [...due]
     due.clear()
+    const early = new Set(store.view(tx => tasks.filter(task => awaitsWriter(tx, task))))
     const surveying = surveyPaths({ store, clock, random, openStream }, paths)
     const result = await loop.untilStopped(surveying)
     const times = new Map<string, number>()
@@ -128,7 +134,7 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
     const waitedMs = (task: Task): number =>
       Math.max(clock.now() - createdAtMs(task), nowMs - (firstChecks.get(task.id) ?? nowMs))
     for (const task of tasks)
-      if (result.isComplete || waitedMs(task) >= SURVEY_TIMEOUT_MS)
+      if ((result.isComplete && !early.has(task)) || waitedMs(task) >= SURVEY_TIMEOUT_MS)
         for (const path of store.view(tx => outdatedFor(tx, task)))
           times.set(path, Math.max(times.get(path) ?? 0, clock.now(), createdAtMs(task)))
     await writer.all(paths, {
@@ -187,10 +193,23 @@ function releasedBy({ kind, before, after }: StoreChange): readonly BoundPath[] 
  */
 function outdatedFor(tx: ReadTx, task: Task): readonly string[] {
   const isOutdated = (path: string): boolean =>
-    (tx.get('path', path)?.surveyedAtMs || -Infinity) < createdAtMs(task) - SURVEY_AGE_MS
+    !isSurveyCurrent(task, tx.get('path', path)?.surveyedAtMs ?? 0, leftBy(tx, task, path))
   return pathsOfTask(task)
     .map(({ path }) => path)
     .filter(isOutdated)
+}
+
+function leftBy(tx: ReadTx, task: Task, path: string): readonly PathCopy[] {
+  const copies = tx.get('path', path)?.copies ?? []
+  return copiesLeftAsEmpty(task, copies, { node: id => tx.get('node', id) })
+}
+
+/** Whether a stopping task may still write to an empty directory that `task` leaves behind. */
+function awaitsWriter(tx: ReadTx, task: Task): boolean {
+  return pathsOfTask(task)
+    .flatMap(({ path }) => leftBy(tx, task, path))
+    .flatMap(({ nodeId }) => tx.tasksOnNode(nodeId))
+    .some(other => other.serviceId === task.serviceId && !isDesired(other) && holdsResources(other))
 }
 
 /**

@@ -1,6 +1,6 @@
 // Pure functions that combine the locations of a task's host paths to determine the nodes on which
 // it may run.
-import { type Node, NodeAvailability, NodeState, type Task, v1 } from '../../../proto/index.ts'
+import { type Node, NodeState, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
 import { missingDataAdvice } from '../../../services/model/missing-data.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
@@ -9,13 +9,14 @@ import { nodeStateName } from '../../../services/model/enum-names.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
 import { homeOf, homeOnNode, ownCopy, type PathHome, type PathConsumer } from './home.ts'
 import type { PathIndex } from './path-index.ts'
-import { isPerNode, pathsOfTask, userOf } from './task-paths.ts'
+import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
+import { acceptsTasks } from '../../../services/model/node.ts'
 
 /**
  * Maximum age of a host path check, measured at the task's creation time. Older results are not
  * used to schedule the task.
  */
-export const SURVEY_AGE_MS = 10_000
+const SURVEY_AGE_MS = 10_000
 
 /** Maximum number of nodes to list in a message. */
 const NAMED_MAX = 5
@@ -70,7 +71,7 @@ export function pathLimits(
     const marked = context.paths.marks(bound.path).map(({ nodeId }) => nodeId)
     narrow(
       bound.path,
-      marked.filter(id => isAvailable(context.node(id))),
+      marked.filter(id => acceptsTasks(context.node(id))),
       true,
     )
   }
@@ -78,7 +79,7 @@ export function pathLimits(
     if (home.is === 'open')
       narrow(
         bound.path,
-        home.nodeIds.filter(id => isAvailable(context.node(id))),
+        home.nodeIds.filter(id => acceptsTasks(context.node(id))),
         true,
       )
   return limits
@@ -100,7 +101,9 @@ function awaitsSurvey(task: Task, { path }: BoundPath, context: HostPathContext)
   // the nodes.
   if (task.meta === null) return false
   const surveyedAtMs = context.paths.surveyedAtMs(path)
-  if (surveyedAtMs !== 0 && surveyedAtMs >= createdAtMs(task) - SURVEY_AGE_MS) return false
+  const left = copiesLeftAsEmpty(task, context.paths.copies(path), context)
+  if (isSurveyCurrent(task, surveyedAtMs, left)) return false
+  if (left.length > 0) return true
   const { allows, user } = consumerOf(task, context)
   const copies = context.paths.copies(path).filter(({ nodeId }) => allows(nodeId))
   const { MISSING, EMPTY } = v1.PathCopy.State
@@ -109,7 +112,37 @@ function awaitsSurvey(task: Task, { path }: BoundPath, context: HostPathContext)
   return !ownCopy(copies, user) && copies.every(({ state }) => state === MISSING || state === EMPTY)
 }
 
-function consumerOf(task: Task, context: HostPathContext): PathConsumer {
+/**
+ * Returns the copies that the task's service writes to, that the task's constraints exclude, and
+ * that had no data at the last check. The service may have written data since then.
+ */
+export function copiesLeftAsEmpty(
+  task: Task,
+  copies: readonly PathCopy[],
+  context: Pick<HostPathContext, 'node'>,
+): readonly PathCopy[] {
+  if (isPerNode(task)) return []
+  const { MISSING, EMPTY } = v1.PathCopy.State
+  const { allows, user } = consumerOf(task, context)
+  return copies.filter(
+    ({ nodeId, state, users }) =>
+      (state === MISSING || state === EMPTY) &&
+      users.some(other => serviceOfUser(other) === serviceOfUser(user)) &&
+      !allows(nodeId),
+  )
+}
+
+/** @param left the result of copiesLeftAsEmpty(), which needs a check that is newer than the task */
+export function isSurveyCurrent(
+  task: Task,
+  surveyedAtMs: number,
+  left: readonly PathCopy[],
+): boolean {
+  const maxAgeMs = left.length > 0 ? 0 : SURVEY_AGE_MS
+  return surveyedAtMs !== 0 && surveyedAtMs >= createdAtMs(task) - maxAgeMs
+}
+
+function consumerOf(task: Task, context: Pick<HostPathContext, 'node'>): PathConsumer {
   const { constraints = [], maxReplicasPerNode = 0 } = task.spec?.placement ?? {}
   return {
     user: userOf(task),
@@ -160,7 +193,7 @@ function describeLocation(
   const hosts = hostnames(nodeIds, context)
   if (nodeIds.length > 1) return `${what} is on nodes ${hosts}`
   const node = context.node(nodeIds[0] ?? '')
-  if (isAvailable(node)) return `${what} is on node ${hosts}`
+  if (acceptsTasks(node)) return `${what} is on node ${hosts}`
   const state = node?.status?.state ?? NodeState.UNKNOWN
   const word = state === NodeState.NODE_READY ? 'not available' : nodeStateName(state)
   return `${what} is on node ${hosts}, which is ${word}`
@@ -174,11 +207,6 @@ export function hostnames(
   const names = nodeIds.map(id => nodeName(context.node(id) ?? { id })).toSorted()
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : ''
   return names.slice(0, NAMED_MAX).join(', ') + more
-}
-
-function isAvailable(node: Node | undefined): boolean {
-  const availability = node?.spec?.availability ?? NodeAvailability.ACTIVE
-  return node?.status?.state === NodeState.NODE_READY && availability === NodeAvailability.ACTIVE
 }
 
 /** Returns the IDs that are in both lists. An undefined list means all nodes. */

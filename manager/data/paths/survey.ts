@@ -9,6 +9,7 @@ import type { Store } from '../../state/store/types.ts'
 import type { VolumeDiscoveryDeps } from '../volumes/discovery.ts'
 import { recordsPaths } from './record.ts'
 import { applySurvey, type PathObservation, type PathSurvey } from './surveyed.ts'
+import { isAgentUp } from '../../../services/model/node.ts'
 
 /** Timeout for each node's response. */
 const RESPONSE_TIMEOUT_MS = 3_000
@@ -47,20 +48,20 @@ export async function discoverPaths(
 }
 
 /**
- * Queries all ready nodes for the paths. Never rejects: nodes that do not respond are omitted from
- * the result.
+ * Queries all connected nodes for the paths. Never rejects: nodes that do not respond are omitted
+ * from the result.
  */
 export async function surveyPaths(deps: SurveyDeps, paths: readonly string[]): Promise<PathSurvey> {
   const nodes = deps.store.view(tx => tx.list('node'))
-  const ready = nodes.filter(({ status }) => status?.state === NodeState.NODE_READY)
+  const connected = nodes.filter(isAgentUp)
   const states = new Map<string, ReadonlyMap<string, PathObservation>>()
-  await pLimit(MAX_CONCURRENT_QUERIES).map(ready, async ({ id }) => {
+  await pLimit(MAX_CONCURRENT_QUERIES).map(connected, async ({ id }) => {
     const found = await queryNodePaths(deps, id, paths).catch(() => undefined)
     if (found) states.set(id, found)
   })
   // After an election, nodes are in the UNKNOWN state until they connect to the new leader.
   const isConnecting = nodes.some(({ status }) => status?.state === NodeState.UNKNOWN)
-  const isComplete = !deps.openStream || (states.size === ready.length && !isConnecting)
+  const isComplete = !deps.openStream || (states.size === connected.length && !isConnecting)
   return { states, isComplete }
 }
 

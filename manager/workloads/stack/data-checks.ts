@@ -1,6 +1,7 @@
 // Catches mistakes in a deploy that would give data a second writer, or leave it behind.
-import type { Service } from '../../../proto/index.ts'
+import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { writableCopies } from '../../../services/model/carried-files.ts'
 import { normalPath, pathsOverlap } from '../../../services/model/host-path.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { desiredReplicas, isJob } from '../../../services/model/service.ts'
@@ -34,7 +35,11 @@ export function checkData(
     if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
     const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
     if (left === '') return []
-    return `service ${nameOf(old)}: no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`
+    const renamed = added.filter(service => hasSameRepository(old, service))
+    return [
+      `service ${nameOf(old)}: no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`,
+      ...renamed.map(each => `service ${nameOf(each)}: starts with new, empty anonymous volumes`),
+    ]
   })
 }
 
@@ -44,13 +49,17 @@ export function checkData(
  */
 function checkLeftOver(old: Service, added: Service): readonly string[] {
   if (!isServer(old) || !isServer(added)) return []
-  const isSameImage = repositoryOf(imageOf(old.spec)) === repositoryOf(imageOf(added.spec))
+  const isSameImage = hasSameRepository(old, added)
   return sharedData(old, added).map(([theirs, ours]) => {
     const text = `service ${nameOf(added)}: ${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`
     if (isSameImage || normalPath(theirs.mount.target) === normalPath(ours.mount.target))
       throw new StatusError('FailedPrecondition', text)
     return text
   })
+}
+
+function hasSameRepository(a: Service, b: Service): boolean {
+  return repositoryOf(imageOf(a.spec)) === repositoryOf(imageOf(b.spec))
 }
 
 function isServer({ spec }: Service): boolean {
@@ -75,4 +84,17 @@ function stopTasks(tx: Tx, { id, spec: lastSpec }: Service, nowMs: number): void
   const [tasks, nodes] = [tx.tasksOfService(id), nodesById(tx)]
   const plan = reap({ service: undefined, tasks, nodes, historyLimit: 0, nowMs, lastSpec })
   for (const task of plan.remove) tx.update('task', task)
+}
+
+/**
+ * Returns a warning for each writable uploaded path, because changes to it are lost when the task
+ * is replaced.
+ */
+export function copyWarnings(specs: readonly ServiceSpec[]): readonly string[] {
+  return specs.flatMap(spec =>
+    writableCopies(spec).map(
+      target =>
+        `service ${spec.annotations?.name}: each task has its own copy of ${target}, so changes are lost when the task is replaced. Use a volume or an absolute path to persist them, or add :ro`,
+    ),
+  )
 }

@@ -19,6 +19,7 @@ import { isChange } from '../../../services/model/stack-steps.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { phaseTexts, effectiveService } from '../../../services/model/rollout.ts'
+import { mapBackups } from '../../../services/model/backup-destinations.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { restoredImages } from '../../nodes/engines/image-id.ts'
@@ -26,10 +27,11 @@ import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
 import { type SpecOrigin, admitNewService, admitServiceUpdate } from '../admission/service.ts'
 import { failoverWarnings } from '../failover/policy.ts'
+import { destinationWarnings } from '../failover/readiness.ts'
 import { restored } from '../rollout/restore.ts'
-import { updatedWithoutRestart, withSupportedEntries } from './carried-files.ts'
+import { updatedWithoutRestart, withCreatedSources, withSupportedEntries } from './paths/compat.ts'
 import { deployNetwork } from './networks.ts'
-import { deployPaths, withCreatedSources } from './paths/deploy.ts'
+import { deployPaths } from './paths/deploy.ts'
 import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
 import type { Tables, Tx } from '../../state/store/types.ts'
 import { deleteService, recordRevision } from '../revisions/history.ts'
@@ -49,8 +51,14 @@ import { checkSize, fits } from './size.ts'
 import { recordSource } from './source.ts'
 import { withStoredOrder } from './stored-order.ts'
 import { withStoredIds } from './stored-references.ts'
-import { type ApplyBackupSettings, deployVolume, volumesWithPolicy } from './volumes.ts'
+import {
+  type ApplyBackupSettings,
+  deployVolume,
+  volumesOfDeploy,
+  volumesWithPolicy,
+} from './volumes.ts'
 import { checkServiceRoutes } from '../admission/route-checks.ts'
+import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -126,6 +134,7 @@ class Deploy {
     errors.run(() => services.forEach(({ spec }) => checkOrder(this.#tx, spec)))
     for (const part of this.#declared.volumes) errors.run(() => this.#volume(part, applySettings))
     errors.throwAny()
+    checkBackedUpVolumes(this.#tx, this.#before)
     const dataWarnings = [
       ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
@@ -160,6 +169,7 @@ class Deploy {
         ...kept.warnings,
         ...dataWarnings,
         ...volumesWithPolicy(this.#tx, name).flatMap(volume => failoverWarnings(this.#tx, volume)),
+        ...destinationWarnings(this.#tx, volumesOfDeploy(this.#tx, name, specs), nowMs),
       ],
     }
   }
@@ -175,9 +185,10 @@ class Deploy {
     { volume, newId }: DeclaredStack['volumes'][number],
     applySettings: ApplyBackupSettings,
   ): void {
-    const { backup } = volume
-    const secret = this.#versions.secret.get(backup?.secret ?? '')
-    const declared = backup && secret ? { ...volume, backup: { ...backup, secret } } : volume
+    const declared = mapBackups(volume, backup => ({
+      ...backup,
+      secret: this.#versions.secret.get(backup.secret) ?? backup.secret,
+    }))
     const step = deployVolume(this.#tx, declared, {
       stack: this.#declared.name,
       newId,

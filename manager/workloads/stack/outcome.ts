@@ -21,6 +21,7 @@ import { isFailure, isUndecided, isUnfinished } from '../../../services/model/de
 import { eligibleNodes } from '../../../services/model/global.ts'
 import { permanentFailureReason } from '../../../services/model/permanent-failure.ts'
 import { isMonitored, RECOVERY_MS } from '../../../services/model/monitor.ts'
+import { isLostNode } from '../../../services/model/node.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isRolloutHeld, rolloutOutcome } from '../../../services/model/rollout.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
@@ -151,6 +152,9 @@ function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<strin
       : observedState(task) === TaskState.RUNNING && isDesired(task) && !isJob(spec)
   const slots = tasks
     .filter(task => isDone(task) && !isMonitored(task))
+    .filter(
+      task => observedState(task) === TaskState.COMPLETE || !isLostNode(nodes.get(task.nodeId)),
+    )
     .filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
     .map(task => task.slot || task.nodeId)
   const wanted = desiredReplicas(spec) ?? eligibleNodes(service, [...nodes.values()]).length

@@ -8,7 +8,7 @@ import { nodeNameOf } from '../../../services/model/object-names.ts'
 import { pathsOfService } from '../../data/paths/task-paths.ts'
 import type { VolumeDiscoveryDeps } from '../../data/volumes/discovery.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
-import { queryEngine, readyNodes } from '../../nodes/engines/engine-query.ts'
+import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { partsOf } from './labels.ts'
 
@@ -83,5 +83,5 @@ function nodesWithData(
     ...paths.flatMap(path => tx.get('path', path)?.copies ?? []),
   ]
   const holders = new Set(copies.map(({ nodeId }) => nodeId))
-  return readyNodes(tx).flatMap(({ id }) => (holders.has(id) ? [id] : []))
+  return nodesWithEngine(tx).flatMap(({ id }) => (holders.has(id) ? [id] : []))
 }

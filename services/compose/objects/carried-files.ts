@@ -84,7 +84,7 @@ export class CarriedFiles {
     }
   }
 
-  /** Whether 0.3, which included `.git`, could send the path as configs. */
+  /** Whether the path can be sent as configs even if `.git` is included. */
   fitsWithGit(source: string): boolean {
     const tree = smallTree(source, this.#options, true, false)
     return tree !== undefined && this.#fits(tree)

@@ -1,5 +1,5 @@
 import { messageOf } from '../../../runtime/errors.ts'
-import { parseBytes, parseDurationMs } from '../../resource/parse.ts'
+import { parseBytes, parseLongDurationMs } from '../../resource/parse.ts'
 import { keySupportOf, type ComposeKeyTable } from '../key-support.ts'
 import { nearest } from '../../format/suggest.ts'
 import type { ComposeVariables } from '../file/interpolate.ts'
@@ -272,7 +272,7 @@ export class ComposeReader {
   }
 
   durationMs(): number {
-    return this.attempt(0, () => this.parsed(text => parseDurationMs(inHours(text))))
+    return this.attempt(0, () => this.parsed(parseLongDurationMs))
   }
 
   bytes(): number {
@@ -358,14 +358,6 @@ export class ComposeReader {
  */
 function isNumber(text: string): boolean {
   return /(?:^|=)[-+]?(?:\d[\d.e+-]*|Inf|NaN)$/.test(text)
-}
-
-/** Converts days and weeks, which Compose also accepts, to hours: `1d12h` → `24h12h`. */
-function inHours(duration: string): string {
-  return duration.replaceAll(
-    /(?<![\d.])(\d+(?:\.\d*)?|\.\d+)([dw])/g,
-    (_, count: string, unit: string) => `${Number(count) * (unit === 'd' ? 24 : 168)}h`,
-  )
 }
 
 function join(path: string, key: string): string {

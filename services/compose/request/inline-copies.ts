@@ -1,14 +1,14 @@
 // Encodes small project files as configs. The result must stay the same from release to release,
 // because a different spec would restart the tasks.
 import type { MountInit, Service, ServiceSpecInit } from '../../../proto/index.ts'
-import { type DeployedFiles, deployedFiles } from '../../model/carried-files.ts'
 import { pathsOverlap } from '../../model/host-path.ts'
 import { nameOf } from '../../model/object-names.ts'
 import { CarriedFiles, type MountsAndConfigs } from '../objects/carried-files.ts'
 import { joinMounts, withoutShadowedFiles } from '../objects/covered-files.ts'
 import { withReadOnlyOwners } from '../objects/file-owners.ts'
 import { type ComposeOptions, mountsOf, type Stack, withContainer } from '../stack.ts'
-import { bindsOf, type PathMounts } from './path-kinds.ts'
+import { hasDeployedGit, wasDataBecauseOfGit } from './compat.ts'
+import { bindsOf, type PathMounts } from './path-mounts.ts'
 
 /** The replacements for bind mounts. */
 export type MountCopies = ReadonlyMap<MountInit, MountsAndConfigs>
@@ -57,27 +57,18 @@ export class InlineCopies {
     return { ...stack, services, configs }
   }
 
-  #add({ name, source, binds }: PathMounts, isBasic: boolean): void {
+  #add({ name, binds }: PathMounts, isBasic: boolean): void {
     const copies = new Map<MountInit, MountsAndConfigs>()
     for (const { service, mount } of binds) {
       const spec = this.#deployed.find(each => nameOf(each) === service)?.spec
-      const stored = spec?.task?.container
-      const files = deployedFiles(spec, mount.target ?? '')
-      const isData = !files && stored?.mounts.some(({ target }) => target === mount.target)
-      // A basic copy can replace data without asking the managers.
-      if (isBasic && isData && !this.#carried.fitsWithGit(source)) return
-      const copy = this.#carried.copyOf(mount, isBasic, !(files && hasGit(files)))
+      if (isBasic && wasDataBecauseOfGit(mount, spec, this.#carried)) return
+      const copy = this.#carried.copyOf(mount, isBasic, !hasDeployedGit(mount, spec))
       if (copy === undefined) return
-      copies.set(mount, mount.readOnly ? withReadOnlyOwners(copy, stored) : copy)
+      copies.set(mount, mount.readOnly ? withReadOnlyOwners(copy, spec?.task?.container) : copy)
     }
     const all = isBasic ? this.#basic : this.#extended
     all.set(name, copies)
   }
-}
-
-/** 0.3 included `.git`, and removing it would restart the tasks. */
-function hasGit({ target, configs }: DeployedFiles): boolean {
-  return configs.some(({ file }) => file?.name.slice(target.length).split('/').includes('.git'))
 }
 
 /** Replaces mounts. A copied file that is mounted inside a copied directory becomes part of it. */

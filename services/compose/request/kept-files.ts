@@ -1,12 +1,13 @@
 // A client that does not have a path, such as the console, keeps the deployed project files.
 import type { MountInit, Service } from '../../../proto/index.ts'
+import { isPlaceholder } from '../../../runtime/placeholder.ts'
 import { type DeployedFiles, deployedFiles, isBelow } from '../../model/carried-files.ts'
 import { isWithin } from '../../model/host-path.ts'
 import { nameOf } from '../../model/object-names.ts'
 import type { MountsAndConfigs } from '../objects/carried-files.ts'
-import { mountsOf } from '../stack.ts'
+import { type FoundPath, mountsOf } from '../stack.ts'
 import type { MountCopies } from './inline-copies.ts'
-import type { PathMounts, ServiceBind } from './path-kinds.ts'
+import type { PathMounts, ServiceBind } from './path-mounts.ts'
 
 /** Returns the project files that the deployed service has in the place of a bind mount. */
 export function filesAt(
@@ -27,6 +28,21 @@ export function keptCopies(
   return new Map<MountInit, MountsAndConfigs>(
     binds.map((bind, index) => [bind.mount, copyFor(bind, found[index] ?? first)]),
   )
+}
+
+/** Whether the client's directory has only what makes Git create it, as in a fresh clone. */
+export function hasOnlyPlaceholders(found: FoundPath | undefined): boolean {
+  return found?.kind === 'folder' && found.names.length > 0 && found.names.every(isPlaceholder)
+}
+
+/** Whether a deployed service has project files other than placeholders at the path. */
+export function hasDeployedContent({ binds }: PathMounts, deployed: readonly Service[]): boolean {
+  return binds
+    .flatMap(bind => filesAt(bind, deployed) ?? [])
+    .some(
+      ({ mount, configs }) =>
+        mount?.bundle || configs.some(({ file }) => !isPlaceholder(file?.name ?? '')),
+    )
 }
 
 function copyFor({ spec, mount }: ServiceBind, files: DeployedFiles): MountsAndConfigs {

@@ -1,4 +1,4 @@
-// Decides, together with the managers, which relative paths are project files and which are data.
+// Asks the managers where a stack's data is stored, and converts its relative paths to mounts.
 // @see docs/guides/host-paths.md
 import type {
   LocatePathsRequest,
@@ -10,12 +10,16 @@ import type {
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { locationOf } from '../../model/project-path.ts'
 import type { Stack } from '../stack.ts'
-import { notProjectFiles } from './path-kinds.ts'
-import { type PathBundle, ProjectFiles, type ProjectFileSource } from './project-files.ts'
+import { classifyPaths, notProjectFiles, type PathClassification } from './classify.ts'
+import { dataReasonBeforeUpgrade, filesBeforeUpgrade } from './compat.ts'
+import { filesAt } from './kept-files.ts'
+import { applyProjectFiles, type PathBundle, type ProjectFileSource } from './project-files.ts'
 import { projectPaths, usedLocations, withLocations, withoutProjectPaths } from './project-paths.ts'
 import { deployRequest } from './request.ts'
 
 const NOTHING_LOCATED: LocatePathsResponse = { locations: [], carried: [] }
+const ALREADY_DATA =
+  'it is already stored on a node; to make it project files, set "kind: files" in x-skein.paths'
 
 /** The client machine that runs the deploy. */
 export interface DeployClient extends ProjectFileSource {
@@ -52,28 +56,21 @@ export interface ClassifiedStack extends LocatedStack {
 export async function locate(stack: Stack, client: DeployClient): Promise<ClassifiedStack> {
   if (stack.hostPaths.length === 0)
     return { stack, paths: [], locations: [], bundles: [], kept: [], dataReasons: new Map() }
-  const files = new ProjectFiles(stack, client, (await client.services?.()) ?? [])
-  const all = projectPaths(stack, client.files?.findPath).map(path => ({
-    ...path,
-    ...files.offer(path.name),
-    leavesData: files.candidates.get(path.name)?.isDeclared ?? false,
-  }))
-  // Small files are not looked up by an absolute path, which would require the host permission.
-  const open = all.filter(
-    ({ name, isAbsolute }) => !files.kept.has(name) && !(isAbsolute && files.isBasic(name)),
-  )
-  const { paths, locations, acceptsBundles } = await findData(stack, client, files, open)
-  const dataReasons = dataReasonsOf({ paths, locations, acceptsBundles }, files)
-  const data = new Set(paths.map(({ name }) => name))
-  const applied = await files.apply(
-    new Set(all.flatMap(({ name }) => (data.has(name) ? [] : name))),
-  )
+  const { files, pack } = client
+  const deployed = (await client.services?.()) ?? []
+  const classified = classifyPaths(stack, { files, canBundle: pack !== undefined, deployed })
+  const data = await findData(stack, client, classified)
+  const { paths, locations } = data
+  const dataReasons = dataReasonsOf(data, classified, deployed)
+  const names = new Set(classified.paths.keys())
+  for (const { name } of paths) names.delete(name)
+  const applied = await applyProjectFiles(stack, classified, names, client, deployed)
   return {
     stack: withLocations(applied.stack, locations),
     paths,
     locations: usedLocations(paths, locations),
     bundles: applied.bundles,
-    kept: [...files.kept.keys()],
+    kept: [...names].filter(name => classified.paths.get(name)?.encoding === 'kept'),
     dataReasons,
   }
 }
@@ -85,14 +82,21 @@ interface LocatedData extends Omit<LocatedStack, 'stack'> {
 async function findData(
   stack: Stack,
   client: DeployClient,
-  files: ProjectFiles,
-  open: readonly ProjectPath[],
+  { paths, inline }: PathClassification,
 ): Promise<LocatedData> {
+  const open = projectPaths(stack, client.files?.findPath).flatMap(path => {
+    const own = paths.get(path.name)
+    const { encoding, declared } = own ?? {}
+    // Small files are not looked up by an absolute path, which would require the host permission.
+    if (encoding === 'kept' || (path.isAbsolute && inline?.isBasic(path.name))) return []
+    const offer = { mayTravel: encoding === 'inline', mayBundle: encoding === 'bundle' }
+    const hasContent = path.hasContent && !(own?.kind === 'data' && own.isEmpty)
+    return { ...path, ...offer, hasContent, leavesData: declared === 'files' }
+  })
   const first = await query(stack, client, open)
-  // Until the upgrade is finished, small files are project files even if they were data before.
   const leaving = first.acceptsBundles
     ? await outdatedPaths(client, first)
-    : first.paths.filter(({ name }) => files.isBasic(name))
+    : filesBeforeUpgrade(first.paths, inline)
   if (leaving.length === 0) return first
   return query(
     stack,
@@ -145,27 +149,20 @@ async function outdatedPaths(
 
 function dataReasonsOf(
   { paths, locations, acceptsBundles }: LocatedData,
-  files: ProjectFiles,
+  classified: PathClassification,
+  deployed: readonly Service[],
 ): ReadonlyMap<string, string> {
   const reasons = new Map<string, string>()
   for (const path of paths) {
-    const candidate = files.candidates.get(path.name)
-    const staysBound = !path.leavesData && locationOf(path.name, locations)?.location.volume === ''
-    const reason = isOffered(path) ? refusal(acceptsBundles, staysBound) : files.obstacle(path.name)
-    if (!candidate || reason === undefined) continue
-    if (candidate.isDeclared) throw notProjectFiles(candidate, reason)
-    if (isReadOnly(path) && (path.hasContent || files.isDeployed(candidate)))
+    const own = classified.paths.get(path.name)
+    const overruled = acceptsBundles ? ALREADY_DATA : dataReasonBeforeUpgrade(path, locations)
+    const reason = own?.kind === 'data' ? own.reason : overruled
+    if (!own || reason === undefined) continue
+    if (own.declared === 'files') throw notProjectFiles(own, reason)
+    if (isReadOnly(path) && (path.hasContent || own.binds.some(bind => filesAt(bind, deployed))))
       reasons.set(path.name, reason)
   }
   return reasons
-}
-
-function refusal(acceptsBundles: boolean, staysBound: boolean): string {
-  const advice = 'to make it project files, set "kind: files" in x-skein.paths'
-  if (acceptsBundles) return `it is already stored on a node; ${advice}`
-  return staysBound
-    ? `it is mounted from a node; ${advice} after the cluster upgrade is finished`
-    : 'the cluster upgrade is not finished; run: skein upgrade --finish'
 }
 
 const isOffered = (path: ProjectPath): boolean => path.mayTravel || path.mayBundle === true

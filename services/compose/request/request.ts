@@ -27,6 +27,7 @@ export function deployRequest(
     readonly message?: string
     readonly locations?: readonly PathLocation[]
     readonly keepImages?: boolean
+    readonly avoidEarlierImages?: boolean
     readonly renewAnonymousVolumes?: boolean
     readonly source?: ComposeSource | null
     /** Whether the deploy is atomic. Defaults to the setting in the file. */

@@ -19,6 +19,7 @@ import { PayloadDeclarations } from './payloads.ts'
 import { serviceSection } from './service.ts'
 import { escaped, pruned } from './values.ts'
 import { certificateSecrets } from '../../routes/claims.ts'
+import { backupsOf } from '../../model/backup-destinations.ts'
 
 /**
  * The objects that the exported services refer to, plus any other secrets and configs in their
@@ -55,7 +56,9 @@ export function composeText(
     .filter(({ policyStack }) => policyStack === stack)
     .map(volume => ({ name: nameOf(volume), policy: policyOf(volume) }))
   secretNames.push(...specs.flatMap(certificateSecrets).map(({ secretName }) => secretName))
-  secretNames.push(...policies.flatMap(({ policy }) => policy.backup?.secret || []))
+  secretNames.push(
+    ...policies.flatMap(({ policy }) => backupsOf(policy)).flatMap(({ secret }) => secret || []),
+  )
   const context = {
     names,
     secrets: new PayloadDeclarations(names, secrets, secretNames, leaving),

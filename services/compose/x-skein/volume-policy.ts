@@ -6,6 +6,8 @@ import type { VolumePolicy } from '../../model/volume-policy.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { duration, type ComposeMapping } from '../write/values.ts'
+import { readRetention, writeRetention } from './retention.ts'
+import { backupsOf } from '../../model/backup-destinations.ts'
 
 export const VOLUME_EXTENSION = keys('backup failover')
 export const VOLUME_BACKUP = keys('to every keep mode copies before before_service secret')
@@ -18,14 +20,17 @@ type Secrets = ReadonlyMap<string, { readonly name: string }>
 
 export function readVolumePolicy(extension: ComposeReader, secrets: Secrets): VolumePolicy {
   extension.only(VOLUME_EXTENSION)
-  const backup = extension.get('backup')?.only(VOLUME_BACKUP)
+  const [backup = null, ...otherBackups] = (extension.get('backup')?.asList() ?? []).map(each =>
+    backupOf(each.only(VOLUME_BACKUP), secrets),
+  )
   const failover = extension.get('failover')?.only(VOLUME_FAILOVER)
   if (!backup)
     failover?.fail(
       'requires scheduled backups; add, for example, backup: { to: cluster, every: 1m }',
     )
   return {
-    backup: backup ? backupOf(backup, secrets) : null,
+    backup,
+    otherBackups,
     failover: failover
       ? {
           afterMs: positiveMs(failover.get('after')),
@@ -37,9 +42,9 @@ export function readVolumePolicy(extension: ComposeReader, secrets: Secrets): Vo
 
 /** Returns the keys of the secrets that are used for backing up top-level volumes. */
 export function backupSecretKeys(volumes: ComposeReader | undefined): readonly string[] {
-  return (volumes?.entries() ?? []).flatMap(
-    ([, volume]) => volume.peek('x-skein')?.peek('backup')?.peek('secret')?.text() ?? [],
-  )
+  return (volumes?.entries() ?? [])
+    .flatMap(([, volume]) => volume.peek('x-skein')?.peek('backup')?.asList() ?? [])
+    .flatMap(backup => backup.peek('secret')?.text() ?? [])
 }
 
 /**
@@ -47,21 +52,23 @@ export function backupSecretKeys(volumes: ComposeReader | undefined): readonly s
  * @param secretKey returns the key of a secret in the exported file
  */
 export function writeVolumePolicy(
-  { backup, failover }: VolumePolicy,
+  policy: VolumePolicy,
   secretKey: (name: string) => string,
 ): ComposeMapping {
-  if (!backup) return {}
+  const { failover } = policy
+  if (!policy.backup) return {}
+  const backups = backupsOf(policy).map(backup => ({
+    to: backup.repository,
+    every: duration(backup.everyMs),
+    keep: writeRetention(backup),
+    mode: backup.stop ? MODES.stop : backup.pause ? MODES.pause : undefined,
+    copies: backup.copies > 1 ? backup.copies : undefined,
+    before: backup.before,
+    before_service: backup.beforeService,
+    secret: backup.secret && secretKey(backup.secret),
+  }))
   return {
-    backup: {
-      to: backup.repository,
-      every: duration(backup.everyMs),
-      keep: backup.keep || undefined,
-      mode: backup.stop ? MODES.stop : backup.pause ? MODES.pause : undefined,
-      copies: backup.copies > 1 ? backup.copies : undefined,
-      before: backup.before,
-      before_service: backup.beforeService,
-      secret: backup.secret && secretKey(backup.secret),
-    },
+    backup: backups.length > 1 ? backups : backups[0],
     failover: failover && {
       after: duration(failover.afterMs),
       max_age: duration(failover.maxAgeMs),
@@ -75,7 +82,7 @@ function backupOf(backup: ComposeReader, secrets: Secrets): VolumeBackup {
   return make(v1.VolumeBackup, {
     repository: backup.get('to')?.text() || backup.fail('"to" is required'),
     everyMs: positiveMs(backup.get('every') ?? backup.fail('"every" is required')),
-    keep: backup.get('keep')?.integer(1, COUNT_MAX) ?? 0,
+    ...readRetention(backup.get('keep')),
     copies: backup.get('copies')?.integer(1, COUNT_MAX) ?? 0,
     pause: mode === MODES.pause,
     stop: mode === MODES.stop,

@@ -185,6 +185,24 @@ t.test('a client without the files keeps the deployed ones', async t => {
   t.match((await classify(SITE, site(101), { services })).bundles, [{ state: 'same' }])
 })
 
+t.test('a fresh clone with only a placeholder keeps the deployed build output', async t => {
+  const having = (...names: string[]): ComposeOptions => ({
+    ...site(0),
+    findPath: path => (path === '/app/site' ? { kind: 'folder', names } : site(0).findPath?.(path)),
+  })
+  const { classify, deploy } = await cluster()
+  await deploy(await classify(SITE, having('.gitkeep')))
+  t.same((await classify(SITE, having('.gitkeep'))).kept, [], 'nothing else is deployed')
+  await deploy(await classify(SITE, having('.gitkeep', 'index.html')))
+  const clone = await classify(SITE, having('.gitkeep'))
+  t.same(clone.kept, ['./site'])
+  t.same((await deploy(clone)).steps.filter(isChange), [])
+  t.equal(specOf(await classify(SITE, having('.empty'))).task?.container?.configs.length, 1)
+  const spec = specOf(await classify(SITE, site(101)))
+  const services = async () => [make(v1.Service, { spec })]
+  t.strictSame(specOf(await classify(SITE, having('.keep'), { services })), spec)
+})
+
 t.test('an exported file refers to a bundle by its hash', async t => {
   const { classify } = await cluster()
   const spec = specOf(await classify(SITE, site(101)))

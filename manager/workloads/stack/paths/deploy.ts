@@ -2,7 +2,6 @@
 // show where each path is stored.
 import { make } from '../../../../proto/codec.ts'
 import {
-  MountType,
   type PathCopy,
   type PathLocation,
   type ServiceSpec,
@@ -15,12 +14,12 @@ import { specName } from '../../../../services/model/object-names.ts'
 import { projectVolume, projectKey } from '../../../../services/model/project-path.ts'
 import { isGlobal, isJob, desiredReplicas } from '../../../../services/model/service.ts'
 import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
-import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import type { Tx } from '../../../state/store/types.ts'
 import { literalVolumes } from '../../../data/volumes/mounted.ts'
 import { rebindDirectory } from './adopt.ts'
 import { withHostDirectories } from '../../../data/volumes/directories/mounts.ts'
 import { homeVolume } from '../../../data/volumes/record.ts'
-import { describePath, firstTask, hasOneNode, pathContextOf } from '../../../data/paths/advice.ts'
+import { describePath, firstTask, pathContextOf } from '../../../data/paths/advice.ts'
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { hostnames, pathHome } from '../../../data/paths/placement.ts'
 import { changeCopies, recordsPaths, withUser } from '../../../data/paths/record.ts'
@@ -73,33 +72,6 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
     steps.push(make(v1.StackStep, { kind: 'path', change, name, location }))
   }
   return steps
-}
-
-/**
- * Preserves a mount's stored `bindCreateSource` flag, so that tasks are not replaced just because
- * the flag differs. Until the cluster upgrade is finished, this flag is the only way to create a
- * directory. During that time, it is also set if only one node can run the service, because it is
- * then safe to do so.
- */
-export function withCreatedSources(
-  tx: ReadTx,
-  spec: ServiceSpec,
-  stored: ServiceSpec | null | undefined,
-): ServiceSpec {
-  const container = spec.task?.container
-  if (!spec.task || !container) return spec
-  const isSettled = (): boolean => tx.list('node').length <= 1 || hasOneNode(spec)
-  const mounts = container.mounts.map(mount => {
-    if (mount.type !== MountType.BIND || mount.bindMustExist) return mount
-    const wasSet = stored?.task?.container?.mounts.some(
-      ({ source, target, bindCreateSource }) =>
-        bindCreateSource && source === mount.source && target === mount.target,
-    )
-    return wasSet || (!recordsPaths(tx) && isSettled())
-      ? { ...mount, bindCreateSource: true }
-      : mount
-  })
-  return { ...spec, task: { ...spec.task, container: { ...container, mounts } } }
 }
 
 function volumeStep(

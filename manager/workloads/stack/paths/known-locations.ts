@@ -3,7 +3,6 @@ import { createHash } from 'node:crypto'
 import { make } from '../../../../proto/codec.ts'
 import {
   type LocatePathsRequest,
-  MountType,
   type PathCopy,
   type PathLocation,
   type ProjectPath,
@@ -11,10 +10,11 @@ import {
   type Volume,
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { normalPath, pathsOverlap, isWithin } from '../../../../services/model/host-path.ts'
+import { isWithin } from '../../../../services/model/host-path.ts'
 import { directoriesOf } from '../../../data/volumes/directories/mounts.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isReady } from '../../../../services/model/node.ts'
+import { findMark } from '../../../data/volumes/marks.ts'
+import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import {
@@ -24,9 +24,12 @@ import {
   pathBelow,
   projectKey,
 } from '../../../../services/model/project-path.ts'
-import { stackOf } from '../labels.ts'
+import { isGlobal } from '../../../../services/model/service.ts'
+import { partsOf, stackOf } from '../labels.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
+import { serviceOfUser } from '../../../data/paths/task-paths.ts'
+import { legacyLocation } from './compat.ts'
+import { currentMountSource, isWritten } from './usage.ts'
 
 const { MISSING, EMPTY, CONTENT } = v1.PathCopy.State
 
@@ -66,7 +69,7 @@ export function knownLocations(tx: ReadTx, request: LocatePathsRequest): readonl
   const known = [...byName.values()].filter(isWanted)
   const unrecorded = request.paths
     .filter(({ name }) => !locationOf(name, known))
-    .flatMap(path => legacyLocation(tx, request, path) ?? [])
+    .flatMap(path => perNodeLocation(tx, request, path) ?? legacyLocation(tx, request, path) ?? [])
   return [...known, ...unrecorded]
 }
 
@@ -88,7 +91,9 @@ function directoryLocation(tx: ReadTx, request: LocatePathsRequest, volume: Volu
     tx.get('path', source)?.copies.find(copy => copy.nodeId === on)?.state ?? MISSING
   const state = stateOf(path, nodeId)
   const node = tx.get('node', nodeId)
-  const isGone = !node || (isReady(node) && (state === MISSING || state === EMPTY))
+  // Data on a disk that is not mounted still exists.
+  const isAbsent = (state === MISSING || state === EMPTY) && !findMark(volume, nodeId)?.unmounted
+  const isGone = !node || (isEngineUp(node) && isAbsent)
   const given = paths.find(each => each.name === name)
   const follows =
     given?.hasContent &&
@@ -97,6 +102,22 @@ function directoryLocation(tx: ReadTx, request: LocatePathsRequest, volume: Volu
     (clientNodeId === nodeId ? isGone || !isWritten(paths, given) : isGone && !volume.backup)
   const place = follows ? { path: given.source, nodeId: clientNodeId } : { path, nodeId }
   return make(v1.PathLocation, { name, ...place })
+}
+
+/** A directory that global services write to has a volume on each node, and no recorded copies. */
+function perNodeLocation(
+  tx: ReadTx,
+  request: LocatePathsRequest,
+  { name, isFile, mounts }: ProjectPath,
+): PathLocation | undefined {
+  const { name: stack = '', services = [] } = request.stack ?? {}
+  const users = services.filter(spec => mounts.some(({ service }) => service === specName(spec)))
+  if (isFile || mounts.every(({ readOnly }) => readOnly) || !users.every(isGlobal)) return undefined
+  const volume = volumeName(stack, name)
+  const isMounted = partsOf(tx, 'service', stack).some(({ spec }) =>
+    spec?.task?.container?.mounts.some(({ source }) => source === volume),
+  )
+  return isMounted ? make(v1.PathLocation, { name, volume }) : undefined
 }
 
 function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
@@ -108,7 +129,9 @@ function volumesOf(tx: ReadTx, stack: string): readonly PathLocation[] {
     if (labels[STACK_LABEL] !== stack || name === undefined) return []
     // Check the name too, because copies of a volume, such as a restored backup, have the same
     // labels.
-    if (volume !== volumeName(stack, name)) return []
+    const late = lateFileVolumeName(stack, name)
+    if (volume !== (tx.byName('volume', late).length > 0 ? late : volumeName(stack, name)))
+      return []
     const nodeId = (copies.find(copy => !copy.unclaimed) ?? copies[0])?.nodeId ?? ''
     return make(v1.PathLocation, { name, volume, nodeId, fileName: labels[FILE_LABEL] ?? '' })
   })
@@ -123,6 +146,12 @@ export function volumeName(stack: string, name: string): string {
   const words = pathWords(below)
   const suffix = words === below ? '' : createHash('sha256').update(name).digest('hex').slice(0, 6)
   return [`${stack}_path`, words, suffix].filter(Boolean).join('-')
+}
+
+/** Returns the volume name for a file whose first volume was created for a directory. */
+export function lateFileVolumeName(stack: string, name: string): string {
+  // No path's name ends with a slash.
+  return volumeName(stack, `${name}/`)
 }
 
 const NAME_MAX = 32
@@ -177,53 +206,4 @@ function isKept(
     tx.byName('service', serviceOfUser(user)).some(service => stackOf(service) === stack),
   )
   return isInUse && copy.existed && !(given?.hasContent && clientNodeId !== '')
-}
-
-/** Earlier releases mounted the client's absolute path on whichever node ran the task. */
-function legacyLocation(
-  tx: ReadTx,
-  request: LocatePathsRequest,
-  given: ProjectPath,
-): PathLocation | undefined {
-  const path = currentMountSource(tx, request.stack?.name ?? '', given)
-  if (path === undefined) return undefined
-  if (path !== given.source && given.hasContent && !isWritten(request.paths, given))
-    return undefined
-  const copies = tx.get('path', path)?.copies ?? []
-  if (copies.some(({ projectPaths }) => projectPaths.length > 0)) return undefined
-  const present = copies.filter(({ state }) => state !== MISSING)
-  const used = present.filter(({ users }) => users.length > 0)
-  const [only, ...others] = used.length > 0 ? used : present
-  if (!only) return undefined
-  return make(v1.PathLocation, {
-    name: given.name,
-    path,
-    nodeId: others.length === 0 ? only.nodeId : '',
-  })
-}
-
-/** Returns the source of the deployed service's bind mount that corresponds to the project path. */
-function currentMountSource(
-  tx: ReadTx,
-  stack: string,
-  { name, source, mounts }: ProjectPath,
-): string | undefined {
-  const ending = name.replace(/^[./]*\/|^\.+$/, '/')
-  for (const { service: serviceName, target } of mounts) {
-    const service = tx.byName('service', serviceName).find(each => stackOf(each) === stack)
-    const mount = service?.spec?.task?.container?.mounts.find(each => each.target === target)
-    const path = mount?.type === MountType.BIND ? normalPath(mount.source) : undefined
-    if (!pathsOfService(service?.spec).some(bound => bound.path === path)) continue
-    if (path === source || ending === '/' || path?.endsWith(ending)) return path
-  }
-  return undefined
-}
-
-/**
- * Whether a service writes to the path, to one of its parent directories, or to a path under it.
- */
-function isWritten(paths: readonly ProjectPath[], { source }: ProjectPath): boolean {
-  return paths.some(
-    other => pathsOverlap(other.source, source) && other.mounts.some(({ readOnly }) => !readOnly),
-  )
 }

@@ -14,7 +14,7 @@ import type { PathFacts } from '../../../../runtime/host-paths.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { withBindVolumes } from '../../../../services/model/bound-volume.ts'
-import { isReady } from '../../../../services/model/node.ts'
+import { isAgentUp } from '../../../../services/model/node.ts'
 import { pathsRequest } from '../../../../services/model/paths-request.ts'
 import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
 import { Reconciler } from '../../../loops/reconciler.ts'
@@ -58,7 +58,7 @@ export function directoryVolumes(
     path,
     nodeId,
   }: Pick<PathLocation, 'path' | 'nodeId'>): Promise<boolean | undefined> => {
-    if (!store.view(tx => isReady(tx.get('node', nodeId)))) return undefined
+    if (!store.view(tx => isAgentUp(tx.get('node', nodeId)))) return undefined
     const request = pathsRequest([path], { withState: true })
     const query = queryEngine(engines, nodeId, request, RESPONSE_TIMEOUT_MS)
     const facts = await loop.untilStopped(query.catch(() => undefined))

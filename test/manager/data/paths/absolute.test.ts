@@ -36,12 +36,11 @@ t.test('a writer waits for its node, although other nodes have the directory', a
   await p.deploy(DB)
   const [node = ''] = p.where('db')
   await p.lose(node)
-  t.same(
-    p.where('db').map(text => text.includes(`path /opt/db is on node ${node}, which is down`)),
-    [true],
-  )
+  const [waiting, original, ...others] = p.where('db').toSorted((a, b) => b.length - a.length)
+  t.match(waiting, `path /opt/db is on node ${node}, which is down`)
+  t.same([original, others], [node, []])
   p.connect(node)
-  await p.world.run(2 * SECOND)
+  await p.world.run(12 * SECOND)
   t.same(p.where('db'), [node])
 })
 

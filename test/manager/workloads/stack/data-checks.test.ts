@@ -9,12 +9,12 @@ import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 function writer(
   name: string,
   source: string,
-  { image = 'db:1', target = '/data', replicas = 1 } = {},
+  { image = 'db:1', target = '/data', replicas = 1, readOnly = false } = {},
 ) {
   const kind = source.startsWith('/')
     ? { type: MountType.BIND }
     : { type: MountType.VOLUME, volumeLabels: { [STACK_LABEL]: 'shop' } }
-  const mounts = [{ ...kind, source, target }]
+  const mounts = [{ ...kind, source, target, readOnly }]
   return aSpec(name, { task: { container: { image, mounts } }, replicated: { replicas } })
 }
 
@@ -60,6 +60,16 @@ t.test('a changed mount warns about the data that is left behind', async t => {
   const { deploy } = await deployed('pg')
   t.same((await deploy([writer('db', 'pg', { image: 'db:2' })])).warnings, [])
   t.match((await deploy([writer('db', 'pg2')])).warnings, [/volume pg .* left behind on h7/])
+})
+
+t.test('a volume that is only read is left behind by its last reader', async t => {
+  const { deploy } = await deployed('pg')
+  const reader = (name: string, source: string) => writer(name, source, { readOnly: true })
+  await deploy([reader('db', 'pg'), reader('web', 'pg')])
+  t.same((await deploy([reader('db', 'pg2'), reader('web', 'pg')])).warnings, [])
+  t.match((await deploy([reader('db', 'pg2'), reader('web', 'pg2')])).warnings, [
+    /web: volume pg .* left behind on h7/,
+  ])
 })
 
 t.test('scaling warns about empty copies', async t => {

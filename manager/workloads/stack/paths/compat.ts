@@ -1,0 +1,123 @@
+// Rules for mounts that apply only to services that 0.2 stored, and to clusters that still use its
+// log format. 0.2 uploaded only a directory's regular files, and recorded no path locations.
+import { make } from '../../../../proto/codec.ts'
+import {
+  type LocatePathsRequest,
+  MountType,
+  type PathLocation,
+  type ProjectPath,
+  type Service,
+  type ServiceSpec,
+  v1,
+} from '../../../../proto/index.ts'
+import { CARRIED_FILES_FORMAT } from '../../../../proto/log-format.ts'
+import {
+  hasCarriedFileFields,
+  mountsNeedingEntries,
+  withoutEntries,
+} from '../../../../services/model/carried-files.ts'
+import { replacesTasks } from '../../../../services/spec/diff.ts'
+import { admitServiceUpdate } from '../../admission/service.ts'
+import { mayWrite } from '../../../state/store/log-format.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { hasOneNode } from '../../../data/paths/advice.ts'
+import { recordsPaths } from '../../../data/paths/record.ts'
+import { currentMountSource, isWritten } from './usage.ts'
+
+/**
+ * Omits the additional directory entries (`entries`) of read-only mounts until the cluster upgrade
+ * is finished.
+ */
+export function withSupportedEntries(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
+  return supportsEntries(tx) ? spec : withoutEntries(spec)
+}
+
+/**
+ * Returns a warning for each directory from which `withSupportedEntries` omits required entries.
+ */
+export function entryWarnings(tx: ReadTx, specs: readonly ServiceSpec[]): readonly string[] {
+  if (supportsEntries(tx)) return []
+  return specs.flatMap(spec =>
+    mountsNeedingEntries(spec).map(
+      ({ target }) =>
+        `service ${spec.annotations?.name}: only regular files were copied to ${target}; to include empty directories, directory modes, links and nested mounts, run skein upgrade --finish and deploy again`,
+    ),
+  )
+}
+
+/**
+ * Like admitServiceUpdate(), but if the service was stored without entries for its mounted
+ * directories, avoids restarting it just to add entries that it does not need.
+ */
+export const updatedWithoutRestart: typeof admitServiceUpdate = (tx, service, requested, how) => {
+  const before = service.spec
+  const mayOmit =
+    before !== null &&
+    hasCarriedFileFields(requested) &&
+    !hasCarriedFileFields(before) &&
+    mountsNeedingEntries(requested).length === 0
+  if (mayOmit) {
+    const next: Service | undefined = admitServiceUpdate(
+      tx,
+      service,
+      withoutEntries(requested),
+      how,
+    )
+    if (!next?.spec || !replacesTasks(before, next.spec)) return next
+  }
+  return admitServiceUpdate(tx, service, requested, how)
+}
+
+function supportsEntries(tx: ReadTx): boolean {
+  return mayWrite(tx.list('cluster')[0], CARRIED_FILES_FORMAT)
+}
+
+/**
+ * Preserves a mount's stored `bindCreateSource` flag, so that tasks are not replaced just because
+ * the flag differs. Until the cluster upgrade is finished, this flag is the only way to create a
+ * directory. During that time, it is also set if only one node can run the service, because it is
+ * then safe to do so.
+ */
+export function withCreatedSources(
+  tx: ReadTx,
+  spec: ServiceSpec,
+  stored: ServiceSpec | null | undefined,
+): ServiceSpec {
+  const container = spec.task?.container
+  if (!spec.task || !container) return spec
+  const isSettled = (): boolean => tx.list('node').length <= 1 || hasOneNode(spec)
+  const mounts = container.mounts.map(mount => {
+    if (mount.type !== MountType.BIND || mount.bindMustExist) return mount
+    const wasSet = stored?.task?.container?.mounts.some(
+      ({ source, target, bindCreateSource }) =>
+        bindCreateSource && source === mount.source && target === mount.target,
+    )
+    return wasSet || (!recordsPaths(tx) && isSettled())
+      ? { ...mount, bindCreateSource: true }
+      : mount
+  })
+  return { ...spec, task: { ...spec.task, container: { ...container, mounts } } }
+}
+
+/** 0.2 mounted the client's absolute path on whichever node ran the task. */
+export function legacyLocation(
+  tx: ReadTx,
+  request: LocatePathsRequest,
+  given: ProjectPath,
+): PathLocation | undefined {
+  const path = currentMountSource(tx, request.stack?.name ?? '', given)
+  if (path === undefined) return undefined
+  if (path !== given.source && given.hasContent && !isWritten(request.paths, given))
+    return undefined
+  const copies = tx.get('path', path)?.copies ?? []
+  if (copies.some(({ projectPaths }) => projectPaths.length > 0)) return undefined
+  const present = copies.filter(({ state }) => state !== v1.PathCopy.State.MISSING)
+  const used = present.filter(({ users }) => users.length > 0)
+  const [only, ...others] = used.length > 0 ? used : present
+  if (!only) return undefined
+  return make(v1.PathLocation, {
+    name: given.name,
+    path,
+    nodeId: others.length === 0 ? only.nodeId : '',
+  })
+}

@@ -1,0 +1,32 @@
+// Finds out how a stack's services use a project path.
+import { MountType, type ProjectPath } from '../../../../proto/index.ts'
+import { normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
+import { pathsOfService } from '../../../data/paths/task-paths.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { stackOf } from '../labels.ts'
+
+/** Returns the source of the deployed service's bind mount that corresponds to the project path. */
+export function currentMountSource(
+  tx: ReadTx,
+  stack: string,
+  { name, source, mounts }: ProjectPath,
+): string | undefined {
+  const ending = name.replace(/^[./]*\/|^\.+$/, '/')
+  for (const { service: serviceName, target } of mounts) {
+    const service = tx.byName('service', serviceName).find(each => stackOf(each) === stack)
+    const mount = service?.spec?.task?.container?.mounts.find(each => each.target === target)
+    const path = mount?.type === MountType.BIND ? normalPath(mount.source) : undefined
+    if (!pathsOfService(service?.spec).some(bound => bound.path === path)) continue
+    if (path === source || ending === '/' || path?.endsWith(ending)) return path
+  }
+  return undefined
+}
+
+/**
+ * Whether a service writes to the path, to one of its parent directories, or to a path under it.
+ */
+export function isWritten(paths: readonly ProjectPath[], { source }: ProjectPath): boolean {
+  return paths.some(
+    other => pathsOverlap(other.source, source) && other.mounts.some(({ readOnly }) => !readOnly),
+  )
+}

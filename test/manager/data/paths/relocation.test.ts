@@ -1,0 +1,34 @@
+// Goal: a service leaves a directory behind only if it is still empty after the service stopped.
+// Method: change a service's constraints shortly after its directory was found to be empty.
+import t from 'tap'
+import { TaskState } from '../../../../proto/index.ts'
+import { SECOND } from '../../world.ts'
+import { aPathWorld, constrained, service } from './path-world.ts'
+
+for (const writes of ['before the update', 'while it stops', 'nothing'] as const)
+  t.test(`a service that is constrained to another node writes ${writes}`, async t => {
+    const p = await aPathWorld(t)
+    const agent = p.world.agent('n1')
+    agent.outcome = () => TaskState.RUNNING
+    p.disk.set('n1 /opt/db', 'empty')
+    await p.deploy(service('db', ['/opt/db:/data'], constrained('n1')))
+    if (writes === 'before the update') p.disk.set('n1 /opt/db', 'directory')
+
+    const report = agent.report.bind(agent)
+    agent.report = (...status) =>
+      void p.world.deps.clock.after(3 * SECOND, () => {
+        if (writes === 'while it stops') p.disk.set('n1 /opt/db', 'directory')
+        report(...status)
+      })
+    await p.world.update(p.tasks('db')[0]?.serviceId ?? '', spec => ({
+      ...spec,
+      task: {
+        ...spec.task,
+        placement: { ...spec.task?.placement, constraints: ['node.hostname==n2'] },
+      },
+    }))
+    await p.world.run(10 * SECOND)
+
+    if (writes === 'nothing') t.same(p.where('db'), ['n2'])
+    else t.match(p.where('db').join(), 'is on node n1, which the placement constraints exclude')
+  })
