@@ -14,6 +14,7 @@ import type { HostFirewall } from './host-firewall/host-firewall.ts'
 import { DRIFT_CHECK_MS, NetworkPass, type PassDeps } from './pass.ts'
 import type { PassResult } from './pass-result.ts'
 import { LinkWatch } from './doctor/link-watch.ts'
+import { newlyStranded, type SendSyn, StrandedConnections } from './paths/stranded.ts'
 import { gatewayOf, type NetworkPlan } from './plan/plan.ts'
 import { Repairs } from './repairs.ts'
 import { tableChanges } from '../tables/changes.ts'
@@ -36,6 +37,7 @@ const STARTED_TIMEOUT_MS = 5_000
 export interface OverlayNetworksDeps extends Omit<PassDeps, 'repairs'> {
   readonly random: Random
   readonly hostFirewall: HostFirewall
+  readonly sendSyn: SendSyn
   /** Called when the problems in `applied()` have changed. */
   readonly problemsChanged?: () => void
 }
@@ -60,6 +62,7 @@ export class OverlayNetworks implements NodeNetworks {
   readonly #loop: Loop
   readonly #links: LinkWatch
   readonly #linkLoop: Loop
+  readonly #stranded: StrandedConnections
   /** Separate from the reconciliation loop, so that a slow firewall never delays an update. */
   readonly #firewallLoop: Loop
   #state: NetworkState | undefined
@@ -84,7 +87,11 @@ export class OverlayNetworks implements NodeNetworks {
   constructor(deps: OverlayNetworksDeps) {
     this.#deps = deps
     this.#repairs = new Repairs(deps.clock)
-    this.#pass = new NetworkPass({ ...deps, repairs: this.#repairs })
+    this.#pass = new NetworkPass({
+      ...deps,
+      repairs: this.#repairs,
+      engineResponded: () => this.#loop.trigger(),
+    })
     this.#loop = new Loop({
       ...deps,
       name: 'network',
@@ -92,6 +99,7 @@ export class OverlayNetworks implements NodeNetworks {
       everyMs: DRIFT_CHECK_MS,
       pass: () => this.#runPass(),
     })
+    this.#stranded = new StrandedConnections(deps)
     this.#links = new LinkWatch(deps)
     this.#linkLoop = new Loop({
       ...deps,
@@ -110,7 +118,8 @@ export class OverlayNetworks implements NodeNetworks {
   update(state: NetworkState): void {
     const { dns, firewall, holder } = this.#deps
     const { removed, added } = movedAddresses(this.#state, state)
-    firewall.gone(removed)
+    const stranded = newlyStranded(this.#state, state)
+    firewall.gone([...removed].filter(address => !stranded.lost.has(address)))
     holder.gone(removed)
     holder.serve(
       [...state.networks.values()]
@@ -121,6 +130,7 @@ export class OverlayNetworks implements NodeNetworks {
     if (state.networks.size > (this.#state?.networks.size ?? 0)) this.#firewallLoop.trigger()
     this.#state = state
     this.#generation += 1
+    this.#stranded.add(stranded, this.#generation)
     // Update DNS immediately, so that a draining task is removed from DNS answers without waiting
     // for the kernel update.
     dns.setTables(
@@ -201,6 +211,7 @@ export class OverlayNetworks implements NodeNetworks {
   async stop(): Promise<void> {
     this.#stopped = true
     await Promise.all([this.#loop.stop(), this.#linkLoop.stop(), this.#firewallLoop.stop()])
+    await this.#stranded.stop()
     await this.#deps.dns.stop()
     await this.#deps.holder.stop()
     this.#passes.notify()
@@ -229,6 +240,7 @@ export class OverlayNetworks implements NodeNetworks {
       // Notify waiters before deleting conntrack entries, because removed endpoints have already
       // stopped receiving new connections.
       this.#passes.notify()
+      this.#stranded.programmed(generation)
       this.#conntrackErrors = await this.#deps.firewall.cut()
     } catch (error) {
       this.#failure = `network: ${messageOf(error)}`

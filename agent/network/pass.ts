@@ -13,6 +13,7 @@ import {
   removeStaleEngineNetworks,
   type EngineNetwork,
   type NetworkEngine,
+  type EnsuredNetworks,
 } from './engine-network.ts'
 import type { Firewall } from './nft/firewall.ts'
 import { holdPorts, type PortHolder } from './ports/hold.ts'
@@ -31,6 +32,7 @@ import type { NetworkState } from './types.ts'
 import { WIREGUARD_DEVICE } from './wireguard/config.ts'
 import { ensureTunnel } from './wireguard/seal.ts'
 import type { Tunnel } from './wireguard/tunnel.ts'
+import { DeferringEngine } from './deferring-engine.ts'
 
 /**
  * Interval between drift checks, which read the kernel state to detect changes made by other
@@ -62,6 +64,8 @@ export interface PassDeps {
   readonly tunnel: Tunnel
   /** The node's name, for use in user-facing messages. */
   readonly nodeName: string
+  /** Called when an engine call that a pass did not wait for has returned. */
+  readonly engineResponded?: () => void
 }
 
 const NOTHING: PassResult = {
@@ -81,6 +85,9 @@ const NOTHING: PassResult = {
 export class NetworkPass {
   readonly #deps: PassDeps
   readonly #routes: ContainerRoutes
+  readonly #engine: DeferringEngine
+  /** The engine's network names after the last pass, which are used while the engine is busy. */
+  #engineNames: EnsuredNetworks['names'] = new Map()
   /**
    * Returns the most recently applied plan. If the new plan is identical, any mismatch with the
    * kernel state counts as drift.
@@ -102,14 +109,16 @@ export class NetworkPass {
   #isBare = false
 
   constructor(deps: PassDeps) {
-    this.#deps = deps
-    this.#routes = new ContainerRoutes(deps)
+    this.#engine = new DeferringEngine(deps.engine, deps.clock, () => deps.engineResponded?.())
+    this.#deps = { ...deps, engine: this.#engine }
+    this.#routes = new ContainerRoutes(this.#deps)
   }
 
   /** @throws StatusError when the kernel cannot be read at all */
   async run(state: NetworkState): Promise<PassResult> {
     const { clock, commands } = this.#deps
     if (this.#isBare && state.networks.size === 0) return NOTHING
+    this.#engine.begin()
     // Apply changes before the periodic kernel check, so that the check does not delay them.
     const settled = this.#settled && (await amend(this.#deps, this.#settled, state))
     this.#settled = undefined
@@ -146,7 +155,6 @@ export class NetworkPass {
 
     const listed = await this.#listEngine(networks, devices)
     const present = listed.networks
-    if (listed.problem !== undefined) problems.push(listed.problem)
     const onNode = new Set(state.networks.keys())
     this.#deps.repairs.keepOnly(onNode)
     const gone = await removeStaleEngineNetworks(engine, present, onNode, networks)
@@ -199,23 +207,28 @@ export class NetworkPass {
     })
 
     const failed = new Map([...kernel.failed, ...ensured.failures, ...unsealed])
-    problems.push(...[...failed.values()].map(messageOf))
+    const { isBusy } = this.#engine
+    if (!isBusy || listed.problem === undefined) this.#engineNames = ensured.names
+    if (!isBusy && listed.problem !== undefined) problems.push(listed.problem)
+    for (const [id, error] of failed)
+      if (!isBusy || error !== ensured.failures.get(id)) problems.push(messageOf(error))
+    if (!isBusy) problems.push(...routes.problems)
     for (const network of programmed)
       if (listed.problem !== undefined)
         failed.set(
           network.id,
           new StatusError('Unavailable', `network ${network.name}: ${listed.problem}`),
         )
-    problems.push(...kernel.problems, ...filter.problems, ...routes.problems, ...names.failed)
+    problems.push(...kernel.problems, ...filter.problems, ...names.failed)
     this.#programmed = () => (kernel.ok ? wanted : undefined)
-    const isClean = kernel.ok && filter.ok && names.ok && problems.length === 0
+    const isClean = kernel.ok && filter.ok && names.ok && !isBusy && problems.length === 0
     const hasOwn = [...kernel.state.links.keys()].some(
       name => isSkeinDevice(name) || name === WIREGUARD_DEVICE,
     )
     this.#isBare = isClean && state.networks.size === 0 && !hasOwn
     const ready = new Map<string, ReadyNetwork>()
     for (const network of programmed) {
-      const engineNetworks = ensured.names.get(network.id)
+      const engineNetworks = this.#engineNames.get(network.id)
       if (engineNetworks !== undefined && !unsealed.has(network.id))
         ready.set(network.id, { plan: network, engineNetworks })
     }
@@ -229,6 +242,7 @@ export class NetworkPass {
         !(kernel.ok && filter.ok && ensured.ok && names.ok) ||
         unsealed.size > 0 ||
         isCalling ||
+        isBusy ||
         gone.heldVnis.size > 0,
     }
     if (problems.length === 0 && !result.retry && networks.length > 0 && held.size === 0) {

@@ -5,10 +5,11 @@ import type {
   NodePeer,
   Task,
 } from '../../proto/index.ts'
+import type { UnreachableEndpoint } from '../reachability/types.ts'
 
 /**
- * The endpoint tables that the managers sent for this node's networks. `revision` is the assignment
- * revision.
+ * The effective endpoint tables of this node's networks (see reachability/effective.ts). `revision`
+ * is the assignment revision.
  */
 export interface NetworkState {
   readonly nodeId: string
@@ -19,6 +20,7 @@ export interface NetworkState {
   readonly revision: number
   readonly networks: ReadonlyMap<string, NetworkTable>
   readonly peers: ReadonlyMap<string, NodePeer>
+  readonly unreachable?: readonly UnreachableEndpoint[]
 }
 
 /**

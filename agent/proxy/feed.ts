@@ -1,5 +1,7 @@
 import type { Assignments, EndpointEntry } from '../../proto/index.ts'
-import { NO_ROUTES } from '../../services/routes/table.ts'
+import { NO_ROUTES, type RouteTable } from '../../services/routes/table.ts'
+import { effectiveEndpoints } from '../reachability/effective.ts'
+import type { ReachSnapshot } from '../reachability/types.ts'
 import { type RevisionProgress, RevisionMarks } from '../tables/revision-marks.ts'
 import type { AgentEndpointTables } from '../tables/tables.ts'
 import { applyRoutes } from './table.ts'
@@ -37,23 +39,33 @@ export class ProxyFeed {
   }
 
   /** @param tables the endpoint tables after `assignments` have been applied */
-  apply(assignments: Assignments, tables: AgentEndpointTables): void {
+  apply(assignments: Assignments, tables: AgentEndpointTables, reach: ReachSnapshot): void {
     const table = applyRoutes(this.#state?.table ?? NO_ROUTES, assignments)
     if (assignments.complete || assignments.proxy) this.#digest = assignments.proxy?.digest ?? ''
-    const endpoints = table.frame.serves ? ingressEndpoints(tables) : NO_ENDPOINTS
-    if (table !== this.#state?.table || endpoints !== this.#state.endpoints) {
-      this.#state = { revision: this.#marks.advance(), table, endpoints }
-      this.#proxy.update(this.#state)
-    }
+    this.#update(table, tables, reach)
     this.#marks.mark(assignments.revision)
+  }
+
+  /** Updates the servers after a change in what this node can reach. */
+  refresh(tables: AgentEndpointTables, reach: ReachSnapshot): void {
+    if (this.#state) this.#update(this.#state.table, tables, reach)
   }
 
   progress(): RevisionProgress {
     return this.#marks.progress(this.#proxy.appliedRevision())
   }
+
+  #update(table: RouteTable, { networks }: AgentEndpointTables, reach: ReachSnapshot): void {
+    const ingress = table.frame.serves && [...networks.values()].find(each => each.ingress)
+    const endpoints = ingress
+      ? effectiveEndpoints(ingress, reach, table.routes.values())
+      : NO_ENDPOINTS
+    if (table === this.#state?.table && areSame(endpoints, this.#state.endpoints)) return
+    this.#state = { revision: this.#marks.advance(), table, endpoints }
+    this.#proxy.update(this.#state)
+  }
 }
 
-function ingressEndpoints({ networks }: AgentEndpointTables): readonly EndpointEntry[] {
-  for (const table of networks.values()) if (table.ingress) return table.endpoints
-  return NO_ENDPOINTS
+function areSame(a: readonly EndpointEntry[], b: readonly EndpointEntry[]): boolean {
+  return a === b || (a.length === b.length && a.every((row, at) => Object.is(row, b[at])))
 }

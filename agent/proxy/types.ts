@@ -12,7 +12,7 @@ export interface ProxyState {
   /** Increases with every update, for the lifetime of the process. */
   readonly revision: number
   readonly table: RouteTable
-  /** The endpoints of the ingress network. */
+  /** The effective endpoints of the ingress network. */
   readonly endpoints: readonly EndpointEntry[]
 }
 

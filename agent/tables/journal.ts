@@ -1,17 +1,17 @@
-import { type EndpointEntry, EndpointState, type NetworkTable } from '../../proto/index.ts'
+import { EndpointState, type NetworkTable } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
 import { endpointOf, forEachChange } from '../../services/net/endpoint-list.ts'
+import { isOffered } from '../reachability/effective.ts'
 import { type AgentEndpointTables, NO_TABLES, storedOf, tablesOf } from './tables.ts'
 import type { Storage } from '../storage.ts'
 
 /**
- * Delays before the endpoint tables are saved in full: short after a network change, and longer
- * after an endpoint change. A restarted agent needs to find its networks on disk, whereas lost
- * endpoint changes are soon resent by the managers.
+ * The shortest delay before the tables are saved in full. It always applies after a network change,
+ * because a restarted agent needs to find its networks on disk. An agent that crashes forgets the
+ * endpoints that it has not saved, until it reaches the managers again.
  */
-const SAVE_NETWORKS_MS = 1_000
-const SAVE_ENDPOINTS_MS = 10_000
+const SAVE_MS = 250
 /**
  * The save delay grows by this amount per endpoint, so that the share of CPU time spent on saving
  * does not grow with the size of the tables.
@@ -81,7 +81,7 @@ export class TableJournal {
     this.#state = state
     const changedMs = hasNewNetworks ? -Infinity : this.#deps.clock.monotonic()
     this.#changedMs = Math.min(this.#changedMs, changedMs)
-    this.#wholeLoop.triggerIn(hasNewNetworks ? SAVE_NETWORKS_MS : endpointsDelayMs(tables))
+    this.#wholeLoop.triggerIn(hasNewNetworks ? SAVE_MS : endpointsDelayMs(tables))
     if (withdrawn.length > 0) {
       for (const id of withdrawn) this.#withdrawn.add(id)
       this.#withdrawals += 1
@@ -147,10 +147,10 @@ export class TableJournal {
   }
 }
 
-function endpointsDelayMs({ networks }: AgentEndpointTables): number {
-  let rows = 0
+function endpointsDelayMs({ networks, peers }: AgentEndpointTables): number {
+  let rows = peers.size
   for (const table of networks.values()) rows += table.endpoints.length
-  return Math.max(SAVE_ENDPOINTS_MS, rows * SAVE_ROW_MS)
+  return Math.max(SAVE_MS, rows * SAVE_ROW_MS)
 }
 
 function hasSameKeys(a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, unknown>): boolean {
@@ -173,15 +173,11 @@ function withdrawnBetween(
     const old = before.networks.get(id)
     if (old === undefined || old === table) continue
     forEachChange(old.endpoints, table.endpoints, (row, isAdded) => {
-      if (!isAdded && isReady(row) && !isReady(endpointOf(table.endpoints, row.taskId)))
+      if (!isAdded && isOffered(row) && !isOffered(endpointOf(table.endpoints, row.taskId)))
         withdrawn.push(endpointKey(id, row.taskId))
     })
   }
   return withdrawn
-}
-
-function isReady(row: EndpointEntry | undefined): boolean {
-  return row?.state === EndpointState.ENDPOINT_READY
 }
 
 function without(table: NetworkTable, withdrawn: ReadonlySet<string>): NetworkTable {

@@ -1,9 +1,13 @@
-import type { Assignments, KnownTables, Task } from '../../proto/index.ts'
+import type { Assignments, KnownTables, Task, UnreachablePeer } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { AgentMetrics } from '../metrics.ts'
 import type { NetworkState, NodeNetworks } from '../network/types.ts'
 import { ProxyFeed } from '../proxy/feed.ts'
 import type { NodeProxy } from '../proxy/types.ts'
+import { EffectiveTables } from '../reachability/effective.ts'
+import { LOCAL_FALLBACK_DELAY_MS, withLocalFallbacks } from '../reachability/local-fallbacks.ts'
+import { ALL_REACHABLE, ReachabilityMonitor } from '../reachability/monitor.ts'
+import type { PathProber, ReachSnapshot } from '../reachability/types.ts'
 import { TableJournal, type TableJournalDeps } from './journal.ts'
 import { LocalMacs } from './local-macs.ts'
 import { type RevisionProgress, RevisionMarks, slowerOf } from './revision-marks.ts'
@@ -13,6 +17,10 @@ export interface TableKeeperDeps extends TableJournalDeps {
   readonly metrics: AgentMetrics
   readonly networks: NodeNetworks
   readonly proxy?: NodeProxy | undefined
+  /** If undefined, every endpoint is assumed to be reachable. */
+  readonly prober?: PathProber | undefined
+  /** Called when the paths that this node reports as broken have changed. */
+  reportUnreachable?(peers: readonly UnreachablePeer[]): void
   readonly nodeId: string
   /** This node's data-path address. */
   address(): string
@@ -26,15 +34,22 @@ export interface AppliedTables extends RevisionProgress {
 
 /**
  * Holds the node's endpoint tables, passes them to the kernel, the disk and the proxy, and tracks
- * which assignment revision has reached all three.
+ * which assignment revision has reached all three. The disk gets the managers' tables. The kernel
+ * and the proxy get them without the endpoints that this node cannot reach.
  */
 export class TableKeeper {
   readonly #deps: TableKeeperDeps
   readonly #journal: TableJournal
   readonly #feed: ProxyFeed | undefined
+  readonly #monitor: ReachabilityMonitor | undefined
+  readonly #effective = new EffectiveTables()
   readonly #marks = new RevisionMarks()
   readonly #macs = new LocalMacs()
   #tables: AgentEndpointTables = NO_TABLES
+  /** Replaces `#tables` for traffic from the loss of a session until the next assignments. */
+  #fallbackTables: AgentEndpointTables | undefined
+  #cancelFallback: (() => void) | undefined
+  #stopped = false
   /** The store version that the endpoint tables reflect, or 0 if it is unknown. */
   #version = 0
   /** The addresses that were last passed to the network layer. */
@@ -43,7 +58,15 @@ export class TableKeeper {
   constructor(deps: TableKeeperDeps) {
     this.#deps = deps
     this.#journal = new TableJournal(deps)
-    const { clock, metrics, proxy } = deps
+    const { clock, metrics, proxy, prober } = deps
+    this.#monitor =
+      prober &&
+      new ReachabilityMonitor({
+        ...deps,
+        prober,
+        changed: () => this.#reachChanged(),
+        report: peers => deps.reportUnreachable?.(peers),
+      })
     this.#feed = proxy && new ProxyFeed(proxy)
     if (proxy) metrics.proxy.watch({ clock, proxy, state: () => this.#feed?.state })
   }
@@ -54,13 +77,25 @@ export class TableKeeper {
     if (this.#tables.networks.size > 0) this.#program()
   }
 
-  stop(): Promise<void> {
-    return this.#journal.stop()
+  async stop(): Promise<void> {
+    this.#stopped = true
+    this.#cancelFallback?.()
+    await Promise.all([this.#monitor?.stop(), this.#journal.stop()])
   }
 
   sessionOpened(): void {
     this.#marks.reset()
     this.#feed?.sessionOpened()
+  }
+
+  sessionClosed(): void {
+    if (this.#stopped) return
+    this.#cancelFallback ??= this.#deps.clock.after(LOCAL_FALLBACK_DELAY_MS, () => {
+      const tables = withLocalFallbacks(this.#tables)
+      if (tables === this.#tables) return
+      this.#fallbackTables = tables
+      this.#reachChanged()
+    })
   }
 
   /**
@@ -90,12 +125,15 @@ export class TableKeeper {
       this.#version = 0
       return false
     }
-    if (tables !== this.#tables) {
+    this.#cancelFallback?.()
+    this.#cancelFallback = undefined
+    if (tables !== this.#usedTables) {
+      this.#fallbackTables = undefined
       this.#tables = tables
       this.#program()
     }
     this.#marks.mark(assignments.revision)
-    this.#feed?.apply(assignments, tables)
+    this.#feed?.apply(assignments, tables, this.#reach)
     return true
   }
 
@@ -132,12 +170,27 @@ export class TableKeeper {
     return local === undefined ? { address } : { address: local, natAddress: address }
   }
 
+  get #usedTables(): AgentEndpointTables {
+    return this.#fallbackTables ?? this.#tables
+  }
+
+  get #reach(): ReachSnapshot {
+    return this.#monitor?.snapshot ?? ALL_REACHABLE
+  }
+
+  #reachChanged(): void {
+    this.#program()
+    this.#feed?.refresh(this.#usedTables, this.#reach)
+  }
+
   #program(): void {
     const { networks, nodeId } = this.#deps
     const revision = this.#marks.advance()
     this.#journal.note(this.#tables, revision)
     const { peers } = this.#tables
-    const tables = { networks: this.#macs.applyTo(this.#tables.networks), peers }
+    this.#monitor?.setTables(this.#usedTables)
+    const effective = this.#effective.of(this.#usedTables.networks, this.#reach)
+    const tables = { ...effective, networks: this.#macs.applyTo(effective.networks), peers }
     this.#addresses = this.#currentAddresses()
     networks.update({ nodeId, ...this.#addresses, revision, ...tables })
   }

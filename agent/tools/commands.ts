@@ -19,7 +19,7 @@ export interface BulkCommandOptions {
   readonly signal: AbortSignal
   /**
    * Runs the tool at the daemon's priority. Use it when containers stay paused or stopped until the
-   * work finishes.
+   * work finishes, or when the work is short and a caller is waiting for it.
    */
   readonly isUrgent?: boolean
   /**

@@ -56,6 +56,7 @@ const TOOLS: Readonly<Record<string, Tool>> = {
     ...requested('bridge -j -4 -d -force -batch -'),
   },
   'nft -s -f -': { ...NFT, ...requested('nft -s -i') },
+  'nft -y -f -': { ...NFT, ...requested('nft -y -i') },
 }
 
 /**

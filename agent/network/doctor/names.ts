@@ -21,6 +21,9 @@ const STATES: Readonly<Record<EndpointState, string>> = {
   [EndpointState.ENDPOINT_STARTING]: 'starting',
   [EndpointState.ENDPOINT_READY]: 'ready',
   [EndpointState.ENDPOINT_DRAINING]: 'draining',
+  [EndpointState.ENDPOINT_UNREPLACED]: 'draining',
+  [EndpointState.ENDPOINT_UNCONFIRMED]: 'unconfirmed',
+  [EndpointState.ENDPOINT_FALLBACK]: 'fallback',
 }
 
 const REPLIES: Readonly<Record<DnsAnswer['kind'], readonly [status: string, note: string]>> = {

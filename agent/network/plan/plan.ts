@@ -394,6 +394,7 @@ function holders(entries: readonly EndpointEntry[]): Iterable<EndpointEntry> {
 }
 
 function claim(entry: EndpointEntry): number {
-  if (entry.state === EndpointState.ENDPOINT_READY) return 2
+  if (entry.state === EndpointState.ENDPOINT_READY) return 3
+  if (entry.state === EndpointState.ENDPOINT_UNCONFIRMED) return 2
   return entry.state === EndpointState.ENDPOINT_STARTING ? 1 : 0
 }

@@ -5,6 +5,7 @@
 import t from 'tap'
 import { aState, aTable, ingress } from './builders.ts'
 import { onN5, task, World } from './world.ts'
+import { sleep } from '../../../runtime/clock.ts'
 
 t.test('makes no writes or repairs if the kernel state is unchanged', async t => {
   const w = new World()
@@ -113,5 +114,38 @@ t.test('a revision is not acknowledged while the packet filter cannot be updated
   w.kernel.missing.clear()
   await w.pass(3_000)
   t.equal(w.networks.applied().revision, 2)
+  await w.networks.stop()
+})
+
+t.test('programs and acknowledges tables while the engine is frozen', async t => {
+  const w = new World()
+  w.networks.update(aState([aTable(5, ['h1'])], 1))
+  await w.pass(100)
+  let thaw = (): void => undefined
+  const thawed = new Promise<void>(resolve => (thaw = resolve))
+  w.engine.delay = () => thawed
+  await w.pass(6_000)
+  t.strictSame(w.networks.applied().problems, [], 'a slow response is not a problem yet')
+  w.networks.update(aState([aTable(5, ['h1', 'h2'])], 2))
+  await w.pass(100)
+  t.equal(w.networks.applied().revision, 2)
+  t.equal(w.kernel.fdbSelf.size, 1)
+  await w.pass(6_000)
+  t.match(w.networks.applied().problems, [/^Docker Engine is not responding/])
+  thaw()
+  await w.pass(100)
+  t.strictSame(w.networks.applied(), { revision: 2, problems: [] })
+  await w.networks.stop()
+})
+
+t.test('creates networks through an engine that is always slow', async t => {
+  const w = new World()
+  w.engine.delay = () => sleep(w.clock, 2_000)
+  w.networks.update(aState([aTable(5, ['h1']), aTable(6, ['h1'])], 1))
+  await w.pass(600)
+  t.strictSame(w.networks.applied(), { revision: 1, problems: [] })
+  t.match(await w.during(20_000, w.networks.prepare(onN5, 20_000)), { attachments: { length: 1 } })
+  t.equal(w.engine.created.length, 2)
+  t.strictSame(w.networks.applied().problems, [])
   await w.networks.stop()
 })

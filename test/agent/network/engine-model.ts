@@ -10,6 +10,8 @@ export class EngineModel implements NetworkEngine {
   readonly inUse = new Set<string>()
   created: Dockerode.NetworkCreateOptions[] = []
   isDown = false
+  /** Every call waits for the result of this function. */
+  delay: (() => Promise<void>) | undefined
   #next = 1
 
   constructor() {
@@ -34,17 +36,17 @@ export class EngineModel implements NetworkEngine {
   }
 
   async list(): Promise<readonly EngineNetwork[]> {
-    this.#up()
+    await this.#up()
     return [...this.networks.values()]
   }
 
   async users(id: string): Promise<number> {
-    this.#up()
+    await this.#up()
     return this.inUse.has(id) ? 1 : 0
   }
 
   async create(options: Dockerode.NetworkCreateOptions): Promise<string> {
-    this.#up()
+    await this.#up()
     if ([...this.networks.values()].some(network => network.name === options.Name))
       throw new StatusError('AlreadyExists', `network with name ${options.Name} already exists`)
     this.created.push(options)
@@ -63,18 +65,19 @@ export class EngineModel implements NetworkEngine {
   }
 
   async remove(id: string): Promise<void> {
-    this.#up()
+    await this.#up()
     if (this.inUse.has(id))
       throw new StatusError('PermissionDenied', 'network has active endpoints')
     this.networks.delete(id)
   }
 
   async processOf(taskId: string): Promise<number | undefined> {
-    this.#up()
+    await this.#up()
     return this.processes.get(taskId)
   }
 
-  #up(): void {
+  async #up(): Promise<void> {
+    await this.delay?.()
     if (this.isDown) throw new StatusError('Unavailable', 'connect ENOENT /var/run/docker.sock')
   }
 }

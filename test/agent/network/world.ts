@@ -102,6 +102,7 @@ export class World {
         },
         new Relay({ registry: new Registry(), clock, relayed: result => metrics.relayed(result) }),
       ),
+      sendSyn: () => () => undefined,
       tunnel: new Tunnel(commands, this.keys),
       nodeName: 'h1',
     })

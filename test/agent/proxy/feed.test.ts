@@ -4,6 +4,7 @@
 import t from 'tap'
 import { ProxyFeed } from '../../../agent/proxy/feed.ts'
 import type { ProxyState } from '../../../agent/proxy/types.ts'
+import { ALL_REACHABLE } from '../../../agent/reachability/monitor.ts'
 import { type AgentEndpointTables, NO_TABLES } from '../../../agent/tables/tables.ts'
 import { type InitOf, make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
@@ -27,7 +28,7 @@ function setUp() {
     appliedRevision: () => proxy.applied,
   })
   const apply = (init: InitOf<typeof v1.Assignments>, tables: AgentEndpointTables): void =>
-    feed.apply(make(v1.Assignments, init), tables)
+    feed.apply(make(v1.Assignments, init), tables, ALL_REACHABLE)
   return { proxy, feed, apply }
 }
 

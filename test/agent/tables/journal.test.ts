@@ -33,7 +33,7 @@ const readyIn = ({ networks }: AgentEndpointTables): string[] =>
   (networks.get('net')?.endpoints ?? []).filter(r => r.state === READY).map(r => r.taskId)
 
 t.test(
-  'writes a removal to disk before reporting its revision as persisted, and long before the full table',
+  'writes a removal to disk before reporting its revision as persisted, and a small table soon afterwards',
   async t => {
     const [fs, clock] = [new MemoryFs(), new SimClock(1_000_000)]
     const { journal } = journalOn(fs, clock)
@@ -47,7 +47,7 @@ t.test(
     await advance(clock, 20)
     t.equal(journal.durableState, 3)
     t.strictSame(readyIn(await journalOn(fs, clock).journal.load()), ['web2'])
-    await advance(clock, 11_000, 500)
+    await advance(clock, 300, 50)
     t.strictSame(readyIn(await journalOn(fs, clock).journal.load()), ['web2', 'web3'])
   },
 )

@@ -1,0 +1,112 @@
+// Combines the managers' endpoint tables with what this node can reach. In the result, READY means
+// "gets new connections from this node", so no balancer needs to know about reachability.
+import {
+  type EndpointEntry,
+  EndpointState,
+  type NetworkTable,
+  type RouteEntry,
+} from '../../proto/index.ts'
+import type { Endpoints } from '../../services/net/endpoint-list.ts'
+import type { ReachSnapshot, UnreachableEndpoint } from './types.ts'
+
+const {
+  ENDPOINT_READY: READY,
+  ENDPOINT_UNCONFIRMED: UNCONFIRMED,
+  ENDPOINT_FALLBACK: FALLBACK,
+} = EndpointState
+
+type Tables = ReadonlyMap<string, NetworkTable>
+
+/** Changes are found by comparing references, so a row is copied only once. */
+const toggledRows = new WeakMap<EndpointEntry, EndpointEntry>()
+
+/** Whether the managers allow new connections to the endpoint. */
+export function isOffered(row: EndpointEntry | undefined): boolean {
+  return row !== undefined && (row.state === READY || isUnverified(row))
+}
+
+/** Whether the endpoint is offered although the managers cannot tell whether it still runs. */
+export function isUnverified({ state }: EndpointEntry): boolean {
+  return state === UNCONFIRMED || state === FALLBACK
+}
+
+/**
+ * Returns the table's rows, with each offered endpoint READY if it is reachable, and UNCONFIRMED if
+ * it is not. If none of a service's endpoints is reachable, its reachable fallbacks are READY, or
+ * else all of its other endpoints.
+ * @param routes routes whose containers can stand in for each other, like the tasks of a service
+ */
+export function effectiveEndpoints(
+  table: NetworkTable,
+  reach: ReachSnapshot,
+  routes: Iterable<RouteEntry> = [],
+): Endpoints {
+  const { endpoints } = table
+  if (reach.isAllReachable && !endpoints.some(isUnverified)) return endpoints
+  const owners = new Map<string, string>()
+  for (const { ownerId, peerIds } of routes) for (const id of peerIds) owners.set(id, ownerId)
+  // Standalone containers have no service, but may share a DNS alias.
+  const poolOf = ({ serviceId, project, aliases, taskId }: EndpointEntry): string =>
+    owners.get(serviceId) ?? (serviceId || (aliases[0] ? `${project} ${aliases[0]}` : taskId))
+  const isReached = (row: EndpointEntry): boolean => reach.of(table, row) === 'reachable'
+  const reached = endpoints.filter(row => isOffered(row) && isReached(row))
+  const served = new Set(reached.map(poolOf))
+  const servedNormally = new Set(reached.filter(row => row.state !== FALLBACK).map(poolOf))
+  const stateOf = (row: EndpointEntry): EndpointState => {
+    if (row.state === FALLBACK)
+      return isReached(row) && !servedNormally.has(poolOf(row)) ? READY : FALLBACK
+    return isReached(row) || !served.has(poolOf(row)) ? READY : UNCONFIRMED
+  }
+  const rows = endpoints.map(row => (isOffered(row) ? withState(row, stateOf(row)) : row))
+  return rows.every((row, at) => row === endpoints[at]) ? endpoints : rows
+}
+
+function withState(row: EndpointEntry, state: EndpointState): EndpointEntry {
+  if (row.state === state) return row
+  const toggled = toggledRows.get(row) ?? { ...row, state }
+  toggledRows.set(row, toggled)
+  return toggled
+}
+
+interface EffectiveTable {
+  readonly reach: ReachSnapshot
+  readonly table: NetworkTable
+  readonly unreachable: readonly UnreachableEndpoint[]
+}
+
+/** Applies effectiveEndpoints() to all tables. Unchanged tables keep their identity. */
+export class EffectiveTables {
+  readonly #known = new WeakMap<NetworkTable, EffectiveTable>()
+
+  of(
+    tables: Tables,
+    reach: ReachSnapshot,
+  ): { readonly networks: Tables; readonly unreachable: readonly UnreachableEndpoint[] } {
+    const all = [...tables.values()].map(table => this.#tableOf(table, reach))
+    return {
+      networks: new Map(all.map(({ table }) => [table.networkId, table])),
+      unreachable: all.flatMap(({ unreachable }) => unreachable),
+    }
+  }
+
+  #tableOf(given: NetworkTable, reach: ReachSnapshot): EffectiveTable {
+    const known = this.#known.get(given)
+    if (known?.reach === reach) return known
+    const endpoints = effectiveEndpoints(given, reach)
+    const table = endpoints === given.endpoints ? given : { ...given, endpoints }
+    const effective = { reach, table, unreachable: unreachableIn(table, reach) }
+    this.#known.set(given, effective)
+    return effective
+  }
+}
+
+function unreachableIn(table: NetworkTable, snapshot: ReachSnapshot): UnreachableEndpoint[] {
+  if (snapshot.isAllReachable) return []
+  const { networkId, endpoints } = table
+  return endpoints.flatMap(row => {
+    const { taskId, address, state } = row
+    const reach = snapshot.of(table, row)
+    if (reach === 'reachable') return []
+    return { networkId, taskId, address, reach, isAvoided: state !== READY }
+  })
+}
