@@ -11,9 +11,10 @@ import type {
 } from '../../proto/index.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
-import { runBefore } from './before-command.ts'
+import { runBefore, withCommandOutput } from './before-command.ts'
 import { requireData } from './marks.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
+import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import type { ReadOptions, UnverifiedSnapshot } from './restic/read.ts'
 import { tagValue } from './restic/snapshots.ts'
 import { Restic } from './restic/restic.ts'
@@ -21,6 +22,7 @@ import { RECORD_DIRECTORY, hasRecord } from './seed/record.ts'
 import { whileQuiesced } from './quiesce.ts'
 import { allFinished, type SuspensionDeps } from './suspension.ts'
 import { requireLocalVolume, type TransferDeps } from './transfer.ts'
+import { historyTags, withDataIds } from './restic/history.ts'
 
 /**
  * Tag for a backup whose root directory includes the volume's seed record, which lists the files
@@ -43,6 +45,7 @@ const CONCURRENT_READS = 4
 
 export interface BackupDeps extends TransferDeps, SuspensionDeps {
   readonly hostPaths: HostPaths
+  readonly caches: ResticCaches
 }
 
 export interface BackupSet {
@@ -78,8 +81,18 @@ interface Capture {
  * @returns a report for each volume
  * @throws StatusError describing the first failure
  */
-export async function backupVolumes(
+export function backupVolumes(
   deps: BackupDeps,
+  set: BackupSet,
+  signal: AbortSignal,
+  onPhase: (phase: BackupPhase) => void,
+): Promise<readonly Partial<VolumeReport>[]> {
+  return deps.caches.use(acquire => runSteps(deps, acquire, set, signal, onPhase))
+}
+
+async function runSteps(
+  deps: BackupDeps,
+  acquire: AcquireCache,
   { id, members }: BackupSet,
   signal: AbortSignal,
   onPhase: (phase: BackupPhase) => void,
@@ -89,12 +102,18 @@ export async function backupVolumes(
   const requireMember = ({ volume, order }: BackupMember): Promise<void> =>
     requireData(deps, order?.directory || volume, order?.dataMark)
   await forEach(members, requireMember)
-  const opened = await forEach(members, member => open(deps, member, signal))
-  await forEach(opened, ({ volume, order }) => runBefore(deps, volume, order, signal))
-  const atMs = clock.monotonic()
-  const live = await forEach(opened, each => readLive(deps, each, id))
-  const capture = await readFinalPass(deps, { reads: live, atMs, pausedMs: 0 }, signal, onPhase)
-  await forEach(capture.reads, ({ restic, reading }) => restic.verify(reading.snapshot))
+  const opened = await forEach(members, member => open(deps, acquire, member, signal))
+  const capture = await withCommandOutput(deps, members, signal, async () => {
+    await forEach(opened, ({ volume, order }) => runBefore(deps, volume, order, signal))
+    const atMs = clock.monotonic()
+    const set = { id, atMs: clock.now() }
+    const live = await forEach(opened, each => readLive(deps, each, set))
+    return readFinalPass(deps, { reads: live, atMs, pausedMs: 0 }, signal, onPhase)
+  })
+  const damage = new Map<string, string>()
+  await forEach(capture.reads, async ({ volume, restic, reading }) =>
+    damage.set(volume, await restic.verify(reading.snapshot)),
+  )
   // Accepting a snapshot deletes older ones, and the data may have disappeared during the backup.
   await forEach(members, requireMember)
   return forEach(capture.reads, async ({ volume, restic, reading, backup, knownRepositories }) => ({
@@ -103,36 +122,45 @@ export async function backupVolumes(
     knownRepositories,
     capturedAfterMs: Math.floor(capture.atMs - orderedAtMs),
     pausedMs: capture.pausedMs,
+    damage: damage.get(volume) ?? '',
   }))
 }
 
 async function open(
   deps: BackupDeps,
+  acquire: AcquireCache,
   { volume, order }: BackupMember,
   signal: AbortSignal,
 ): Promise<OpenRepository> {
   if (!order?.backup)
     throw new StatusError('InvalidArgument', 'the backup request does not specify a repository')
-  const { backup, environment } = order
+  const { backup, environment, link } = order
   const data = await requireLocalVolume(deps.volumes, volume)
-  const restic = new Restic(deps, { repository: backup.repository, environment }, signal)
+  // The address of a repository on another node changes with each backup.
+  const cache = await acquire(link ? `${link.nodeId}/${link.volumeId}` : backup.repository)
+  const restic = new Restic(deps, { repository: backup.repository, environment, cache }, signal)
   return { volume, order, backup, data, restic, knownRepositories: await restic.open(backup) }
 }
 
-async function readLive(deps: BackupDeps, opened: OpenRepository, setId: string): Promise<Read> {
+async function readLive(
+  deps: BackupDeps,
+  opened: OpenRepository,
+  set: { readonly id: string; readonly atMs: number },
+): Promise<Read> {
   const { volume, data, restic } = opened
   const { path, isHostPath } = data
   await data.refresh?.()
-  const tags = [`volume=${volume}`, `${SET_TAG}${setId}`]
+  const tags = [`volume=${volume}`, `${SET_TAG}${set.id}`, ...historyTags(opened.order, set.atMs)]
   const siblings = !isHostPath && (await isRecordIncluded(deps, path)) ? [RECORD_DIRECTORY] : []
   if (siblings.length > 0) tags.push(SEEDED_TAG)
-  const options = { tags, siblings }
+  const options = { tags, siblings, readAll: opened.order.readAll === true }
   return { ...opened, options, reading: await restic.read(path, options) }
 }
 
 /**
  * Runs the final backup pass. The first pass read almost all of the data while the containers were
- * running, so they only need to be suspended while the changes are read.
+ * running, so they only need to be suspended while the changes are read, not while they are
+ * uploaded.
  */
 async function readFinalPass(
   deps: BackupDeps,
@@ -150,6 +178,7 @@ async function readFinalPass(
     LAST_PASS_MS,
     Math.ceil(clock.monotonic() - live.atMs) * LAST_PASS_FACTOR,
   )
+  await forEach(live.reads, ({ restic }) => restic.stage())
   const reading = new AbortController()
   const either = AbortSignal.any([signal, reading.signal])
   const readAgain = async (read: Read): Promise<Read> => {
@@ -162,7 +191,11 @@ async function readFinalPass(
     atMs: clock.monotonic(),
     reads: await forEach(live.reads, readAgain, CONCURRENT_READS),
   })).finally(() => reading.abort())
-  return { ...result, pausedMs }
+  const reads = await forEach(result.reads, async read => ({
+    ...read,
+    reading: await read.restic.upload(read.reading),
+  }))
+  return { ...result, reads, pausedMs }
 }
 
 /**
@@ -196,10 +229,11 @@ export async function listBackups(
     throw new StatusError('InvalidArgument', 'the backup request does not specify a repository')
   const restic = new Restic(deps, { repository: backup.repository, environment }, signal)
   const listed = await restic.list()
-  const snapshots = listed.map(({ id, time, tags }) => ({
+  const snapshots = withDataIds(listed).map(({ id, time, tags, dataId }) => ({
     id,
     atMs: Date.parse(time),
     setId: tagValue(tags, SET_TAG) ?? '',
+    ...(dataId !== '' && { dataId }),
   }))
   return { snapshots }
 }

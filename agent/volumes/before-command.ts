@@ -1,16 +1,39 @@
 // Runs the `--before` command in one of the containers that use the volume.
-import type { BackupOrder, VolumeBackup } from '../../proto/index.ts'
+import type { BackupOrder, VolumeBackup, BackupMember } from '../../proto/index.ts'
 import { abortable } from '../../runtime/abort.ts'
-import type { Clock } from '../../runtime/clock.ts'
+import { type Clock, sleep } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { EngineVolumes, VolumeUser } from './engine-volumes.ts'
+import { claim, recordKey, type SuspensionDeps } from './suspension.ts'
 
 /**
  * Timeout for the pre-backup (`--before`) command. It is the same as the timeout for the backup
  * itself.
  */
 const BEFORE_MS = 24 * 3_600_000
+const POLL_MS = 200
+
+/**
+ * Runs `work`, which runs the commands and reads the volumes. A backup to another destination must
+ * not rewrite a dump while it is being read, and a command cannot start in a suspended container.
+ */
+export async function withCommandOutput<T>(
+  deps: SuspensionDeps,
+  members: readonly BackupMember[],
+  signal: AbortSignal,
+  work: () => Promise<T>,
+): Promise<T> {
+  const names = members.flatMap(({ volume, order }) => (order?.backup?.before ? volume : []))
+  const suspensions = names.flatMap(name => [recordKey('paused', name), recordKey('stopped', name)])
+  const outputs = names.map(name => `command/${name}`)
+  while (!signal.aborted) {
+    const release = !suspensions.some(key => deps.claimed.has(key)) && claim(deps, outputs)
+    if (release) return work().finally(release)
+    await sleep(deps.clock, POLL_MS, signal)
+  }
+  throw new StatusError('Cancelled', 'the backup was cancelled')
+}
 
 /**
  * Runs the command. The engine cannot kill an exec process, so a command that hangs is left

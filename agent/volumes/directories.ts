@@ -1,5 +1,6 @@
 // Presents host paths as volumes for the duration of one move or backup. Their contents are
 // never changed, but a backup updates the access time of changed files (see restic/read.ts).
+import { createHash } from 'node:crypto'
 import { basename } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
 import type { BackupDeps } from './backup.ts'
@@ -17,11 +18,13 @@ const STAGE = `mkdir -p -m 700 "$2" && mkdir -p -m 755 "$2/data" && sync "$1" &&
  * Runs `work` with dependencies in which the given volumes refer to host paths. A path that is a
  * single file appears as a directory with a copy of that file.
  * @param paths host paths by volume name
+ * @param purpose distinguishes operations that run concurrently, which each need their own copy
  */
 export async function withDirectories<Deps extends BackupDeps, T>(
   deps: Deps,
   paths: ReadonlyMap<string, string>,
   work: (deps: Deps) => Promise<T>,
+  purpose = '',
 ): Promise<T> {
   if (paths.size === 0) return work(deps)
   const { commands, hostFiles, hostPaths, volumes: engine } = deps
@@ -35,7 +38,8 @@ export async function withDirectories<Deps extends BackupDeps, T>(
     const path = (await runTool(commands, QUICK_MS, ['realpath', '--', located])).slice(0, -1)
     const volume = { name, driver: 'local', path, labels: {}, options: {}, isHostPath: true }
     if (kind === 'directory') return volume
-    const staging = `${deps.stateDir}/staged-files/${name}`
+    const suffix = createHash('sha256').update(purpose).digest('hex').slice(0, 8)
+    const staging = `${deps.stateDir}/staged-files/${name}-${suffix}`
     staged.add(staging)
     const refresh = async (): Promise<void> => {
       await runTool(commands, LONG_MS, ['sh', '-c', STAGE, 'sh', path, staging, basename(given)])

@@ -86,7 +86,10 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
     const options = name.startsWith('/') ? {} : { filters: { volume: [name] } }
     const containers = await docker.listContainers(options)
     // The engine's volume filter also matches substrings of the name.
-    return containers.filter(({ Mounts }) => Mounts.some(mount => isMountOf(mount, name)))
+    const users = containers.filter(({ Mounts }) => Mounts.some(mount => isMountOf(mount, name)))
+    // An engine whose disk is full cannot record an exit, and keeps listing the container.
+    const states = await Promise.all(users.map(({ Id }) => stateOf(docker.getContainer(Id))))
+    return users.filter((_, at) => states[at] !== 'exited')
   }
   return {
     inspect,

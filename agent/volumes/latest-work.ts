@@ -1,4 +1,6 @@
 interface Work {
+  readonly keys: readonly string[]
+  readonly lanes: ReadonlyMap<string, string>
   readonly abort: AbortController
   /** Resolves when the operation has finished. Never rejects. */
   readonly done: Promise<unknown>
@@ -9,31 +11,40 @@ interface Work {
  * to finish.
  */
 export class LatestWork {
-  readonly #byKey = new Map<string, Work>()
+  readonly #running = new Set<Work>()
 
   has(key: string): boolean {
-    return this.#byKey.has(key)
+    return [...this.#running].some(({ keys }) => keys.includes(key))
   }
 
-  /** @param abort controller that is aborted when a later operation uses any of the same keys */
+  /**
+   * @param abort controller that is aborted when a later operation uses any of the same keys
+   * @param lanes by key. Operations can share a key if they specify different lanes for it.
+   */
   async run(
     keys: readonly string[],
     abort: AbortController,
     work: () => Promise<void>,
+    lanes: ReadonlyMap<string, string> = new Map(),
   ): Promise<void> {
-    const done = cancel(keys.flatMap(key => this.#byKey.get(key) ?? [])).then(work)
-    const entry = { abort, done: done.catch(() => undefined) }
-    for (const key of keys) this.#byKey.set(key, entry)
+    const canShare = (other: Work, key: string): boolean =>
+      lanes.has(key) && other.lanes.has(key) && lanes.get(key) !== other.lanes.get(key)
+    const earlier = [...this.#running].filter(other =>
+      keys.some(key => other.keys.includes(key) && !canShare(other, key)),
+    )
+    const done = cancel(earlier).then(work)
+    const entry = { keys, lanes, abort, done: done.catch(() => undefined) }
+    this.#running.add(entry)
     try {
       await done
     } finally {
-      for (const key of keys) if (this.#byKey.get(key) === entry) this.#byKey.delete(key)
+      this.#running.delete(entry)
     }
   }
 
   /** Cancels all operations, and resolves when they have finished. */
   cancelAll(): Promise<unknown> {
-    return cancel([...this.#byKey.values()])
+    return cancel([...this.#running])
   }
 }
 

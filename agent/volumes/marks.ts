@@ -9,7 +9,13 @@ import type { Fs } from '../../runtime/fs.ts'
 import type { HostFiles } from '../../runtime/host-files.ts'
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import { newId, type Random } from '../../runtime/random.ts'
-import { dataName, diskMark, isDiskMark } from '../../services/model/missing-data.ts'
+import {
+  dataName,
+  diskMark,
+  EXACT_PREFIX,
+  isDiskMark,
+  isExactMark,
+} from '../../services/model/missing-data.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
 import { isWithin } from '../../services/model/host-path.ts'
 
@@ -24,7 +30,7 @@ export interface DataMarkDeps {
   readonly hostPaths: Pick<HostPaths, 'identify'>
 }
 
-type Finding = Pick<DataMark, 'mark' | 'missing'>
+type Finding = Omit<DataMark, 'nodeId'>
 
 /** Requests from an old and a new leader must not give one volume two marks. */
 const marking = pLimit(1)
@@ -52,10 +58,11 @@ export async function requireData(
  */
 export async function checkData(
   deps: DataMarkDeps & { readonly random: Random },
-  { source, mark }: CheckData,
+  { source, mark, exact }: CheckData,
 ): Promise<DataMark> {
-  if (mark !== '' || source.startsWith('/'))
-    return { nodeId: '', ...(await compare(deps, source, mark)) }
+  if (source.startsWith('/'))
+    return { nodeId: '', ...(await comparePath(deps, source, mark, exact === true)) }
+  if (mark !== '') return { nodeId: '', ...(await compare(deps, source, mark)) }
   return { nodeId: '', mark: await markVolume(deps, source), missing: '' }
 }
 
@@ -78,28 +85,36 @@ async function compare(deps: DataMarkDeps, source: string, mark: string): Promis
   return { mark: found || mark, missing: found ? '' : 'the volume was removed and created again' }
 }
 
-/** A path's mark has the form INODE:BIRTH_TIME:MOUNT_POINT. See also diskMark(). */
+/** A path's mark has the form INODE:BIRTH_TIME:MOUNT_POINT. See also diskMark(), isExactMark(). */
 export async function comparePath(
   deps: Pick<DataMarkDeps, 'hostPaths'>,
   path: string,
   mark: string,
+  isExact: boolean = isExactMark(mark),
 ): Promise<Finding> {
   const { state, file, mountPoints, isInMemory } = await deps.hostPaths.identify(path)
   const disk = mountPoints.at(-1) ?? '/'
-  const full = file && `${file}:${disk}`
+  const prefix = isExact && (state === 'directory' || state === 'empty') ? EXACT_PREFIX : ''
+  const full = file && `${prefix}${file}:${disk}`
   // Every reboot replaces the files of a RAM disk.
   const current = { mark: isInMemory ? diskMark(full) : full, missing: '' }
   if (mark === '' || current.mark === mark) return current
-  const [inode, birthTime, ...rest] = mark.split(':')
+  const [inode, birthTime, ...rest] = mark
+    .slice(isExactMark(mark) ? EXACT_PREFIX.length : 0)
+    .split(':')
   // Without a birth time, the inode may belong to another file system.
   if (file === `${inode}:${birthTime}` && birthTime !== '0') return current
   const mountPoint = rest.join(':')
   // Unmounting uncovers an outer file system. Any other one means that the user moved the path.
   if (disk !== mountPoint && isWithin(mountPoint, disk))
-    return { mark, missing: `nothing is mounted at ${mountPoint}` }
+    return { mark, missing: `nothing is mounted at ${mountPoint}`, unmounted: true }
   if (isDiskMark(mark)) return current
   if (state === '') return { mark, missing: 'the path does not exist' }
   if (state === 'empty') return { mark, missing: 'a different, empty directory is in its place' }
+  // A fresh checkout cannot be told from a copy of the data, so the user must decide. Only birth
+  // times are compared, because some file systems renumber their inodes when they are mounted.
+  if (prefix && isExactMark(mark) && !file.endsWith(`:${birthTime}`))
+    return { mark, missing: `${path} was replaced by another directory`, replaced: true }
   // The user has copied the data back, or an editor has replaced the file.
   return current
 }

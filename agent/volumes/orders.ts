@@ -28,6 +28,7 @@ import { Seeder, type SeederDeps } from './seed/seeder.ts'
 import { isSeedWrite } from './seed/step.ts'
 import { resumeAll } from './suspension.ts'
 import { fetchVolume, offerVolume } from './transfer.ts'
+import { CLUSTER_REPOSITORY } from '../../services/model/backup-repository.ts'
 
 /**
  * Interval between progress reports. The managers consider the node lost if reports stop arriving
@@ -41,6 +42,7 @@ type Report = (report: Partial<VolumeReport>) => void
 /**
  * Executes the managers' requests (orders) to move, back up, restore or seed this node's volumes. A
  * new request for a volume cancels any earlier one, which must have come from a previous leader.
+ * Only backups to different destinations run concurrently.
  */
 export class VolumeOrders {
   readonly #deps: BackupDeps & HolderDeps
@@ -106,15 +108,14 @@ export class VolumeOrders {
     else if (order.kind === 'probe') report(await probeStorage(this.#deps, order.probe))
     else if (order.kind === 'check') report({ checked: await checkData(this.#deps, order.check) })
     else if (order.kind === 'seed') report({ seed: await this.#seed(order.volume, order.seed) })
-    else if (order.kind === 'serve')
-      await this.#held.serve(order.serve, abort.signal, link => report({ link }))
+    else if (order.kind === 'serve') await this.#held.serve(order.serve, abort.signal, report)
     else if (order.kind === 'copy')
       report(await copyRepository(this.#deps, this.#held, order.copy, open, abort.signal))
-    else if (order.kind === 'sweep') report({ held: await this.#held.sweep(order.sweep) })
+    else if (order.kind === 'sweep') report(await this.#held.sweep(order.sweep, abort.signal))
     else {
       const volumes = volumesOf(order)
       const run = (): Promise<void> =>
-        this.#runExclusive(volumes, abort, () => this.#do(order, abort.signal, report))
+        this.#runExclusive(order, abort, () => this.#do(order, abort.signal, report))
       await (membersOf(order).length > 0 ? this.#rollbacks.runBackup(volumes, abort, run) : run())
     }
   }
@@ -131,17 +132,19 @@ export class VolumeOrders {
   }
 
   async #runExclusive(
-    volumes: readonly string[],
+    order: VolumeOrder,
     abort: AbortController,
     work: () => Promise<void>,
   ): Promise<void> {
+    const volumes = volumesOf(order)
     const seeds = Promise.all(volumes.map(volume => this.#seeder.interrupt(volume)))
-    await this.#work.run(volumes, abort, async () => {
+    const start = async (): Promise<void> => {
       await seeds
       if (abort.signal.aborted)
         throw new StatusError('Cancelled', 'the volume operation was cancelled')
       await work()
-    })
+    }
+    await this.#work.run(volumes, abort, start, destinationsOf(order))
   }
 
   async #do(order: VolumeOrder, signal: AbortSignal, report: Report): Promise<void> {
@@ -164,8 +167,11 @@ export class VolumeOrders {
       const onPhase = (backupPhase: BackupPhase): void => report({ backupPhase })
       const set = { id: moveId, members: membersOf(order) }
       const deps = { ...this.#deps, onProgress: (copiedBytes: number) => report({ copiedBytes }) }
-      const results = await withDirectories(deps, directoriesOf(order), reading =>
-        backupVolumes(reading, set, signal, onPhase),
+      const results = await withDirectories(
+        deps,
+        directoriesOf(order),
+        reading => backupVolumes(reading, set, signal, onPhase),
+        [...destinationsOf(order).values()].toSorted().join(),
       )
       for (const result of results) report(result)
       return
@@ -198,6 +204,16 @@ export class VolumeOrders {
 function membersOf(order: VolumeOrder): readonly BackupMember[] {
   if (order.kind === 'backupSet') return order.backupSet.members
   return order.kind === 'backup' ? [{ volume: order.volume, order: order.backup }] : []
+}
+
+/** Returns a backup's destination for each volume. A holder's address changes with every run. */
+function destinationsOf(request: VolumeOrder): ReadonlyMap<string, string> {
+  return new Map(
+    membersOf(request).map(({ volume, order }) => [
+      volume,
+      order?.link ? CLUSTER_REPOSITORY : (order?.backup?.repository ?? ''),
+    ]),
+  )
 }
 
 function volumesOf(order: VolumeOrder): readonly string[] {

@@ -6,6 +6,8 @@ import { Restic } from './restic/restic.ts'
 import { RECORD_DIRECTORY, recordPath } from './seed/record.ts'
 import { requireLocalVolume } from './transfer.ts'
 import { runTool, Workspace, QUICK_MS, LONG_MS } from './workspace.ts'
+import { withDataIds } from './restic/history.ts'
+import { requireSameData } from '../../services/model/backup-data.ts'
 
 const { Step } = v1.RestoreOrder
 /**
@@ -43,15 +45,27 @@ export async function restoreVolume(
 /** Restores a backup, verifies the data and flushes it to disk. @returns the snapshot's ID */
 async function restoreInto(
   deps: BackupDeps,
-  { restore, environment }: RestoreOrder,
+  { restore, environment, dataId }: RestoreOrder,
   path: string,
   signal: AbortSignal,
 ): Promise<string> {
   if (!restore)
     throw new StatusError('InvalidArgument', 'the restore request does not specify a backup')
   const restic = new Restic(deps, { repository: restore.repository, environment }, signal)
-  const snapshot = await restic.find(restore.snapshot)
-  await restic.restore(snapshot, path)
+  const isUnconfirmed = restore.unconfirmed === true || restore.snapshot === ''
+  if (isUnconfirmed) {
+    const all = withDataIds(await restic.list())
+    requireSameData(
+      restore.volume,
+      all.map(each => ({ ...each, atMs: Date.parse(each.time) })),
+      dataId,
+    )
+  }
+  const snapshot = await restic.find(restore.snapshot, isUnconfirmed ? undefined : dataId)
+  await restic.restore(snapshot, path).catch(async (error: unknown) => {
+    if (!signal.aborted) await deps.caches.distrust(restore.repository)
+    throw error
+  })
   if (snapshot.tags.includes(SEEDED_TAG)) {
     const places = [`${path}/${RECORD_DIRECTORY}`, recordPath(path)]
     await runTool(deps.commands, QUICK_MS, ['sh', '-c', TAKE_RECORD, 'sh', ...places])

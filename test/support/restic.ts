@@ -2,10 +2,19 @@
 // and repositories that open quickly.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
-import { newRepository } from '../../agent/volumes/holder/new-repository.ts'
+import { newRepository } from '../../agent/volumes/restic/new-repository.ts'
 import { DEFAULT_PASSWORD } from '../../agent/volumes/restic/process.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import { resticDirectories } from '../lab/restic-versions.ts'
@@ -59,4 +68,21 @@ export function cheapRepository(path: string): (lock: object) => void {
     const content = repository.seal(lock)
     writeFileSync(join(path, 'locks', createHash('sha256').update(content).digest('hex')), content)
   }
+}
+
+/** Returns the paths of the repository's files under a directory, largest first. */
+export function repositoryFiles(directory: string): readonly string[] {
+  return readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .filter(name => /[\da-f]{64}$/.test(name))
+    .map(name => join(directory, name))
+    .filter(path => statSync(path).isFile())
+    .toSorted((a, b) => statSync(b).size - statSync(a).size)
+}
+
+/** Inverts four bytes in the middle of a file and keeps its time, as a failing disk would. */
+export function damageFile(path = ''): void {
+  const [content, { atime, mtime }] = [readFileSync(path), statSync(path)]
+  content.writeInt32BE(~content.readInt32BE(content.length >> 1), content.length >> 1)
+  writeFileSync(path, content)
+  utimesSync(path, atime, mtime)
 }

@@ -6,6 +6,7 @@ import type { ResticSnapshot } from '../restic/snapshots.ts'
 import { Restic } from '../restic/restic.ts'
 import type { Repositories } from './repositories.ts'
 import type { OpenLink } from './tunnel.ts'
+import { expiredSnapshots } from '../restic/history.ts'
 
 /** Maximum number of snapshots per restic invocation, because command line length is limited. */
 const MAX_SNAPSHOTS = 1_000
@@ -34,7 +35,7 @@ async function copy(
   deps: ResticDeps,
   source: string,
   repository: string,
-  { snapshot, keep, recordedSnapshot }: CopyRepository,
+  { snapshot, recordedSnapshot, ...scope }: CopyRepository,
   signal: AbortSignal,
 ): Promise<Partial<VolumeReport>> {
   const all = await new Restic(deps, { repository: source, environment: {} }, signal).list()
@@ -51,13 +52,14 @@ async function copy(
   const location = { repository, environment }
   const target = new Restic(deps, location, signal)
   const process = new ResticProcess(deps, location, signal)
-  const ids = selected.slice(-(keep || Infinity)).map(({ id }) => id)
+  const expired = new Set(expiredSnapshots(selected, scope, [latest.id]))
+  const ids = selected.filter(each => !expired.has(each)).map(({ id }) => id)
   for (const part of chunks(ids, MAX_SNAPSHOTS))
     await process.run(['copy', '--quiet', '--no-lock', '--from-repo', source, ...part])
   const copied = (await target.list()).findLast(each => isSame(each, latest))
   if (!copied) throw new StatusError('Internal', `restic did not copy backup ${snapshot}`)
   await target.verify(copied.id)
-  await target.retain(keep, [copied.id, recordedSnapshot])
+  await target.retain(scope, [copied.id, recordedSnapshot])
   return { snapshot: copied.id }
 }
 

@@ -2,34 +2,27 @@
 // volume ID.
 import { Readable } from 'node:stream'
 import { LatestWork } from '../latest-work.ts'
-import type {
-  HeldRepositories,
-  RepositoryLink,
-  ServeRepository,
-  SweepRepositories,
-} from '../../../proto/index.ts'
+import type { ServeRepository, SweepRepositories, VolumeReport } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { LargeFiles } from '../../../runtime/large-files.ts'
+import type { Log } from '../../../runtime/log.ts'
 import { newId, type Random } from '../../../runtime/random.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import type { Commands } from '../../tools/commands.ts'
 import type { VolumeLinks } from '../links.ts'
 import { runTool, QUICK_MS } from '../workspace.ts'
-import { newRepository } from './new-repository.ts'
+import { newRepository } from '../restic/new-repository.ts'
+import { ResticProcess } from '../restic/process.ts'
+import { DamagedCopies } from './damaged.ts'
+import { LINK_FILES } from './salvage.ts'
+import { isIntact } from './scrub.ts'
 import { RestServer, UPLOADS_DIRECTORY } from './rest-server.ts'
 
 const LINK_MS = 600_000
 const VOLUME_ID = /^[\w-]{1,64}$/
 const SCRATCH_PREFIX = '.scratch-'
-/**
- * Script that hard-links a repository's files. The links form a consistent copy, because restic
- * never modifies a file and always writes data before the index and snapshot that reference it.
- */
-const LINK_FILES = `mkdir "$2" && for name in config keys snapshots index data; do
-  if [ -e "$1/$name" ]; then cp -al "$1/$name" "$2/" || exit; fi
-done`
 /**
  * This file contains the time at which a cleanup sweep first found that the repository was no
  * longer needed.
@@ -45,6 +38,7 @@ const RESERVE_MAX_BYTES = 5 * 2 ** 30
 export interface HolderDeps {
   readonly clock: Clock
   readonly random: Random
+  readonly log: Log
   readonly fs: Fs
   readonly largeFiles: LargeFiles
   readonly commands: Commands
@@ -68,21 +62,23 @@ export class Repositories {
   readonly #writers = new LatestWork()
   /** Names of the temporary directories that are in use. */
   readonly #scratch = new Set<string>()
+  readonly #damaged: DamagedCopies
 
   constructor(deps: HolderDeps) {
     this.#deps = deps
+    this.#damaged = new DamagedCopies(deps)
   }
 
   /**
    * Serves a repository to one node until `signal` aborts. A new writer cancels the previous
-   * writer.
+   * writer, and any damage is repaired before it starts.
    * @throws StatusError ResourceExhausted if the disk is too full, FailedPrecondition if restic is
    * not installed, NotFound if there is no repository to read, Aborted if another writer takes over
    */
   async serve(
     order: ServeRepository,
     signal: AbortSignal,
-    onOpen: (link: RepositoryLink) => void,
+    onOpen: (report: Partial<VolumeReport>) => void,
   ): Promise<void> {
     const { fs } = this.#deps
     const directory = heldPath(this.#deps, order.volumeId)
@@ -95,8 +91,10 @@ export class Repositories {
       // another host's locks are stale.
       for (const name of ['locks', UPLOADS_DIRECTORY, UNUSED_FILE])
         await fs.remove(`${directory}/${name}`)
+      const either = AbortSignal.any([signal, replaced])
+      await this.#scrub(order.volumeId, order.checkAll === true, either)
       if (!(await this.#exists(directory))) await this.#create(directory)
-      await this.#listen(order, directory, AbortSignal.any([signal, replaced]), onOpen)
+      await this.#listen(order, directory, either, onOpen)
       if (!signal.aborted)
         throw new StatusError('Aborted', 'a newer request is now writing to the repository')
     })
@@ -122,9 +120,15 @@ export class Repositories {
     })
   }
 
-  /** Removes repositories that have been replaced or have been unused for the grace period. */
-  async sweep({ needed, replaced }: SweepRepositories): Promise<HeldRepositories> {
-    const { fs, heldDir } = this.#deps
+  /**
+   * Removes repositories that have been replaced or have been unused for the grace period, and
+   * checks the needed ones for damage.
+   */
+  async sweep(
+    { needed, replaced, suspected }: SweepRepositories,
+    signal: AbortSignal,
+  ): Promise<Partial<VolumeReport>> {
+    const { fs, log, heldDir } = this.#deps
     const volumeIds: string[] = []
     const expired: string[] = []
     const names = await fs.list(heldDir)
@@ -142,7 +146,32 @@ export class Repositories {
       await this.#asWriter(id, () => this.#remove(directory))
       if (!replaced.includes(id)) expired.push(id)
     }
-    return { volumeIds, expired }
+    for (const id of volumeIds.filter(each => needed.includes(each))) {
+      if (this.#writers.has(id)) continue
+      await this.#asWriter(id, async preempted => {
+        const either = AbortSignal.any([signal, preempted])
+        await this.#scrub(id, suspected.includes(id), either).catch((error: unknown) => {
+          if (!either.aborted)
+            log.warn('failed to check backups', { volume: id, error: messageOf(error) })
+        })
+      })
+    }
+    await this.#damaged.removeExpired()
+    return { held: { volumeIds, expired }, repairs: await this.#damaged.reports() }
+  }
+
+  /** Repairs the repository if it is damaged. The caller must be its writer. */
+  async #scrub(volumeId: string, readsAll: boolean, signal: AbortSignal): Promise<void> {
+    const { fs } = this.#deps
+    const repository = heldPath(this.#deps, volumeId)
+    if (!(await fs.list(repository)).some(name => name === 'config' || name === 'data')) return
+    const restic = new ResticProcess(this.#deps, { repository, environment: {} }, signal)
+    const isGood = await isIntact(fs, restic, readsAll)
+    await this.#withScratch(scratch =>
+      isGood
+        ? this.#damaged.retryLost(restic, volumeId, scratch)
+        : this.#damaged.setAside(restic, volumeId, scratch),
+    )
   }
 
   async #create(directory: string): Promise<void> {
@@ -197,7 +226,7 @@ export class Repositories {
     { volumeId, toNodeId, write }: ServeRepository,
     directory: string,
     signal: AbortSignal,
-    onOpen: (link: RepositoryLink) => void,
+    onOpen: (report: Partial<VolumeReport>) => void,
   ): Promise<void> {
     const { fs, largeFiles, links } = this.#deps
     let end: (failure?: StatusError) => void
@@ -211,10 +240,11 @@ export class Repositories {
       requireSpace: bytes => this.#requireSpace(bytes),
       onFailure: error => end(error),
     })
+    const repairs = write ? await this.#damaged.reports(volumeId) : []
     const offer = await links.offer(toNodeId, connection => server.accept(connection))
     signal.addEventListener('abort', () => end(), { once: true })
-    if (!signal.aborted)
-      onOpen({ nodeId: links.nodeId, volumeId, address: offer.address, token: offer.token })
+    const link = { nodeId: links.nodeId, volumeId, address: offer.address, token: offer.token }
+    if (!signal.aborted) onOpen({ link, repairs })
     const failure = signal.aborted ? undefined : await ended
     offer.close()
     await server.drain()

@@ -16,6 +16,10 @@ const UNREACHABLE =
 const DENIED =
   /access denied|forbidden|unauthorized|access key|signature|no credentials|permission denied/i
 const FULL = /no space left on device|disk quota exceeded/i
+const DAMAGED =
+  /ciphertext verification failed|invalid data returned|(ID|hash) does not match|repository contains errors|is damaged|(blob|id) .*not found|not found in (repository|index)|Load\(<(data|index|snapshot)\/.*(no such file|not exist|input\/output error)/i
+/** Matches when restic retries reading damaged data, which it would do for minutes. */
+export const RETRYING_DAMAGE = new RegExp(`^(?=.*retrying after).*(${DAMAGED.source})`, 'im')
 /** Output lines that never contain the cause of an error. */
 const NOISE = /^(signal \w+ received|unable to open cache|Is there a repository|\s*$)/
 
@@ -66,6 +70,8 @@ export function resticFailure(repository: string, stderr: string): StatusError {
   if (FULL.test(reason)) return new StatusError('ResourceExhausted', `the disk is full: ${reason}`)
   if (UNREACHABLE.test(reason)) return failed(`cannot reach ${where}: ${reason}`)
   if (DENIED.test(reason)) return failed(`access to ${where} was denied: ${reason}`)
+  if (DAMAGED.test(stderr) && !FULL.test(stderr) && !UNREACHABLE.test(stderr))
+    return new StatusError('Internal', `restic: ${reason}`, { reason: 'repository-damaged' })
   return new StatusError('Internal', `restic: ${reason || 'failed without an error message'}`)
 }
 

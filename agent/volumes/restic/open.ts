@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { KnownRepository, VolumeBackup } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { LIST_MS, REQUEST_MS, type ResticProcess } from './process.ts'
+import { validateCache } from './files.ts'
+import { LIST_MS, REQUEST_MS, type ResticProcess, type RunOptions } from './process.ts'
 
 const MAX_KNOWN = 16
 const THIRD_RETRY = /(retrying after.*\n.*){3}/
@@ -46,6 +47,7 @@ export async function openRepository(
       'FailedPrecondition',
       `${restic.name} is not the repository that earlier backups used (ID ${id.slice(0, 8)}, expected ${expected.slice(0, 8)}); check that the correct disk or share is mounted. ${remedy}`,
     )
+  await validateCache(restic, id)
   return [...others, { location, id }].slice(-MAX_KNOWN)
 }
 
@@ -53,8 +55,11 @@ export async function openRepository(
  * Returns the repository's ID, or undefined if the repository does not exist.
  * @throws StatusError for any other failure
  */
-export async function repositoryId(restic: ResticProcess): Promise<string | undefined> {
-  const limits = { limitMs: REQUEST_MS, giveUpOn: THIRD_RETRY }
+export async function repositoryId(
+  restic: ResticProcess,
+  options: RunOptions = {},
+): Promise<string | undefined> {
+  const limits = { ...options, limitMs: REQUEST_MS, giveUpOn: THIRD_RETRY }
   try {
     const config = await restic.run(['cat', 'config', '--no-lock'], limits)
     return (JSON.parse(config) as { readonly id?: string }).id ?? ''

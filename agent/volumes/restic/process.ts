@@ -6,7 +6,8 @@ import {
   CommandTimeout,
   type BulkCommandOptions,
 } from '../../tools/commands.ts'
-import { resticFailure, withoutPassword } from './errors.ts'
+import type { ResticCache } from './cache.ts'
+import { RETRYING_DAMAGE, resticFailure, withoutPassword } from './errors.ts'
 
 /**
  * The default repository password. It is publicly known, so a repository that uses it is protected
@@ -56,9 +57,13 @@ export interface ResticDeps {
 export interface ResticLocation {
   readonly repository: string
   readonly environment: Readonly<Record<string, string>>
+  readonly cache?: ResticCache | undefined
 }
 
 export interface RunOptions {
+  /** Additional environment variables. */
+  readonly environment?: ResticLocation['environment']
+  readonly skipsCache?: boolean
   /** The timeout, which defaults to one day. */
   readonly limitMs?: number
   readonly directory?: string
@@ -81,24 +86,30 @@ export class ResticProcess {
   readonly clock: Clock
   readonly signal: AbortSignal
   readonly onProgress: ResticDeps['onProgress']
-  readonly #commands: Commands
-  readonly #environment: string
+  readonly cache: ResticCache | undefined
+  readonly #deps: ResticDeps
+  readonly #environment: ResticLocation['environment']
 
-  constructor(deps: ResticDeps, { repository, environment }: ResticLocation, signal: AbortSignal) {
+  constructor(deps: ResticDeps, location: ResticLocation, signal: AbortSignal) {
+    const { repository, environment } = location
+    this.cache = location.cache
     this.repository = repository
     this.clock = deps.clock
     this.signal = signal
     this.onProgress = deps.onProgress
-    this.#commands = deps.commands
+    this.#deps = deps
     // Pass the repository address in the environment too, because it may contain a password.
-    const variables = {
+    this.#environment = {
       RESTIC_PASSWORD: DEFAULT_PASSWORD,
       ...environment,
       RESTIC_REPOSITORY: repository,
     }
-    this.#environment = Object.entries(variables)
-      .map(([name, value]) => `export ${name}='${value.replaceAll("'", String.raw`'\''`)}'`)
-      .join('\n')
+  }
+
+  /** Returns a runner for another repository, which is in a local directory. */
+  local(repository: string, environment = {}, signal = this.signal): ResticProcess {
+    const either = AbortSignal.any([this.signal, signal])
+    return new ResticProcess(this.#deps, { repository, environment }, either)
   }
 
   /** The repository's address with any password masked, for use in messages. */
@@ -116,10 +127,18 @@ export class ResticProcess {
     const exec = `${input}\nexec "$@"${options.discardsOutput === true ? ' >/dev/null' : ''}`
     const rate = args[0] === 'backup' ? PROGRESS_RATE : ''
     const script = [START, rate, options.isWriter === true ? AS_LOCK_OWNER : '', exec].join('\n')
-    const restic = ['restic', '--no-cache', ...args]
+    const cache = options.skipsCache === true ? undefined : this.cache
+    const restic = ['restic', cache ? `--cache-dir=${cache.metadata}` : '--no-cache', ...args]
+    const exports = Object.entries({ ...this.#environment, ...options.environment })
+      .map(([name, value]) => `export ${name}='${value.replaceAll("'", String.raw`'\''`)}'`)
+      .join('\n')
+    // Reading a damaged file again can help only if it was damaged in transit. A restore handles
+    // missing files itself.
+    const local = this.repository.startsWith('/') && args[0] !== 'restore'
+    const giveUpOn = options.giveUpOn ?? (local ? RETRYING_DAMAGE : undefined)
     const argv = ['sh', '-c', script, 'sh', options.directory ?? '/', ...restic]
     try {
-      return await this.#start('restic', argv, this.#environment, options)
+      return await this.#start('restic', argv, exports, { ...options, giveUpOn })
     } catch (cause) {
       if (cause instanceof CommandTimeout) {
         if (cause.stderr.includes('retrying')) throw this.failure(cause.stderr)
@@ -175,7 +194,7 @@ export class ResticProcess {
     { limitMs = LONG_MS, isUrgent = false, signal: own, onOutput, tapOutput, giveUpOn }: RunOptions,
   ): Promise<CommandResult> {
     const signal = own ? AbortSignal.any([this.signal, own]) : this.signal
-    return this.#commands.run(argv, input, limitMs, {
+    return this.#deps.commands.run(argv, input, limitMs, {
       name,
       signal,
       isUrgent,

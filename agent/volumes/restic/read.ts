@@ -76,6 +76,8 @@ export interface ResticBackupSummary {
 /** A snapshot that has been written but not yet verified. */
 export interface UnverifiedSnapshot extends ResticBackupSummary {
   readonly tags: readonly string[]
+  /** The snapshot's ID in the staging repository, if it was written there. */
+  readonly staged?: string
 }
 
 export interface ReadOptions {
@@ -91,6 +93,11 @@ export interface ReadOptions {
    * a lock, and reports the bytes added by both passes.
    */
   readonly after?: UnverifiedSnapshot
+  /**
+   * Makes the first pass read every file instead of marking changed ones. Two destinations would
+   * take each other's marks for changes forever, and reread those files during each pause.
+   */
+  readonly readAll?: boolean
   /** Cancels only this backup pass, not the whole backup. */
   readonly signal?: AbortSignal
 }
@@ -111,7 +118,9 @@ export async function readDirectory(
     restic.script(name, text, [directory, ...args], options)
   const since = tagValue(parent?.tags ?? [], FLUSHED_TAG) ?? ''
   const isIncremental =
-    /^\d+\.\d+$/.test(since) && (await script('finding changes', MARK_RECENT, since)) === ''
+    (after !== undefined || given.readAll !== true) &&
+    /^\d+\.\d+$/.test(since) &&
+    (await script('finding changes', MARK_RECENT, since)) === ''
   const flushed = after ? since : (Number(await script('sync', FLUSH)) - TICK_S).toFixed(3)
   const described = (await script('reading attributes', DESCRIBE)).trim().split('\n')
   const tags = [...given.tags, ...described, `${FLUSHED_TAG}${flushed}`, UNVERIFIED_TAG]

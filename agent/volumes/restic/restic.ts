@@ -1,8 +1,15 @@
 import type { KnownRepository } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { evictSnapshots } from './files.ts'
 import { runLocking } from './locks.ts'
 import { type RepositoryHistory, openRepository, repositoryId } from './open.ts'
-import { LIST_MS, type ResticDeps, type ResticLocation, ResticProcess } from './process.ts'
+import {
+  LIST_MS,
+  type ResticDeps,
+  type ResticLocation,
+  ResticProcess,
+  type RunOptions,
+} from './process.ts'
 import {
   type ResticBackupSummary,
   type ReadOptions,
@@ -14,11 +21,14 @@ import {
   FLUSHED_TAG,
   type ResticSnapshot,
   UNVERIFIED_TAG,
-  expiredSnapshots,
   isVerified,
   parseSnapshots,
   tagValue,
 } from './snapshots.ts'
+import { DATA_TAG, expiredSnapshots, snapshotsOfData } from './history.ts'
+import type { RetentionScope, RetentionSettings } from '../../../services/model/retention.ts'
+import { StagingRepository } from './staging.ts'
+import { verifySnapshot } from './verify.ts'
 
 /**
  * A backup normally waits until it has finished before removing the snapshots that failed backups
@@ -26,9 +36,7 @@ import {
  */
 const MAX_UNVERIFIED = 4
 
-export interface Retention {
-  /** Number of verified backups to retain, or 0 to retain all. */
-  readonly keep: number
+export interface Retention extends RetentionSettings {
   /**
    * The latest successful backup recorded in the cluster store. It is retained until a newer backup
    * is recorded.
@@ -43,6 +51,7 @@ export interface Retention {
  */
 export class Restic {
   readonly #restic: ResticProcess
+  #staging: StagingRepository | undefined
 
   /**
    * @param signal stops restic, which releases its lock; pending calls then reject with Cancelled
@@ -65,7 +74,28 @@ export class Restic {
   async read(directory: string, options: ReadOptions): Promise<UnverifiedSnapshot> {
     const { after } = options
     const parent = after ? { id: after.snapshot, tags: after.tags } : await this.#parent()
-    return readDirectory(this.#restic, directory, parent, options)
+    const pass = (restic: ResticProcess): Promise<UnverifiedSnapshot> =>
+      readDirectory(restic, directory, parent, options)
+    const staged = await this.#staging?.write(pass)
+    if (staged) return { ...staged, staged: staged.snapshot }
+    this.#staging = undefined
+    return pass(this.#restic)
+  }
+
+  /** Makes later calls to read() write to the node's disk if possible. upload() must follow. */
+  async stage(): Promise<void> {
+    const { cache } = this.#restic
+    this.#staging = cache && (await new StagingRepository(this.#restic, cache).create())
+  }
+
+  /** Returns the snapshot as it is stored in the destination. */
+  async upload(reading: UnverifiedSnapshot): Promise<UnverifiedSnapshot> {
+    const { staged } = reading
+    if (staged === undefined) return reading
+    await this.#staging?.upload(staged)
+    const copied = (await this.#snapshots()).find(({ original }) => original?.startsWith(staged))
+    if (copied) return { ...reading, snapshot: copied.id }
+    throw new StatusError('Internal', 'restic did not upload the snapshot')
   }
 
   /** Verifies a snapshot, marks it as verified, and applies the retention policy. */
@@ -77,18 +107,17 @@ export class Restic {
   /** Performs the steps of commit() that follow verification of the snapshot. */
   async accept(
     reading: UnverifiedSnapshot,
-    { keep, snapshot: previous }: Retention,
+    { keep, retention = null, snapshot: previous }: Retention,
   ): Promise<ResticBackupSummary> {
-    const { snapshot, all } = await this.#mark(reading.snapshot)
-    await this.#retain(all, keep, [snapshot, previous])
+    const { snapshot, all } = await this.#mark(reading.snapshot, reading.staged)
+    const dataId = tagValue(reading.tags, DATA_TAG)
+    await this.#retain(all, { keep, retention, dataId }, [snapshot, previous])
     return { snapshot, totalBytes: reading.totalBytes, addedBytes: reading.addedBytes }
   }
 
-  /** Reads a whole snapshot; restic checks the hash of every blob. */
-  async verify(snapshot: string): Promise<void> {
-    const dump = ['dump', '--no-lock', snapshot, '/']
-    const { code, stderr } = await this.#restic.attempt(dump, { discardsOutput: true })
-    if (code !== 0) throw explained('failed to verify the backup', this.#restic.failure(stderr))
+  /** @returns a description of any damage to other snapshots (see verify.ts) */
+  verify(snapshot: string): Promise<string> {
+    return verifySnapshot(this.#restic, snapshot)
   }
 
   /** @returns the snapshot's new ID, since changing a snapshot's tags changes its ID */
@@ -97,30 +126,35 @@ export class Restic {
   }
 
   /**
-   * Deletes unverified snapshots and unused data, and keeps only the newest `keep` verified
-   * snapshots.
+   * Deletes unverified snapshots, expired snapshots and unused data.
    * @param pinned snapshots that are never deleted
    */
-  async retain(keep: number, pinned: readonly string[]): Promise<void> {
-    await this.#retain(await this.#snapshots(), keep, pinned)
+  async retain(scope: RetentionScope, pinned: readonly string[]): Promise<void> {
+    await this.#retain(await this.#snapshots(), scope, pinned)
   }
 
-  /** Lists the verified backups, oldest first. Does not need write access. */
+  /**
+   * Lists the verified backups, oldest first. Does not need write access. A listing is urgent,
+   * because a user or a restore is waiting for it.
+   */
   async list(): Promise<readonly ResticSnapshot[]> {
     // Check that the repository exists first. This fails faster than the listing, which can be slow
     // for a large repository.
-    if ((await repositoryId(this.#restic)) === undefined)
+    if ((await repositoryId(this.#restic, { isUrgent: true })) === undefined)
       throw new StatusError('NotFound', `there is no backup repository at ${this.#restic.name}`)
-    return (await this.#snapshots()).filter(isVerified)
+    return (await this.#snapshots({ isUrgent: true })).filter(isVerified)
   }
 
   /**
    * Finds a verified backup by ID or ID prefix. "" and "latest" select the newest backup.
+   * @param dataId restricts the newest backup to this data
    * @throws StatusError NotFound if the repository has no such backup
    */
-  async find(snapshot: string): Promise<ResticSnapshot> {
+  async find(snapshot: string, dataId?: string): Promise<ResticSnapshot> {
     const isLatest = snapshot === '' || snapshot === 'latest'
-    const matching = (await this.list()).filter(({ id }) => isLatest || id.startsWith(snapshot))
+    const all = await this.list()
+    const eligible = isLatest && dataId ? snapshotsOfData(all, dataId) : all
+    const matching = eligible.filter(({ id }) => isLatest || id.startsWith(snapshot))
     const found = matching.at(-1)
     if (!found)
       throw new StatusError('NotFound', `${this.#restic.name} has no backup ${snapshot}`.trim())
@@ -170,30 +204,37 @@ export class Restic {
    */
   async #parent(): Promise<ResticSnapshot | undefined> {
     const all = await this.#snapshots()
+    await evictSnapshots(this.#restic, new Set(all.map(({ id }) => id)))
     const parent = all.findLast(({ tags }) => tagValue(tags, FLUSHED_TAG) !== undefined)
     if (all.filter(each => !isVerified(each)).length >= MAX_UNVERIFIED)
-      await this.#retain(all, 0, [parent?.id ?? ''])
+      await this.#retain(all, { keep: 0 }, [parent?.id ?? ''])
     return parent
   }
 
-  async #mark(id: string): Promise<{ snapshot: string; all: readonly ResticSnapshot[] }> {
+  async #mark(
+    id: string,
+    original = id,
+  ): Promise<{ snapshot: string; all: readonly ResticSnapshot[] }> {
     const tag = ['tag', '--remove', UNVERIFIED_TAG, id]
-    const { stderr } = await runLocking(this.#restic, tag)
+    // The listing must read the new snapshot from the destination.
+    const { stderr } = await runLocking(this.#restic, tag, { skipsCache: true })
     // restic's exit code does not indicate whether the new snapshot was saved.
     const all = await this.#snapshots()
-    const marked = all.find(each => isVerified(each) && each.original?.startsWith(id) === true)
+    const marked = all.find(
+      each => isVerified(each) && each.original?.startsWith(original) === true,
+    )
     if (marked) return { snapshot: marked.id, all }
     throw explained('failed to mark the backup as verified', this.#restic.failure(stderr))
   }
 
   async #retain(
     all: readonly ResticSnapshot[],
-    keep: number,
+    scope: RetentionScope,
     pinned: readonly string[],
   ): Promise<void> {
     // Limit the number of snapshots to stay within the maximum command line length. The next backup
     // removes the rest.
-    const expired = expiredSnapshots(all, keep, pinned).slice(0, 1_000)
+    const expired = expiredSnapshots(all, scope, pinned).slice(0, 1_000)
     if (expired.length === 0) return
     const forget = ['forget', '--prune', ...expired.map(({ id }) => id)]
     const { code, stderr } = await runLocking(this.#restic, forget)
@@ -203,9 +244,9 @@ export class Restic {
       throw explained('failed to remove old backups', this.#restic.failure(stderr))
   }
 
-  async #snapshots(): Promise<readonly ResticSnapshot[]> {
+  async #snapshots(options: RunOptions = {}): Promise<readonly ResticSnapshot[]> {
     const args = ['snapshots', '--json', '--no-lock']
-    return parseSnapshots(await this.#restic.run(args, { limitMs: LIST_MS }))
+    return parseSnapshots(await this.#restic.run(args, { ...options, limitMs: LIST_MS }))
   }
 }
 

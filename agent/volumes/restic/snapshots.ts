@@ -51,20 +51,3 @@ export function isVerified({ tags }: ResticSnapshot): boolean {
 export function tagValue(tags: readonly string[], prefix: string): string | undefined {
   return tags.find(tag => tag.startsWith(prefix))?.slice(prefix.length)
 }
-
-/**
- * Returns the snapshots to remove under the retention policy: all unverified snapshots, and
- * verified snapshots older than the newest `keep`.
- * @param keep 0 keeps all verified snapshots
- * @param pinned IDs or ID prefixes of snapshots that are never removed
- */
-export function expiredSnapshots(
-  all: readonly ResticSnapshot[],
-  keep: number,
-  pinned: readonly string[],
-): readonly ResticSnapshot[] {
-  const kept = new Set(all.filter(isVerified).slice(keep > 0 ? -keep : 0))
-  const isPinned = ({ id }: ResticSnapshot): boolean =>
-    pinned.some(p => p !== '' && id.startsWith(p))
-  return all.filter(snapshot => !kept.has(snapshot) && !isPinned(snapshot))
-}

@@ -19,6 +19,7 @@ t.test('finds the running and starting containers within a directory', async t =
     Id: `c${at}`,
     Names: [],
     Labels: {},
+    State: { Status: 'running' },
     Mounts: [{ Source, RW: true }],
   }))
   const events = containers.map(({ Id }) =>
@@ -33,6 +34,8 @@ t.test('finds the running and starting containers within a directory', async t =
     (await volumes.running('/app/data')).map(({ id }) => id),
     ['c2', 'c3'],
   )
+  Object.assign(containers[2]?.State ?? {}, { Status: 'exited' })
+  t.equal((await volumes.running('/app/data')).length, 1, 'the list of a full engine is outdated')
   const seen = await volumes.watchMounts(['/app/data'], new AbortController().signal)
   while (seen() === undefined) await new Promise(setImmediate)
   t.equal(seen(), 'container c2 mounted /app/data')

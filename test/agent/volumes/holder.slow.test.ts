@@ -1,5 +1,6 @@
 // Goal: a node stores another node's backups. Only the specified node can access the backups, and
-// only while the managers' request is active. Restored copies are byte-for-byte identical.
+// only while the managers' request is active. Restored copies are byte-for-byte identical. A
+// damaged copy is set aside, and its intact backups are kept.
 // Method: run two local agents with real connections and restic, and have them execute the
 // managers' requests.
 import { randomBytes } from 'node:crypto'
@@ -18,7 +19,7 @@ import {
   type VolumeReport,
 } from '../../../proto/index.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
-import { plainRestic, withEachRestic } from '../../support/restic.ts'
+import { damageFile, plainRestic, repositoryFiles, withEachRestic } from '../../support/restic.ts'
 import { type Side, twoNodes } from './two-nodes.ts'
 
 const ID = 'volume1'
@@ -70,12 +71,51 @@ function write(side: Side, content: Buffer | string): void {
 const serving = (to: Side, write: boolean) => ({
   serve: { volumeId: ID, toNodeId: to.nodeId, write },
 })
-const backingUp = (link: RepositoryLink) => ({
+const backingUp = (link: RepositoryLink, keep = 2) => ({
   volume: 'db',
-  backup: { link, backup: { repository: 'cluster', keep: 2 } },
+  backup: { link, backup: { repository: 'cluster', keep } },
 })
 
 await withEachRestic(t, t => {
+  t.test('new data neither expires nor hides the backups of earlier data', async t => {
+    const [home, holder] = await twoNodes(t)
+    const [onHome, onHolder] = [agent(home), agent(holder)]
+    const retention = { last: 1 }
+    let snapshot = ''
+    for (const [dataId, keep] of [
+      ['old', 0],
+      ['old', 0],
+      ['new', 1],
+      ['new', 1],
+    ] as const) {
+      write(home, dataId)
+      const open = onHolder(serving(home, true))
+      const backup = { link: await open.link, dataId, backup: { repository: 'cluster', keep } }
+      snapshot = await snapshotOf(onHome({ volume: 'db', backup }))
+      await open.close()
+    }
+    const second = onHome(serving(holder, true))
+    await snapshotOf(
+      onHolder({ copy: { to: await second.link, snapshot, retention, dataId: 'new' } }),
+    )
+    await second.close()
+    for (const { heldDir } of [holder, home]) {
+      const { ended, reports } = onHome({ list: { backup: { repository: join(heldDir, ID) } } })
+      await ended
+      t.same(
+        reports.flatMap(each => each.snapshots.map(({ dataId }) => dataId)),
+        ['old', 'old', 'new'],
+      )
+    }
+    const restore = (unconfirmed: boolean): Running => {
+      const source = { repository: join(home.heldDir, ID), snapshot: 'latest', unconfirmed }
+      return onHome({ volume: 'copy', moveId: 'm', restore: { restore: source, dataId: 'old' } })
+    }
+    t.match(await restore(true).ended, /backups are of different data/)
+    await snapshotOf(restore(false))
+    t.equal(readFileSync(join(home.path('copy'), 'file'), 'utf8'), 'old')
+  })
+
   t.test('a backup stored on another node is retained, copied and restored', async t => {
     const [home, holder] = await twoNodes(t)
     const [onHome, onHolder] = [agent(home), agent(holder)]
@@ -123,6 +163,70 @@ await withEachRestic(t, t => {
     }
     await reading.close()
     t.same(readdirSync(home.heldDir), [ID])
+  })
+
+  t.test('a damaged copy is set aside, and only unreadable backups are lost', async t => {
+    const [home, holder] = await twoNodes(t)
+    let laterMs = 0
+    const clock = { ...holder.clock, now: () => Date.now() + laterMs }
+    const [onHome, onHolder] = [agent(home), agent({ ...holder, clock })]
+    const repository = join(holder.heldDir, ID)
+    const largest = (kind: string): string => repositoryFiles(join(repository, kind))[0] ?? ''
+    const repairsOf = ({ reports }: Running) => reports.flatMap(({ repairs }) => repairs)
+    const backUp = async () => {
+      const open = onHolder(serving(home, true))
+      const link = await Promise.race([open.link, open.ended])
+      if (typeof link === 'string') throw new Error(link)
+      const id = await snapshotOf(onHome(backingUp(link, 0)))
+      await open.close()
+      return { id, repair: repairsOf(open).at(-1) }
+    }
+    const sweep = async () => {
+      const running = onHolder({ sweep: { needed: [ID] } })
+      await running.ended
+      return repairsOf(running).at(-1)
+    }
+    const expectIntact = (backups: readonly { id: string }[], message: string): void => {
+      plainRestic(repository, ['check', '--read-data', '--no-lock'])
+      t.same(
+        readdirSync(join(repository, 'snapshots')),
+        backups.map(({ id }) => id).toSorted(),
+        message,
+      )
+    }
+
+    write(home, randomBytes(400_000))
+    writeFileSync(join(home.path('db'), 'unchanged'), 'in every backup')
+    const first = await backUp()
+    write(home, 'small')
+    const second = await backUp()
+    const pack = largest('data')
+    damageFile(pack)
+    write(home, randomBytes(300_000))
+    const third = await backUp()
+    t.same([third.repair?.lost, third.repair?.newest?.id], [[first.id], second.id])
+    t.ok(existsSync(pack.replace(repository, third.repair?.path ?? '')), 'keeps the damaged file')
+    expectIntact([second, third], 'keeps a backup that needs another part of the damaged pack')
+
+    rmSync(largest('data'))
+    damageFile(largest('index'))
+    t.same((await sweep())?.lost, [third.id], 'finds damage without a backup')
+    const fourth = await backUp()
+    await sweep()
+    expectIntact([second, third, fourth], 'recovers a backup whose data the volume still had')
+
+    damageFile(join(repository, 'snapshots', second.id))
+    await sweep()
+    expectIntact([third, fourth], 'drops a damaged snapshot')
+
+    damageFile(join(repository, 'config'))
+    const fresh = await backUp()
+    t.equal(fresh.repair?.lost.length, 2)
+    expectIntact([fresh], 'starts over if the repository cannot be opened')
+
+    laterMs = 7 * 24 * 3_600_000
+    t.equal(await sweep(), undefined)
+    t.same(readdirSync(holder.heldDir), [ID])
   })
 })
 

@@ -1,6 +1,7 @@
 // Goal: a node tells its data from an empty stand-in, without writing inside the data.
 // Method: use real directories as engine volumes and as a host's root with its mount table.
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { backupVolumes } from '../../../agent/volumes/backup.ts'
 import type { VolumeLinks } from '../../../agent/volumes/links.ts'
@@ -55,6 +56,8 @@ t.test('a path may be emptied or copied back, but not replaced by an empty direc
   await t.rejects(requireData(node, '/mnt/db', mark), MISSING)
   mkdirSync(`${root}/mnt/db`)
   await t.rejects(requireData(node, '/mnt/db', mark), MISSING)
+  writeFileSync(`${root}/mnt/db/.gitkeep`, '')
+  await t.rejects(requireData(node, '/mnt/db', mark), MISSING)
   writeFileSync(`${root}/mnt/db/file`, 'x')
   t.has(await checkData(node, { source: '/mnt/db', mark }), {
     mark: await markOf('/mnt/db'),
@@ -62,6 +65,25 @@ t.test('a path may be emptied or copied back, but not replaced by an empty direc
   })
   writeFileSync(`${root}/proc/1/mountinfo`, '')
   await t.rejects(requireData(node, '/mnt/db', mark), /nothing is mounted at \/mnt/)
+  t.has(await checkData(node, { source: '/mnt/db', mark }), { unmounted: true })
+})
+
+t.test('an exact mark accepts only the same directory, but any version of a file', async t => {
+  const { root, node } = rig(t)
+  const markOf = async (source: string) =>
+    (await checkData(node, { source, mark: '', exact: true })).mark
+  const [directory, file] = [await markOf('/mnt/db'), await markOf('/mnt/db/file')]
+  // Birth times have the resolution of the kernel's tick.
+  await delay(20)
+  renameSync(`${root}/mnt/db`, `${root}/old`)
+  mkdirSync(`${root}/mnt/db`)
+  writeFileSync(`${root}/mnt/db/file`, 'x')
+  await t.rejects(requireData(node, '/mnt/db', directory), MISSING)
+  await t.resolves(requireData(node, '/mnt/db/file', file))
+  rmSync(`${root}/mnt/db`, { recursive: true })
+  renameSync(`${root}/old`, `${root}/mnt/db`)
+  writeFileSync(`${root}/mnt/db/new`, 'x')
+  await t.resolves(requireData(node, '/mnt/db', directory))
 })
 
 t.test('restored cluster state and a hidden data root do not block a volume', async t => {

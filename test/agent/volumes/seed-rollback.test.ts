@@ -21,6 +21,7 @@ import { SimClock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
+import { changesBetween } from '../../../services/spec/revision-changes.ts'
 import { aSpec, caller } from '../../manager/api/fixture.ts'
 import { VOLUME, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
 
@@ -220,4 +221,15 @@ t.test('a failed deploy names the files that it changed, and how to restore them
   const { exit, why, next } = withChangedFiles(failure, 'shop', changed) as Failure
   t.same([exit, next], [Exit.ROLLBACK_FAILED, ['skein stack rollback shop']])
   t.match(why[0], '1 file (./data/app.ini)')
+})
+
+t.test('the history names the volume whose files a revision changed', async t => {
+  const { deploy, manager } = await withStack(t, { a: 'v1' })
+  await deploy({ a: 'v2' })
+  const { revisions } = await manager.control.listStackRevisions({ name: 'shop' }, caller)
+  const all = (revisions ?? []).map(revision => make(v1.Revision, revision))
+  t.same(
+    all.map((revision, at) => changesBetween(all[at - 1], revision)),
+    [[], ['files in volume shop_data']],
+  )
 })

@@ -13,6 +13,8 @@ import { caller } from '../../manager/api/fixture.ts'
 import { VOLUME, git, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
 
 const WRITTEN = 'containers have written to this path'
+const CHANGED = 'containers also changed them'
+const CONFLICT = 'other tracked files conflict, and a partial update could corrupt the data'
 const UNTRACKED = 'Git does not track them'
 const MISSING = 'files that are missing on this machine are not removed'
 const SYNC = { synced: [''], requested: [''] }
@@ -35,6 +37,26 @@ for (const via of ['seed', 'push'] as const)
       t.same(readTree(data), { VERSION: '16', 'base/1': 'orders', 'base/2': 'dev', 'empty/': '' })
     },
   )
+
+t.test('a database that was committed by mistake is neither updated nor removed', async t => {
+  const { root, source, data, seed, push } = await seedBench(t)
+  writeTree(source, { control: 'dev', 'base/table': 'real', 'app.conf': 'v1' })
+  await push()
+  writeTree(data, { control: 'live' })
+  const database = { control: 'live', 'base/table': 'real' }
+  const skipped = { [CHANGED]: ['control'], [CONFLICT]: ['base/table'] }
+
+  writeTree(source, { control: 'more dev', 'base/table': 'test', 'app.conf': 'v2' })
+  for (const dryRun of [true, false])
+    t.same((await seed({ mountedFiles: ['app.conf'] }, dryRun)).skipped, skipped)
+  t.same(readTree(data), { ...database, 'app.conf': 'v2' }, 'a mounted file is independent')
+
+  writeTree(root, { '.gitignore': 'control\nbase' })
+  remove(source, 'control', 'base')
+  writeTree(source, { 'app.conf': 'v3' })
+  t.same((await push()).skipped, skipped)
+  t.same(readTree(data), { ...database, 'app.conf': 'v3' }, 'only removals are withheld')
+})
 
 t.test('a fresh clone removes neither uploads nor the files of a submodule', async t => {
   const { root, source, data, seed, push } = await seedBench(t)

@@ -102,18 +102,20 @@ t.test('the first deploy after a move updates files that match an earlier commit
     writeTree(source, { 'theme/a': text, rows: text })
     git(source, '-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', 'commit', '-am', text)
   }
-  writeTree(source, { 'theme/a': 'v1', rows: 'v1' })
+  // Git never changes `state`, so a container's change to it is not a conflict.
+  writeTree(source, { 'theme/a': 'v1', rows: 'v1', state: 'idle' })
   await push()
   remove(data, '../.skein-seed')
   restartAgent()
-  writeTree(data, { rows: 'orders' })
+  writeTree(data, { rows: 'orders', state: 'busy' })
   for (const text of ['v1', 'v22', 'v333']) commit(text)
   t.same((await push({ isOutdated: true })).skipped, {
-    "the cluster's versions match neither a deploy nor a recent commit": ['rows'],
+    "the cluster's versions match neither a deploy nor a recent commit": ['rows', 'state'],
+    'other tracked files conflict, and a partial update could corrupt the data': ['theme/a'],
   })
-  t.same(readTree(data), { 'theme/a': 'v333', rows: 'orders' })
+  t.same(readTree(data), { 'theme/a': 'v1', rows: 'orders', state: 'busy' })
   await push({ isOutdated: true, synced: ['rows'] })
-  t.equal(readTree(data)['rows'], 'v333')
+  t.same(readTree(data), { 'theme/a': 'v333', rows: 'v333', state: 'busy' })
 })
 
 t.test('syncing is not suggested for files that Git ignores', async t => {
@@ -123,4 +125,12 @@ t.test('syncing is not suggested for files that Git ignores', async t => {
   t.same(seedWarnings([], new Map([['./data', await push()]])), [
     './data: skipped 1 file (rows), because Git does not track them',
   ])
+})
+
+t.test('a file in the place of a deployed directory is rejected with a remedy', async t => {
+  const { root, seed } = await seedBench(t)
+  await seed()
+  remove(root, 'source')
+  writeTree(root, { source: 'file' })
+  await t.rejects(seed(), { message: /made it a directory/, next: [/skein volume rm shop_data/] })
 })

@@ -17,6 +17,7 @@ import { type SeedBench, VOLUME, readTree, remove, seedBench, writeTree } from '
 
 const NOTHING = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
 const CHANGED = 'containers also changed them'
+const CONFLICT = 'other tracked files conflict, and a partial update could corrupt the data'
 const ROOT_ONLY = { skip: process.getuid?.() !== 0 && 'changing owners requires root' }
 const MIB = 2 ** 20
 
@@ -86,7 +87,7 @@ t.test('copies names that are not UTF-8, and skips sockets with a warning', asyn
 })
 
 t.test(
-  'updates tracked files that changed on the client, unless a container also changed them',
+  'updates tracked files that changed on the client, unless a container also changed one',
   async t => {
     const { source, data, push: seed, orders, restartAgent } = await seedBench(t)
     const names = [
@@ -110,8 +111,21 @@ t.test(
     remove(source, 'gone', 'gone-used', 'old', 'used')
     restartAgent()
 
-    const skipped = { [CHANGED]: ['both', 'created', 'deleted', 'gone-used'] }
-    const expected = { copied: 2, copiedBytes: 4, removed: 3, skipped }
+    const skipped = {
+      [CHANGED]: ['both', 'created', 'deleted', 'gone-used'],
+      [CONFLICT]: ['gone', 'lost/new', 'old/x', 'ours', 'used/x'],
+    }
+    t.same(await seed(), { ...NOTHING, skipped })
+    orders.length = 0
+    t.same(await seed(), { ...NOTHING, skipped })
+    t.same(
+      orders.map(({ kind }) => kind),
+      ['list', 'plan'],
+    )
+
+    writeTree(source, { both: 'v1', deleted: 'v1', 'gone-used': 'v1' })
+    remove(source, 'created')
+    const expected = { copied: 2, copiedBytes: 4, removed: 3, skipped: {} }
     const untouched = readTree(dirname(data))
     t.same(await seed({}, true), expected)
     t.same(readTree(dirname(data)), untouched, 'dry run')
@@ -125,12 +139,7 @@ t.test(
       created: 'c1',
       'used/y': 'c1',
     })
-    orders.length = 0
-    t.same(await seed(), { ...NOTHING, skipped })
-    t.same(
-      orders.map(({ kind }) => kind),
-      ['list', 'plan'],
-    )
+    t.same(await seed(), NOTHING)
   },
 )
 
@@ -142,8 +151,8 @@ t.test('replaces files, directories and links with each other', async t => {
   remove(source, 'c', 'd', 'a', 'b', 'e')
   const files = { 'a/x/y': 'y', b: 'file', c: 'file', d: '->b' }
   writeTree(source, { ...files, e: 'file' })
-  const planned = await seed({}, true)
-  t.same(await seed(), planned)
+  const planned = await seed({ mountedFiles: ['e'] }, true)
+  t.same(await seed({ mountedFiles: ['e'] }), planned)
   t.same(planned.skipped, { [CHANGED]: ['e'] })
   t.same(readTree(data), { ...files, 'e/y': 'theirs' })
 })
@@ -177,7 +186,9 @@ t.test('does not change existing files if the volume has no seed record', async 
   writeTree(data, { a: 'theirs', b: 'theirs' })
   fs.chmodSync(data, 0o700)
   writeTree(source, { a: 'ours', 'b/x': 'ours', c: 'ours' })
-  t.same((await seed()).skipped, { [CHANGED]: ['a', 'b/x'] })
+  t.same((await seed()).skipped, { [CHANGED]: ['a', 'b/x'], [CONFLICT]: ['c'] })
+  remove(source, 'a', 'b')
+  await seed()
   t.same(readTree(data), { a: 'theirs', b: 'theirs', c: 'ours' })
   t.equal(attributes(data, '')[0], 0o700)
 })

@@ -9,6 +9,7 @@ import type { BackupDeps } from '../../../agent/volumes/backup.ts'
 import type { LocalEngineVolume, EngineVolumes } from '../../../agent/volumes/engine-volumes.ts'
 import type { HolderDeps } from '../../../agent/volumes/holder/repositories.ts'
 import { VolumeLinks } from '../../../agent/volumes/links.ts'
+import { ResticCaches } from '../../../agent/volumes/restic/cache.ts'
 import type { SeederDeps } from '../../../agent/volumes/seed/seeder.ts'
 import { hostCommands } from '../../../agent/tools/commands.ts'
 import { systemClock } from '../../../runtime/clock.ts'
@@ -56,18 +57,23 @@ export async function twoNodes(t: Pick<Test, 'teardown'>): Promise<readonly [Sid
 }
 
 export function directoryNode(root: string, nodeId: string, links: VolumeLinks): Side {
-  return {
-    nodeId,
+  const host = {
     clock: systemClock,
+    random: systemRandom,
+    log: silentLog,
     fs: systemFs,
+    largeFiles: systemLargeFiles,
+    commands: hostCommands,
+  }
+  return {
+    ...host,
+    nodeId,
+    caches: new ResticCaches(host, join(root, 'backup-cache')),
     hostFiles: systemHostFiles,
     hostPaths: systemHostPaths(),
-    commands: hostCommands,
     links,
     registry: new Registry(),
     pinDirectory: systemPinDirectory,
-    random: systemRandom,
-    largeFiles: systemLargeFiles,
     heldDir: join(root, 'held-backups'),
     runDir: join(root, 'run'),
     stateDir: join(root, 'state'),

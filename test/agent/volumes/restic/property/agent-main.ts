@@ -28,7 +28,7 @@ async function step(tool: string): Promise<void> {
  * attributes, or "" otherwise.
  */
 function toolOf(argv: readonly string[]): string {
-  if (argv.includes('restic')) return argv[argv.indexOf('--no-cache') + 1] ?? ''
+  if (argv.includes('restic')) return argv[argv.indexOf('restic') + 2] ?? ''
   return argv.some(each => each.includes(ROOT_TAG)) ? 'describe' : ''
 }
 

@@ -19,7 +19,7 @@ const ROUND_LIMIT_MS = 300_000
  * The restic commands at which a process may be killed. They either modify the repository or run
  * between two modifications.
  */
-const KILL_POINTS = ['backup', 'backup', 'dump', 'tag', 'forget']
+const KILL_POINTS = ['backup', 'backup', 'check', 'tag', 'forget']
 
 export type Mode = 'live' | 'pause' | 'stop'
 export type Victim = 'nothing' | 'restic' | 'agent' | 'leader'

@@ -1,10 +1,10 @@
 // Minimal scrypt parameters. `restic init` picks parameters that make every later command spend
 // about half a second on key derivation, which would also lengthen each container pause. That cost
-// would protect nothing here, because the password is public. Repository format:
+// would protect nothing here, because the password is either public or random. Repository format:
 // https://restic.readthedocs.io/en/stable/100_references.html#repository-format
 import { createCipheriv, createHash, scryptSync } from 'node:crypto'
 import type { Random } from '../../../runtime/random.ts'
-import { DEFAULT_PASSWORD } from '../restic/process.ts'
+import { DEFAULT_PASSWORD } from './process.ts'
 
 const CHEAP = { N: 2, r: 1, p: 1 }
 /**
@@ -23,20 +23,38 @@ export interface NewRepository {
   seal(value: object): Buffer
 }
 
+/** The output of `restic cat masterkey`. The values are in base64. */
+export interface MasterKey {
+  readonly encrypt: string
+  readonly mac: { readonly k: string; readonly r: string }
+}
+
 /** Creates the files of an empty restic repository that uses the default password. */
 export function newRepository(random: Random): NewRepository {
+  const part = (count: number): string => Buffer.from(random.bytes(count)).toString('base64')
+  const masterKey = { encrypt: part(32), mac: { k: part(16), r: part(16) } }
+  const id = Buffer.from(random.bytes(32)).toString('hex')
+  const config = { version: 2, id, chunker_polynomial: CHUNKER_POLYNOMIAL }
+  return repositoryWithKey(random, DEFAULT_PASSWORD, masterKey, config)
+}
+
+export function repositoryWithKey(
+  random: Random,
+  password: string,
+  masterKey: MasterKey,
+  config: object,
+): NewRepository {
   const bytes = (count: number): Buffer => Buffer.from(random.bytes(count))
-  const [master, salt] = [bytes(64), bytes(64)]
-  const part = (from: number, to: number): string => master.toString('base64', from, to)
-  const masterKey = { encrypt: part(0, 32), mac: { k: part(32, 48), r: part(48, 64) } }
-  const data = sealed(scryptSync(DEFAULT_PASSWORD, salt, 64, CHEAP), bytes(16), masterKey)
+  const { encrypt, mac } = masterKey
+  const master = Buffer.concat([encrypt, mac.k, mac.r].map(part => Buffer.from(part, 'base64')))
+  const salt = bytes(64)
+  const data = sealed(scryptSync(password, salt, 64, CHEAP), bytes(16), masterKey)
   const fields = { ...CHEAP, salt: salt.toString('base64'), data: data.toString('base64') }
   const key = Buffer.from(JSON.stringify({ kdf: 'scrypt', ...fields }))
   const seal = (value: object): Buffer => sealed(master, bytes(16), value)
-  const id = bytes(32).toString('hex')
   const files = new Map([
     [`keys/${createHash('sha256').update(key).digest('hex')}`, key],
-    ['config', seal({ version: 2, id, chunker_polynomial: CHUNKER_POLYNOMIAL })],
+    ['config', seal(config)],
   ])
   return { files, seal }
 }
