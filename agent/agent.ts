@@ -7,26 +7,30 @@ import type {
   NodeDescription,
   RootCertificates,
   Task,
+  UnfencedTask,
 } from '../proto/index.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import type { Duplex } from '../runtime/duplex.ts'
-import { messageOf } from '../runtime/errors.ts'
+import { StatusError, messageOf } from '../runtime/errors.ts'
 import type { Fs } from '../runtime/fs.ts'
 import type { KernelFiles } from '../runtime/kernel-files.ts'
 import { Loop, type LoopContext } from '../runtime/loop.ts'
 import { Describer, type HostDescription } from './describer.ts'
 import type { AgentMetrics } from './metrics.ts'
 import { ObjectStore } from './objects.ts'
+import type { PathProber } from './reachability/types.ts'
 import { ReadinessChecker, CHECK_MS as ABILITY_MS, type ReadinessCheckerDeps } from './readiness.ts'
 import { Remotes } from './remotes.ts'
 import { Reporter } from './reporter.ts'
-import { SessionLoop, type SessionStatus } from './session-loop.ts'
+import { QUORUM_HEARTBEAT } from './session.ts'
+import { SessionLoop, type SessionLoopDeps, type SessionStatus } from './session-loop.ts'
 import { SpareConnections, type SpareConnectionsDeps } from './spare-connections.ts'
 import { Storage } from './storage.ts'
 import { StreamServer, type StreamServerDeps } from './streams.ts'
 import { SAMPLE_MS } from './usage/time-series.ts'
 import { type UsageDeps, UsageRecorder } from './usage/usage.ts'
 import { Worker } from './worker.ts'
+import { sleep } from '../runtime/clock.ts'
 
 /**
  * How often to check which revision of the endpoint tables has been applied to the kernel. The
@@ -37,8 +41,15 @@ const ACK_BUSY_MS = 25
 const ACK_IDLE_MS = 5_000
 /** How long to wait for the stored endpoint tables to be applied before the first session opens. */
 const NETWORKS_MS = 5_000
+/**
+ * Delay between reporting an unresponsive engine and reporting the tasks that died with it, so that
+ * their replacements are not assigned to this node.
+ */
+const PROBLEM_LEAD_MS = 500
 /** How long stop() waits for work in progress. */
 const STOP_MS = 10_000
+/** How long the managers may take to store the release of the lease. */
+const RELEASE_MS = 6_000
 
 export interface AgentDeps extends LoopContext, Omit<StreamServerDeps, 'usage' | 'task'> {
   readonly fs: Fs
@@ -51,6 +62,11 @@ export interface AgentDeps extends LoopContext, Omit<StreamServerDeps, 'usage' |
   readonly managers: readonly string[]
   /** Opens a session with a manager. */
   connect(address: string): Duplex<ManagerMessage, AgentMessage>
+  /** Like `connect`, for a probe that runs beside a session. Defaults to `connect`. */
+  readonly connectProbe?: SessionLoopDeps['connectProbe']
+  readonly isMoved?: () => boolean
+  /** Called once if another host has this node's identity. The agent has then stopped its tasks. */
+  onClone?(error: StatusError): void
   /**
    * Maintains standby connections to managers. If omitted, the agent connects to a manager only to
    * open a session.
@@ -58,6 +74,7 @@ export interface AgentDeps extends LoopContext, Omit<StreamServerDeps, 'usage' |
   readonly keepConnected?: SpareConnectionsDeps['keepConnected']
   /** The address on this host to which a NAT translates the data-path address, if any. */
   localAddress?(): string | undefined
+  readonly prober?: PathProber | undefined
   readonly hostProblems?: ReadinessCheckerDeps['hostProblems']
   /**
    * Called each time the node's description is refreshed. Omitted fields other than `hostname` have
@@ -85,6 +102,7 @@ export interface AgentStatus extends SessionStatus {
   readonly managers: readonly string[]
   readonly tasks: readonly Task[]
   readonly unreported: number
+  readonly isUnfenced: boolean
   readonly networkProblems: readonly string[]
 }
 
@@ -107,6 +125,7 @@ export class Agent {
   #helloDescription: NodeDescription | undefined
   #send: ((message: AgentMessage) => void) | undefined
   #acked = ''
+  #onReleaseStored: (() => void) | undefined
 
   constructor(deps: AgentDeps) {
     this.#deps = deps
@@ -123,6 +142,7 @@ export class Agent {
       objects: this.#objects,
       address: () => this.#describer.description.dataPathAddress,
       describe: () => this.describe(),
+      reportUnreachable: peers => this.#describer.setUnreachablePeers(peers),
       confirmLeases: ids => this.#describer.setVolumeLeases(ids),
     })
     const usage =
@@ -148,11 +168,13 @@ export class Agent {
       description: () => (this.#helloDescription = this.#describer.description),
       opened: send => this.#opened(send),
       closed: () => this.#closed(),
+      rejectedAsClone: error => this.#rejectedAsClone(error),
       // Reconnect urgently if any task depends on the volume lease. In a large cluster, the lease
       // could expire before all nodes have reconnected.
-      isUrgent: () => this.#worker.tasks().some(task => this.#worker.isLeased(task)),
+      isUrgent: () => this.#worker.tasks().some(task => this.#worker.fencer.isLeased(task)),
       assignments: assignments => this.#assignments(assignments),
       acknowledged: tablesVersion => this.#worker.acknowledged(tablesVersion),
+      quorumConfirmed: () => this.#worker.fencer.quorumConfirmed(),
       knownTables: () => this.#worker.knownTables(),
       knownRoutes: () => this.#worker.knownRoutes(),
       reported: sequence => this.#reporter.acknowledge(sequence),
@@ -161,7 +183,10 @@ export class Agent {
       roots: roots => deps.onRoots?.(roots),
     })
     this.#describer = new Describer({ ...deps, changed: each => this.#described(each) })
-    this.#readiness = new ReadinessChecker(deps)
+    this.#readiness = new ReadinessChecker({
+      ...deps,
+      hasVanishedContainer: () => this.#worker.hasVanishedContainer(),
+    })
     this.#readinessLoop = new Loop({
       ...deps,
       name: 'check the node',
@@ -194,6 +219,8 @@ export class Agent {
   /** Closes the session and stops all background work. Containers keep running. */
   async stop(): Promise<void> {
     const { clock, log } = this.#deps
+    const heartbeat = QUORUM_HEARTBEAT
+    await this.#worker.fencer.beforeExit(() => this.#send?.({ message: 'heartbeat', heartbeat }))
     const ended = Promise.all([
       this.#session.stop('the agent is shutting down'),
       this.#spares.stop(),
@@ -210,14 +237,54 @@ export class Agent {
     }
   }
 
+  /** Whether this node has exclusive or failover volumes. */
+  needsLease(): boolean {
+    return this.#worker.fencer.isNeeded
+  }
+
+  /**
+   * Lets other nodes take over this node's exclusive and failover volumes. Call it before stop() if
+   * the host is shutting down.
+   */
+  async releaseLease(): Promise<void> {
+    const { clock, log } = this.#deps
+    try {
+      await this.#worker.fencer.release()
+      const stored = new Promise<void>(resolve => (this.#onReleaseStored = resolve))
+      this.#describer.setLeaseReleased()
+      await withTimeout(clock, RELEASE_MS, 'notifying the managers', stored)
+    } catch (error) {
+      log.warn('failed to release the lease; volumes may not fail over', {
+        error: messageOf(error),
+      })
+    }
+  }
+
+  /** See Fencer.override(). */
+  async unfence(): Promise<readonly UnfencedTask[]> {
+    if (this.#session.status().connected)
+      throw new StatusError(
+        'FailedPrecondition',
+        'this node is connected to the leader, so it is not fenced',
+      )
+    return this.#worker.fencer.override()
+  }
+
   status(): AgentStatus {
     return {
       ...this.#session.status(),
       managers: this.#remotes.addresses(),
       tasks: this.#worker.tasks(),
+      isUnfenced: this.#worker.fencer.isOverridden,
       unreported: this.#reporter.queueLength,
       networkProblems: this.#deps.networks.applied().problems,
     }
+  }
+
+  /** Returns the address of the manager that relays the session, if any. */
+  relayAddress(): string | undefined {
+    const { address, relayedTo } = this.#session.status()
+    return relayedTo === undefined ? undefined : address
   }
 
   /**
@@ -261,7 +328,16 @@ export class Agent {
 
   #closed(): void {
     this.#send = undefined
+    this.#worker.sessionClosed()
     this.#reporter.detach()
+  }
+
+  #rejectedAsClone(error: StatusError): void {
+    this.#deps.log.error('this host is a clone of another node; stopping its tasks', {
+      error: error.message,
+    })
+    this.#worker.stopTasks()
+    this.#deps.onClone?.(error)
   }
 
   #assignments(assignments: Assignments): boolean {
@@ -272,6 +348,7 @@ export class Agent {
 
   #node(node: Node): void {
     this.#objects.setNode(node)
+    if (node.description?.leaseReleased) this.#onReleaseStored?.()
     this.#deps.onNode?.(node)
   }
 
@@ -293,7 +370,13 @@ export class Agent {
 
   async #checkReadiness(): Promise<void> {
     const problems = await this.#readiness.problems()
-    if (equal(problems, this.#describer.description.problems)) return
+    if (!equal(problems, this.#describer.description.problems)) this.#reportProblems(problems)
+    if (!this.#readiness.isEngineDown) return
+    await sleep(this.#deps.clock, PROBLEM_LEAD_MS)
+    await this.#worker.reportWithoutEngine()
+  }
+
+  #reportProblems(problems: NodeDescription['problems']): void {
     this.#deps.log.warn(
       problems.length > 0 ? 'this node cannot start tasks' : 'this node can start tasks again',
       { problems },

@@ -3,7 +3,7 @@
 // addresses.
 import { equal } from '../runtime/equal.ts'
 import { make } from '../proto/codec.ts'
-import { type NodeDescription, v1 } from '../proto/index.ts'
+import { type NodeDescription, type UnreachablePeer, v1 } from '../proto/index.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop, type LoopContext } from '../runtime/loop.ts'
@@ -60,6 +60,8 @@ export class Describer {
   #host: Partial<HostDescription> = {}
   #problems: readonly NodeProblem[] = []
   #volumeLeaseIds: readonly string[] = []
+  #unreachablePeers: readonly UnreachablePeer[] = []
+  #isLeaseReleased = false
   #description = this.#engine
 
   constructor(deps: DescriberDeps) {
@@ -114,6 +116,16 @@ export class Describer {
     this.#update()
   }
 
+  setLeaseReleased(): void {
+    this.#isLeaseReleased = true
+    this.#update()
+  }
+
+  setUnreachablePeers(peers: readonly UnreachablePeer[]): void {
+    this.#unreachablePeers = peers
+    this.#update()
+  }
+
   /** Reads the proxy's condition again. */
   proxyChanged(): void {
     this.#update()
@@ -124,9 +136,14 @@ export class Describer {
   }
 
   #update(): void {
-    const own = { problems: this.#problems, volumeLeaseIds: this.#volumeLeaseIds }
+    const own = {
+      problems: this.#problems,
+      volumeLeaseIds: this.#volumeLeaseIds,
+      ...(this.#isLeaseReleased && { leaseReleased: true }),
+    }
     const proxy = this.#deps.proxy?.condition() ?? null
-    const description = { ...this.#engine, ...this.#host, ...own, proxy }
+    const unreachablePeers = this.#unreachablePeers
+    const description = { ...this.#engine, ...this.#host, ...own, proxy, unreachablePeers }
     if (equal(description, this.#description)) return
     this.#description = description
     this.#deps.changed(description)

@@ -1,5 +1,17 @@
+import pLimit from 'p-limit'
 import type { Clock } from '../runtime/clock.ts'
+import { messageOf } from '../runtime/errors.ts'
+import type { Log } from '../runtime/log.ts'
 import { LEASE_MS, UNCONFIRMED_LEASE_MS } from '../services/model/fencing.ts'
+import type { Storage, StoredLease } from './storage.ts'
+
+type LeaseState = 'unconfirmed' | 'confirmed' | 'overridden' | 'ended'
+
+export interface LeaseDeps {
+  readonly clock: Clock
+  readonly log: Log
+  readonly storage: Pick<Storage, 'loadLease' | 'saveLease'>
+}
 
 /**
  * The period during which this node's tasks may use exclusive volumes and failover volumes. Each
@@ -7,30 +19,39 @@ import { LEASE_MS, UNCONFIRMED_LEASE_MS } from '../services/model/fencing.ts'
  * node may run these tasks.
  */
 export class Lease {
-  readonly #clock: Clock
+  readonly #deps: LeaseDeps
   readonly #onEnd: () => void
+  readonly #writes = pLimit(1)
   #cancel: (() => void) | undefined
-  #isConfirmed = false
-  #hasEnded = false
+  #state: LeaseState = 'unconfirmed'
+  #isStored = false
+  #renewals = 0
 
   /** @param onEnd called when the lease expires; it must stop the leased tasks */
-  constructor(clock: Clock, onEnd: () => void) {
-    this.#clock = clock
+  constructor(deps: LeaseDeps, onEnd: () => void) {
+    this.#deps = deps
     this.#onEnd = onEnd
   }
 
-  /** Whether a task with an exclusive volume may start. */
-  get isConfirmed(): boolean {
-    return this.#isConfirmed
+  get state(): LeaseState {
+    return this.#state
   }
 
-  get hasEnded(): boolean {
-    return this.#hasEnded
-  }
-
-  /** Starts a short, unconfirmed lease for tasks that a previous agent process started. */
-  begin(): void {
-    this.#expireIn(UNCONFIRMED_LEASE_MS)
+  /**
+   * Starts a short, unconfirmed lease for tasks that a previous agent process started. Successive
+   * processes share this period, so that a daemon that keeps crashing cannot extend it.
+   */
+  async begin(hasTasks: boolean): Promise<void> {
+    const { clock, storage } = this.#deps
+    const stored = await storage.loadLease()
+    this.#isStored = stored !== undefined
+    if (stored === 'overridden') {
+      this.#state = stored
+      return
+    }
+    const usedMs = stored === undefined ? 0 : Math.abs(clock.now() - stored)
+    this.#expireIn(Math.max(0, UNCONFIRMED_LEASE_MS - usedMs))
+    if (hasTasks && stored === undefined) this.#saveInBackground(clock.now())
   }
 
   /**
@@ -38,21 +59,46 @@ export class Lease {
    * manager that acknowledged the heartbeat.
    */
   renew(): void {
-    this.#isConfirmed = true
-    this.#hasEnded = false
+    this.#state = 'confirmed'
+    this.#renewals += 1
     this.#expireIn(LEASE_MS)
+    if (this.#isStored) this.#saveInBackground(undefined)
   }
 
-  stop(): void {
+  /** Keeps the lease valid until its next renewal, even if the agent restarts. */
+  async override(): Promise<void> {
+    const renewals = this.#renewals
+    await this.#save('overridden')
+    if (renewals !== this.#renewals) return
     this.#cancel?.()
+    this.#state = 'overridden'
+  }
+
+  end(): void {
+    this.#state = 'ended'
+    this.#onEnd()
+  }
+
+  async stop(): Promise<void> {
+    this.#cancel?.()
+    await this.#writes(() => undefined)
   }
 
   #expireIn(ms: number): void {
     this.#cancel?.()
-    this.#cancel = this.#clock.after(ms, () => {
-      this.#isConfirmed = false
-      this.#hasEnded = true
-      this.#onEnd()
+    this.#cancel = this.#deps.clock.after(ms, () => this.end())
+  }
+
+  #save(lease: StoredLease): Promise<void> {
+    this.#isStored = lease !== undefined
+    return this.#writes(() => this.#deps.storage.saveLease(lease))
+  }
+
+  #saveInBackground(lease: StoredLease): void {
+    this.#save(lease).catch((error: unknown) => {
+      // The next renewal removes whatever is on disk.
+      this.#isStored = true
+      this.#deps.log.error('failed to save the state of the lease', { error: messageOf(error) })
     })
   }
 }

@@ -9,6 +9,8 @@ export type NodeProblem = NodeDescription['problems'][number]
 export interface ReadinessCheckerDeps {
   readonly clock: Clock
   readonly executor: Pick<Executor, 'checkResponsive'>
+  /** Whether the kernel shows that a container has exited. */
+  hasVanishedContainer(): Promise<boolean>
   /**
    * Reports host problems that are unrelated to the engine, such as data path or disk problems. If
    * omitted, none are reported.
@@ -20,7 +22,8 @@ export interface ReadinessCheckerDeps {
 export const CHECK_MS = 5_000
 /**
  * How long the engine may be unresponsive before a problem is reported. A restarting engine
- * responds again within a few seconds, which should not cause tasks to be rescheduled.
+ * responds again within a few seconds, which should not cause tasks to be rescheduled. There is
+ * no such delay if containers have died with the engine.
  */
 const ENGINE_GRACE_MS = 8_000
 /** Timeout for a single check of the engine or the host. */
@@ -30,9 +33,15 @@ const CHECK_TIMEOUT_MS = 5_000
 export class ReadinessChecker {
   readonly #deps: ReadinessCheckerDeps
   #unresponsiveSinceMs: number | undefined
+  #isEngineDown = false
 
   constructor(deps: ReadinessCheckerDeps) {
     this.#deps = deps
+  }
+
+  /** Whether the last check reported that the engine does not respond. */
+  get isEngineDown(): boolean {
+    return this.#isEngineDown
   }
 
   /** Returns any problems that currently prevent the node from starting tasks. */
@@ -55,11 +64,13 @@ export class ReadinessChecker {
         executor.checkResponsive(),
       )
       this.#unresponsiveSinceMs = undefined
+      this.#isEngineDown = false
       return []
     } catch (error) {
       this.#unresponsiveSinceMs ??= startedMs
       const isWithinGrace = clock.monotonic() - this.#unresponsiveSinceMs < ENGINE_GRACE_MS
-      return isWithinGrace ? [] : [{ part: 'engine', reason: messageOf(error) }]
+      this.#isEngineDown ||= !isWithinGrace || (await this.#deps.hasVanishedContainer())
+      return this.#isEngineDown ? [{ part: 'engine', reason: messageOf(error) }] : []
     }
   }
 }

@@ -1,10 +1,12 @@
-import type { AgentMessage, ManagerMessage } from '../proto/index.ts'
+import type { AgentInstance, AgentMessage, ManagerMessage } from '../proto/index.ts'
 import { Backoff } from '../runtime/backoff.ts'
 import { sleep } from '../runtime/clock.ts'
 import type { Duplex } from '../runtime/duplex.ts'
 import { StatusError, hasCode, toStatusError } from '../runtime/errors.ts'
-import { type Random, randomBelow } from '../runtime/random.ts'
-import { AgentSession, type AgentSessionDeps, type AgentSessionResult } from './session.ts'
+import { type Random, newId, randomBelow } from '../runtime/random.ts'
+import { DirectRoute, reportClone } from './detour.ts'
+import type { AgentSessionDeps, AgentSessionResult, SessionAttempt } from './session-types.ts'
+import { AgentSession } from './session.ts'
 
 /** The backoff is reset once a session has been open for this long. */
 const SETTLED_MS = 1_000
@@ -14,10 +16,12 @@ const HOP_MS = 50
 
 export interface SessionLoopDeps extends AgentSessionDeps {
   readonly random: Random
-  /** Opens a session with the manager at `address`. Errors are reported by closing the duplex. */
-  connect(address: string): Duplex<ManagerMessage, AgentMessage>
   /** Called when an established session has closed. */
   closed(): void
+  /** Whether the node's data directory was recently used on another machine. */
+  isMoved?(): boolean
+  /** Called once if the leader rejects this host as a clone. No further session is opened. */
+  rejectedAsClone?(error: StatusError): void
 }
 
 export interface SessionStatus {
@@ -26,6 +30,8 @@ export interface SessionStatus {
   readonly sessionId: string
   /** The reason why there is no session, or an empty string while a session is open. */
   readonly error: string
+  /** The leader's address, if the manager at `address` relays the session. */
+  readonly relayedTo?: string | undefined
 }
 
 const NO_SESSION: SessionStatus = { connected: false, address: '', sessionId: '', error: '' }
@@ -43,10 +49,21 @@ export class SessionLoop {
    */
   #returnWithinMs = 0
   #running: Promise<void> | undefined
+  /** Addresses of the managers that did not respond, since the last direct session. */
+  readonly #unreachable = new Set<string>()
+  readonly #direct: DirectRoute
+  /** The stream of a relayed session that the next session will replace. */
+  #handedOver: Duplex<ManagerMessage, AgentMessage> | undefined
+  readonly #instanceId: string
+  readonly #startedMs: number
+  #attempts = 0
 
   constructor(deps: SessionLoopDeps) {
     this.#deps = deps
     this.#backoff = new Backoff(deps.random, { firstMs: 100, maxMs: 1_000 })
+    this.#direct = new DirectRoute(deps)
+    this.#instanceId = newId(deps.random)
+    this.#startedMs = deps.clock.monotonic()
   }
 
   status(): SessionStatus {
@@ -62,12 +79,12 @@ export class SessionLoop {
    * stopped.
    */
   async stop(reason: string): Promise<void> {
-    if (this.#status.connected) {
-      this.#duplex?.send({ message: 'goodBye', goodBye: { reason } })
-    }
+    const duplex = this.#status.connected ? this.#duplex : this.#handedOver
+    duplex?.send({ message: 'goodBye', goodBye: { reason } })
     this.#stop.abort(new StatusError('Cancelled', reason))
     this.#session?.finish('closed')
     await this.#running
+    this.#closeHandedOver()
   }
 
   async #run(): Promise<void> {
@@ -84,6 +101,13 @@ export class SessionLoop {
       }
       const outcome = await this.#runSession(address)
       if (signal.aborted) return
+      if (this.#handedOver) continue
+      if (outcome.error?.reason === 'clone') {
+        this.#status = { ...NO_SESSION, error: outcome.error.message }
+        this.#deps.rejectedAsClone?.(outcome.error)
+        return reportClone(this.#deps, signal)
+      }
+      this.#noteReachability(address, outcome)
       const leader = leaderOf(outcome.error)
       const openMs = outcome.openedMs === undefined ? 0 : clock.monotonic() - outcome.openedMs
       remotes.observe(address, openMs > 0)
@@ -99,8 +123,9 @@ export class SessionLoop {
         leader: leader ?? '',
       })
       avoid = address
-      if (leader !== undefined) remotes.follow(leader)
-      hops = leader === undefined ? 0 : hops + 1
+      const next = leader ?? this.#nextHop(outcome)
+      if (next !== undefined) remotes.follow(next)
+      hops = next === undefined ? 0 : hops + 1
       const delayMs =
         hops > 0 && hops <= MAX_HOPS
           ? randomBelow(random, HOP_MS)
@@ -109,12 +134,54 @@ export class SessionLoop {
     }
   }
 
+  #noteReachability(address: string, { reason, openedMs }: AgentSessionResult): void {
+    if (reason === 'heartbeat' || (openedMs === undefined && reason !== 'refused'))
+      this.#unreachable.add(address)
+    else this.#unreachable.delete(address)
+    const known = this.#deps.remotes.addresses()
+    for (const each of this.#unreachable) if (!known.includes(each)) this.#unreachable.delete(each)
+  }
+
+  /** Returns the address to try after a detour was found. */
+  #nextHop({ detour }: AgentSessionResult): string | undefined {
+    if (!detour) return undefined
+    const { via, leader } = detour
+    return this.#unreachable.has(leader) ? via : leader
+  }
+
+  #instance(): AgentInstance {
+    return {
+      id: this.#instanceId,
+      attempt: this.#attempts,
+      ageMs: Math.round(this.#deps.clock.monotonic() - this.#startedMs),
+      moved: this.#deps.isMoved?.() ?? false,
+    }
+  }
+
+  #welcomed(address: string, sessionId: string, relayedTo: string | undefined): void {
+    this.#status = { connected: true, address, sessionId, error: '', relayedTo }
+    this.#closeHandedOver()
+    if (relayedTo === undefined) return this.#unreachable.clear()
+    this.#direct.watch(relayedTo, () => {
+      this.#unreachable.delete(relayedTo)
+      this.#deps.remotes.follow(relayedTo)
+      this.#handedOver = this.#duplex
+      this.#session?.handOver()
+    })
+  }
+
+  #closeHandedOver(): void {
+    this.#handedOver?.end()
+    this.#handedOver = undefined
+  }
+
   /** Runs one session until it closes. */
   async #runSession(address: string): Promise<AgentSessionResult> {
     let duplex: Duplex<ManagerMessage, AgentMessage>
     try {
       duplex = this.#deps.connect(address)
     } catch (error) {
+      this.#closeHandedOver()
       return {
         reason: 'connect',
         error: toStatusError(error),
@@ -123,17 +190,19 @@ export class SessionLoop {
       }
     }
     this.#duplex = duplex
-    const session = new AgentSession(
-      duplex,
+    this.#attempts += 1
+    const attempt: SessionAttempt = {
       address,
-      this.#deps,
-      this.#returnWithinMs,
-      sessionId => {
-        this.#status = { connected: true, address, sessionId, error: '' }
-      },
-    )
+      returnWithinMs: this.#returnWithinMs,
+      unreachable: [...this.#unreachable],
+      instance: () => this.#instance(),
+      welcomed: (sessionId, relayedTo) => this.#welcomed(address, sessionId, relayedTo),
+    }
+    const session = new AgentSession(duplex, attempt, this.#deps)
     this.#session = session
     const outcome = await session.run()
+    this.#direct.cancel()
+    if (this.#handedOver !== duplex) this.#closeHandedOver()
     this.#returnWithinMs = outcome.returnWithinMs
     this.#session = undefined
     this.#duplex = undefined

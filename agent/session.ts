@@ -1,22 +1,13 @@
-import type {
-  AgentMessage,
-  Assignments,
-  HeartbeatAck,
-  KnownTables,
-  ManagerMessage,
-  Node,
-  NodeDescription,
-  RootCertificates,
-  StreamRequest,
-} from '../proto/index.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { AgentMessage, HeartbeatAck, ManagerMessage } from '../proto/index.ts'
 import type { Duplex } from '../runtime/duplex.ts'
 import { StatusError, hasCode, messageOf } from '../runtime/errors.ts'
-import type { Log } from '../runtime/log.ts'
-import type { AgentMetrics, SessionFailure } from './metrics.ts'
+import { DetourSearch } from './detour.ts'
+import type { SessionFailure } from './metrics.ts'
 import { RoutePieces } from './proxy/pieces.ts'
-import type { Remotes } from './remotes.ts'
-import type { SpareConnections } from './spare-connections.ts'
+import type { AgentSessionDeps, AgentSessionResult, SessionAttempt } from './session-types.ts'
+
+/** Asks the leader to prove that it has a quorum. Periodic heartbeats are numbered from 1. */
+export const QUORUM_HEARTBEAT = { sequence: 0, needsNoAck: false, needsQuorum: true } as const
 
 /** Base timeout for a manager's response to the hello message. */
 const WELCOME_MS = 5_000
@@ -60,50 +51,13 @@ const CATCH_UP_MS = 250
  */
 const MAX_CATCH_UPS = 20
 
-export interface AgentSessionDeps {
-  readonly clock: Clock
-  readonly log: Log
-  readonly metrics: AgentMetrics
-  readonly remotes: Remotes
-  readonly spares: Pick<SpareConnections, 'sized' | 'managersChanged'>
-  /** Returns the node's description for the hello message. */
-  description(): NodeDescription
-  /**
-   * Returns the endpoint tables that the node already has, so that the manager does not need to
-   * resend them.
-   */
-  knownTables(): KnownTables | undefined
-  /** Returns the digest of the node's route table, or undefined if the node has no proxy. */
-  knownRoutes?(): string | undefined
-  /**
-   * Whether any task on the node depends on the node's lease, which is renewed by messages from the
-   * leader.
-   */
-  isUrgent(): boolean
-  /** Called when the session has opened. `send` can be used until the session closes. */
-  opened(send: (message: AgentMessage) => void): void
-  /**
-   * Applies assignments. Returns false if earlier assignments were missed, in which case the
-   * session is closed and the next session starts with a complete set.
-   */
-  assignments(assignments: Assignments): boolean
-  /** Called when the manager has acknowledged a heartbeat. */
-  acknowledged(tablesVersion: number): void
-  reported(sequence: number): void
-  stream(request: StreamRequest, address: string): void
-  node(node: Node): void
-  roots(roots: RootCertificates): void
-}
-
-/** The result of a session. */
-export interface AgentSessionResult {
-  readonly reason: SessionFailure
-  readonly error: StatusError | undefined
-  /** Monotonic time at which the welcome message arrived, or undefined if it never did. */
-  readonly openedMs: number | undefined
-  /** The time window over which agents should stagger their reconnections. */
-  readonly returnWithinMs: number
-}
+/**
+ * If a manager has not responded to the hello message after this long, the agent looks for a
+ * detour. The leader acknowledges the message within a second.
+ */
+const HELLO_DETOUR_MS = 1_500
+/** The same delay for a heartbeat, as a fraction of the heartbeat period. */
+const HEARTBEAT_DETOUR = 0.75
 
 /**
  * A single session with one manager, starting with the hello message. Handles the welcome message
@@ -113,7 +67,10 @@ export class AgentSession {
   readonly #duplex: Duplex<ManagerMessage, AgentMessage>
   readonly #address: string
   readonly #deps: AgentSessionDeps
-  readonly #onWelcome: (sessionId: string) => void
+  readonly #attempt: SessionAttempt
+  readonly #detours: DetourSearch
+  #sessionId = ''
+  #isHandedOver = false
   readonly #routePieces = new RoutePieces()
   #cancelTimer: (() => void) | undefined
   #openedMs: number | undefined
@@ -134,22 +91,17 @@ export class AgentSession {
   #catchUps = 0
   #resolve: ((ended: AgentSessionResult) => void) | undefined
 
-  /**
-   * @param returnWithinMs the time allowed for reconnecting, as received during the previous
-   * session
-   */
   constructor(
     duplex: Duplex<ManagerMessage, AgentMessage>,
-    address: string,
+    attempt: SessionAttempt,
     deps: AgentSessionDeps,
-    returnWithinMs: number,
-    onWelcome: (sessionId: string) => void,
   ) {
-    this.#returnWithinMs = returnWithinMs
+    this.#returnWithinMs = attempt.returnWithinMs
     this.#duplex = duplex
-    this.#address = address
+    this.#address = attempt.address
     this.#deps = deps
-    this.#onWelcome = onWelcome
+    this.#attempt = attempt
+    this.#detours = new DetourSearch(deps, attempt.address)
   }
 
   /** Starts the session. Resolves when it has ended. */
@@ -158,6 +110,12 @@ export class AgentSession {
       this.#resolve = resolve
       this.#awaitWelcome(
         Math.min(WELCOME_MS + RECONNECT_WINDOW_FACTOR * this.#returnWithinMs, QUEUED_WELCOME_MS),
+      )
+      this.#detours.start(HELLO_DETOUR_MS + this.#returnWithinMs, '', () =>
+        this.finish(
+          'welcome',
+          new StatusError('DeadlineExceeded', 'the manager is not responding'),
+        ),
       )
       this.#duplex.onEnd(error => this.finish(this.#endReason(error), error))
       this.#duplex.onMessage(message => this.#receive(message))
@@ -173,6 +131,8 @@ export class AgentSession {
         knownTables: this.#deps.knownTables() ?? null,
         takesRoutes: knownRoutes !== undefined,
         knownRoutes: knownRoutes ?? '',
+        unreachable: this.#attempt.unreachable,
+        instance: this.#attempt.instance(),
       }
       this.#duplex.send({ message: 'hello', hello })
     })
@@ -194,8 +154,25 @@ export class AgentSession {
     if (!resolve) return
     this.#resolve = undefined
     this.#cancelTimer?.()
-    this.#duplex.end(error)
-    resolve({ reason, error, openedMs: this.#openedMs, returnWithinMs: this.#returnWithinMs })
+    const detour = this.#detours.found
+    this.#detours.cancel()
+    if (!this.#isHandedOver) this.#duplex.end(error)
+    resolve({
+      reason,
+      error,
+      openedMs: this.#openedMs,
+      returnWithinMs: this.#returnWithinMs,
+      detour,
+    })
+  }
+
+  /**
+   * Ends the session but leaves its stream open, so that the leader sees no gap before the next
+   * session replaces it. The caller must close the stream.
+   */
+  handOver(): void {
+    this.#isHandedOver = true
+    this.finish('closed')
   }
 
   #endReason(error: StatusError | undefined): SessionFailure {
@@ -204,7 +181,9 @@ export class AgentSession {
   }
 
   #receive(received: ManagerMessage): void {
+    if (this.#isHandedOver && received.stream) this.#deps.stream(received.stream, this.#address)
     if (!this.#resolve) return
+    this.#detours.cancel()
     this.#lastReceivedMs = this.#deps.clock.monotonic()
     try {
       this.#handle(received)
@@ -216,7 +195,9 @@ export class AgentSession {
   }
 
   #handle(received: ManagerMessage): void {
-    if (received.message === undefined) return
+    if (received.message === undefined || received.message === 'probeAck') return
+    if (received.message === 'challenge')
+      return this.#send({ message: 'instance', instance: this.#attempt.instance() })
     if (received.message === 'received') {
       if (this.#openedMs === undefined) this.#awaitWelcome(QUEUED_WELCOME_MS)
       return
@@ -263,9 +244,14 @@ export class AgentSession {
     this.#openedMs = clock.monotonic()
     this.#heartbeatMs = Math.max(MIN_HEARTBEAT_MS, welcome.heartbeatMs)
     this.#returnWithinMs = welcome.returnWithinMs
-    this.#onWelcome(welcome.sessionId)
+    this.#sessionId = welcome.sessionId
+    this.#attempt.welcomed(welcome.sessionId, welcome.relayedTo)
     metrics.connected(true)
-    log.info('session opened', { manager: this.#address, session: welcome.sessionId })
+    log.info('session opened', {
+      manager: this.#address,
+      session: welcome.sessionId,
+      ...(welcome.relayedTo !== undefined && { relayed_to: welcome.relayedTo }),
+    })
     if (welcome.node) this.#deps.node(welcome.node)
     this.#deps.opened(message => this.#send(message))
     this.#scheduleHeartbeat()
@@ -320,6 +306,7 @@ export class AgentSession {
       this.#isAcknowledged && this.#heartbeatMs >= LONG_PERIOD_MS && !this.#deps.isUrgent()
     this.#isAcknowledged = false
     this.#neededNoAck = needsNoAck
+    if (!needsNoAck) this.#detours.start(HEARTBEAT_DETOUR * this.#heartbeatMs, this.#sessionId)
     this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck } })
   }
 
@@ -327,6 +314,7 @@ export class AgentSession {
     this.#returnWithinMs = returnWithinMs || this.#returnWithinMs
     this.#deps.spares.sized(this.#returnWithinMs)
     this.#deps.acknowledged(tablesVersion)
+    if (sequence === QUORUM_HEARTBEAT.sequence) return this.#deps.quorumConfirmed?.()
     this.#isAcknowledged = sequence === this.#sequence
     if (this.#isAcknowledged)
       this.#deps.metrics.heartbeat((this.#lastReceivedMs - this.#sentMs) / 1_000)

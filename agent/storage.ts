@@ -21,6 +21,12 @@ const tasks = codec(v1.Task)
 const assignments = codec(v1.Assignments)
 const nodes = codec(v1.Node)
 
+/**
+ * The state of a lease that the managers have not renewed: an operator's override, or the time
+ * (Unix milliseconds) at which the unconfirmed lease began.
+ */
+export type StoredLease = 'overridden' | number | undefined
+
 export interface StoredNetworks {
   readonly networks: readonly NetworkTable[]
   readonly peers: readonly NodePeer[]
@@ -102,6 +108,19 @@ export class Storage {
   async saveVolumeLeases(volumeLeases: readonly VolumeLease[]): Promise<void> {
     const message = make(v1.Node, { volumeLeases })
     await this.#fs.write(`${this.#dir}/volume-leases`, seal(nodes.encode(message)))
+  }
+
+  loadLease(): Promise<StoredLease> {
+    return this.#load(`${this.#dir}/lease`, bytes => {
+      const text = new TextDecoder().decode(bytes)
+      return text === 'overridden' ? text : Number(text)
+    })
+  }
+
+  async saveLease(lease: StoredLease): Promise<void> {
+    const path = `${this.#dir}/lease`
+    if (lease === undefined) await this.#fs.remove(path)
+    else await this.#fs.write(path, seal(new TextEncoder().encode(String(lease))))
   }
 
   #taskPath(id: string): string {

@@ -1,11 +1,17 @@
-import { type Assignments, type KnownTables, type Task, TaskState } from '../proto/index.ts'
+import { make } from '../proto/codec.ts'
+import {
+  type Assignments,
+  type ContainerStatus,
+  type KnownTables,
+  type Task,
+  TaskState,
+  v1,
+} from '../proto/index.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop } from '../runtime/loop.ts'
-import { hasExclusiveVolume } from '../services/model/fencing.ts'
 import { writtenVolumes } from '../services/model/task-shutdown.ts'
 import { writtenSources } from '../services/template/written.ts'
 import {
-  hasProcess,
   isStandalone,
   isTerminal,
   isDesired,
@@ -15,13 +21,13 @@ import {
 import type { Executor } from './executor/types.ts'
 import type { ObjectStore } from './objects.ts'
 import type { Reporter } from './reporter.ts'
-import { Lease } from './lease.ts'
-import { LeasedVolumes } from './leased-volumes.ts'
+import { Fencer } from './fencer.ts'
 import { StrayContainers } from './strays.ts'
 import { type AppliedTables, TableKeeper, type TableKeeperDeps } from './tables/table-keeper.ts'
 import { TaskJournal } from './task-journal.ts'
 import { earlierWriter, matchesObservation, unlessOrphaned } from './task/node-tasks.ts'
 import { TaskManager } from './task/task-manager.ts'
+import { hasVanishedContainer, reportWithoutEngine } from './task/without-engine.ts'
 
 /** Interval at which containers are reconciled with tasks, in case an engine event was missed. */
 const RECONCILE_MS = 30_000
@@ -43,6 +49,10 @@ interface Entry {
    * gone.
    */
   dropped: boolean
+  /** True if the task was loaded from disk. */
+  readonly isRestored: boolean
+  /** See ManagedTask.reported. */
+  reported?: ContainerStatus | undefined
 }
 
 /**
@@ -50,14 +60,13 @@ interface Entry {
  * route tables, and cleans up containers that have no task.
  */
 export class Worker {
+  readonly fencer: Fencer
   readonly #deps: WorkerDeps
   readonly #journal: TaskJournal
   readonly #reconcileLoop: Loop
   readonly #tables: TableKeeper
   readonly #entries = new Map<string, Entry>()
   readonly #strays: StrayContainers
-  readonly #lease: Lease
-  readonly #leasedVolumes: LeasedVolumes
   /**
    * Assignment revision in this session. Undefined until the first complete set of assignments
    * arrives.
@@ -83,10 +92,7 @@ export class Worker {
     })
     this.#strays = new StrayContainers(deps)
     this.#tables = new TableKeeper(deps)
-    this.#lease = new Lease(deps.clock, () => {
-      for (const { manager } of this.#entries.values()) this.#fence(manager)
-    })
-    this.#leasedVolumes = new LeasedVolumes(deps)
+    this.fencer = new Fencer(deps, () => Array.from(this.#entries.values(), each => each.manager))
   }
 
   /**
@@ -95,18 +101,18 @@ export class Worker {
    */
   async start(): Promise<void> {
     const { storage, executor, reporter } = this.#deps
-    await this.#leasedVolumes.load()
+    await this.fencer.load()
     await this.#tables.start()
     for (const task of await storage.loadTasks()) {
       reporter.report(task)
-      this.#add(task).poke()
+      this.#add(task, true).poke()
     }
-    this.#lease.begin()
     this.#unwatch = executor.watch(
       (taskId, atMs) => this.#changed(taskId, atMs),
       () => this.#deps.describe(),
     )
     this.#reconcileLoop.trigger()
+    await this.fencer.begin()
   }
 
   /**
@@ -116,11 +122,9 @@ export class Worker {
   async stop(): Promise<void> {
     this.#stopped = true
     this.#unwatch?.()
-    this.#lease.stop()
-    await this.#reconcileLoop.stop()
+    await Promise.all([this.fencer.stop(), this.#reconcileLoop.stop()])
     await Promise.all([...this.#entries.values()].map(({ manager }) => manager.stop()))
     await this.#tables.stop()
-    await this.#leasedVolumes.stop()
     await this.#journal.settled()
   }
 
@@ -145,6 +149,10 @@ export class Worker {
     this.#revision = undefined
     this.#tables.sessionOpened()
     this.#reconcileLoop.trigger()
+  }
+
+  sessionClosed(): void {
+    this.#tables.sessionClosed()
   }
 
   knownTables(): KnownTables | undefined {
@@ -184,43 +192,36 @@ export class Worker {
    */
   acknowledged(tablesVersion: number): void {
     if (this.#revision === undefined) return
-    this.#lease.renew()
-    // Update the leases only after the assignments have arrived. Otherwise, an outdated task could
-    // start using a volume that has failed over to another node.
-    this.#leasedVolumes.set(this.#deps.objects.node().volumeLeases)
+    this.fencer.renew()
     this.#tables.setVersion(tablesVersion)
   }
 
-  /** Whether the task may run only while the node holds a valid lease. */
-  isLeased(task: Task): boolean {
-    const node = this.#deps.objects.node()
-    return hasExclusiveVolume(task) || this.#leasedVolumes.covers(task, node, () => this.tasks())
-  }
-
   /**
-   * Stops the task if it depends on the node's lease, because the task may now be rescheduled on
-   * another node.
+   * Stops all tasks and leaves the overlay networks, whose addresses and keys belong to another
+   * host. Containers and volumes are kept.
    */
-  #fence(manager: TaskManager): void {
-    const { task } = manager
-    if (isTerminal(observedState(task)) || !this.isLeased(task)) return
-    // Keep a container that the user has stopped. If the container is restarted later, the agent
-    // stops it at that point, because the lease has expired.
-    if (task.engine && !hasProcess(task) && !hasExclusiveVolume(task)) return
-    this.#deps.log.warn('lost contact with the managers, stopping task to release its volume', {
-      task_id: task.id,
-      service: task.serviceName,
-    })
-    manager.fence()
+  stopTasks(): void {
+    for (const { manager } of this.#entries.values()) manager.fence()
+    this.#tables.apply(make(v1.Assignments, { complete: true }))
   }
 
   applied(): AppliedTables {
     return this.#tables.applied()
   }
 
+  hasVanishedContainer(): Promise<boolean> {
+    return hasVanishedContainer(this.#deps.executor, this.#entries.values())
+  }
+
+  reportWithoutEngine(): Promise<void> {
+    return reportWithoutEngine(this.#deps.executor, this.#entries.values())
+  }
+
   #assign(task: Task): void {
     const known = this.#entries.get(task.id)
     if (known) {
+      if (observedState(task) > observedState(known.manager.task))
+        known.reported = task.status?.container ?? undefined
       if (known.manager.desire(task)) this.#inBackground(this.#journal.save(known.manager.task))
       return
     }
@@ -229,7 +230,7 @@ export class Worker {
     this.#inBackground(this.#journal.save(manager.task).then(() => manager.poke()))
   }
 
-  #add(task: Task): TaskManager {
+  #add(task: Task, isRestored = false): TaskManager {
     const { clock, random, executor, objects, log, metrics } = this.#deps
     this.#tables.taskAdded(task)
     const manager = new TaskManager(task, {
@@ -241,7 +242,7 @@ export class Worker {
       onStatus: changed => this.#onStatus(changed),
       onPhase: (action, seconds) => metrics.phase(action, seconds),
     })
-    this.#entries.set(task.id, { manager, dropped: false })
+    this.#entries.set(task.id, { manager, dropped: false, isRestored })
     return manager
   }
 
@@ -250,7 +251,7 @@ export class Worker {
     if (!entry || entry.dropped || !task.status) return
     const { reporter, metrics, log } = this.#deps
     reporter.report(task)
-    if (this.#lease.hasEnded && task.engine) this.#fence(entry.manager)
+    this.fencer.statusChanged(entry.manager)
     this.#tables.taskChanged(task)
     const { state, error } = task.status
     metrics.transition(state)
@@ -265,9 +266,10 @@ export class Worker {
           manager.poke()
     }
     // States before RUNNING do not need to be saved, because they are derived from the container
-    // after a restart.
-    if (state === TaskState.RUNNING) this.#journal.saveSoon(task)
-    else if (state > TaskState.RUNNING) this.#inBackground(this.#journal.save(task))
+    // after a restart. The exception is an unfenced task, whose stored state is terminal.
+    if (state > TaskState.RUNNING || this.fencer.isOverridden)
+      this.#inBackground(this.#journal.save(task))
+    else if (state === TaskState.RUNNING) this.#journal.saveSoon(task)
   }
 
   /**
@@ -275,8 +277,8 @@ export class Worker {
    * now.
    */
   #obstacleOf(task: Task): string {
-    if (!this.#lease.isConfirmed && this.isLeased(task))
-      return `the managers confirm the lease on its ${hasExclusiveVolume(task) ? 'exclusive ' : ''}volume`
+    const lease = this.fencer.blockingCondition(task)
+    if (lease !== '') return lease
     const node = this.#deps.objects.node()
     const writer = earlierWriter(task, node, this.#entries.values())
     if (writer !== '') return `${writer} has stopped`

@@ -110,7 +110,8 @@ export class DiskKeeper {
     const pressure = diskPressure(disks, settings, this.#pressure)
     if (pressure === this.#pressure) return disks
     if (pressure === '') log.info('this node has enough disk space for new tasks again')
-    else log.warn('this node accepts no new tasks', { reason: pressure })
+    else
+      log.warn('this node accepts no new tasks unless they are bound to it', { reason: pressure })
     this.#pressure = pressure
     this.#pauseMs = 0
     this.#deps.changed()

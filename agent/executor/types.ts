@@ -84,8 +84,11 @@ export interface Controller {
    * Stops early if `signal` aborts.
    */
   prepare(signal: AbortSignal): Promise<void>
-  /** Starts the container unless it has been started before. A task's container runs only once. */
-  start(): Promise<void>
+  /**
+   * Starts the container unless it has been started before.
+   * @param again start it even then, because an operator has overridden the fence that stopped it
+   */
+  start(again?: boolean): Promise<void>
   /**
    * Sends the stop signal, waits for the grace period, then kills the container. Resolves once the
    * container is no longer running.
@@ -188,6 +191,11 @@ export interface Executor {
    * @throws StatusError
    */
   checkResponsive(): Promise<void>
+  /**
+   * Whether the kernel shows that a container that was started has no process left. Does not call
+   * the engine. Returns false if that cannot be determined.
+   */
+  isGone(container: Pick<ContainerStatus, 'containerId' | 'pid'>): Promise<boolean>
   /** Describes the node's engine and hardware. */
   describe(): Promise<NodeDescription>
   /** @throws StatusError NotFound when the task has no container (yet) */

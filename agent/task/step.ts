@@ -1,5 +1,5 @@
-// Decides a task's next step: report a new status, act on the container, or wait for a change. A
-// task never returns to an earlier state. Once the managers have told the task to shut down, every
+// Decides a task's next step: report a new status, act on the container, or wait for a change. No
+// step returns a task to an earlier state. Once the managers have told the task to shut down, every
 // path leads to a terminal state.
 import { type ContainerStatus, type Port, TaskState } from '../../proto/index.ts'
 import { hasCode, type StatusError, type Reason } from '../../runtime/errors.ts'
@@ -13,10 +13,6 @@ export const RETRY_MS = 1_000
 /** How often a task that is waiting for a registry checks whether another node has its image. */
 export const RATE_LIMITED_RETRY_MS = 30_000
 
-/** Error message for a task that was stopped because its volume may be in use on another node. */
-const FENCED =
-  "the node lost contact with the managers, and the task's volume may be in use on another node"
-
 /** The inputs used to decide a task's next step. */
 export interface TaskStepInput {
   readonly state: TaskState
@@ -28,8 +24,10 @@ export interface TaskStepInput {
    * check.
    */
   readonly lingers: boolean
-  /** True if the node's lease on the task's exclusive volumes has expired (see agent/lease.ts). */
-  readonly isFenced: boolean
+  /** Why the task must release its volumes, if it is fenced (see agent/fencer.ts). */
+  readonly fenceError?: string | undefined
+  /** True if an operator has overridden the fence that stopped the container. */
+  readonly needsRestart?: boolean
   /** True if prepare() has succeeded in this agent process. */
   readonly prepared: boolean
   /** True if start() has succeeded in this agent process. */
@@ -127,14 +125,14 @@ function hasFinished({ phase, exitCode, error }: Observation): boolean {
  * Stops the container after waiting for its connections to drain. An unhealthy container receives
  * no connections, so it is stopped immediately.
  */
-function stop({ lingers, isFenced, seen }: TaskStepInput): TaskStep {
-  return { do: lingers && !isFenced && seen.health !== 'unhealthy' ? 'wait' : 'stop' }
+function stop({ lingers, fenceError, seen }: TaskStepInput): TaskStep {
+  return { do: lingers && !fenceError && seen.health !== 'unhealthy' ? 'wait' : 'stop' }
 }
 
 function advance(facts: TaskStepInput): TaskStep {
   const { state, seen } = facts
-  if (facts.isFenced && seen.phase === 'running') return { do: 'stop' }
-  if (facts.isFenced) return report(facts, TaskState.SHUTDOWN, 'stopped', FENCED)
+  if (facts.fenceError && seen.phase === 'running') return { do: 'stop' }
+  if (facts.fenceError) return report(facts, TaskState.SHUTDOWN, 'stopped', facts.fenceError)
   if (state < TaskState.ACCEPTED) return report(facts, TaskState.ACCEPTED, 'accepted')
   switch (seen.phase) {
     case 'exited':
@@ -150,6 +148,8 @@ function advance(facts: TaskStepInput): TaskStep {
 function exited(facts: TaskStepInput): TaskStep {
   const { seen, condemned } = facts
   if (condemned !== undefined) return fail(facts, 'unhealthy', `unhealthy container: ${condemned}`)
+  if (facts.needsRestart)
+    return facts.failure ? fail(facts, 'start', facts.failure.message) : { do: 'start' }
   if (hasFinished(seen)) return report(facts, TaskState.COMPLETE, 'finished')
   return fail(facts, 'exit', seen.error)
 }

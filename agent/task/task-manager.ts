@@ -3,11 +3,11 @@ import { make } from '../../proto/codec.ts'
 import { Monitoring, type Task, TaskState, type TaskStatus, v1 } from '../../proto/index.ts'
 import { type Reason, type StatusError, messageOf, toStatusError } from '../../runtime/errors.ts'
 import { Loop } from '../../runtime/loop.ts'
-import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
 import { isJobTask, isStandalone, isTerminal, observedState } from '../../services/model/task.ts'
 import { copyOfStatus, copyOfTask } from '../../services/model/task-fields.ts'
 import type { Observation } from '../executor/types.ts'
 import type { TaskManagerDeps } from './deps.ts'
+import { keepsFiles, LEASE_EXPIRED, TaskFence } from './fence.ts'
 import { ContainerObserver, isReported } from './observer.ts'
 import { TaskPeriods } from './periods.ts'
 import {
@@ -51,12 +51,7 @@ export class TaskManager {
   #abortPrepare: AbortController | undefined
   /** The delay before the last action is retried, or 0 if no retry is due. */
   #retryInMs = 0
-  #isFenced = false
-  /**
-   * Interrupts a container stop that is in progress, so that it can be retried with the shorter
-   * grace period that applies once the node's volume lease has expired.
-   */
-  #interruptStop: () => void = () => undefined
+  readonly fencing = new TaskFence()
   #stopped = false
   #finished = false
   readonly #waiters: (() => void)[] = []
@@ -131,11 +126,17 @@ export class TaskManager {
     return this.#task !== before
   }
 
-  /** Stops the task because the node's lease on its exclusive volumes has expired. */
-  fence(): void {
-    this.#isFenced = true
+  /** Stops the task, so that another node can use its volumes. */
+  fence(cause = LEASE_EXPIRED): void {
+    this.fencing.raise(cause)
     this.#abortPrepare?.abort()
-    this.#interruptStop()
+    this.#loop.trigger()
+  }
+
+  /** Runs a fenced service task again, in the same container. */
+  unfence(): void {
+    const status = this.fencing.lift(this.#task, this.seen)
+    if (status) this.report(status)
     this.#loop.trigger()
   }
 
@@ -227,7 +228,7 @@ export class TaskManager {
   async #execute(next: Exclude<TaskStep, { do: 'wait' }>): Promise<boolean> {
     switch (next.do) {
       case 'report':
-        this.#report(next.status)
+        this.report(next.status)
         return false
       case 'condemn':
         this.#condemned = next.reason
@@ -266,17 +267,19 @@ export class TaskManager {
           await this.#refreshFiles()
           break
         case 'prepare':
-          if (this.#isFenced || this.#task.desiredState >= TaskState.SHUTDOWN) return
+          if (this.fencing.cause || this.#task.desiredState >= TaskState.SHUTDOWN) return
           this.#abortPrepare = new AbortController()
           await controller.prepare(this.#abortPrepare.signal)
           this.#prepared = true
           break
         case 'start':
-          await controller.start()
+          await controller.start(this.fencing.needsRestart)
+          this.fencing.needsRestart = false
           this.#started = true
           break
         case 'stop':
-          await this.#stop()
+          this.#wasStopped = true
+          await this.fencing.stop(controller)
           break
         case 'release':
           await controller.release()
@@ -321,30 +324,21 @@ export class TaskManager {
     if (status) this.#setStatus({ ...status, error: '', filesVersion })
   }
 
-  async #stop(): Promise<void> {
-    const { controller } = this.#deps
-    this.#wasStopped = true
-    if (this.#isFenced) return controller.stop(FENCE_GRACE_MS)
-    const fenced = new Promise<void>(resolve => {
-      this.#interruptStop = resolve
-    })
-    await Promise.race([controller.stop(), fenced])
-  }
-
   #facts(lingers: boolean): TaskStepInput {
     return {
       state: observedState(this.#task),
       desired: this.#task.desiredState,
       seen: this.seen,
       lingers,
-      isFenced: this.#isFenced,
+      fenceError: this.fencing.cause?.error,
+      needsRestart: this.fencing.needsRestart,
       prepared: this.#prepared,
       started: this.#started,
       condemned: this.#condemned,
       missing: this.#missing(),
-      released: this.#released,
+      released: this.#released || keepsFiles(this.#task, this.seen),
       removed: this.#removed,
-      worksOn: this.#isJob && !this.#wasStopped,
+      worksOn: this.worksOn,
       isStandalone: isStandalone(this.#task),
       failure: this.#failure,
       isOutdated:
@@ -374,8 +368,16 @@ export class TaskManager {
     this.#setStatus({ ...status, error, reason })
   }
 
-  #report(status: NewStatus): void {
+  /** Whether the task belongs to a job, and its container has not been told to stop. */
+  get worksOn(): boolean {
+    return this.#isJob && !this.#wasStopped
+  }
+
+  /** Reports a new state. Also called from outside while the loop is waiting for the engine. */
+  report(status: NewStatus): void {
+    if (this.#stopped) return
     this.#attempts = 0
+    if (status.state >= TaskState.RUNNING) this.fencing.needsRestart = false
     const before = this.#task.status?.monitoring ?? Monitoring.UNMONITORED
     const monitoring =
       status.state === TaskState.RUNNING

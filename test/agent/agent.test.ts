@@ -12,6 +12,7 @@ import {
   type StreamFrame,
   TaskState,
   v1,
+  type Task,
 } from '../../proto/index.ts'
 import { SimClock } from '../../runtime/clock.ts'
 import { type Duplex, duplexPair } from '../../runtime/duplex.ts'
@@ -311,3 +312,34 @@ t.test(
     await node.agent.stop()
   },
 )
+
+for (const fault of ['dead', 'frozen'])
+  t.test(`reports only the containers that have exited while the engine is ${fault}`, async t => {
+    const on = world()
+    const node = await start(on)
+    const tasks = [aTask({ id: 'dies' }), aTask({ id: 'lives', slot: 2 })]
+    const prepared = aTask({ id: 'prepared', slot: 3, desiredState: TaskState.READY })
+    const status = (id: string) => node.agent.status().tasks.find(task => task.id === id)?.status
+    node.assign({ complete: true, revision: 1, tasks: [...tasks, prepared] })
+    await advance(on.clock, 500)
+    if (fault === 'dead') on.engine.setUp(false)
+    else on.engine.setHanging(true)
+    on.engine.exit('dies', 137)
+    await advance(on.clock, 11_000, 100)
+    t.match(status('dies'), { state: TaskState.FAILED, error: /exit code unknown/ })
+    t.equal(status('lives')?.state, TaskState.RUNNING)
+    t.equal(status('prepared')?.state, TaskState.READY)
+    const stopped = [tasks[1] as Task, prepared].map(task => ({
+      ...task,
+      desiredState: TaskState.SHUTDOWN,
+    }))
+    node.assign({ appliesTo: 1, revision: 2, tasks: stopped })
+    await advance(on.clock, 12_000, 100)
+    t.equal(status('lives')?.state, TaskState.RUNNING, 'the container has not been stopped')
+    t.equal(status('prepared')?.state, TaskState.SHUTDOWN)
+    on.engine.setUp(true)
+    on.engine.setHanging(false)
+    await advance(on.clock, 2_000, 100)
+    t.equal(status('lives')?.state, TaskState.SHUTDOWN)
+    await node.agent.stop()
+  })

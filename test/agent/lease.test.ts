@@ -34,6 +34,22 @@ t.test('a node without managers stops tasks with exclusive volumes, and no other
   )
 })
 
+t.test('an agent that exits without managers stops its leased tasks first', async t => {
+  const statesAfterExit = async (reconnectsMs: number): Promise<unknown> => {
+    const on = await node()
+    on.worker.apply(complete([exclusive(), aTask({ id: 't2', slot: 2 })]))
+    await advance(on.clock, 200)
+    const exit = on.worker.fencer.beforeExit(() =>
+      on.clock.after(reconnectsMs, () => on.worker.fencer.quorumConfirmed()),
+    )
+    await advance(on.clock, 7_000, 100)
+    await exit
+    return [stateOf(on), stateOf(on, 't2')]
+  }
+  t.same(await statesAfterExit(60_000), ['SHUTDOWN', 'RUNNING'])
+  t.same(await statesAfterExit(2_000), ['RUNNING', 'RUNNING'], 'an election stops nothing')
+})
+
 t.test('a restarted agent keeps an exclusive volume for a short time only', async t => {
   const before = await node()
   const ready = exclusive({ id: 't2', slot: 2, desiredState: TaskState.READY })
@@ -121,8 +137,96 @@ t.test(
     setLeases(on, 'data')
     on.worker.apply(complete(tasks))
     t.same(
-      tasks.map(task => on.worker.isLeased(task)),
+      tasks.map(task => on.worker.fencer.isLeased(task)),
       [true, true, false],
     )
   },
 )
+
+/** Starts a database with a failover volume (t1) and an ordinary task (t2). */
+async function withDatabase(): Promise<Node> {
+  const on = await node()
+  setLeases(on, 'data')
+  on.worker.apply(complete([mounting('data'), aTask({ id: 't2', slot: 2 })]))
+  await advance(on.clock, 200)
+  return on
+}
+
+async function restarted(before: Node): Promise<Node> {
+  await before.worker.stop()
+  return node(before)
+}
+
+async function finish<T>({ clock }: Node, work: Promise<T>, ms = 1_000): Promise<T> {
+  return (await Promise.all([work, advance(clock, ms, ms / 10)]))[0]
+}
+
+t.test('restarts extend the lease only if the managers respond in between', async t => {
+  for (const [responds, state] of [
+    [true, 'RUNNING'],
+    [false, 'SHUTDOWN'],
+  ] as const) {
+    let on = await withDatabase()
+    for (let crash = 0; crash < 3; crash++) {
+      on = await restarted(on)
+      await advance(on.clock, 4_000, 500)
+      setLeases(on, 'data')
+      if (responds) on.worker.apply(complete([mounting('data')]))
+      await advance(on.clock, 200)
+    }
+    t.equal(stateOf(on), state)
+  }
+})
+
+t.test('a host that shuts down stops its leased tasks and starts no more', async t => {
+  const on = await withDatabase()
+  await finish(on, on.worker.fencer.release())
+  t.same(
+    [on.worker.task('t1')?.status?.error, stateOf(on, 't2')],
+    ['the host shut down', 'RUNNING'],
+  )
+  const tasks = [mounting('data', { id: 't3' })]
+  on.worker.apply(complete(tasks, 2))
+  await advance(on.clock, 2_000, 100)
+  t.equal(on.engine.containers.get('t3')?.starts, 0)
+  const booted = await restarted(on)
+  booted.worker.apply(complete(tasks))
+  await advance(on.clock, 2_000, 100)
+  t.equal(stateOf(booted, 't3'), 'RUNNING', 'the replacement starts after a reboot')
+})
+
+t.test('the lease is not released while a container may be running', async t => {
+  const on = await withDatabase()
+  on.engine.setUp(false)
+  await t.rejects(finish(on, on.worker.fencer.release(), 60_000), { code: 'DeadlineExceeded' })
+})
+
+t.test('an override restarts a fenced task, and lasts until the managers respond', async t => {
+  let on = await withDatabase()
+  await advance(on.clock, LEASE_MS + 2_000, 1_000)
+  t.equal(stateOf(on), 'SHUTDOWN')
+  on = await restarted(on)
+  t.same(await finish(on, on.worker.fencer.override()), [{ name: 'web.1', error: '' }])
+  await finish(
+    on,
+    on.worker.fencer.beforeExit(() => undefined),
+    20_000,
+  )
+  on = await restarted(on)
+  await advance(on.clock, 2 * LEASE_MS, 5_000)
+  t.same([stateOf(on), on.engine.containers.get('t1')?.starts], ['RUNNING', 2])
+  setLeases(on, 'data')
+  on.worker.apply(complete([mounting('data')]))
+  await advance(on.clock, 200)
+  t.equal(stateOf(on), 'RUNNING')
+  on = await restarted(on)
+  await advance(on.clock, LEASE_MS, 1_000)
+  t.equal(stateOf(on), 'SHUTDOWN', 'the fence is in force again')
+})
+
+t.test('an override reports a container that does not start', async t => {
+  const on = await withDatabase()
+  await advance(on.clock, LEASE_MS + 2_000, 1_000)
+  on.engine.fail('start', new StatusError('FailedPrecondition', 'no such mount'), 1)
+  t.same(await finish(on, on.worker.fencer.override()), [{ name: 'web.1', error: 'no such mount' }])
+})

@@ -27,6 +27,7 @@ export function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
   const clock = new SimClock(5_000)
   const random = seededRandom(7)
   const dialled: Dialled[] = []
+  const probes: Pick<Dialled, 'address' | 'manager'>[] = []
   const reporter = new Reporter(clock)
   const applied: Assignments[] = []
   const remotes = new Remotes({ fs, log: silentLog, random, path: '/managers', addresses })
@@ -54,6 +55,11 @@ export function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
       behaviour.onDial(one)
       return agent
     },
+    connectProbe: address => {
+      const [agent, manager] = duplexPair<ManagerMessage, AgentMessage>()
+      probes.push({ address, manager })
+      return agent
+    },
     description: () => make(v1.NodeDescription, { hostname: 'h1' }),
     opened: send => reporter.attach(send),
     closed: () => reporter.detach(),
@@ -70,7 +76,7 @@ export function setUp(addresses = ['m1:1', 'm2:1'], fs = new MemoryFs()) {
     roots: () => {},
   })
   t.teardown(() => session.stop('test ends'))
-  return { clock, session, dialled, reporter, remotes, applied, behaviour, fs }
+  return { clock, session, dialled, probes, reporter, remotes, applied, behaviour, fs }
 }
 
 export const welcome = (heartbeatMs = 1_000, returnWithinMs = 0): ManagerMessage => ({

@@ -186,10 +186,10 @@ export class FakeExecutor implements Executor {
         if (prepared()) return
         this.containers.set(task.id, this.#container(task.id, containerName(task), 'created'))
       },
-      start: async () => {
+      start: async again => {
         await this.#call('start', task, this.#times.startMs)
         const container = prepared()
-        if (container?.phase !== 'created') return
+        if (!container || (container.phase !== 'created' && !again)) return
         container.phase = 'running'
         container.health = this.health
         container.starts += 1
@@ -255,6 +255,12 @@ export class FakeExecutor implements Executor {
   async checkResponsive(): Promise<void> {
     await this.#hang()
     this.#assertUp()
+  }
+
+  async isGone({ containerId }: Pick<ContainerStatus, 'containerId'>): Promise<boolean> {
+    return ![...this.containers.values()].some(
+      ({ id, phase }) => id === containerId && phase === 'running',
+    )
   }
 
   async describe(): Promise<NodeDescription> {

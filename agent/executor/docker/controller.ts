@@ -239,10 +239,13 @@ export class DockerController implements Controller {
     await connectRemaining(adapter, id, { networking, apiVersion }).catch(failAs('network'))
   }
 
-  async start(): Promise<void> {
+  async start(again = false): Promise<void> {
     const { adapter, networks, log } = this.#deps
-    // A task's container is never started a second time.
-    if (!(await this.#isFresh())) return
+    if (again) {
+      this.#stopping = false
+      this.#wasHealthy = false
+      this.#lastLines = undefined
+    } else if (!(await this.#isFresh())) return
     await this.#provideMounts().catch(failAs('mount'))
     try {
       await adapter.start(this.#name)

@@ -7,6 +7,7 @@ import {
   type NodeDescription,
   type Task,
   v1,
+  type ContainerStatus,
 } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
@@ -61,6 +62,8 @@ import { mayHaveKeptVolumes } from './anonymous-volumes.ts'
 import { markDeps } from './task-mounts.ts'
 import { TASK_ID } from './labels.ts'
 import { keepDiskRecords, requireRecordedDisks } from '../../containers/disks.ts'
+import { detach } from '../../../runtime/detach.ts'
+import { KernelExits } from './kernel-exits.ts'
 
 const SYNC_TIMEOUT_MS = 600_000
 
@@ -116,6 +119,7 @@ export class DockerExecutor implements Executor {
   readonly #facts: EngineInfoCache
   readonly #localNetworks: LocalNetworks
   readonly #processes: Processes
+  readonly #exits: KernelExits
   readonly #logRotation: LogRotation | undefined
   readonly #listeners = new Set<ChangeListener>()
 
@@ -127,7 +131,10 @@ export class DockerExecutor implements Executor {
     const { logSettings: settings, log } = deps
     this.#logRotation = settings && new LogRotation({ adapter: this.#adapter, log, settings })
     this.#localNetworks = new LocalNetworks(engine)
-    this.#processes = new Processes(deps.kernelFiles)
+    this.#processes = new Processes(deps.kernelFiles, () =>
+      detach(log, 'record process visibility', this.#exits.recordVisibility()),
+    )
+    this.#exits = new KernelExits({ ...deps, processes: this.#processes })
     this.#images = new TaskImages({ ...deps, puller: new Puller({ ...deps, engine }) })
     const access = engineFileAccess({
       ...deps,
@@ -259,6 +266,10 @@ export class DockerExecutor implements Executor {
 
   checkResponsive(): Promise<void> {
     return this.#adapter.checkResponsive()
+  }
+
+  isGone(container: Pick<ContainerStatus, 'containerId' | 'pid'>): Promise<boolean> {
+    return this.#exits.isGone(container)
   }
 
   /** Returns the engine's response to GET /info, which is cached. */

@@ -8,6 +8,11 @@ import { healthOf } from './failure.ts'
 /** The engine's default for the number of failed probes that make a container unhealthy. */
 const DEFAULT_RETRIES = 3
 const NS_PER_MS = 1e6
+/**
+ * runc cannot start a probe once the container's working directory has been deleted on the host.
+ * That says nothing about the application, which may now have the only copy of its data in memory.
+ */
+const DELETED_DIRECTORY = /^OCI runtime exec failed: .*current working directory is outside/
 
 type Inspect = Dockerode.ContainerInspectInfo
 
@@ -26,7 +31,8 @@ export function probedHealth(inspect: Inspect, wasHealthy: boolean): Observation
   const probes = (Health.Log as typeof Health.Log | null) ?? []
   const hasPassed = wasHealthy || probes.some(({ ExitCode }) => ExitCode === 0)
   if (Health.FailingStreak < retries) return hasPassed ? 'healthy' : 'starting'
-  if (hasPassed) return 'unhealthy'
+  if (hasPassed)
+    return DELETED_DIRECTORY.test(probes.at(-1)?.Output ?? '') ? 'healthy' : 'unhealthy'
   // After a pause, the engine also counts probes that failed during the health check's start
   // period.
   const periodEndMs = Date.parse(StartedAt) + StartPeriod / NS_PER_MS

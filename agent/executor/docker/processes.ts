@@ -5,6 +5,8 @@ import type { KernelFiles } from '../../../runtime/kernel-files.ts'
  * parentheses (proc_pid_stat(5)).
  */
 const EXITED = /^.*\) [ZX]/s
+/** Index of `num_threads` among the fields that follow the command name. */
+const THREADS_FIELD = 17
 
 /**
  * Checks in /proc whether a container's process has exited. A busy engine can take seconds to
@@ -17,9 +19,16 @@ export class Processes {
    * container's process is found.
    */
   #areVisible = false
+  readonly #onVisible: (() => void) | undefined
 
-  constructor(files: KernelFiles) {
+  /** @param onVisible called the first time a container's process is found */
+  constructor(files: KernelFiles, onVisible?: () => void) {
     this.#files = files
+    this.#onVisible = onVisible
+  }
+
+  get areVisible(): boolean {
+    return this.#areVisible
   }
 
   /**
@@ -33,7 +42,11 @@ export class Processes {
   /** Whether the process is visible to the agent, belongs to the container and has not exited. */
   isRunning(pid: number, containerId: string): boolean {
     if (!this.#files.read(`/proc/${pid}/cgroup`)?.includes(containerId)) return false
+    if (!this.#areVisible) this.#onVisible?.()
     this.#areVisible = true
-    return !EXITED.test(this.#files.read(`/proc/${pid}/stat`) ?? '')
+    const stat = this.#files.read(`/proc/${pid}/stat`) ?? ''
+    // A process whose main thread has exited looks like a zombie while its other threads run.
+    const threads = Number(stat.slice(stat.lastIndexOf(') ') + 2).split(' ')[THREADS_FIELD])
+    return !EXITED.test(stat) || threads > 1
   }
 }

@@ -66,9 +66,9 @@ async function paused(t: Test, state: TaskState) {
     await advance(clock, 3_000)
   }
   /** The engine sends no event, because the status stays "unhealthy". */
-  const failProbe = async (seconds: number): Promise<TaskState> => {
+  const failProbe = async (seconds: number, Output = 'refused'): Promise<TaskState> => {
     Health.FailingStreak += 1
-    Health.Log = [...(Health.Log ?? []), { Start: at(seconds), ExitCode: 1, Output: 'refused' }]
+    Health.Log = [...(Health.Log ?? []), { Start: at(seconds), ExitCode: 1, Output }]
     await advance(clock, 3_000)
     return observedState(manager.task)
   }
@@ -84,6 +84,15 @@ t.test('a task serves during and after a pause, until its probes fail', async t 
   t.equal(await failProbe(10), TaskState.RUNNING)
   t.equal(await failProbe(20), TaskState.FAILED)
   t.match(manager.task.status?.error, 'health check failed 2 times: refused')
+})
+
+t.test('a probe that cannot start in a deleted directory does not stop the task', async t => {
+  const { event, failProbe } = await paused(t, TaskState.RUNNING)
+  const output =
+    'OCI runtime exec failed: exec failed: unable to start container process: current working directory is outside of container mount namespace root'
+  await event('running')
+  for (const seconds of [10, 20, 30]) t.equal(await failProbe(seconds, output), TaskState.RUNNING)
+  t.equal(await failProbe(40), TaskState.FAILED)
 })
 
 t.test('a pause does not end the start period', async t => {

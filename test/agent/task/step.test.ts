@@ -31,7 +31,6 @@ function facts(init: Partial<TaskStepInput> = {}): TaskStepInput {
     desired: TaskState.RUNNING,
     seen: ABSENT,
     lingers: false,
-    isFenced: false,
     prepared: false,
     started: false,
     condemned: undefined,
@@ -114,13 +113,13 @@ const table: readonly (readonly [string, Partial<TaskStepInput>, string])[] = [
   ],
   [
     'a task that lost its exclusive volume lease stops without draining',
-    { state: TaskState.RUNNING, seen: running, isFenced: true, lingers: true },
+    { state: TaskState.RUNNING, seen: running, fenceError: 'fenced', lingers: true },
     'stop',
   ],
   [
     'a task that lost its lease is shut down, not failed',
-    { state: TaskState.RUNNING, seen: exited(137), isFenced: true },
-    "SHUTDOWN the node lost contact with the managers, and the task's volume may be in use on another node",
+    { state: TaskState.RUNNING, seen: exited(137), fenceError: 'fenced' },
+    'SHUTDOWN fenced',
   ],
   ['exit 0 completes', { state: TaskState.RUNNING, seen: exited(0) }, 'COMPLETE'],
   [
