@@ -2,6 +2,7 @@ import type { VolumeSnapshot } from '../../proto/index.ts'
 import { timestamp } from '../../services/docker/json.ts'
 import { ago } from '../output/ago.ts'
 import { type ListField, type ListOptions, renderList } from '../output/list.ts'
+import { hasMixedData } from '../../services/model/backup-data.ts'
 
 export const SHORT_SNAPSHOT_ID = 8
 
@@ -19,6 +20,12 @@ export function snapshotList(
     },
     { name: 'CreatedAt', header: 'CREATED', value: ({ atMs }) => timestamp(atMs) },
     { name: 'Age', value: ({ atMs }) => ago(atMs, nowMs) },
+    {
+      name: 'Data',
+      value: ({ dataId = '' }) => dataId,
+      inTable: ({ dataId }) => dataId || 'unknown',
+      hidden: !hasMixedData(backups),
+    },
   ]
   return renderList(backups, fields, options)
 }

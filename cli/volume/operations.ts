@@ -1,11 +1,12 @@
 // Adapts volume moves, restores and backups to waitForOperation().
-import { v1, type Volume, type VolumeMove } from '../../proto/index.ts'
+import { v1, type Volume, type VolumeMove, type VolumeBackup } from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { setAsideName } from '../../services/model/set-aside.ts'
 import { backupState } from '../backup/operation.ts'
 import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
 import { leftDirectoryNote } from '../../services/model/bound-volume.ts'
+import { backupsOf } from '../../services/model/backup-destinations.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { elapsedText } from '../output/ago.ts'
 import { bytesText } from '../output/pretty.ts'
@@ -90,16 +91,21 @@ export function volumeReplacement(api: Api, initial: Volume): WatchedOperation<r
  * @param runId empty if the manager runs an earlier release
  */
 export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedOperation<string> {
+  const withRun = (volume: Volume): VolumeBackup | undefined =>
+    backupsOf(volume).find(({ requests }) => requests.some(({ id }) => id === runId))
+  const requested = withRun(initial) ?? initial.backup
   const name = displayName(initial)
   return {
     name,
     continues: `volume ${name} is still being backed up`,
     next: [`skein volume backup --cancel ${name}`],
     async poll() {
-      const { backup, move } = await currentVolume(api, initial)
-      const state = backupState(`volume ${name}`, initial.backup, backup, runId)
+      const volume = await currentVolume(api, initial)
+      const same = backupsOf(volume).find(each => each.repository === requested?.repository)
+      const backup = withRun(volume) ?? same ?? null
+      const state = backupState(`volume ${name}`, requested, backup, runId)
       if (!('result' in state))
-        return move ? { note: 'waiting for the volume move to finish' } : state
+        return volume.move ? { note: 'waiting for the volume move to finish' } : state
       const { snapshot, repository, totalBytes, addedBytes } = state.result
       const sizes = `${bytesText(totalBytes)} (${bytesText(addedBytes)} new)`
       const copies = repository === backup?.repository ? backup.copies : 0
@@ -132,7 +138,7 @@ export function moveResult(volume: Volume, names: NodeNameLookup): string {
       why: [error],
     })
   const pause = elapsedText(settlingMs)
-  return `${name} moved to ${names.of(toNodeId)}: ${bytesText(totalBytes)}, task downtime ${pause}`
+  return `${name} moved to ${names.of(toNodeId)}: ${bytesText(totalBytes)}, task downtime ${pause} plus start time`
 }
 
 export function moveProgress(move: VolumeMove, names: NodeNameLookup): OperationState<never> {

@@ -49,16 +49,19 @@ export function mountChangeWarnings(tx: ReadTx, before: Service): readonly strin
   ]
 }
 
-/** Describes the data that the service used to write and that no service writes any more. */
+/**
+ * Describes the data that the service used to write and that no service still writes, and the
+ * volumes that it used to read and that no service still mounts.
+ */
 function dataLeftBehind(tx: ReadTx, { id, spec }: Service): readonly string[] {
   const own = dataMounts(tx.get('service', id)?.spec ?? null)
   return dataMounts(spec).flatMap(({ mount, location }) => {
-    if (mount.readOnly || isVolatile(location) || own.some(each => each.location === location))
-      return []
+    if (mount.readOnly && !volumeOfMount(mount)) return []
+    if (isVolatile(location) || own.some(each => each.location === location)) return []
     const mountsIt = (other: Service): boolean =>
       other.id !== id &&
       dataMounts(other.spec).some(
-        each => !each.mount.readOnly && pathsOverlap(each.location, location),
+        each => (mount.readOnly || !each.mount.readOnly) && pathsOverlap(each.location, location),
       )
     const nodes = holdersOf(tx, mount)
     if (nodes.length === 0 || tx.list('service').some(mountsIt)) return []

@@ -41,3 +41,18 @@ t.test('lists volumes with their nodes and consumers, and settles conflicting co
     /has no data for volume new/,
   )
 })
+
+t.test('shows whether each failover policy could be carried out', async t => {
+  const { skein, store } = await realControl(t)
+  await store.update(tx => {
+    for (const [id, failoverProblem] of Object.entries({ a: '', b: 'no backup' }))
+      tx.create(
+        'volume',
+        make(v1.Volume, { id, spec: { annotations: { name: id } }, failover: {}, failoverProblem }),
+      )
+  })
+  t.match(await skein('volume', 'ls'), {
+    stdout: /FAILOVER\na .*- +ready\nb .*- +not ready\n/,
+    stderr: /^volume b cannot fail over if its node is lost: no backup\n$/,
+  })
+})

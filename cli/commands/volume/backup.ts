@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { keepCount, printWarnings, settingsUpdate } from '../../backup/settings.ts'
+import { printWarnings, settingsUpdate } from '../../backup/settings.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { durationParser, durationMs, wholeNumber } from '../../flags/values.ts'
@@ -7,12 +7,16 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { volumeBackup } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
+import {
+  addRetentionOptions,
+  type RetentionFlags,
+  retentionOfFlags,
+} from '../../backup/retention.ts'
 
-interface BackupFlags {
+interface BackupFlags extends RetentionFlags {
   readonly node?: string
   readonly to?: string
   readonly every?: string
-  readonly keep?: string
   readonly copies?: string
   readonly pause?: boolean
   readonly stop?: boolean
@@ -20,6 +24,8 @@ interface BackupFlags {
   readonly before?: string
   readonly beforeService?: string
   readonly secret?: string
+  readonly replace?: string
+  readonly remove?: string
   readonly cancel?: boolean
   readonly newRepository?: boolean
   readonly detach?: boolean
@@ -31,7 +37,7 @@ interface BackupFlags {
  * flags are omitted keep their stored values.
  */
 export function command(context: CommandContext): Command {
-  return new Command('backup')
+  const backup = new Command('backup')
     .description('Back up a volume now, and optionally on a schedule; omitted settings are kept')
     .argument('<volume>', 'name or ID, or an absolute path on a node')
     .option('--node <node>', 'with an absolute path: the node to read it from, if several have it')
@@ -41,13 +47,10 @@ export function command(context: CommandContext): Command {
     )
     .option(
       '--every <duration>',
-      'repeat at this interval, e.g. 6h (0s disables)',
+      'repeat at this interval, e.g. 6h (0s disables); with a new --to, adds a destination',
       durationParser('--every'),
     )
-    .option(
-      '--keep <n>',
-      'number of backups to retain, or "all" (default: all, or 10 with --to cluster)',
-    )
+  return addRetentionOptions(backup)
     .option(
       '--copies <n>',
       'with --to cluster: number of nodes that store the backups (default: 1)',
@@ -67,7 +70,9 @@ export function command(context: CommandContext): Command {
       '--secret <name>',
       'secret that contains the repository credentials (RESTIC_PASSWORD, AWS_ACCESS_KEY_ID, etc.)',
     )
-    .option('--cancel', 'cancel running and queued backups without changing the schedule')
+    .option('--replace <destination>', 'with --to and --every: the destination to replace')
+    .option('--remove <destination>', 'stop backing up to this destination')
+    .option('--cancel', 'cancel running and queued backups to all destinations, or to --to')
     .option(
       '--new-repository',
       'initialize a new repository if the previous one was deleted or replaced',
@@ -75,18 +80,18 @@ export function command(context: CommandContext): Command {
     .option('-d, --detach', 'exit immediately instead of waiting for the backup to finish')
     .option('-q, --quiet', 'suppress progress output')
     .action(async (id: string, flags: BackupFlags) => {
+      if (flags.cancel === true || flags.remove !== undefined) return endBackups(context, id, flags)
       const change = settingsOf(flags)
-      if (flags.cancel === true && change.settings)
-        throw usage('--cancel cannot be combined with flags that change the backup settings')
-      if (flags.cancel === true && id.startsWith('/'))
-        throw usage("--cancel requires the name of the path's volume, which skein volume ls shows")
-      const api = await context.connect()
-      if (flags.cancel === true) {
-        await api.control.cancelVolumeBackup({ id })
-        context.stdout.write(`${id}\n`)
-        return
+      const { replace: destination } = flags
+      if (destination !== undefined && (flags.to === undefined || flags.every === undefined))
+        throw usage('--replace requires --to and --every')
+      const selection = {
+        severalDestinations: true,
+        ...(destination !== undefined && { destination }),
       }
-      const request = { id, ...change, ...(flags.node && { node: flags.node }) }
+      const update = { ...change.update, ...selection }
+      const request = { id, ...change, update, ...(flags.node && { node: flags.node }) }
+      const api = await context.connect()
       const { volume, runId, warnings } = await api.control.backupVolume(request)
       if (volume && id.startsWith('/'))
         context.stderr.write(`${id} is listed as volume ${nameOf(volume)}\n`)
@@ -102,19 +107,39 @@ export function command(context: CommandContext): Command {
     })
 }
 
+/** Implements `--cancel` and `--remove`. */
+async function endBackups(context: CommandContext, id: string, flags: BackupFlags): Promise<void> {
+  const { to, remove, ...others } = flags
+  const flag = remove === undefined ? '--cancel' : '--remove'
+  if (remove !== undefined && (to !== undefined || flags.cancel === true))
+    throw usage('--remove cannot be combined with --to or --cancel')
+  if (settingsOf(others).settings || flags.replace !== undefined)
+    throw usage(`${flag} cannot be combined with flags that change the backup settings`)
+  if (id.startsWith('/'))
+    throw usage(`${flag} requires the name of the path's volume, which skein volume ls shows`)
+  const { control } = await context.connect()
+  if (remove === undefined)
+    await control.cancelVolumeBackup({ id, ...(to !== undefined && { destination: to }) })
+  else {
+    const { warnings } = await control.removeBackupDestination({ id, destination: remove })
+    printWarnings(context, warnings)
+  }
+  context.stdout.write(`${id}\n`)
+}
+
 /**
  * Converts the flags to an update of the backup settings.
  * @throws Failure if the flags are invalid or conflict with each other
  */
 function settingsOf(flags: BackupFlags): ReturnType<typeof settingsUpdate> {
-  const { to, every, keep, pause, stop, live, before, secret } = flags
+  const { to, every, pause, stop, live, before, secret } = flags
   const modes = [pause, stop, live].filter(flag => flag === true)
   if (modes.length > 1) throw usage('use only one of --pause, --stop and --live')
   return settingsUpdate(
     {
       repository: to,
       everyMs: durationMs('--every', every),
-      keep: keepCount(keep),
+      ...retentionOfFlags(flags),
       ...(modes.length > 0 && { pause: pause ?? false, stop: stop ?? false }),
       copies: flags.copies === undefined ? undefined : wholeNumber('--copies', flags.copies, 1),
       before,

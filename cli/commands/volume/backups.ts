@@ -1,7 +1,12 @@
 import { Command } from 'commander'
+import { printWarnings } from '../../backup/settings.ts'
 import { snapshotList } from '../../backup/snapshot-list.ts'
+import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
+import { backupsByInterval, destinationName } from '../../../services/model/backup-destinations.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { sanitizeLine } from '../../../runtime/text.ts'
 
 interface BackupsFlags extends ListFlags {
   readonly from?: string
@@ -16,7 +21,7 @@ export function command(context: CommandContext): Command {
     .argument('<volume>', 'name or ID')
     .option(
       '--from <repository>',
-      'where to find the backups of a removed volume: TARGET/STACK or a repository',
+      "one of the volume's destinations, TARGET/STACK or a repository (default: the most frequent destination)",
     )
     .option('--secret <name>', 'with --from: secret that contains the repository password')
     .option(
@@ -26,7 +31,24 @@ export function command(context: CommandContext): Command {
     .action(async (id: string, flags: BackupsFlags) => {
       const { from: repository = '', secret = '', node = '' } = flags
       const api = await context.connect()
-      const { backups } = await api.control.listVolumeBackups({ id, repository, secret, node })
+      if (repository === '' && flags.quiet !== true) await noteDestinations(context, api, id)
+      const { backups, warnings } = await api.control.listVolumeBackups({
+        id,
+        repository,
+        secret,
+        node,
+      })
       context.stdout.write(snapshotList(backups, flags, context.clock.now()))
+      printWarnings(context, warnings)
     })
+}
+
+async function noteDestinations({ stderr }: CommandContext, api: Api, id: string): Promise<void> {
+  const { volumes } = await api.control.listVolumes({})
+  const volume = volumes.find(each => each.id === id || nameOf(each) === id)
+  if (!volume) return
+  const [listed, ...others] = backupsByInterval(volume).map(each => destinationName(volume, each))
+  if (others.length === 0) return
+  const flags = others.map(name => `--from ${name}`).join(' or ')
+  stderr.write(`${sanitizeLine(`listing the backups in ${listed}; for others, add ${flags}`)}\n`)
 }

@@ -5,10 +5,12 @@ import { nodeName } from '../../../services/model/object-names.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
+import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
 import type { CommandContext } from '../../context.ts'
 import { renderObjects } from '../../output/object.ts'
 import { type VolumeRow, volumeRows } from '../../volume/rows.ts'
 import { getVolume } from '../get.ts'
+import { describeRetention } from '../../../services/model/retention.ts'
 
 export function command(context: CommandContext): Command {
   return new Command('inspect')
@@ -74,17 +76,30 @@ function volumeObject(
     ...(setAside.length > 0 && { SetAside: setAside }),
     ...(superseded.length > 0 && { SupersededOn: superseded }),
     ...(lastMove && { LastMove: lastMove }),
-    ...(backup && { Backup: backupObject(backup, node) }),
+    ...(backup && {
+      Backup: backupObject(backup, node),
+      Backups: backupsOf(volume).map(each => ({
+        Destination: destinationName(volume, each),
+        ...backupObject(each, node),
+      })),
+    }),
     ...failoverFields(volume),
   }
 }
 
-function failoverFields({ failover, failoverObstacle, lastFailover }: Volume): object {
+function failoverFields({
+  failover,
+  failoverObstacle,
+  failoverProblem,
+  lastFailover,
+}: Volume): object {
   return {
     ...(failover && {
       Failover: {
         After: formatDuration(failover.afterMs),
         MaxAge: formatDuration(failover.maxAgeMs),
+        ...(failoverProblem !== undefined && { Ready: failoverProblem === '' }),
+        ...(failoverProblem && { Problem: failoverProblem }),
         ...(failoverObstacle !== '' && { Obstacle: failoverObstacle }),
       },
     }),
@@ -105,6 +120,7 @@ function backupObject(backup: VolumeBackup, node: (nodeId: string) => string): o
     Repository: repository,
     ...(everyMs > 0 && { Every: formatDuration(everyMs) }),
     ...(keep > 0 && { Keep: keep }),
+    ...(backup.retention && { Retention: describeRetention(backup) }),
     ...(pause && { Pause: true }),
     ...(stop && { Stop: true }),
     ...(before !== '' && { Before: before }),
@@ -127,6 +143,7 @@ function backupObject(backup: VolumeBackup, node: (nodeId: string) => string): o
       })),
     }),
     ...(backup.copiesError !== '' && { CopiesError: backup.copiesError }),
+    ...(backup.damage.length > 0 && { Damage: backup.damage.map(({ detail }) => detail) }),
     ...(backup.runId !== '' && { Running: { ReadBytes: backup.readBytes } }),
     ...(late && { Late: true }),
     ...(error !== '' && { Error: error }),

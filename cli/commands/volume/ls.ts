@@ -1,9 +1,11 @@
 import { Command } from 'commander'
-import type { Volume } from '../../../proto/index.ts'
+import type { Volume, VolumeBackup } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
 import { humanSize } from '../../../services/format/size.ts'
 import { isConnected, nodeReference } from '../../../services/model/node.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
+import { describeFailoverProblem, failoverState } from '../../../services/model/failover-state.ts'
+import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
 import { matchExact, matchLabels, matchPart, parseFilters } from '../../filters.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
@@ -33,7 +35,12 @@ export function command(context: CommandContext): Command {
           [...row.nodes, ...row.unusedNodes, ''].some(node => matchExact(filters, 'node', node)) &&
           matchLabels(filters, 'label', spec?.annotations?.labels),
       )
-      context.stdout.write(renderList(shown, fields(sizes, context.clock.now()), flags))
+      const hasPolicy = shown.some(({ volume }) => volume.failover)
+      context.stdout.write(renderList(shown, fields(sizes, context.clock.now(), hasPolicy), flags))
+      for (const { name, volume } of flags.quiet || flags.format ? [] : shown) {
+        const problem = volume.failover && (volume.failoverObstacle || volume.failoverProblem)
+        if (problem) context.stderr.write(`${describeFailoverProblem(name, problem)}\n`)
+      }
       const connected = new Set(nodes.filter(isConnected).map(node => nodeReference(node, nodes)))
       for (const row of shown)
         if (row.nodes.length === 0 && row.unusedNodes.length > 1)
@@ -49,8 +56,15 @@ function originText({ spec, directory }: Volume): string {
   return original === undefined ? '' : `(set aside from ${original})`
 }
 
-function backupText({ backup }: Volume, nowMs: number): string {
-  if (!backup) return '-'
+function backupText(volume: Volume, nowMs: number): string {
+  const texts = backupsOf(volume).map(
+    (backup, _, all) =>
+      (all.length > 1 ? `${destinationName(volume, backup)}: ` : '') + resultText(backup, nowMs),
+  )
+  return texts.join(', ') || '-'
+}
+
+function resultText(backup: VolumeBackup, nowMs: number): string {
   const latest = ago(backup.succeededAtMs, nowMs) || 'none yet'
   return backup.late
     ? `${latest} (late)`
@@ -62,6 +76,7 @@ function backupText({ backup }: Volume, nowMs: number): string {
 function fields(
   sizes: ReadonlyMap<string, number> | undefined,
   nowMs: number,
+  hasPolicy: boolean,
 ): readonly ListField<VolumeRow>[] {
   const sizeOf = (name: string): string => {
     const bytes = sizes?.get(name)
@@ -87,5 +102,6 @@ function fields(
         [...services, ...containers].join(', ') || originText(volume),
     },
     { name: 'Backup', header: 'LAST BACKUP', value: ({ volume }) => backupText(volume, nowMs) },
+    { name: 'Failover', value: ({ volume }) => failoverState(volume), hidden: !hasPolicy },
   ]
 }

@@ -1,14 +1,22 @@
 import { Command } from 'commander'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
-import { Failure } from '../../failure.ts'
+import { Failure, usage } from '../../failure.ts'
 import { volumeReplacement, volumeRestore } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
+import { durationMs, durationParser } from '../../flags/values.ts'
+import { backupAt, restoreTime } from '../../volume/backup-at.ts'
+import { restoredTasks } from '../../volume/restored-tasks.ts'
+import { waitLimitMs } from '../../wait/poll.ts'
+import { timestamp } from '../../../services/docker/json.ts'
+import { hasMixedData } from '../../../services/model/backup-data.ts'
 
 interface RestoreFlags {
   readonly as?: string
   readonly to?: string
   readonly snapshot?: string
+  readonly at?: string
+  readonly timeout?: string
   readonly from?: string
   readonly secret?: string
   readonly stack?: string
@@ -27,12 +35,16 @@ export function command(context: CommandContext): Command {
     .option('--as <name>', 'restore into a new volume with this name instead of replacing the data')
     .option('--snapshot <id>', 'ID of the backup to restore (default: the latest)')
     .option(
+      '--at <time>',
+      'restore the last backup up to a timestamp (e.g. 2026-01-02T15:04:05Z) or a relative time (e.g. 30m or 2d)',
+    )
+    .option(
       '--to <node>',
       "node to restore the data on (default: the volume's node, or another node if that node is lost)",
     )
     .option(
       '--from <repository>',
-      "where to find the backup: TARGET/STACK or a repository (default: the volume's backup destination)",
+      "where to find the backup: one of the volume's destinations, TARGET/STACK or a repository (default: the most frequent destination)",
     )
     .option('--secret <name>', 'with --from: secret that contains the repository password')
     .option(
@@ -43,15 +55,30 @@ export function command(context: CommandContext): Command {
       '--force',
       "restore even though the volume's node is down; first make sure that no containers are running on it",
     )
-    .option('-d, --detach', 'exit immediately instead of waiting for the restore to finish')
+    .option('-d, --detach', 'exit immediately instead of waiting for the restore and the tasks')
+    .option(
+      '--timeout <duration>',
+      'maximum time to wait for the tasks once the data is restored (default: 10m when not run in a terminal)',
+      durationParser('--timeout'),
+    )
     .action(async (id: string, flags: RestoreFlags) => {
       const { as: name = '', to: node = '', snapshot = '', from: repository = '' } = flags
       const { secret = '', stack = '', force = false } = flags
       // Reject an empty --as value (for example from an unset shell variable), because the command
       // would otherwise restore in place instead of creating a copy.
       if (flags.as === '') throw new Failure('--as requires a name')
+      if (flags.at !== undefined && flags.snapshot !== undefined)
+        throw usage('use only one of --at and --snapshot')
+      const atMs = flags.at === undefined ? undefined : restoreTime(flags.at, context.clock.now())
       const api = await context.connect()
       const request = { id, name, node, snapshot, repository, secret, stack, force }
+      if (atMs !== undefined) {
+        const { backups } = await api.control.listVolumeBackups({ id, repository, secret, node })
+        const backup = backupAt(id, backups, atMs)
+        request.snapshot = backup.id
+        const note = hasMixedData(backups) ? '; the repository also has backups of other data' : ''
+        context.stderr.write(`selected the backup from ${timestamp(backup.atMs)}${note}\n`)
+      }
       const { volume, warnings } = await api.control.restoreVolume(request)
       if (!volume) return
       const report = (lines: readonly string[]): void => {
@@ -62,6 +89,8 @@ export function command(context: CommandContext): Command {
         if (volume.move?.fromNodeId === '')
           await waitForOperation(context, volumeRestore(api, volume))
         else report(await waitForOperation(context, volumeReplacement(api, volume)))
+        const timeoutMs = waitLimitMs(context, durationMs('--timeout', flags.timeout))
+        report(await waitForOperation(context, restoredTasks(api, volume), { timeoutMs }))
       }
       context.stdout.write(`${nameOf(volume)}\n`)
     })

@@ -2,14 +2,17 @@ import { type AcceptDataRequest, type HostPath, v1, type Volume } from '../../..
 import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { directoryOn } from '../../../services/model/bound-volume.ts'
+import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
+import { checkDirectories } from '../../data/marks/replaced.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
+import { withOtherData } from '../../data/volumes/identity.ts'
 
 /**
  * Stops waiting for missing data, so that tasks use whatever is in its place. No file is changed.
@@ -17,9 +20,19 @@ import { failedPrecondition } from '../sequence.ts'
  * node on which the data is missing
  */
 export async function acceptData(
-  { store, random }: ControlDeps,
+  deps: ControlDeps,
   request: AcceptDataRequest,
 ): Promise<{ warnings: string[] }> {
+  const { store, random } = deps
+  // The user may have replaced the directory since its last check.
+  await checkDirectories(
+    deps,
+    store.view(tx =>
+      request.id.startsWith('/')
+        ? volumesAt(tx, normalPath(request.id))
+        : [tx.resolve('volume', request.id)],
+    ),
+  )
   const dataId = newId(random)
   const warnings = await store.update(tx => {
     for (const cluster of tx.list('cluster'))
@@ -32,7 +45,8 @@ export async function acceptData(
         throw failedPrecondition(
           `volume ${nameOf(volume)} is being moved or restored; wait for that to finish`,
         )
-      tx.update('volume', { ...volume, marks: marksExcept(volume, nodeId), dataId })
+      const accepted = withOtherData(volume, dataId, deps.clock.now())
+      tx.update('volume', { ...accepted, marks: marksExcept(volume, nodeId) })
     }
     // The mounted subdirectories of a volume's directory have their own records.
     const nested =
@@ -40,7 +54,7 @@ export async function acceptData(
         ? tx.list('path').filter(({ id }) => id.startsWith(`${path.id}/`))
         : []
     for (const each of path ? [path, ...nested] : []) acceptPath(tx, each, nodeId)
-    return volumes.flatMap(retentionWarning)
+    return volumes.flatMap(backupsNote)
   })
   return { warnings }
 }
@@ -62,9 +76,7 @@ function missingPath(tx: ReadTx, request: AcceptDataRequest): MissingData {
   const id = normalPath(request.id)
   const path = tx.get('path', id)
   if (!path) throw new StatusError('NotFound', `path ${id} is not mounted by any service`)
-  const bound = tx
-    .list('volume')
-    .filter(({ directory }) => directory?.path === id && directory.nodeId !== '')
+  const bound = volumesAt(tx, id)
   const vanished = path.copies.filter(
     ({ state, existed, outdatedFor }) =>
       outdatedFor || (existed && state === v1.PathCopy.State.MISSING),
@@ -72,6 +84,10 @@ function missingPath(tx: ReadTx, request: AcceptDataRequest): MissingData {
   const nodeIds = [...[path, ...bound].flatMap(missingOn), ...vanished.map(copy => copy.nodeId)]
   const nodeId = chooseNode(tx, `path ${id}`, [...new Set(nodeIds)], request.nodeId)
   return { nodeId, volumes: bound.filter(volume => directoryOn(volume, nodeId)), path }
+}
+
+function volumesAt(tx: ReadTx, path: string): readonly Volume[] {
+  return tx.list('volume').filter(volume => boundDirectory(volume) === path)
 }
 
 function missingOn({ marks }: HostPath | Volume): readonly string[] {
@@ -108,10 +124,10 @@ function acceptPath(tx: Tx, path: HostPath, nodeId: string): void {
   tx.update('path', { ...path, copies, marks: marksExcept(path, nodeId) })
 }
 
-function retentionWarning(volume: Volume): readonly string[] {
-  if (!volume.backup?.succeededAtMs) return []
+function backupsNote(volume: Volume): readonly string[] {
+  if (lastSuccessMs(volume) === 0) return []
   const name = nameOf(volume)
   return [
-    `new backups of volume ${name} can replace the backups of the missing data; to keep that data, run: skein volume restore ${name} --as ${name}-old`,
+    `the backups of the missing data are kept, and new backups do not expire them; to list them, run: skein volume backups ${name}`,
   ]
 }

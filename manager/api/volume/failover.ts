@@ -9,12 +9,17 @@ import {
   failoverWarnings,
   requireWorkingFailover,
 } from '../../workloads/failover/policy.ts'
+import { destinationWarnings } from '../../workloads/failover/readiness.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
 import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { authorizeTarget } from './backup/access.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { backupsOf } from '../../../services/model/backup-destinations.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { failoverBackup } from '../../workloads/failover/backups.ts'
 
 /** @throws StatusError in the same cases as requireWorkingFailover() */
 export function setVolumeFailover(
@@ -25,11 +30,16 @@ export function setVolumeFailover(
   return deps.store.update(tx => {
     const before = tx.resolve('volume', id)
     if (policy)
-      authorizeTarget(userOf(tx, caller, deps.clock.now()), before.backup?.repository ?? '')
-    const volume = { ...before, failover: policy && withPolicyDefaults(policy, before) }
+      for (const { repository } of backupsOf(before))
+        authorizeTarget(userOf(tx, caller, deps.clock.now()), repository)
+    const volume = {
+      ...before,
+      failover: policy && withPolicyDefaults(policy, failoverBackup(tx, before)),
+    }
     requireWorkingFailover(tx, volume)
     tx.update('volume', volume)
-    return { volume, warnings: failoverWarnings(tx, volume) }
+    const stranded = destinationWarnings(tx, [volume], deps.clock.now())
+    return { volume, warnings: [...failoverWarnings(tx, volume), ...stranded] }
   })
 }
 
@@ -57,13 +67,15 @@ export function failoverVolume(
     if (plan.do === 'restore') return { volume: beginFailover(tx, plan, options)[0] ?? volume }
     const name = nameOf('volume', volume)
     const remedy = plan.do === 'block' && plan.isForcible ? '; use --force to fail over anyway' : ''
-    const why = plan.do === 'block' ? plan.obstacle : whyNotLost(volume, name)
+    const why = plan.do === 'block' ? plan.obstacle : whyNotLost(tx, volume, name)
     throw failedPrecondition(`volume ${name} cannot fail over: ${why}${remedy}`)
   })
 }
 
-function whyNotLost(volume: Volume, name: string): string {
+function whyNotLost(tx: ReadTx, volume: Volume, name: string): string {
   if (volume.move) return 'it is being moved or restored'
   if (homeNodeIds(volume).length === 0) return 'it has no data yet'
+  if (!homeNodeIds(volume).every(id => isEngineUp(tx.get('node', id))))
+    return 'its node is not down yet; try again when the node has reconnected or is marked down'
   return `its node is not down; to move it without losing data: skein volume move ${name} --to NODE`
 }

@@ -3,7 +3,6 @@ import { VOLUMES_FORMAT } from '../../../proto/log-format.ts'
 import { newId } from '../../../runtime/random.ts'
 import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
-import { isActive } from '../../../services/model/task.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { beginMove, cancelMove, moveObstacle } from '../../data/volumes/move/request.ts'
@@ -13,6 +12,7 @@ import { volumesTogether } from '../../data/volumes/together.ts'
 import { leftVolumesText } from '../../data/left-volumes.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
+import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 
@@ -36,13 +36,20 @@ export async function moveVolume(
     if (volume.move && (!requested || volume.move.toNodeId === requested.id)) return volume
     const from = sourceOf(tx, volume, request.fromNode)
     const all = volumesTogether(tx, volume, from.id)
-    const to = requested ?? leastLoadedNode(tx, all, from)
-    const obstacle = moveObstacle(tx, all, from, to)
-    if (obstacle !== '') throw failedPrecondition(obstacle)
+    const obstacleOn = (node: Node): string => moveObstacle(tx, all, from, node)
+    // The scheduler checks a requested node when the mover prepares the tasks there.
+    const { nodeId, problem } = requested
+      ? { nodeId: requested.id, problem: obstacleOn(requested) }
+      : new DestinationPlanner(tx, deps.clock.now(), deps.addresses?.()).choose({
+          volumes: all,
+          fromNodeId: from.id,
+          obstacleOn,
+        })
+    if (problem !== '') throw failedPrecondition(problem)
     const [first] = beginMove(tx, all, {
       id,
       fromNodeId: from.id,
-      toNodeId: to.id,
+      toNodeId: nodeId,
       startedAtMs: deps.clock.now(),
       keepSource: request.keepSource,
     })
@@ -108,16 +115,4 @@ function sourceOf(tx: ReadTx, volume: Volume, fromNode: string): Node {
   throw failedPrecondition(
     `volume ${name} has data on several nodes (${hosts}); specify the source node with --from`,
   )
-}
-
-/** Of the nodes that can receive all of the volumes, returns the one with the fewest tasks. */
-function leastLoadedNode(tx: ReadTx, volumes: readonly Volume[], from: Node): Node {
-  const others = tx.list('node').filter(({ id }) => id !== from.id)
-  const obstacles = others.map(node => moveObstacle(tx, volumes, from, node))
-  const possible = others.filter((_, at) => obstacles[at] === '')
-  const tasks = (node: Node): number => tx.tasksOnNode(node.id).filter(isActive).length
-  const [first] = possible.toSorted((a, b) => tasks(a) - tasks(b))
-  if (first) return first
-  const names = volumes.map(displayName).join(', ')
-  throw failedPrecondition(obstacles[0] ?? `there is no other node to move volume ${names} to`)
 }

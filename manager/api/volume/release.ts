@@ -69,9 +69,9 @@ function idleVolume(tx: ReadTx, { name, nodeId }: PlacedVolume): Volume | undefi
   return isPlain && !tasksUsing(tx, name, nodeId).some(mayWrite) ? volume : undefined
 }
 
-async function contentOf(
+export async function contentOf(
   deps: AgentStreamDeps,
-  { name, nodeId }: PlacedVolume,
+  { name, nodeId }: Pick<PlacedVolume, 'name' | 'nodeId'>,
 ): Promise<'absent' | 'empty' | 'unknown'> {
   const filters = encodeURIComponent(JSON.stringify({ name: [name] }))
   const list = (await queryEngine(deps, nodeId, `/volumes?filters=${filters}`)) as

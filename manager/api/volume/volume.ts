@@ -19,6 +19,7 @@ import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { requireUnused } from '../usage.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
+import { withCopiesReplaced } from '../../data/volumes/identity.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -97,13 +98,11 @@ export async function settleVolume(
       throw failedPrecondition(`node ${host} has no data for volume ${name}`)
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
     const usedAtMs = deps.clock.now()
-    tx.update('volume', {
-      ...volume,
-      copies: [
-        { nodeId: node.id, owner: '', usedAtMs, unclaimed: false },
-        ...[...others].map(nodeId => ({ nodeId, owner: '', usedAtMs: 0, unclaimed: true })),
-      ],
-    })
+    const copies = [
+      { nodeId: node.id, owner: '', usedAtMs, unclaimed: false },
+      ...[...others].map(nodeId => ({ nodeId, owner: '', usedAtMs: 0, unclaimed: true })),
+    ]
+    tx.update('volume', withCopies(deps, tx, volume, copies))
     return volume.id
   })
   return { volume: readCommitted(deps.store, 'volume', id, request.id) }
@@ -123,7 +122,10 @@ export async function removeVolume(
     const name = displayName(volume)
     const isLeft = ({ nodeId }: VolumeCopy): boolean => nodeId !== request.nodeId
     const left = request.nodeId === '' ? [] : volume.copies.filter(isLeft)
-    const rest = { ...volume, copies: left, marks: marksExcept(volume, request.nodeId) }
+    const rest = {
+      ...withCopies(deps, tx, volume, left),
+      marks: marksExcept(volume, request.nodeId),
+    }
     if (left.some(copy => !copy.unclaimed)) return tx.update('volume', rest)
     const { services = [], tasks = [], containers = [] } = volumeUses(tx).get(name) ?? {}
     const users = { services: [...services], tasks: [...tasks, ...containers] }
@@ -134,4 +136,13 @@ export async function removeVolume(
     else tx.delete('volume', volume.id)
   })
   return {}
+}
+
+function withCopies(
+  { clock, random }: ControlDeps,
+  tx: ReadTx,
+  volume: Volume,
+  copies: readonly VolumeCopy[],
+): Volume {
+  return withCopiesReplaced(tx, volume, copies, { nowMs: clock.now(), newId: () => newId(random) })
 }

@@ -2,11 +2,9 @@
 // holds back tasks that have not started. It never stops a running task.
 import type { DataMark, HostPath, Node, Volume } from '../../../proto/index.ts'
 import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
-import { abortAfter } from '../../../runtime/deadline.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { isReady } from '../../../services/model/node.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { observedState } from '../../../services/model/task.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
@@ -14,7 +12,8 @@ import { type LeaderOperation, OperationRunner } from '../../loops/operations.ts
 import type { LoopWriter } from '../../loops/writer.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
-import { type NodeOrdersDeps, orderNode, withNodes } from '../volumes/node-orders.ts'
+import { type NodeOrdersDeps, withNodes } from '../volumes/node-orders.ts'
+import { queryMark } from './query.ts'
 import { recordMark } from './record.ts'
 import {
   type DataSite,
@@ -27,11 +26,13 @@ import {
   siteQuery,
   storedMark,
 } from './sites.ts'
-import { diskMark } from '../../../services/model/missing-data.ts'
+import { diskMark, isExactMark } from '../../../services/model/missing-data.ts'
 
 const PERIOD_MS = 600_000
 /** Interval between checks of missing data, so that tasks start soon after a disk is mounted. */
 const MISSING_MS = 10_000
+/** Interval for a written directory in a project, which a new checkout can replace at any time. */
+const EXACT_MS = 25_000
 const TIMEOUT_MS = 15_000
 const RETRY_MS = 30_000
 
@@ -55,13 +56,18 @@ export function dataMarker(given: LoopDeps, nodes: Pick<NodeOrdersDeps, 'openStr
   const operationOf = ({ site, query, key }: Check): LeaderOperation<[DataMark, string]> => ({
     key,
     subject: { kind: site.kind, id: site.name },
-    run: async ({ signal }) => [await queryNode(deps, site.nodeId, query, signal), newId(random)],
+    run: async ({ signal }) => [
+      await queryMark(deps, site.nodeId, query, TIMEOUT_MS, signal),
+      newId(random),
+    ],
     retryInMs({ message: error }) {
       deps.log.debug('failed to check data', { source: query.source, node_id: site.nodeId, error })
       return RETRY_MS
     },
     store(tx, outcome) {
-      if ('result' in outcome) recordMark(tx, site, query, ...outcome.result)
+      if (!('result' in outcome)) return true
+      const [found, id] = outcome.result
+      recordMark(tx, site, query, found, { id, nowMs: clock.now() })
       return true
     },
     stored: () => void checkedAtMs.set(key, clock.monotonic()),
@@ -115,28 +121,12 @@ function checkOf(tx: ReadTx, site: DataSite): Check | undefined {
   const query = canCheck(tx.get('node', site.nodeId)) ? siteQuery(tx, site) : undefined
   if (!query) return undefined
   const key = JSON.stringify([siteKey(site), query, lastUseMs(site)])
-  return { site, query, key, intervalMs: storedMark(tx, site)?.missing ? MISSING_MS : PERIOD_MS }
+  const periodMs = isExactMark(query.mark) ? EXACT_MS : PERIOD_MS
+  return { site, query, key, intervalMs: storedMark(tx, site)?.missing ? MISSING_MS : periodMs }
 }
 
 function canCheck(node: Node | undefined): boolean {
-  return isReady(node) && (node?.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT
-}
-
-async function queryNode(
-  deps: NodeOrdersDeps,
-  nodeId: string,
-  { source, mark }: SiteQuery,
-  signal: AbortSignal,
-): Promise<DataMark> {
-  const order = { moveId: '', volume: '', kind: 'check', check: { source, mark } } as const
-  const result: { found?: DataMark } = {}
-  await abortAfter(deps.clock, TIMEOUT_MS, limit =>
-    orderNode(deps, nodeId, order, AbortSignal.any([signal, limit]), ({ checked }) => {
-      if (checked) result.found = checked
-    }),
-  )
-  if (result.found) return result.found
-  throw new StatusError('Unavailable', 'the node did not report a result')
+  return isEngineUp(node) && (node?.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT
 }
 
 function obsoleteMarks(

@@ -10,6 +10,7 @@ import { mountedVolumes } from '../volumes/mounted.ts'
 import { volumeWithoutCopies } from '../volumes/record.ts'
 import { type DataSite, type SiteQuery, siteQuery, storedMark } from './sites.ts'
 import { isDiskMark } from '../../../services/model/missing-data.ts'
+import { dataIdOf, withOtherData } from '../volumes/identity.ts'
 
 /** Maximum number of nodes on which one volume or path is marked. */
 const MARKS_MAX = 1_000
@@ -35,14 +36,14 @@ export function withDataMarks(tx: ReadTx, task: Task): Task {
 
 /**
  * Stores a node's response, unless the site has changed since the query.
- * @param id an unused ID
+ * The ID must be unused.
  */
 export function recordMark(
   tx: Tx,
   site: DataSite,
   query: SiteQuery,
   found: DataMark,
-  id: string,
+  { id, nowMs }: { readonly id: string; readonly nowMs: number },
 ): void {
   if (!equal(query, siteQuery(tx, site))) return
   const { kind, name, nodeId } = site
@@ -59,8 +60,8 @@ export function recordMark(
   const [volume] = tx.byName('volume', name)
   if (volume) {
     const isOtherData = mark !== '' && query.mark === ''
-    const dataId = (!isOtherData && volume.dataId) || id
-    return tx.update('volume', { ...volume, marks: marksOf(volume), dataId })
+    const data = isOtherData ? withOtherData(volume, id, nowMs) : volume
+    return tx.update('volume', { ...data, marks: marksOf(volume), dataId: dataIdOf(data) })
   }
   const task = site.tasks.find(each => isPerNode(each) && isDesired(each))
   const mounted = task && mountedVolumes(task).find(each => each.name === name)

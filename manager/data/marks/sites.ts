@@ -1,7 +1,8 @@
 // Lists the data that should have a mark. A site is one volume or host path on one node.
 import { type DataMark, type Task, TaskState, v1, type Volume } from '../../../proto/index.ts'
+import { directoryOn, volumeOfMount } from '../../../services/model/bound-volume.ts'
 import { isVolatile } from '../../../services/model/host-path.ts'
-import { lackedData } from '../../../services/model/missing-data.ts'
+import { isExactMark, lackedData } from '../../../services/model/missing-data.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { PATH_LABEL } from '../../../services/model/project-path.ts'
 import { isGlobal } from '../../../services/model/service.ts'
@@ -12,6 +13,7 @@ import {
   observedState,
 } from '../../../services/model/task.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
+import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isPerNode, pathsOfService, pathsOfTask } from '../paths/task-paths.ts'
 import { findMark, markedSource, markOn } from '../volumes/marks.ts'
@@ -25,12 +27,16 @@ export interface DataSite {
   readonly nodeId: string
   /** The node's tasks that mount the data, including stopped ones. */
   readonly tasks: readonly Task[]
+  /** Whether a service can write to the volume. Undefined if no service mounts it. */
+  readonly isWritten?: boolean | undefined
 }
 
 /** What a node is asked about a site. The response is obsolete if any of these fields changes. */
 export interface SiteQuery {
   readonly source: string
   readonly mark: string
+  /** See CheckData.exact. */
+  readonly exact?: boolean
   /** Changes when a move or restore ends. */
   readonly moveId: string
 }
@@ -42,8 +48,9 @@ export function siteKey({ kind, name, nodeId }: Omit<DataSite, 'tasks'>): string
 /** Returns the sites by key. A mark that belongs to none of them is obsolete. */
 export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
   const sites = new Map<string, DataSite & { readonly tasks: Task[] }>()
+  const written = writtenVolumes(tx)
   const add = (kind: DataSite['kind'], name: string, nodeId: string): void => {
-    const site = { kind, name, nodeId, tasks: [] }
+    const site = { kind, name, nodeId, tasks: [], isWritten: written.get(name) }
     if (!isVolatile(name) && !sites.has(siteKey(site))) sites.set(siteKey(site), site)
   }
   for (const volume of tx.list('volume'))
@@ -73,6 +80,17 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
       sites.get(siteKey({ kind: 'path', name, nodeId }))?.tasks.push(task)
   }
   return sites
+}
+
+/** Returns, for each volume that a service mounts, whether any of the mounts is writable. */
+function writtenVolumes(tx: ReadTx): ReadonlyMap<string, boolean> {
+  const written = new Map<string, boolean>()
+  for (const { spec } of tx.list('service'))
+    for (const mount of spec?.task?.container?.mounts ?? []) {
+      const name = volumeOfMount(mount)?.name
+      if (name && !written.get(name)) written.set(name, !mount.readOnly)
+    }
+  return written
 }
 
 export function mountsData(task: Task): boolean {
@@ -113,7 +131,9 @@ export function siteQuery(tx: ReadTx, site: DataSite): SiteQuery | undefined {
   const mark = markOn(volume, nodeId)
   if (mark === '' && (volume.move || isAwaitingFirstUse(volume, site))) return undefined
   const isGivenUp = Boolean(findMark(volume, nodeId)?.missing) && isDispensable(site)
-  return { source, mark: isGivenUp ? '' : mark, moveId: volume.lastMove?.id ?? '' }
+  const isRelative = directoryOn(volume, nodeId) !== undefined && !volume.directory?.backupOnly
+  const exact = isRelative && (site.isWritten ?? isExactMark(mark))
+  return { source, mark: isGivenUp ? '' : mark, exact, moveId: volume.lastMove?.id ?? '' }
 }
 
 /** Returns when a task last started or stopped on the data, or missed it. 0 if none has. */
@@ -128,9 +148,10 @@ export function hasReachedData(task: Task): boolean {
 }
 
 /** A project path's volume stays unmarked until it is used, which tells its node that it is new. */
-function isAwaitingFirstUse({ spec, lastMove, backup }: Volume, site: DataSite): boolean {
+function isAwaitingFirstUse(volume: Volume, site: DataSite): boolean {
+  const { spec, lastMove } = volume
   const isOfProject = PATH_LABEL in (spec?.annotations?.labels ?? {})
-  return isOfProject && !lastMove && !backup?.succeededAtMs && lastUseMs(site) === 0
+  return isOfProject && !lastMove && lastSuccessMs(volume) === 0 && lastUseMs(site) === 0
 }
 
 /** Whether tasks run on the volume, and all of its tasks have `preferred` locality. */

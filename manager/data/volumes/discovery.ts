@@ -6,7 +6,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { newId, type Random } from '../../../runtime/random.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { isWorkspace } from '../../../services/model/workspace-volume.ts'
-import { queryEngine, readyNodes } from '../../nodes/engines/engine-query.ts'
+import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { OpenStream, AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
@@ -63,7 +63,7 @@ export async function discoverVolumes(
 ): Promise<void> {
   const [unknown, nodes] = store.view(tx => [
     [...new Set(names)].filter(name => tx.byName('volume', name).every(hasUnlistedCopies)),
-    readyNodes(tx),
+    nodesWithEngine(tx),
   ])
   if (!openStream || unknown.length === 0) return
   const queryNode = async (name: string, nodeId: string): Promise<readonly FoundVolume[]> => {
@@ -93,7 +93,7 @@ export async function discoverAllVolumes({
 }: VolumeDiscoveryDeps): Promise<void> {
   if (!openStream) return
   const deps = { clock, random, openStream }
-  const nodes = store.view(readyNodes)
+  const nodes = store.view(nodesWithEngine)
   const lists = await Promise.all(
     nodes.map(({ id }) => listEngineVolumes(deps, id, RESPONSE_TIMEOUT_MS).catch(() => [])),
   )

@@ -13,6 +13,7 @@ import {
   hasExclusiveVolume,
   labelledExclusive,
 } from '../../../services/model/fencing.ts'
+import { hasEnforcedLeases } from '../../../services/model/node.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requireExclusive } from './admission.ts'
@@ -61,7 +62,7 @@ export class ExclusiveVolumes {
  */
 export function mayUseVolumes(task: Task, node: Node | undefined): boolean {
   if (task.awaitsMove !== '') return false
-  return node !== undefined && !isTerminal(observedState(task)) && node.status?.fenced !== true
+  return node !== undefined && !isTerminal(observedState(task)) && !hasEnforcedLeases(node)
 }
 
 /** Whether the task's exclusive volumes are currently free according to the store. */

@@ -1,6 +1,7 @@
 import { v1, type Volume, type VolumeCopy } from '../../../proto/index.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { isReverting } from '../../../services/model/seed.ts'
+import { backupsOf } from '../../../services/model/backup-destinations.ts'
 
 /** The properties of a task that determine which copy of a volume it uses. */
 export interface VolumeConsumer {
@@ -121,7 +122,7 @@ export function blockingMove(
  * changes.
  */
 export function isHeldForBackup(volume: Volume | undefined): boolean {
-  return (volume?.backup?.stoppedSinceMs ?? 0) !== 0
+  return volume !== undefined && backupsOf(volume).some(each => each.stoppedSinceMs !== 0)
 }
 
 /**

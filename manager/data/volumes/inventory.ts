@@ -1,11 +1,11 @@
 import pLimit from 'p-limit'
 import { messageOf } from '../../../runtime/errors.ts'
-import { isReady } from '../../../services/model/node.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
 import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
-import { readyNodes } from '../../nodes/engines/engine-query.ts'
+import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import { addFound, type FoundVolume, listEngineVolumes, unrecorded } from './discovery.ts'
 
@@ -29,7 +29,7 @@ export function volumeInventory(deps: LoopDeps, openStream: OpenStream): LeaderL
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
     if (kind !== 'node') return false
-    const [was, is] = [isReady(before), isReady(after)]
+    const [was, is] = [isEngineUp(before), isEngineUp(after)]
     if (was && !is) due.delete(before?.id ?? '')
     return is && !was
   }
@@ -53,7 +53,7 @@ export function volumeInventory(deps: LoopDeps, openStream: OpenStream): LeaderL
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
-    const ready = store.view(readyNodes)
+    const ready = store.view(nodesWithEngine)
     const pending = ready.filter(({ id }) => (due.get(id) ?? 0) <= clock.now())
     await pLimit(MAX_CONCURRENT_QUERIES).map(pending, ({ id }) => inventoryNode(writer, id))
     const next = ready.map(({ id }) => due.get(id) ?? clock.now())

@@ -109,8 +109,18 @@ function isNodeVolume(mount: Mount): boolean {
   return volumeOfMount(mount) !== undefined && !isRemote(mount.volumeDriver, mount.volumeOptions)
 }
 
+/** The scheduler's filters read the mounts of the same tasks in every pass. */
+const expansions = new WeakMap<Task, readonly Mount[]>()
+
 /** Returns the task's mounts with templates expanded. Node fields expand to empty strings. */
 export function expandedMounts(task: Task): readonly Mount[] {
+  if (!task.spec?.container?.mounts.length) return []
+  const mounts = expansions.get(task) ?? expandMounts(task)
+  expansions.set(task, mounts)
+  return mounts
+}
+
+function expandMounts(task: Task): readonly Mount[] {
   try {
     return expandTask(task, NO_NODE).container?.mounts ?? []
   } catch {

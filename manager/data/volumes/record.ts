@@ -16,6 +16,7 @@ import { copiesAfter, isHeldForBackup, isHeldForRollback, blockingMove, ownerOn 
 import { type MountedVolume, mountedVolumes } from './mounted.ts'
 import { hasWrongDataOn } from './restore/state.ts'
 import type { VolumeIndex } from './volume-index.ts'
+import { withCopiesReplaced } from './identity.ts'
 
 export interface RecordDeps {
   readonly volumes: VolumeIndex
@@ -81,7 +82,8 @@ export function recordVolumes(tx: Tx, task: Task, deps: RecordDeps): void {
     const copies = copiesAfter(before, { owner }, task.nodeId, nowMs)
     if (copies === before) continue
     const firstUsedAtMs = volume?.firstUsedAtMs || nowMs
-    if (volume) tx.update('volume', { ...volume, copies: [...copies], firstUsedAtMs })
+    if (volume)
+      tx.update('volume', { ...withCopiesReplaced(tx, volume, copies, deps), firstUsedAtMs })
     else
       tx.create(
         'volume',

@@ -9,7 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { isDesired } from '../../../services/model/task.ts'
-import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
+import { beginWithdrawal, type WithdrawalOptions } from '../../../services/model/task-withdrawal.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { tasksUsing } from './users.ts'
 
@@ -25,11 +25,12 @@ export function stopForMove(
 ): void {
   const host = nodeNameOf(tx, toNodeId)
   const how = restore ? 'is being restored on' : 'is moving to'
+  const stopFirst = `volume ${nameOf(volume)} ${how} ${host}`
   for (const task of tasksUsing(tx, nameOf(volume), fromNodeId)) {
     if (!isDesired(task)) continue
     const container = tx.get('container', task.containerWorkloadId)
     if (container) deps.remake(container, task)
-    else stop(tx, task, `volume ${nameOf(volume)} ${how} ${host}`, deps.nowMs)
+    else stop(tx, task, { stopFirst, nowMs: deps.nowMs, isFallback: !restore })
   }
 }
 
@@ -38,15 +39,16 @@ export function stopForMove(
  * lose their work.
  */
 export function stopForBackup(tx: Tx, volume: Volume, nowMs: number): void {
+  const stopFirst = `volume ${nameOf(volume)} is being backed up`
   for (const { nodeId } of volume.copies)
     for (const task of tasksUsing(tx, nameOf(volume), nodeId))
       if (isDesired(task) && task.serviceId !== '' && task.desiredState !== TaskState.COMPLETE)
-        stop(tx, task, `volume ${nameOf(volume)} is being backed up`, nowMs)
+        stop(tx, task, { stopFirst, nowMs, isFallback: true })
 }
 
-function stop(tx: Tx, task: Task, stopFirst: string, nowMs: number): void {
+function stop(tx: Tx, task: Task, options: Omit<WithdrawalOptions, 'waitMs' | 'isLost'>): void {
   // Do not wait for connections to drain. No replacement task takes over in the meantime, so
   // waiting would only prolong the downtime.
-  const how = { nowMs, waitMs: 0, isLost: false, stopFirst }
+  const how = { ...options, waitMs: 0, isLost: false }
   tx.update('task', beginWithdrawal(task, TaskState.SHUTDOWN, how))
 }

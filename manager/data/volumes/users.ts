@@ -19,10 +19,24 @@ export function tasksUsingAny(
   volumes: readonly string[],
   nodeId: string,
 ): readonly Task[] {
-  const node = tx.get('node', nodeId)
-  return tx
-    .tasksOnNode(nodeId)
-    .filter(task => isLive(task) && namesOf(task, node).some(name => volumes.includes(name)))
+  return mounting(tx.tasksOnNode(nodeId).filter(isLive), volumes, tx.get('node', nodeId))
+}
+
+/** Like tasksUsingAny(), but includes tasks that have terminated. */
+export function tasksThatUsed(
+  tx: ReadTx,
+  volumes: readonly string[],
+  nodeId: string,
+): readonly Task[] {
+  return mounting(tx.tasksOnNode(nodeId), volumes, tx.get('node', nodeId))
+}
+
+function mounting(
+  tasks: readonly Task[],
+  volumes: readonly string[],
+  node: Node | undefined,
+): readonly Task[] {
+  return tasks.filter(task => namesOf(task, node).some(name => volumes.includes(name)))
 }
 
 /** Whether the node holds data for a volume that the task mounts. */

@@ -135,7 +135,7 @@ export class RaftMember {
           ...nodeOptions(options),
           stateMachine: new StoreStateMachine(store, clock),
           send: messages => transport.send(messages),
-          expectedSilenceMs: () => store.counts().node * HEARTBEAT_DELAY_MS_PER_NODE,
+          expectedSilenceMs: () => store.count('node') * HEARTBEAT_DELAY_MS_PER_NODE,
           onChange: changed,
         },
         begin ? { bootstrap: [self] } : {},

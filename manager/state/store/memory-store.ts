@@ -98,6 +98,10 @@ export class MemoryStore implements Store {
     return this.#tables.counts()
   }
 
+  count(kind: Kind): number {
+    return this.#tables.of(kind).size
+  }
+
   view<T>(read: (tx: ReadTx) => Synchronous<T>): T {
     const { clock, observer } = this.#options
     if (observer?.viewed === undefined) return read(new View(this.#tables, this.#version))

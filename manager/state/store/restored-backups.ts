@@ -2,6 +2,7 @@
 // snapshots that the state does not list, and retention may have removed snapshots that the state
 // does list.
 import type { Cluster, Volume } from '../../../proto/index.ts'
+import { mapBackups } from '../../../services/model/backup-destinations.ts'
 
 /** Special snapshot ID that selects the newest verified snapshot in a repository. */
 const LATEST = 'latest'
@@ -23,8 +24,9 @@ export function withDelayedBackup(cluster: Cluster, nowMs: number): Cluster {
  * set already refers to the latest snapshot.
  */
 export function withLatestSnapshots(volume: Volume): Volume {
-  const { backup } = volume
-  if (!backup || backup.setId === '') return volume
-  const holders = backup.holders.map(holder => ({ ...holder, snapshot: LATEST }))
-  return { ...volume, backup: { ...backup, snapshot: LATEST, holders } }
+  return mapBackups(volume, backup => {
+    if (backup.setId === '') return backup
+    const holders = backup.holders.map(holder => ({ ...holder, snapshot: LATEST }))
+    return { ...backup, snapshot: LATEST, holders }
+  })
 }

@@ -1,5 +1,10 @@
 import { make } from '../../../../proto/codec.ts'
-import { v1, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
+import {
+  v1,
+  type Volume,
+  type VolumeBackup,
+  type CancelVolumeBackupRequest,
+} from '../../../../proto/index.ts'
 import { BACKUP_HOLDERS_FORMAT, VOLUMES_FORMAT } from '../../../../proto/log-format.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { newId } from '../../../../runtime/random.ts'
@@ -19,7 +24,7 @@ import { discoverPaths } from '../../../data/paths/survey.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { requireDirectoryBackup } from '../../../data/volumes/directories/limits.ts'
 import { requestedPath, volumeForPath } from './host-path.ts'
-import { backupSet } from '../../../data/volumes/backup/set.ts'
+import { backupSet, updateRun } from '../../../data/volumes/backup/set.ts'
 import {
   mergeSettings,
   type SettingsRequest,
@@ -30,6 +35,11 @@ import {
   CLUSTER_REPOSITORY,
   parseTargetReference,
 } from '../../../../services/model/backup-repository.ts'
+import {
+  backupsOf,
+  narrowedTo,
+  requireDestination,
+} from '../../../../services/model/backup-destinations.ts'
 import { repositoryOf, resolveRepository } from '../../../data/volumes/backup/repository.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { failedPrecondition } from '../../sequence.ts'
@@ -37,6 +47,8 @@ import { authorizeSettings, authorizeTarget } from './access.ts'
 import { commandService } from './command.ts'
 import { requestBackup } from './request.ts'
 import { diskWarnings, passwordWarnings } from './warnings.ts'
+import { withStorableRetention } from '../../../data/volumes/backup/retention.ts'
+import { requestedDestination, scheduleWarnings, withRequested } from './destinations.ts'
 
 /**
  * Backs up a volume immediately. Later backups follow the volume's schedule.
@@ -51,13 +63,13 @@ export async function backupVolume(
   const { id, node = '' } = request
   const path = requestedPath(id, node)
   if (path) await discoverPaths(deps, [path])
-  const { volume, runId, nodeId, opened } = await deps.store.update(tx => {
+  const { volume, runId, nodeId, opened, changes } = await deps.store.update(tx => {
     const volume = path
       ? volumeForPath(tx, path, { node, id: newId(deps.random), nowMs: run.nowMs })
       : tx.resolve('volume', id)
     requireFormat(tx.cluster(), VOLUMES_FORMAT, 'volume backups')
     const nodeId = backupHome(volume)
-    const stored = volume.backup ?? make(v1.VolumeBackup, {})
+    const stored = requestedDestination(volume, request)
     const user = userOf(tx, caller, run.nowMs)
     const { settings, isExtra } = authorizedSettings(tx, user, volume, stored, request)
     const opened = resolveRepository(tx, settings, displayName(volume))
@@ -68,18 +80,27 @@ export async function backupVolume(
     }
     const wanted = { ...run, settings, isExtra, update: request.update ?? null }
     const { backup, runId } = requestBackup(tx.cluster(), stored, wanted)
-    const after = { ...volume, backup }
+    const after = withRequested(tx, volume, stored, backup)
     if (backup.everyMs !== stored.everyMs || backup.repository !== stored.repository)
       requireWorkingFailover(tx, after)
     tx.update('volume', after)
     const isNew = settings.repository !== stored.repository || settings.secret !== stored.secret
-    return { volume: after, runId, nodeId, opened: isNew ? { ...opened, settings } : undefined }
+    const changes = scheduleWarnings(volume, after)
+    return {
+      volume: after,
+      runId,
+      nodeId,
+      changes,
+      opened: isNew ? { ...opened, settings } : undefined,
+    }
   })
-  if (!opened || opened.repository === CLUSTER_REPOSITORY) return { volume, runId, warnings: [] }
+  if (!opened || opened.repository === CLUSTER_REPOSITORY)
+    return { volume, runId, warnings: changes }
   // Backup targets get no password warning, because the caller does not choose their password.
   const isTarget = parseTargetReference(opened.settings.repository) !== undefined
   const source = directoryOn(volume, nodeId) ?? displayName(volume)
   const warnings = [
+    ...changes,
     ...(isTarget ? [] : passwordWarnings(opened.environment)),
     ...(await diskWarnings(deps, opened.repository, [{ nodeId, volume: source }])),
   ]
@@ -92,20 +113,25 @@ export async function backupVolume(
  */
 export async function cancelVolumeBackup(
   { store, clock }: ControlDeps,
-  request: { readonly id: string },
+  request: CancelVolumeBackupRequest,
 ): Promise<object> {
   const nowMs = clock.now()
   await store.update(tx => {
     const volume = tx.resolve('volume', request.id)
-    const runId = volume.backup?.runId ?? ''
-    if (!volume.backup || (runId === '' && waitingRequests(volume.backup).length === 0))
+    const { destination } = request
+    const selected =
+      typeof destination === 'string'
+        ? [requireDestination(volume, destination)]
+        : backupsOf(volume)
+    const active = selected.filter(each => each.runId !== '' || waitingRequests(each).length > 0)
+    if (active.length === 0)
       throw failedPrecondition(`volume ${displayName(volume)} has no running backup`)
-    const others = backupSet(tx, volume).filter(
-      ({ id, backup }) =>
-        id !== volume.id && backup && backup.runId !== '' && !runningExtra(backup),
-    )
-    for (const each of [volume, ...others])
-      if (each.backup) tx.update('volume', { ...each, backup: cancelBackups(each.backup, nowMs) })
+    const members = active
+      .flatMap(backup => backupSet(tx, narrowedTo(volume, backup)))
+      .filter(
+        ({ id, backup }) => id === volume.id || (backup.runId !== '' && !runningExtra(backup)),
+      )
+    for (const member of members) updateRun(tx, member, backup => cancelBackups(backup, nowMs))
   })
   return {}
 }
@@ -128,7 +154,8 @@ export function authorizedSettings(
   if (repository !== undefined)
     authorizeSettings(tx, user, volume, make(v1.VolumeBackup, { repository }))
   const destination = repository !== undefined && { repository: storedForm(tx, repository, volume) }
-  const { settings, isExtra } = mergeSettings(stored, { ...specified, ...destination })
+  const { settings: merged, isExtra } = mergeSettings(stored, { ...specified, ...destination })
+  const settings = withStorableRetention(tx.cluster(), merged, specified)
   const name = displayName(volume)
   if (settings.repository === '')
     throw failedPrecondition(
@@ -140,7 +167,7 @@ export function authorizedSettings(
   // access, the restriction remains even when a user with the `host` permission changes another
   // setting.
   const confined = authorized.confined || settings.confined
-  const beforeService = commandService(tx, volume, { ...authorized, confined })
+  const beforeService = commandService(tx, narrowedTo(volume, stored), { ...authorized, confined })
   return { settings: { ...authorized, confined, beforeService }, isExtra }
 }
 

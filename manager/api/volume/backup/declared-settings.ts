@@ -5,15 +5,14 @@ import { v1, type VolumeBackup } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { HIDDEN, storedValue } from '../../../../services/fields/field.ts'
 import { REPOSITORY } from '../../../../services/fields/objects.ts'
-import { DEFAULT_HELD_BACKUPS } from '../../../../services/model/backup-holders.ts'
 import { policyOf } from '../../../../services/model/volume-policy.ts'
 import { type CallerIdentity, type Principal, userOf } from '../../../access/principal.ts'
 import type { ApplyBackupSettings } from '../../../workloads/stack/volumes.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { withSettings } from '../../../data/volumes/backup/settings.ts'
-import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { resolveRepository } from '../../../data/volumes/backup/repository.ts'
 import { authorizedSettings } from './backup.ts'
+import { declaredRetention } from '../../../data/volumes/backup/retention.ts'
 
 /**
  * Unchanged settings require no permission, so a team can redeploy a stack whose backups an
@@ -31,8 +30,8 @@ export function declaredSettings(caller: CallerIdentity, nowMs: number): ApplyBa
           `the backup destination of volume ${name}`,
         )
       : declared.repository
-    const keep = declared.keep || (repository === CLUSTER_REPOSITORY ? DEFAULT_HELD_BACKUPS : 0)
-    const request = { settings: { ...declared, repository, keep } }
+    const kept = declaredRetention(tx.cluster(), declared, stored)
+    const request = { settings: { ...declared, repository, ...kept } }
     const settingsFor = (user: Principal | undefined): VolumeBackup =>
       authorizedSettings(tx, user, volume, stored, request).settings
     const wanted = settingsFor(undefined)

@@ -1,47 +1,62 @@
 import type { Caller } from '../../../../proto/service.ts'
 import { messageOf } from '../../../../runtime/errors.ts'
-import { userOf } from '../../../access/principal.ts'
 import { backupSources } from '../../../data/volumes/backup/sources.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
-import { homeNodeId } from '../../../data/volumes/restore/state.ts'
-import { volumesTogether } from '../../../data/volumes/together.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { authorizeRestore } from './access.ts'
 import { listVolumeBackups } from './list.ts'
-import type { BackupRef } from './restore-set.ts'
+import { isLatest, type ListedBackup, withOwnData } from './choose-data.ts'
+import type { RestoreVolumeRequest, Volume } from '../../../../proto/index.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { destinationNames } from '../../../../services/model/backup-destinations.ts'
+import { sourcesTogether, sourceVolume } from './source.ts'
 
 /**
- * Lists the backups of a volume and of the other volumes that tasks mount with it, keyed by volume
- * ID. The repositories are queried because the store records only the latest backup set, and that
- * record is outdated after `cluster restore`. The result is empty if there is only one volume or if
- * a repository cannot be read. In that case, the restore uses the backup set recorded in the store.
+ * Lists the backups of a volume, newest first and keyed by volume name. For an in-place restore,
+ * this includes the other volumes that tasks mount with it. The repositories are queried because
+ * the store records only the latest backup set, which may be of other data, and is outdated after
+ * `cluster restore`. The result is empty if a repository cannot be read in time. In that case, the
+ * restore uses the backup set recorded in the store.
+ * @param volume undefined if the volume does not exist
  */
 export async function listSets(
   deps: ControlDeps,
-  request: { readonly id: string; readonly snapshot: string; readonly node: string },
+  request: RestoreVolumeRequest,
+  volume: Volume | undefined,
   caller: Caller,
-): Promise<ReadonlyMap<string, readonly BackupRef[]>> {
+): Promise<ReadonlyMap<string, readonly ListedBackup[]>> {
   const members = deps.store.view(tx => {
-    const volume = tx.resolve('volume', request.id)
-    const repository = volume.backup?.repository ?? ''
-    authorizeRestore(tx, userOf(tx, caller, deps.clock.now()), volume, repository)
+    if (!volume || !sourceVolume(tx, request))
+      return [
+        { id: request.id, name: request.id, repository: request.repository, holderId: '', volume },
+      ]
+    const together = request.name === '' ? sourcesTogether(tx, volume) : [volume]
     // The store already records the latest backup on each node that holds backups.
-    if (repository === '' || (repository === CLUSTER_REPOSITORY && request.snapshot === ''))
-      return []
-    return volumesTogether(tx, volume, homeNodeId(volume))
+    const isRecorded = volume.backup?.repository === CLUSTER_REPOSITORY && isLatest(request)
+    if (isRecorded && !together.some(each => each.dataChangedAtMs)) return []
+    return together
       .filter(({ backup }) => backup !== null)
-      .map(each => ({ id: each.id, holderId: backupSources(tx, each)[0]?.holderId ?? '' }))
+      .map(each => ({
+        id: each.id,
+        name: nameOf(each),
+        repository: destinationNames(each)[0] ?? '',
+        holderId: backupSources(tx, each)[0]?.holderId ?? '',
+        volume: each,
+      }))
   })
-  if (members.length < 2) return new Map()
-  const list = async ({ id, holderId }: (typeof members)[number]) => {
-    const listing = { id, repository: '', secret: '', node: request.node }
-    const { backups } = await listVolumeBackups(deps, listing, caller)
-    return [id, backups.map(({ id: snapshot, setId }) => ({ snapshot, setId, holderId }))] as const
+  const list = async ({
+    id,
+    name,
+    repository,
+    holderId,
+    volume: owner,
+  }: (typeof members)[number]) => {
+    const { backups } = await listVolumeBackups(deps, { ...request, id, repository }, caller)
+    return [name, withOwnData(backups, owner).map(backup => ({ ...backup, holderId }))] as const
   }
   return Promise.all(members.map(list)).then(
     lists => new Map(lists),
     (error: unknown) => {
-      deps.log.warn('failed to list the backups of a backup set', { error: messageOf(error) })
+      deps.log.warn('failed to list the backups for a restore', { error: messageOf(error) })
       return new Map()
     },
   )

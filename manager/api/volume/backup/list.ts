@@ -2,23 +2,23 @@ import { abortAfter } from '../../../../runtime/deadline.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type ListVolumeBackupsRequest, v1, type VolumeSnapshot } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
+import { REPOSITORY_TIMEOUT_MS } from '../../../../proto/timeouts.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import { userOf } from '../../../access/principal.ts'
 import { isTransient, orderNode } from '../../../data/volumes/node-orders.ts'
 import { resolveRepository } from '../../../data/volumes/backup/repository.ts'
 import { withRepositoryLink } from '../../../data/volumes/backup/repository-link.ts'
+import { unlistedWarnings } from '../../../data/volumes/holders/unlisted.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { authorizeRestore, authorizeTarget } from './access.ts'
 import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
-
-/**
- * Timeout for listing backups. A much longer wait would exceed the timeout that followers apply to
- * forwarded calls.
- */
-const LIMIT_MS = 25_000
+import { withOwnData } from './choose-data.ts'
+import { sourceVolume } from './source.ts'
+import { requirePermission } from '../../../access/require.ts'
+import { ownerOf } from '../../../state/owner.ts'
 
 /**
  * Lists the backups of a volume, newest first.
@@ -28,11 +28,13 @@ export async function listVolumeBackups(
   deps: ControlDeps,
   request: ListVolumeBackupsRequest,
   caller: Caller,
-): Promise<{ backups: readonly VolumeSnapshot[] }> {
+): Promise<{ backups: readonly VolumeSnapshot[]; warnings: readonly string[] }> {
   const { clock, random, store, openStream } = deps
-  const { restore, toNodeId, host, repository, environment } = store.view(tx => {
+  const { source, restore, toNodeId, host, repository, environment } = store.view(tx => {
     const user = userOf(tx, caller, clock.now())
-    const source = request.repository === '' ? tx.resolve('volume', request.id) : undefined
+    const source = sourceVolume(tx, request)
+    if (source && user)
+      requirePermission(user, 'deploy', ownerOf(tx, 'volume', source), `volume ${source.id}`)
     if (source) authorizeTarget(user, source.backup?.repository ?? '')
     else authorizeRestore(tx, user, undefined, request.repository)
     const restore = restoreOf(tx, { ...request, snapshot: '' }, source)
@@ -41,14 +43,14 @@ export async function listVolumeBackups(
         ? restore.holderId || defaultReader(tx, restore, source && homeNodeIds(source)[0], '--node')
         : tx.resolve('node', request.node).id
     const host = nodeNameOf(tx, toNodeId)
-    return { restore, toNodeId, host, ...resolveRepository(tx, restore, restore.volume) }
+    return { source, restore, toNodeId, host, ...resolveRepository(tx, restore, restore.volume) }
   })
   if (!openStream)
     throw new StatusError('Unimplemented', 'this manager cannot send requests to nodes')
   const { volume, holderId, volumeId } = restore
   const orders = { clock, random, openStream }
   let backups: readonly VolumeSnapshot[] = []
-  await abortAfter(clock, LIMIT_MS, async limit => {
+  await abortAfter(clock, REPOSITORY_TIMEOUT_MS, async limit => {
     try {
       const access = { holderId, volumeId, toNodeId }
       await withRepositoryLink(orders, access, limit, (link, signal) => {
@@ -63,10 +65,13 @@ export async function listVolumeBackups(
       if (!isTransient(error)) throw error
       // Do not report this as Unavailable, because callers would take that to mean that the leader
       // was lost.
-      const problem = limit.aborted ? `timed out after ${LIMIT_MS / 1_000} s` : error.message
+      const problem = limit.aborted
+        ? `timed out after ${REPOSITORY_TIMEOUT_MS / 1_000} s`
+        : error.message
       const message = `${host} cannot list the backups of volume ${volume}: ${problem}`
       throw new StatusError('FailedPrecondition', message, { cause: error })
     }
   })
-  return { backups: backups.toSorted((a, b) => b.atMs - a.atMs) }
+  const warnings = store.view(tx => unlistedWarnings(tx, source, holderId))
+  return { backups: withOwnData(backups, source).toSorted((a, b) => b.atMs - a.atMs), warnings }
 }

@@ -1,10 +1,10 @@
 // Selects a node that can read a backup repository.
-import { NodeState, type VolumeRestore } from '../../../../proto/index.ts'
+import type { VolumeRestore } from '../../../../proto/index.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { isDirectory } from '../../../data/volumes/backup/sources.ts'
-import { isLost } from '../../../data/volumes/restore/state.ts'
 import { failedPrecondition } from '../../sequence.ts'
+import { isReady, isLostNode } from '../../../../services/model/node.ts'
 
 /**
  * Chooses the node that reads a backup repository if the user does not specify one: the volume's
@@ -19,10 +19,10 @@ export function defaultReader(
   homeId: string | undefined,
   option: string,
 ): string {
-  if (homeId !== undefined && !isLost(tx.get('node', homeId))) return homeId
+  if (homeId !== undefined && !isLostNode(tx.get('node', homeId))) return homeId
   if (restore.holderId !== '') return restore.holderId
   requireReachable(tx, restore, homeId, option)
-  const ready = tx.list('node').filter(({ status }) => status?.state === NodeState.NODE_READY)
+  const ready = tx.list('node').filter(isReady)
   // Managers are the most likely to have restic installed, because cluster backups need it.
   const node = ready.find(({ manager }) => manager !== null) ?? ready[0]
   if (node) return node.id
@@ -40,7 +40,7 @@ export function requireReachable(
   option: string,
 ): void {
   const home = tx.get('node', homeId ?? '')
-  if (!isLost(home) || !isDirectory(tx, repository)) return
+  if (!isLostNode(home) || !isDirectory(tx, repository)) return
   const host = home ? `${nodeName(home)}, which is down` : 'a removed node'
   const message =
     homeId === undefined

@@ -4,19 +4,22 @@ import { type Node, NodeState, type Volume, type VolumeRestore } from '../../../
 import { RESTORE_IN_PLACE_FORMAT } from '../../../../proto/log-format.ts'
 import { hasExclusiveVolume } from '../../../../services/model/fencing.ts'
 import type { Principal } from '../../../access/principal.ts'
-import { chooseRestoreNode } from '../../../workloads/scheduler/data-groups/restore-node.ts'
+import { DestinationPlanner } from '../../../workloads/scheduler/data-groups/destination.ts'
+import { restoreObstacle } from '../../../data/volumes/restore/obstacle.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { backupSources } from '../../../data/volumes/backup/sources.ts'
 import { hasStoppedWriting } from '../../../data/volumes/restore/lost-home.ts'
 import { beginRestore } from '../../../data/volumes/restore/begin.ts'
-import { homeNodeId, isLost } from '../../../data/volumes/restore/state.ts'
-import { volumesTogether } from '../../../data/volumes/together.ts'
+import { homeNodeId } from '../../../data/volumes/restore/state.ts'
 import { tasksUsing } from '../../../data/volumes/users.ts'
 import { failedPrecondition } from '../../sequence.ts'
 import { authorizeRestore } from './access.ts'
 import { requireReachable } from './reader.ts'
-import { type BackupRef, selectBackups } from './restore-set.ts'
+import { selectBackups } from './restore-set.ts'
+import { hasEnforcedLeases, isLostNode } from '../../../../services/model/node.ts'
+import type { ListedBackup } from './choose-data.ts'
+import { sourcesTogether } from './source.ts'
 
 export interface InPlaceRequest {
   readonly restore: VolumeRestore
@@ -28,8 +31,8 @@ export interface InPlaceRequest {
    */
   readonly node: string
   readonly force: boolean
-  /** Backups by volume ID, as returned by listSets(). */
-  readonly listed: ReadonlyMap<string, readonly BackupRef[]>
+  /** Backups by volume name, as returned by listSets(). */
+  readonly listed: ReadonlyMap<string, readonly ListedBackup[]>
   readonly user: Principal | undefined
   /** A new random ID for the restore. */
   readonly id: string
@@ -47,29 +50,40 @@ export function restoreInPlace(
   const home = tx.get('node', homeId)
   const requested = request.node === '' ? undefined : tx.resolve('node', request.node)
   if (!requested) requireReachable(tx, restore, homeId, '--to')
-  const isElsewhere = isLost(home) || (requested !== undefined && requested.id !== homeId)
-  const together = volumesTogether(tx, volume, homeId)
-  const selected = selectBackups(tx, together, { restore, isForeign, isElsewhere, listed })
+  const isElsewhere = isLostNode(home) || (requested !== undefined && requested.id !== homeId)
+  const together = sourcesTogether(tx, volume)
+  const selected = selectBackups(tx, together, { restore, isForeign, isElsewhere, listed, id })
   const { volumes, left } = selected
   for (const each of volumes.slice(1))
     authorizeRestore(tx, user, each, each.backup?.repository ?? '')
-  if (isElsewhere && !isLost(home) && left.length > 0)
+  if (isElsewhere && !isLostNode(home) && left.length > 0)
     throw failedPrecondition(
       `the same tasks also mount volume ${namesOf(left)}, which would remain on ${hostOf(home)}; restore without --to, then move the volumes`,
     )
-  const toNodeId = isElsewhere ? otherNode(tx, volumes, requested) : requireCapable(home)
-  if (home && isLost(home) && !request.force) requireStopped(tx, home, volumes)
+  const toNodeId = isElsewhere
+    ? otherNode(tx, volumes, { homeId, requested, nowMs })
+    : requireCapable(home)
+  if (home && isLostNode(home) && !request.force) requireStopped(tx, home, volumes)
   const snapshots = selected.snapshotsFor(toNodeId)
   const plan = { id, nowMs, toNodeId, snapshots, ...(isForeign && { source: restore }) }
   const [stored = volume] = beginRestore(tx, volumes, plan)
   return { volume: stored, warnings: selected.warnings }
 }
 
-function otherNode(tx: ReadTx, volumes: readonly Volume[], requested: Node | undefined): string {
+function otherNode(
+  tx: ReadTx,
+  volumes: readonly Volume[],
+  { homeId, requested, nowMs }: { homeId: string; requested: Node | undefined; nowMs: number },
+): string {
   if (requested) requireCapable(requested)
   const preferred = volumes.flatMap(each => backupSources(tx, each).map(({ holderId }) => holderId))
-  const options = requested ? { among: [requested.id] } : { preferred }
-  const { nodeId, problem } = chooseRestoreNode(tx, volumes, options)
+  const { nodeId, problem } = new DestinationPlanner(tx, nowMs).choose({
+    volumes,
+    fromNodeId: homeId,
+    preferred,
+    accepts: requested && (id => id === requested.id),
+    obstacleOn: node => restoreObstacle(tx, volumes, node),
+  })
   if (nodeId !== '') return nodeId
   const where = requested ? hostOf(requested) : 'another node'
   throw failedPrecondition(`volume ${namesOf(volumes)} cannot be restored on ${where}: ${problem}`)
@@ -89,7 +103,7 @@ function requireStopped(tx: ReadTx, home: Node, volumes: readonly Volume[]): voi
   const isFenced = (volume: Volume): boolean => {
     const users = tasksUsing(tx, nameOf('volume', volume), home.id)
     const areExclusive = users.length > 0 && users.every(hasExclusiveVolume)
-    return hasStoppedWriting(home, volume) || (areExclusive && home.status?.fenced === true)
+    return hasStoppedWriting(home, volume) || (areExclusive && hasEnforcedLeases(home))
   }
   const open = volumes.filter(each => !isFenced(each))
   if (open.length > 0)

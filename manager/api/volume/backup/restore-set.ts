@@ -9,8 +9,10 @@ import {
   recordedSnapshot,
 } from '../../../data/volumes/backup/sources.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
+import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
+import type { RestorePlan } from '../../../data/volumes/restore/begin.ts'
 
-export type BackupRef = Pick<BackupSource, 'snapshot' | 'holderId' | 'setId'>
+type BackupRef = Pick<BackupSource, 'snapshot' | 'holderId' | 'setId'>
 
 export interface BackupSelection {
   /** The requested volume and the volumes that are restored with it. */
@@ -22,15 +24,15 @@ export interface BackupSelection {
   readonly left: readonly Volume[]
   readonly warnings: readonly string[]
   /** Returns the backups by volume ID, preferring copies that are stored on the given node. */
-  snapshotsFor(nodeId: string): ReadonlyMap<string, BackupRef>
+  snapshotsFor(nodeId: string): NonNullable<RestorePlan['snapshots']>
 }
 
 /**
  * @param together the volumes that are mounted together, starting with the requested volume
  * @param request.isElsewhere whether the data is being restored on a different node, in which case
  * the tasks need all of their volumes there
- * @param request.listed backups by volume ID, newest first. Defaults to the backups recorded in the
- * store.
+ * @param request.listed backups by volume name, newest first. Defaults to the backups recorded in
+ * the store.
  */
 export function selectBackups(
   tx: ReadTx,
@@ -39,20 +41,29 @@ export function selectBackups(
     readonly restore: VolumeRestore
     readonly isForeign: boolean
     readonly isElsewhere: boolean
-    readonly listed: ReadonlyMap<string, readonly BackupRef[]>
+    readonly listed: ReadonlyMap<string, readonly ListedBackup[]>
+    /** A new random ID. */
+    readonly id: string
   },
 ): BackupSelection {
   const { restore, isForeign, isElsewhere, listed } = request
-  const [first, ...others] = together.map(volume => ({
+  const listedOf = (volume: Volume) =>
+    listed.get(volume === together[0] ? restore.volume : nameOf('volume', volume))
+  const knownOf = (volume: Volume, isDefault: boolean): readonly BackupRef[] => {
+    const all = listedOf(volume)
+    if (!all) return isForeign ? [] : recorded(tx, volume)
+    const eligible = isDefault ? defaultBackups(nameOf('volume', volume), all, volume) : all
+    return eligible.map(({ id, setId, holderId }) => ({ snapshot: id, setId, holderId }))
+  }
+  const [first, ...others] = together.map((volume, at) => ({
     volume,
-    known: listed.get(volume.id) ?? recorded(tx, volume),
+    known: knownOf(volume, at === 0 && isLatest(restore)),
   }))
-  const isLatest = restore.snapshot === '' || restore.snapshot === 'latest'
-  const own = isForeign ? [] : (first?.known ?? [])
+  const own = first?.known ?? []
   // An interrupted run may have verified the backups of only some volumes.
   const latestSets = [...new Set(own.map(({ setId }) => setId))].slice(0, 2)
   const matching = own.filter(({ snapshot, setId }) =>
-    isLatest ? latestSets.includes(setId) : isSame(snapshot, restore.snapshot),
+    isLatest(restore) ? latestSets.includes(setId) : isSame(snapshot, restore.snapshot),
   )
   const sharing = ({ setId }: BackupRef): number =>
     others.filter(({ known }) => inSet(known, setId).length > 0).length
@@ -61,15 +72,19 @@ export function selectBackups(
   const members = others.flatMap(({ volume, known }) => {
     const set = inSet(known, setId)
     if (set.length > 0) return { volume, known: set, isInSet: true }
-    return chosen && isElsewhere && known.length > 0 ? { volume, known, isInSet: false } : []
+    return chosen && isElsewhere && known.length > 0
+      ? { volume, known: knownOf(volume, true), isInSet: false }
+      : []
   })
   const left = others
     .map(({ volume }) => volume)
     .filter(volume => !members.some(member => member.volume === volume))
-  // When a volume is restored on its own, the newest backup in the repository is used. After a
-  // cluster restore, the store may have no record of that backup.
-  const isPinned = chosen && (members.length > 0 || chosen.holderId !== '')
-  const pinned = setId === '' ? matching.slice(0, 1) : inSet(own, setId)
+  // If the repository was not read, the node selects the newest backup of a single volume. After a
+  // cluster restore, the store may have no record of that backup. The node also rejects an ID
+  // prefix that matches several backups.
+  const isListed = listed.size > 0 && isLatest(restore)
+  const isPinned = chosen && (isListed || members.length > 0 || chosen.holderId !== '')
+  const pinned = setId === '' ? matching.slice(0, 1) : inSet([...matching, ...own], setId)
   const all = [
     ...(first
       ? [{ volume: first.volume, known: isPinned ? pinned : [{ ...restore, setId }] }]
@@ -99,7 +114,9 @@ export function selectBackups(
         all.flatMap(({ volume, known }) => {
           const newest = known.filter(each => each.setId === known[0]?.setId)
           const backup = newest.find(({ holderId }) => holderId === nodeId) ?? newest[0]
-          return backup ? [[volume.id, backup] as const] : []
+          if (!backup) return []
+          const data = restoredData(restore, backup.snapshot, listedOf(volume), request.id)
+          return [[volume.id, { ...backup, ...data }] as const]
         }),
       ),
   }

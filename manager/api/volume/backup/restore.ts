@@ -24,6 +24,10 @@ import { defaultReader } from './reader.ts'
 import { restoreOf } from './reference.ts'
 import { listSets } from './list-sets.ts'
 import { restoreInPlace } from './restore-in-place.ts'
+import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
+import { mayStoreIdentity } from '../../../data/volumes/identity.ts'
+import { sourceVolume } from './source.ts'
+import { checkOtherDestinations, requireCurrentDefault } from './default-source.ts'
 
 /** The volume names that Docker Engine accepts. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/
@@ -44,41 +48,32 @@ export async function restoreVolume(
   const [id, moveId] = [newId(deps.random), newId(deps.random)]
   const nowMs = deps.clock.now()
   const { snapshot, node, force } = request
-  const isForeign = request.repository !== ''
+  const isForeign = request.repository !== '' && !deps.store.view(tx => sourceVolume(tx, request))
   const name = request.name || (isForeign ? request.id : undefined)
   if (name !== undefined && !VOLUME_NAME.test(name)) throw invalid(name, 'volume name')
   if (!SNAPSHOT.test(snapshot)) throw invalid(snapshot, 'snapshot ID')
   if (request.stack !== '') checkObjectName(request.stack, 'stack')
-  const isOwn = request.name === '' && !isForeign
-  const listed = isOwn ? await listSets(deps, request, caller) : new Map()
+  const before = deps.store.view(tx => authorizedSource(tx, request, name, caller, nowMs))
+  const [listed, notes] = await Promise.all([
+    listSets(deps, request, before.source ?? before.existing, caller),
+    checkOtherDestinations(deps, request, caller),
+  ])
   return deps.store.update(tx => {
-    requireFormat(tx.cluster(), VOLUMES_FORMAT, 'volume backups')
-    const [existing] = name === undefined ? [] : tx.byName('volume', name)
-    if (existing && request.name !== '')
-      throw new StatusError(
-        'AlreadyExists',
-        `volume ${name} already exists; choose another name, or omit --as to restore in place`,
-      )
-    // Throws if the caller is not allowed to see the volume.
-    if (existing) tx.resolve('volume', request.id)
-    const source = isForeign ? undefined : tx.resolve('volume', request.id)
-    const user = userOf(tx, caller, nowMs)
-    const repository = source?.backup?.repository ?? request.repository
-    authorizeRestore(tx, user, source ?? existing, repository)
-    const restore = restoreOf(tx, request, source)
+    const { source, existing, user, restore } = authorizedSource(tx, request, name, caller, nowMs)
     const replaced = request.name === '' ? (source ?? existing) : undefined
     if (!replaced) {
-      const volume = newVolume(tx, { ...request, name: name ?? '' }, restore, source, {
+      const selected = withSnapshot(tx, restore, listed.get(restore.volume), source, id)
+      const volume = newVolume(tx, { ...request, name: name ?? '' }, selected, source, {
         id,
         moveId,
         nowMs,
       })
       tx.create('volume', volume)
-      return { volume, warnings: [] }
+      return { volume, warnings: notes }
     }
     if (request.stack !== '')
       throw new StatusError('InvalidArgument', '--stack applies only to a new volume (--as)')
-    return restoreInPlace(tx, replaced, {
+    const { volume, warnings } = restoreInPlace(tx, replaced, {
       restore,
       isForeign,
       node,
@@ -88,7 +83,48 @@ export async function restoreVolume(
       id: moveId,
       nowMs,
     })
+    return { volume, warnings: [...notes, ...warnings] }
   })
+}
+
+/** @param name the volume to create or replace, unless that is the source of the backups */
+function authorizedSource(
+  tx: ReadTx,
+  request: RestoreVolumeRequest,
+  name: string | undefined,
+  caller: Caller,
+  nowMs: number,
+) {
+  requireFormat(tx.cluster(), VOLUMES_FORMAT, 'volume backups')
+  const [existing] = name === undefined ? [] : tx.byName('volume', name)
+  if (existing && request.name !== '')
+    throw new StatusError(
+      'AlreadyExists',
+      `volume ${name} already exists; choose another name, or omit --as to restore in place`,
+    )
+  // Throws if the caller is not allowed to see the volume.
+  if (existing) tx.resolve('volume', request.id)
+  const source = sourceVolume(tx, request)
+  const user = userOf(tx, caller, nowMs)
+  const repository = source?.backup?.repository ?? request.repository
+  authorizeRestore(tx, user, source ?? existing, repository)
+  requireCurrentDefault(tx, request)
+  const restore = restoreOf(tx, request, source)
+  return { source, existing, user, restore }
+}
+
+/** Selects the backup for a new volume. */
+function withSnapshot(
+  tx: ReadTx,
+  restore: VolumeRestore,
+  listed: readonly ListedBackup[] | undefined,
+  source: Volume | undefined,
+  newDataId: string,
+): VolumeRestore {
+  const [latest] = listed && isLatest(restore) ? defaultBackups(restore.volume, listed, source) : []
+  const selected = { ...restore, ...(latest && { snapshot: latest.id, holderId: latest.holderId }) }
+  if (!mayStoreIdentity(tx)) return selected
+  return { ...selected, ...restoredData(restore, selected.snapshot, listed, newDataId) }
 }
 
 function newVolume(

@@ -1,8 +1,9 @@
 // Warnings about a new backup destination.
-import { type Node, NodeState } from '../../../../proto/index.ts'
+import type { Node } from '../../../../proto/index.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { probeStorage } from '../../../data/volumes/backup/probe.ts'
 import type { ControlDeps } from '../../deps.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
 
 /** Maximum number of nodes to probe. A sample is enough for a warning. */
 const PROBED_MAX = 16
@@ -33,7 +34,7 @@ export async function diskWarnings(
   if (!openStream || !directory.startsWith('/')) return []
   const nodeOf = (id: string): Node | undefined => store.view(tx => tx.get('node', id))
   const probed = data
-    .filter(({ nodeId }) => nodeOf(nodeId)?.status?.state === NodeState.NODE_READY)
+    .filter(({ nodeId }) => isEngineUp(nodeOf(nodeId)))
     .slice(0, PROBED_MAX)
     .map(async ({ nodeId, volume }) => {
       const found = await probeStorage({ clock, random, openStream }, nodeId, { volume, directory })

@@ -1,7 +1,7 @@
 import type { Volume } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import { homeNodeIds } from '../restore/state.ts'
+import { homeNodeIds, settleAdvice } from '../restore/state.ts'
 
 /**
  * Returns the node whose copy of the volume is backed up. An unclaimed copy (one that was found on
@@ -14,6 +14,6 @@ export function backupHome(volume: Volume): string {
   const problem =
     home === undefined
       ? 'has no data yet'
-      : 'has data on several nodes; only a volume with data on a single node can be backed up'
+      : `has data on several nodes, but only one copy can be backed up; ${settleAdvice(volume)}`
   throw new StatusError('FailedPrecondition', `volume ${nameOf('volume', volume)} ${problem}`)
 }

@@ -1,15 +1,34 @@
-import { TaskState, type Volume } from '../../../../proto/index.ts'
+import { TaskState, type VolumeBackup } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
+import { RESOURCE_LIMITS } from '../../../../runtime/resource-limits.ts'
 import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import { type OperationPlan, OperationRunner } from '../../../loops/operations.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { isLate, nextCheckMs, plannedBackup } from './schedule.ts'
 import { backupOperation, type SetSummary } from './operation.ts'
-import { isCurrent, joinRun, readySet, runKey, type SetMembers } from './set.ts'
+import {
+  isCurrent,
+  joinRun,
+  readySet,
+  runKey,
+  type SetMembers,
+  exclusionKey,
+  perDestination,
+  type SetMember,
+  storedRun,
+  updateRun,
+  isDefaultRun,
+} from './set.ts'
 import { awaitsFirstData } from './first-backup.ts'
 import { type NodeOrdersDeps, withNodes } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
+
+/**
+ * Backups to other destinations than a volume's most frequent one may use half of the leader's
+ * capacity, so that slow nightly uploads leave room for the backups that failover depends on.
+ */
+const SECONDARY_MAX = RESOURCE_LIMITS.volume_backups.limit / 2
 
 /** Runs the requested and scheduled volume backups. */
 export function volumeBackups(
@@ -25,9 +44,12 @@ export function volumeBackups(
   let sets: readonly SetMembers[] = []
   /** Whether the start of a task could cause a volume's first backup to become due. */
   let awaitsTasks = false
-  const configured = (): readonly Volume[] =>
+  const configured = (): readonly SetMember[] =>
     store.view(tx => {
-      const volumes = tx.list('volume').filter(each => each.backup && !isScheduleSuspended(each))
+      const volumes = tx
+        .list('volume')
+        .flatMap(perDestination)
+        .filter(each => !isScheduleSuspended(each))
       const filled = volumes.filter(volume => !awaitsFirstData(tx, volume, clock.now()))
       awaitsTasks = filled.length < volumes.length
       return filled
@@ -35,10 +57,10 @@ export function volumeBackups(
 
   const plan = async (writer: LoopWriter): Promise<OperationPlan<SetSummary>> => {
     const nowMs = clock.now()
-    for (const { id } of configured()) await schedule(writer, id, nowMs)
+    for (const each of configured()) await schedule(writer, each, nowMs)
     sets = await wantedSets(writer)
     const operations = sets.map(set => runner.active(runKey(set)) ?? backupOperation(orders, set))
-    const backups = configured().flatMap(({ backup }) => backup ?? [])
+    const backups = configured().map(({ backup }) => backup)
     return { operations, dueMs: nextCheckMs(backups, nowMs) }
   }
 
@@ -49,50 +71,52 @@ export function volumeBackups(
     const wanted = store.view(tx =>
       sets.filter(set => runner.active(runKey(set)) && isCurrent(tx, set)),
     )
-    const busy = new Set(wanted.flat().map(({ id }) => id))
+    const keysOf = (set: SetMembers): readonly string[] =>
+      store.view(tx => set.map(member => exclusionKey(tx, member)))
+    const isSecondary = (set: SetMembers): boolean =>
+      store.view(tx => !set.some(member => isDefaultRun(tx, member)))
+    const busy = new Set(wanted.flatMap(keysOf))
+    const running = new Set(wanted.flat().map(({ id, backup }) => id + backup.runId))
+    let secondary = wanted.filter(isSecondary).length
+    const isIdle = ({ backup }: SetMember): boolean => backup.runId === ''
     const pending = configured()
-      .filter(({ id, backup }) => backup?.runId !== '' && !busy.has(id))
-      .toSorted((a, b) => (a.backup?.askedAtMs ?? 0) - (b.backup?.askedAtMs ?? 0))
-    const isIdle = ({ backup }: Volume): boolean => backup?.runId === ''
-    for (const { id } of pending) {
-      if (busy.has(id)) continue
-      const ready = (): SetMembers | undefined => store.view(tx => readySet(tx, id, busy))
+      .filter(each => !isIdle(each))
+      .toSorted((a, b) => a.backup.askedAtMs - b.backup.askedAtMs)
+    for (const each of pending) {
+      if (running.has(each.id + each.backup.runId)) continue
+      const ready = (): SetMembers | undefined => store.view(tx => readySet(tx, each, busy))
       let set = ready()
       if (set?.some(isIdle)) {
-        await writer.one({ kind: 'volume', id }, tx => {
-          const current = readySet(tx, id, busy)
+        await writer.one({ kind: 'volume', id: each.id }, tx => {
+          const current = readySet(tx, each, busy)
           if (current) joinRun(tx, current, () => newId(random))
         })
         set = ready()
       }
       if (!set || set.some(isIdle)) continue
+      if (isSecondary(set) && ++secondary > SECONDARY_MAX) continue
       wanted.push(set)
-      for (const member of set) busy.add(member.id)
+      for (const key of keysOf(set)) busy.add(key)
     }
     return wanted
   }
 
   /** Records that a backup is due or overdue. */
-  const schedule = async (writer: LoopWriter, id: string, nowMs: number): Promise<void> => {
-    if (!store.view(tx => planned(tx, id, nowMs))) return
-    const after = await writer.one({ kind: 'volume', id }, tx => {
-      const volume = planned(tx, id, nowMs)
-      if (volume) tx.update('volume', volume)
-      return volume
+  const schedule = async (writer: LoopWriter, member: SetMember, nowMs: number): Promise<void> => {
+    const planned = (tx: ReadTx): VolumeBackup | undefined => {
+      const stored = storedRun(tx, member)
+      return (
+        stored && plannedBackup(stored.backup, isLate(stored, nowMs), nowMs, () => newId(random))
+      )
+    }
+    if (!store.view(planned)) return
+    const after = await writer.one({ kind: 'volume', id: member.id }, tx => {
+      const backup = planned(tx)
+      if (backup) updateRun(tx, member, () => backup)
+      return backup
     })
-    if (after?.backup?.late === true)
-      log.warn('volume backup is overdue', { volume: id, error: after.backup.error })
-  }
-
-  /**
-   * Returns an updated volume if a backup is due or the `late` flag has changed, and undefined
-   * otherwise.
-   */
-  const planned = (tx: ReadTx, id: string, nowMs: number): Volume | undefined => {
-    const volume = tx.get('volume', id)
-    if (!volume?.backup) return undefined
-    const backup = plannedBackup(volume.backup, isLate(volume, nowMs), nowMs, () => newId(random))
-    return backup && { ...volume, backup }
+    if (after?.late === true)
+      log.warn('volume backup is overdue', { volume: member.id, error: after.error })
   }
 
   const runner: OperationRunner<SetSummary> = new OperationRunner(deps, {

@@ -6,12 +6,19 @@ import { incrementCounter } from '../../../metrics/instruments.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { Tx } from '../../../state/store/types.ts'
-import { updateBackup } from '../holders/records.ts'
 import { afterRun, type BackupRunSummary } from './schedule.ts'
 import { backupOrder } from './order.ts'
 import { backupHome } from './home.ts'
 import { type BackupDestination, withDestination } from '../holders/first-holder.ts'
-import { isCurrent, runKey, type SetMember, type SetMembers } from './set.ts'
+import {
+  isCurrent,
+  runKey,
+  type SetMember,
+  type SetMembers,
+  storedRun,
+  updateRun,
+  isDefaultRun,
+} from './set.ts'
 import { storableSummary } from './known-repositories.ts'
 import { isTransient, type NodeOrdersDeps, orderNode } from '../node-orders.ts'
 import { stopForBackup } from '../stop-tasks.ts'
@@ -44,9 +51,9 @@ export function backupOperation(
       isTransient(error) && clock.now() < requestedAtMs + RETRY_TIMEOUT_MS ? RETRY_MS : undefined,
     store(tx, ended) {
       if (!isCurrent(tx, members)) return false
-      for (const { id } of members) {
-        const own = 'error' in ended ? ended : { result: summaryOf(ended.result, id) }
-        updateBackup(tx, id, backup => afterRun(backup, own, clock.now()))
+      for (const member of members) {
+        const own = 'error' in ended ? ended : { result: summaryOf(ended.result, member.id) }
+        updateRun(tx, member, backup => afterRun(backup, own, clock.now()))
       }
       return true
     },
@@ -76,7 +83,10 @@ async function runBackup(
   const order = setOrder(setId, members, each =>
     destination.linked(
       each.id,
-      store.view(tx => backupOrder(tx, each, nodeId)),
+      store.view(tx => ({
+        ...backupOrder(tx, each, nodeId),
+        ...(!isDefaultRun(tx, each) && { readAll: true }),
+      })),
     ),
   )
   const stopping = members.filter(({ backup }) => backup.stop)
@@ -85,24 +95,26 @@ async function runBackup(
   const orderedAtMs = clock.now()
   await orderNode(deps, nodeId, order, destination.signal, report => {
     const { snapshot, backupPhase, copiedBytes, pausedMs } = report
-    const { id, backup } = members.find(each => nameOf('volume', each) === report.volume) ?? first
-    if (copiedBytes > 0) context.progress(tx => storeProgress(tx, id, backup.runId, copiedBytes))
+    const member = members.find(each => nameOf('volume', each) === report.volume) ?? first
+    if (copiedBytes > 0)
+      context.progress(tx => updateRun(tx, member, run => ({ ...run, readBytes: copiedBytes })))
     if (snapshot !== '') {
       const capture = { setId, capturedAtMs: orderedAtMs + report.capturedAfterMs, pausedMs }
       // A repository on another node has a new address on each run, so it is not recorded as a
       // known repository. Instead, the store tracks which nodes have backups.
       const own = destination.holderId === '' ? report : { ...report, knownRepositories: [] }
-      summaries.set(id, {
+      summaries.set(member.id, {
         ...store.view(tx => storableSummary(tx, own)),
         ...capture,
         holderId: destination.holderId,
+        damage: report.damage,
       })
     }
     if (backupPhase === BackupPhase.BACKUP_LIVE) return
     wasRead ||= backupPhase === BackupPhase.BACKUP_READ
     context
       .write(tx => {
-        for (const each of stopping) hold(tx, each.id, each.backup.runId, wasRead ? 0 : clock.now())
+        for (const each of stopping) hold(tx, each, wasRead ? 0 : clock.now())
       })
       .catch((error: unknown) =>
         log.warn('failed to stop or restart tasks for backup', { error: messageOf(error) }),
@@ -137,19 +149,13 @@ function summaryOf(summaries: SetSummary, volumeId: string): BackupRunSummary {
   return summary
 }
 
-function storeProgress(tx: Tx, id: string, runId: string, readBytes: number): void {
-  const volume = tx.get('volume', id)
-  if (volume?.backup?.runId === runId && volume.backup.readBytes !== readBytes)
-    tx.update('volume', { ...volume, backup: { ...volume.backup, readBytes } })
-}
-
 /**
  * Keeps the volume's tasks stopped until all data has been read. A `stoppedSinceMs` of 0 allows
  * them to start again.
  */
-function hold(tx: Tx, id: string, runId: string, stoppedSinceMs: number): void {
-  const volume = tx.get('volume', id)
-  if (volume?.backup?.runId !== runId) return
-  tx.update('volume', { ...volume, backup: { ...volume.backup, stoppedSinceMs } })
+function hold(tx: Tx, member: SetMember, stoppedSinceMs: number): void {
+  const volume = storedRun(tx, member)
+  if (!volume) return
+  updateRun(tx, member, backup => ({ ...backup, stoppedSinceMs }))
   if (stoppedSinceMs !== 0) stopForBackup(tx, volume, stoppedSinceMs)
 }

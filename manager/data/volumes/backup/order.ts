@@ -9,9 +9,12 @@ import { requireDirectoryBackup } from '../directories/limits.ts'
 import { foldName, nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
+import { backupsOf } from '../../../../services/model/backup-destinations.ts'
 import { resolveRepository } from './repository.ts'
 import { tasksUsing } from '../users.ts'
 import { markOn } from '../marks.ts'
+import { dataIdOf, dataSinceMs } from '../identity.ts'
+import { orderedRetention } from './retention.ts'
 
 /**
  * Builds the request that instructs a node to back up a volume.
@@ -23,10 +26,15 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
   const name = nameOf('volume', volume)
   const { repository, environment } = resolveRepository(tx, volume.backup, name)
   const snapshot = needsRecordedSnapshot(tx, volume) ? volume.backup.snapshot : ''
-  const backup = { ...volume.backup, repository, snapshot }
+  const backup = { ...volume.backup, ...orderedRetention(volume), repository, snapshot }
   requireDirectoryBackup(tx, volume, backup)
   const directory = directoryOn(volume, nodeId)
-  const source = { ...(directory && { directory }), dataMark: markOn(volume, nodeId) }
+  const source = {
+    ...(directory && { directory }),
+    dataMark: markOn(volume, nodeId),
+    dataId: dataIdOf(volume),
+    dataSinceMs: dataSinceMs(volume),
+  }
   if (!backup.confined) return { ...source, backup, environment, containerIds: [], link: null }
   // An agent from an earlier release would ignore the container list and run the command in any
   // container.
@@ -53,7 +61,10 @@ function needsRecordedSnapshot(tx: ReadTx, { id, backup, failover }: Volume): bo
   if (backup?.keep !== 1 || failover || backup.repository === CLUSTER_REPOSITORY) return true
   const { setId } = backup
   return (
-    setId !== '' && tx.list('volume').some(each => each.id !== id && each.backup?.setId === setId)
+    setId !== '' &&
+    tx
+      .list('volume')
+      .some(each => each.id !== id && backupsOf(each).some(other => other.setId === setId))
   )
 }
 

@@ -1,7 +1,7 @@
 // Provides access to a repository on a node that stores another node's backups. The storing node
 // serves the repository to a single peer, and only while the leader's request is active. No other
 // node can read or write the repository.
-import type { RepositoryLink } from '../../../../proto/index.ts'
+import type { RepositoryDamage, RepositoryLink } from '../../../../proto/index.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
 
@@ -18,6 +18,10 @@ export interface RepositoryAccess {
   /** The node that runs restic. */
   readonly toNodeId: string
   readonly write?: boolean
+  /** See ServeRepository.check_all. */
+  readonly checkAll?: boolean
+  /** Called before the repository is used, if the holder has recently repaired it. */
+  readonly onRepairs?: (repairs: readonly RepositoryDamage[]) => Promise<void>
 }
 
 /**
@@ -28,7 +32,7 @@ export interface RepositoryAccess {
  */
 export async function withRepositoryLink<T>(
   deps: NodeOrdersDeps,
-  { holderId, volumeId, toNodeId, write = false }: RepositoryAccess,
+  { holderId, volumeId, toNodeId, write = false, checkAll, onRepairs }: RepositoryAccess,
   signal: AbortSignal,
   use: (link: RepositoryLink | null, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
@@ -37,12 +41,15 @@ export async function withRepositoryLink<T>(
     return use({ nodeId: holderId, volumeId, address: '', token: '' }, signal)
   const ended = new AbortController()
   const either = AbortSignal.any([signal, ended.signal])
-  const serve = { volumeId, toNodeId, write }
+  const serve = { volumeId, toNodeId, write, ...(checkAll && { checkAll }) }
   const order = { moveId: '', volume: '', kind: 'serve', serve } as const
   let onLink: (link: RepositoryLink) => void
+  let repairs: readonly RepositoryDamage[] = []
   const offered = new Promise<RepositoryLink>(resolve => (onLink = resolve))
-  const lost = orderNode(deps, holderId, order, either, ({ link }) => {
-    if (link) onLink(link)
+  const lost = orderNode(deps, holderId, order, either, report => {
+    if (!report.link) return
+    repairs = report.repairs
+    onLink(report.link)
   }).then(
     () => {
       throw new HolderError('Unavailable', 'the node that holds the backups closed its repository')
@@ -54,6 +61,7 @@ export async function withRepositoryLink<T>(
   )
   try {
     const link = await Promise.race([offered, lost])
+    if (repairs.length > 0) await onRepairs?.(repairs)
     return await Promise.race([use(link, either), lost])
   } finally {
     ended.abort()

@@ -83,7 +83,8 @@ export function runSettings(backup: VolumeBackup): VolumeBackup {
 export function extraBackupOf(settings: VolumeBackup): ExtraBackup {
   const { repository, secret, keep, pause, stop, before, beforeService, confined } = settings
   const content = settings.withContent === true && { withContent: true }
-  return { repository, secret, keep, pause, stop, before, beforeService, confined, ...content }
+  const kept = { keep, retention: settings.retention }
+  return { repository, secret, ...kept, pause, stop, before, beforeService, confined, ...content }
 }
 
 /** Ends the current backup run, and records its result for the users who requested it. */

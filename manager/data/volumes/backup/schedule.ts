@@ -1,6 +1,7 @@
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
 import type { OperationOutcome } from '../../../loops/operations.ts'
 import { endRun, runningExtra, startNextRequest } from './requests.ts'
+import { withVerification } from '../holders/damage.ts'
 import { withHolder } from '../holders/records.ts'
 
 /** Retry interval after a failed backup, unless the scheduled interval is shorter. */
@@ -13,6 +14,8 @@ export type BackupRunSummary = Pick<VolumeBackup, 'snapshot' | 'totalBytes' | 'a
   Partial<Pick<VolumeBackup, 'setId' | 'capturedAtMs' | 'pausedMs' | 'knownRepositories'>> & {
     /** The node that holds the backup, if the repository is `cluster`. */
     readonly holderId?: string
+    /** See VolumeReport.damage. */
+    readonly damage?: string
   }
 
 /**
@@ -88,9 +91,9 @@ export function afterRun(
   if ('error' in outcome) return { ...ended, error: outcome.error.message }
   // The backup started after it was requested, so it includes all data written before the request.
   const capture = { setId: backup.runId, capturedAtMs: backup.askedAtMs, pausedMs: 0 }
-  const { holderId: nodeId, ...result } = { ...outcome.result, knownRepositories }
+  const { holderId: nodeId, damage = '', ...result } = { ...outcome.result, knownRepositories }
   const succeeded = {
-    ...ended,
+    ...withVerification(ended, damage, nowMs),
     ...capture,
     ...result,
     error: '',

@@ -1,6 +1,7 @@
 import type { VolumeBackup } from '../../../../proto/index.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { backupsOf } from '../../../../services/model/backup-destinations.ts'
 
 /**
  * Returns the IDs of the secrets that backups need, each mapped to a description such as "the
@@ -14,10 +15,11 @@ export function backupSecrets(tx: ReadTx): ReadonlyMap<string, string> {
       for (const { id } of tx.byName('secret', name)) users.set(id, user)
   }
   for (const volume of tx.list('volume')) {
-    const { backup, move } = volume
+    const { move } = volume
     const name = nameOf('volume', volume)
     if (move?.restore) add([move.restore.secret], `the restore of volume ${name}`)
-    if (backup) add([backup.secret, ...extraSecrets(backup)], `the backups of volume ${name}`)
+    for (const backup of backupsOf(volume))
+      add([backup.secret, ...extraSecrets(backup)], `the backups of volume ${name}`)
   }
   for (const { backup, backupTargets } of tx.list('cluster')) {
     if (backup && isActive(backup))

@@ -2,56 +2,78 @@
 // and schedule. They are captured at the same point in time, and their results are stored in one
 // transaction.
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
-import { BACKUP_SETS_FORMAT } from '../../../../proto/log-format.ts'
+import { BACKUP_SETS_FORMAT, BACKUP_DESTINATIONS_FORMAT } from '../../../../proto/log-format.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { runningExtra, runSettings } from './requests.ts'
 import { parseTargetReference } from '../../../../services/model/backup-repository.ts'
-import { hasPendingCleanup, isScheduleSuspended } from '../restore/state.ts'
+import {
+  backupsOf,
+  mapBackups,
+  narrowedTo,
+  defaultBackup,
+} from '../../../../services/model/backup-destinations.ts'
+import { hasPendingCleanup, isScheduleSuspended, homeNodeIds } from '../restore/state.ts'
 import { volumesTogether } from '../together.ts'
+import { equal } from '../../../../runtime/equal.ts'
 
-/** A volume, together with the settings for its current backup run. */
+/** A volume, narrowed to one destination or to the settings of its current run there. */
 export type SetMember = Volume & { readonly backup: VolumeBackup }
 export type SetMembers = readonly [SetMember, ...SetMember[]]
+
+/** Returns the volume once for each of its destinations. */
+export function perDestination(volume: Volume): readonly SetMember[] {
+  return backupsOf(volume).map(backup => narrowedTo(volume, backup))
+}
 
 /**
  * Returns the volumes that are backed up together, starting with the given volume. A one-off backup
  * to another destination covers only the given volume.
  */
-export function backupSet(tx: ReadTx, volume: Volume): readonly Volume[] {
+export function backupSet(tx: ReadTx, volume: SetMember): readonly SetMember[] {
   const nodeId = soleNode(volume)
-  if (nodeId === undefined || !volume.backup || runningExtra(volume.backup)) return [volume]
-  if ((tx.get('node', nodeId)?.description?.logFormat ?? 0) < BACKUP_SETS_FORMAT) return [volume]
+  if (nodeId === undefined || runningExtra(volume.backup)) return [volume]
+  if (nodeFormat(tx, volume) < BACKUP_SETS_FORMAT) return [volume]
   const key = setKey(volume)
-  return volumesTogether(tx, volume, nodeId).filter(
-    other =>
-      other === volume ||
-      (!isScheduleSuspended(other) && soleNode(other) === nodeId && setKey(other) === key),
-  )
+  const others = volumesTogether(tx, volume, nodeId)
+    .slice(1)
+    .flatMap(perDestination)
+    .filter(
+      other => !isScheduleSuspended(other) && soleNode(other) === nodeId && setKey(other) === key,
+    )
+  return [volume, ...others]
 }
 
 /**
- * Returns the backup set of a volume with a pending run, or undefined if one of the set's volumes
- * is not ready.
- * @param busy IDs of the volumes that are already being backed up
+ * Returns the backup set of a pending run, or undefined if one of the set's volumes is not ready.
+ * @param busy the exclusionKey() of each running backup
  */
 export function readySet(
   tx: ReadTx,
-  id: string,
+  pending: SetMember,
   busy: ReadonlySet<string>,
 ): SetMembers | undefined {
-  const volume = tx.get('volume', id)
-  if (!volume?.backup || volume.backup.runId === '') return undefined
+  const volume = storedRun(tx, pending)
+  if (!volume) return undefined
   const members: SetMember[] = []
   for (const each of backupSet(tx, volume)) {
-    const { backup, move } = each
+    const member = narrowedTo(each, runSettings(each.backup))
     // A volume that is being moved is backed up after the move completes.
-    if (!backup || move || hasPendingCleanup(each) || busy.has(each.id)) return undefined
-    if (each.id !== id && runningExtra(backup)) return undefined
-    members.push({ ...each, backup: runSettings(backup) })
+    if (each.move || hasPendingCleanup(each) || busy.has(exclusionKey(tx, member))) return undefined
+    if (each !== volume && runningExtra(each.backup)) return undefined
+    members.push(member)
   }
   const [first, ...others] = members
   return first && [first, ...others]
+}
+
+/**
+ * Backups with the same key do not run concurrently. An agent from an earlier release would cancel
+ * a volume's backup to one destination when it receives a request for another.
+ */
+export function exclusionKey(tx: ReadTx, member: SetMember): string {
+  const isConcurrent = nodeFormat(tx, member) >= BACKUP_DESTINATIONS_FORMAT
+  return isConcurrent ? `${member.id} ${member.backup.repository}` : member.id
 }
 
 /**
@@ -60,14 +82,43 @@ export function readySet(
  */
 export function joinRun(tx: Tx, [first, ...others]: SetMembers, newRunId: () => string): void {
   const { askedAtMs } = first.backup
-  for (const volume of others.flatMap(({ id }) => tx.get('volume', id) ?? []))
-    if (volume.backup?.runId === '')
-      tx.update('volume', { ...volume, backup: { ...volume.backup, runId: newRunId(), askedAtMs } })
+  for (const other of others.filter(({ backup }) => backup.runId === ''))
+    updateRun(tx, other, backup => ({ ...backup, runId: newRunId(), askedAtMs }))
 }
 
 /** Whether every volume in the backup set is still on the same backup run. */
 export function isCurrent(tx: ReadTx, members: SetMembers): boolean {
-  return members.every(({ id, backup }) => tx.get('volume', id)?.backup?.runId === backup.runId)
+  return members.every(member => storedRun(tx, member))
+}
+
+/**
+ * Returns the member's stored state, or undefined if a run has since started or ended. A run is
+ * found by its ID, because a one-off backup uses another repository than the one that queues it.
+ */
+export function storedRun(tx: ReadTx, { id, backup }: SetMember): SetMember | undefined {
+  const volume = tx.get('volume', id)
+  return (volume ? perDestination(volume) : []).find(
+    ({ backup: { runId, repository } }) =>
+      runId === backup.runId && (runId !== '' || repository === backup.repository),
+  )
+}
+
+/** Changes the state of the member's destination, unless a run has since started or ended. */
+export function updateRun(
+  tx: Tx,
+  member: SetMember,
+  change: (backup: VolumeBackup) => VolumeBackup,
+): void {
+  const [volume, stored] = [tx.get('volume', member.id), storedRun(tx, member)?.backup]
+  if (!volume || !stored) return
+  const after = mapBackups(volume, each => (each === stored ? change(each) : each))
+  if (!equal(after, volume)) tx.update('volume', after)
+}
+
+/** Whether the run belongs to the volume's most frequent destination. */
+export function isDefaultRun(tx: ReadTx, { id, backup }: SetMember): boolean {
+  const volume = tx.get('volume', id)
+  return volume !== undefined && defaultBackup(volume)?.runId === backup.runId
 }
 
 export const runKey = (members: SetMembers): string =>
@@ -78,8 +129,11 @@ function soleNode({ copies }: Volume): string | undefined {
   return nodes.size === 1 ? [...nodes][0] : undefined
 }
 
-function setKey(volume: Volume): string | undefined {
-  if (!volume.backup) return undefined
+function nodeFormat(tx: ReadTx, volume: Volume): number {
+  return tx.get('node', homeNodeIds(volume)[0] ?? '')?.description?.logFormat ?? 0
+}
+
+function setKey(volume: SetMember): string {
   const { repository, everyMs } = volume.backup
   const suffix = `/${nameOf('volume', volume)}`
   const parent = repository.endsWith(suffix) ? repository.slice(0, -suffix.length) : repository

@@ -2,14 +2,12 @@
 import { make } from '../../../../proto/codec.ts'
 import { type BackupUpdate, v1, type VolumeBackup } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import {
-  DEFAULT_HELD_BACKUPS,
-  MAX_BACKUP_COPIES,
-} from '../../../../services/model/backup-holders.ts'
+import { MAX_BACKUP_COPIES } from '../../../../services/model/backup-holders.ts'
 import {
   CLUSTER_REPOSITORY,
   parseTargetReference,
 } from '../../../../services/model/backup-repository.ts'
+import { HELD_RETENTION, specifiedRetention } from './retention.ts'
 
 /** Minimum backup interval. With a shorter interval, backups would overlap. */
 const EVERY_MIN_MS = 60_000
@@ -19,6 +17,7 @@ const SETTINGS = [
   'repository',
   'everyMs',
   'keep',
+  'retention',
   'pause',
   'stop',
   'before',
@@ -55,7 +54,7 @@ export function specifiedSettings({ settings, update }: SettingsRequest): Partia
       'InvalidArgument',
       `backup interval must be at least 1 minute (got ${everyMs} ms)`,
     )
-  return specified
+  return { ...specified, ...specifiedRetention(specified) }
 }
 
 /**
@@ -76,10 +75,10 @@ export function mergeSettings(
   const settings = make(v1.VolumeBackup, {
     ...settingsOf(stored),
     // A one-off backup must not prune another repository or open it with the wrong password.
-    ...(isElsewhere && !isScheduleMoved && { everyMs: 0, keep: 0, secret: '' }),
+    ...(isElsewhere && !isScheduleMoved && { everyMs: 0, keep: 0, retention: null, secret: '' }),
     ...(isElsewhere && { copies: 0 }),
     ...(isElsewhere && parseTargetReference(repository) && { secret: '' }),
-    ...(isElsewhere && isHeld && { secret: '', keep: DEFAULT_HELD_BACKUPS }),
+    ...(isElsewhere && isHeld && { secret: '', ...HELD_RETENTION }),
     ...(specified.pause === true && { stop: false }),
     ...(specified.stop === true && { pause: false }),
     ...(specified.before !== undefined && { beforeService: '', confined: false }),
@@ -99,7 +98,7 @@ function withCopies(settings: VolumeBackup, isExtra: boolean): VolumeBackup {
   // backups.
   if (isExtra)
     throw invalid(
-      'a one-off backup cannot use --to cluster while backups are scheduled to another destination; add --every to switch the schedule to cluster',
+      'a one-off backup cannot use --to cluster while backups are scheduled to another destination; add --every to schedule backups to cluster too',
     )
   if (settings.copies > MAX_BACKUP_COPIES)
     throw invalid(`too many copies (limit ${MAX_BACKUP_COPIES})`)

@@ -1,17 +1,12 @@
 // Determines where the latest good backup of a volume can be restored from, and which nodes can
 // read it.
-import {
-  type BackupHolder,
-  type Node,
-  NodeState,
-  type Volume,
-  type VolumeBackup,
-} from '../../../../proto/index.ts'
+import type { BackupHolder, Volume, VolumeBackup } from '../../../../proto/index.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import {
   CLUSTER_REPOSITORY,
   parseTargetReference,
 } from '../../../../services/model/backup-repository.ts'
+import { isAgentUp } from '../../../../services/model/node.ts'
 
 export interface BackupSource {
   /**
@@ -32,21 +27,21 @@ export interface BackupSource {
 }
 
 /**
- * Returns the backup sources whose node is ready, newest first. A node that stores backups may not
- * have the volume's latest one, so the volumes in a set must be restored from sources with the same
- * `setId`.
+ * Returns the backup sources whose node is connected, newest first. A node that stores backups may
+ * not have the volume's latest one, so the volumes in a set must be restored from sources with the
+ * same `setId`.
  */
 export function backupSources(tx: ReadTx, { backup, copies }: Volume): readonly BackupSource[] {
   if (!backup) return []
-  const isReady = (id: string): boolean => isServing(tx.get('node', id))
+  const isServed = (id: string): boolean => isAgentUp(tx.get('node', id))
   if (backup.repository === CLUSTER_REPOSITORY)
     return backup.holders
-      .filter(({ nodeId }) => isReady(nodeId))
+      .filter(({ nodeId }) => isServed(nodeId))
       .toSorted((a, b) => b.capturedAtMs - a.capturedAtMs)
       .map(sourceOf)
   if (backup.snapshot === '') return []
   const onlyOnNodeId = isDirectory(tx, backup.repository) ? (copies[0]?.nodeId ?? '') : ''
-  if (onlyOnNodeId !== '' && !isReady(onlyOnNodeId)) return []
+  if (onlyOnNodeId !== '' && !isServed(onlyOnNodeId)) return []
   const [snapshot, { setId }] = [recordedSnapshot(backup), backup]
   const capturedAtMs = backup.capturedAtMs || backup.succeededAtMs
   return [{ holderId: '', onlyOnNodeId, snapshot, setId, capturedAtMs }]
@@ -58,12 +53,6 @@ export function backupSources(tx: ReadTx, { backup, copies }: Volume): readonly 
  */
 export function recordedSnapshot({ snapshot, setId }: VolumeBackup): string {
   return setId === '' ? 'latest' : snapshot
-}
-
-/** A node that cannot start tasks can still serve its files. */
-export function isServing(node: Node | undefined): boolean {
-  const state = node?.status?.state
-  return state === NodeState.NODE_READY || state === NodeState.UNABLE
 }
 
 function sourceOf({ nodeId, snapshot, setId, capturedAtMs }: BackupHolder): BackupSource {

@@ -16,7 +16,7 @@ import { expandedMounts } from '../mounted.ts'
 import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../../../services/model/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { isLost } from '../restore/state.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
 
 /** Returns the reason why the node cannot work with the volume, or ''. */
 export function releaseObstacle(volume: Volume, node: Node | undefined): string {
@@ -32,7 +32,7 @@ export function relocationObstacle(tx: ReadTx, volume: Volume, to: Node | undefi
   const name = nameOf(volume)
   if (directory.backupOnly)
     return `volume ${name} is the absolute path ${directory.path}, which Skein never moves or replaces; to get a copy of its data, run: skein volume restore ${name} --as NAME`
-  const user = isLost(tx.get('node', directory.nodeId)) ? undefined : otherUser(tx, volume)
+  const user = isLostNode(tx.get('node', directory.nodeId)) ? undefined : otherUser(tx, volume)
   if (!user) return releaseObstacle(volume, to)
   return `${taskName(user)} mounts ${directory.path} as a host path, and would keep using the old files of volume ${name}; remove that mount first`
 }

@@ -12,6 +12,7 @@ import type { NodeOrdersDeps } from '../node-orders.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { HolderError, withRepositoryLink } from '../backup/repository-link.ts'
 import { copyBackups, missingOn, recordCopies } from './copy.ts'
+import { isSuspected, writeAccess } from './damage.ts'
 import { firstHolder, holderOn, NO_HOLDER, placementOf } from './placement.ts'
 import { isHolderFailure, recordFailure } from './records.ts'
 
@@ -71,18 +72,12 @@ export async function withDestination<T>(
     let hasBegun = false
     try {
       await copyHistory(deps, volumes, holderId, context)
-      return await withLinks(
-        deps,
-        volumes,
-        { holderId, homeId },
-        context.signal,
-        (links, signal) => {
-          hasBegun = true
-          const linked = (id: string, order: BackupOrder): BackupOrder =>
-            store.view(tx => linkedOrder(tx, order, links.get(id)))
-          return run({ holderId, signal, linked })
-        },
-      )
+      return await withLinks(deps, volumes, { holderId, homeId }, context, (links, signal) => {
+        hasBegun = true
+        const linked = (id: string, order: BackupOrder): BackupOrder =>
+          store.view(tx => linkedOrder(tx, order, links.get(id)))
+        return run({ holderId, signal, linked })
+      })
     } catch (thrown) {
       const error = toStatusError(thrown)
       if (!isHolderFailure(error)) throw error
@@ -97,10 +92,7 @@ export async function withDestination<T>(
   throw new StatusError('FailedPrecondition', message)
 }
 
-/**
- * First copies the existing backups to their new node, because the node that stored them until now
- * will delete them.
- */
+/** First copies the existing backups to their new node, so that the backup sends only changes. */
 async function copyHistory(
   deps: Deps,
   volumes: readonly Volume[],
@@ -113,7 +105,7 @@ async function copyHistory(
   })
   if (missing.every(({ volume }) => holderOn(volume, holderId))) return
   try {
-    const copied = await copyBackups(deps, missing, holderId, context.signal)
+    const copied = await copyBackups(deps, missing, holderId, context)
     await context.write(tx => recordCopies(tx, copied))
   } catch (error) {
     if (context.signal.aborted || error instanceof HolderError) throw error
@@ -126,14 +118,14 @@ function withLinks<T>(
   deps: Deps,
   [volume, ...rest]: readonly Volume[],
   nodes: { readonly holderId: string; readonly homeId: string },
-  signal: AbortSignal,
+  context: OperationContext,
   use: (links: ReadonlyMap<string, RepositoryLink | null>, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  if (!volume) return use(new Map(), signal)
+  if (!volume) return use(new Map(), context.signal)
   const { holderId, homeId: toNodeId } = nodes
-  const access = { holderId, volumeId: volume.id, toNodeId, write: true }
-  return withRepositoryLink(deps, access, signal, (link, linked) =>
-    withLinks(deps, rest, nodes, linked, (links, all) =>
+  const access = { holderId, volumeId: volume.id, toNodeId, checkAll: isSuspected(volume.backup) }
+  return withRepositoryLink(deps, writeAccess(context, access), context.signal, (link, signal) =>
+    withLinks(deps, rest, nodes, { ...context, signal }, (links, all) =>
       use(new Map(links).set(volume.id, link), all),
     ),
   )

@@ -1,6 +1,6 @@
 // Replicates backups to the nodes that should hold them, and removes them from other nodes.
 import { equal } from '../../../../runtime/equal.ts'
-import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
+import type { BackupHolder, Volume, VolumeBackup, VolumeRestore } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
@@ -10,9 +10,15 @@ import {
   OperationRunner,
 } from '../../../loops/operations.ts'
 import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
-import { backupSources, isServing } from '../backup/sources.ts'
+import { backupSources } from '../backup/sources.ts'
 import { isTransient, type NodeOrdersDeps, withNodes } from '../node-orders.ts'
-import { type CopiedBackups, copyBackups, missingOn, recordCopies } from './copy.ts'
+import {
+  type CopiedBackups,
+  copyBackups,
+  historyMissingOn,
+  missingOn,
+  recordCopies,
+} from './copy.ts'
 import {
   chosenFor,
   firstHolder,
@@ -31,6 +37,7 @@ import {
 } from './records.ts'
 import { awaitsFirstData } from '../backup/first-backup.ts'
 import { RepositorySweeper } from './sweeps.ts'
+import { isAgentUp } from '../../../../services/model/node.ts'
 
 const TRANSIENT_RETRY_MS = 5_000
 const RETRY_MS = 60_000
@@ -56,6 +63,16 @@ export function backupHolders(
    */
   const copyErrors = new Map<string, string>()
 
+  /**
+   * The handovers that finished just before this pass, as "volume/source/receiver". Only these
+   * allow a removal, because the receiver of an earlier one may have been damaged since.
+   */
+  const handovers = new Set<string>()
+  const removable = (tx: ReadTx, volume: Volume, placement: BackupPlacement): BackupHolder[] =>
+    replacedHolders(tx, volume, placement).filter(({ nodeId }) =>
+      chosenFor(volume, placement).some(id => handovers.has(`${volume.id}/${nodeId}/${id}`)),
+    )
+
   const isUsed = (): boolean => store.view(tx => tx.list('cluster')[0]?.hasBackupsOnNodes === true)
 
   const plan = async (writer: LoopWriter): Promise<OperationPlan<CopiedBackups>> => {
@@ -65,7 +82,7 @@ export function backupHolders(
         tx.update('cluster', { ...tx.cluster(), hasBackupsOnNodes: true }),
       )
     }
-    await updateRecords(writer)
+    await updateRecords(writer).finally(() => handovers.clear())
     const all = store.view(placements)
     const copies = all.flatMap(placement =>
       [...new Set(placement.volumes.flatMap(volume => chosenFor(volume, placement)))].flatMap(
@@ -91,7 +108,7 @@ export function backupHolders(
         if (!volume) return []
         const placement = isHeldByNodes(volume) ? placementOf(tx, volume) : undefined
         updateBackup(tx, id, backup => updated(tx, volume, placement) ?? backup)
-        return placement ? replacedHolders(tx, volume, placement) : []
+        return placement ? removable(tx, volume, placement) : []
       })
       for (const { nodeId } of replaced ?? []) sweeps.removeReplaced(nodeId, id)
     }
@@ -108,7 +125,11 @@ export function backupHolders(
     const replaced = replacedHolders(tx, volume, placement)
     const exists = ({ nodeId }: { readonly nodeId: string }): boolean =>
       tx.get('node', nodeId) !== undefined
-    const holders = backup.holders.filter(holder => exists(holder) && !replaced.includes(holder))
+    const removed = removable(tx, volume, placement)
+    const holders = backup.holders
+      .filter(holder => exists(holder) && !removed.includes(holder))
+      // Repeat a handover that is no longer recent.
+      .map(holder => (replaced.includes(holder) ? { ...holder, copiedTo: [] } : holder))
     const copiesError = copiesErrorOf(tx, volume, placement, nodeId =>
       copyErrors.get(copyKey(placement, nodeId)),
     )
@@ -117,7 +138,8 @@ export function backupHolders(
     )
     const isDue = needsBackup(tx, volume, placement) && !awaitsFirstData(tx, volume, clock.now())
     const run = isDue && { runId: newId(random), askedAtMs: clock.now() }
-    return { ...backup, holders, copiesError, holderFailures, ...run }
+    const damage = backup.damage.filter(each => each.nodeId === '' || exists(each))
+    return { ...backup, holders, damage, copiesError, holderFailures, ...run }
   }
 
   const wantedCopy = (
@@ -130,21 +152,27 @@ export function backupHolders(
     // The running backup writes directly to this node, so no copy is needed.
     if (nodeId === firstHolder(tx, placement) && volumes.some(({ backup }) => backup?.runId !== ''))
       return undefined
-    const missing = missingOn(tx, volumes, nodeId)
+    const newer = missingOn(tx, volumes, nodeId)
+    const missing = newer.length > 0 ? newer : historyMissingOn(tx, placement, nodeId)
     const hasFailed = volumes
       .flatMap(({ backup }) => backup?.holderFailures ?? [])
       .some(each => each.nodeId === nodeId && clock.now() < each.atMs + RETRY_MS)
     const [first] = missing
-    if (!first || hasFailed || !isServing(tx.get('node', nodeId))) return runner.active(key)
+    if (!first || hasFailed || !isAgentUp(tx.get('node', nodeId))) return runner.active(key)
     return {
       key,
       subject: { kind: 'volume', id: first.volume.id },
-      run: ({ signal }) => copyBackups(orders, missing, nodeId, signal),
+      run: context => copyBackups(orders, missing, nodeId, context),
       retryInMs(error) {
         log.warn('failed to copy backups', { node: nodeId, error: error.message })
         if (isHolderFailure(error)) return undefined
         if (isTransient(error)) return TRANSIENT_RETRY_MS
-        copyErrors.set(key, error.message)
+        for (const { volume, source } of missing)
+          for (const id of [source.holderId, nodeId]) sweeps.suspect(id, volume.id)
+        copyErrors.set(
+          key,
+          `${newer.length > 0 ? '' : 'earlier backups are missing: '}${error.message}`,
+        )
         return RETRY_MS
       },
       store(writing, outcome) {
@@ -153,13 +181,21 @@ export function backupHolders(
         else recordFailure(writing, volumes, nodeId, outcome.error, clock.now())
         return true
       },
+      stored(outcome) {
+        for (const [id, { from, isHandover }] of 'result' in outcome ? outcome.result : [])
+          if (isHandover) handovers.add(`${id}/${from?.nodeId}/${nodeId}`)
+      },
     }
   }
 
   const runner: OperationRunner<CopiedBackups> = new OperationRunner(deps, {
     name: 'backup-holders',
     resource: 'backup_copies',
-    notice: change => isRelevant(change) && (change.kind === 'volume' || isUsed()),
+    notice(change) {
+      const restore = failedRestore(change)
+      if (restore?.holderId) sweeps.suspect(restore.holderId, restore.volumeId)
+      return restore !== null || (isRelevant(change) && (change.kind === 'volume' || isUsed()))
+    },
     plan,
     stopped() {
       sweeps.reset()
@@ -167,6 +203,11 @@ export function backupHolders(
     },
   })
   return runner
+}
+
+function failedRestore(change: StoreChange): VolumeRestore | null {
+  if (change.kind !== 'volume' || !change.before?.move || change.before.move.error) return null
+  return (change.after?.move ?? change.after?.lastMove)?.error ? change.before.move.restore : null
 }
 
 function isRelevant(change: StoreChange): boolean {
@@ -206,6 +247,6 @@ function needsBackup(tx: ReadTx, volume: Volume, placement: BackupPlacement): bo
     first !== undefined &&
     !holderOn(volume, first) &&
     backupSources(tx, volume).length === 0 &&
-    volume.copies.some(({ nodeId }) => isServing(tx.get('node', nodeId)))
+    volume.copies.some(({ nodeId }) => isAgentUp(tx.get('node', nodeId)))
   )
 }

@@ -4,7 +4,6 @@ import type { StatusError } from '../../../../runtime/errors.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { isServing } from '../backup/sources.ts'
 import { isTransient } from '../node-orders.ts'
 import { HolderError } from '../backup/repository-link.ts'
 import {
@@ -15,17 +14,25 @@ import {
   type BackupPlacement,
   requestedCopies,
 } from './placement.ts'
+import { isAgentUp } from '../../../../services/model/node.ts'
 
 const MAX_REASON_LENGTH = 200
 
-/** Records a verified backup copy on a node, unless that node is known to have a newer copy. */
-export function withHolder(backup: VolumeBackup, holder: BackupHolder): VolumeBackup {
+export type ReceivedBackup = Omit<BackupHolder, 'copiedTo' | 'writes'>
+
+/** Records that a node has received a verified backup, which need not be its newest one. */
+export function withHolder(backup: VolumeBackup, holder: ReceivedBackup): VolumeBackup {
   const isOther = ({ nodeId }: { readonly nodeId: string }): boolean => nodeId !== holder.nodeId
   const known = backup.holders.find(each => !isOther(each))
   const newest = known && known.capturedAtMs > holder.capturedAtMs ? known : holder
+  // A new repository does not have what was copied to an earlier one on the same node.
+  const others = backup.holders.filter(isOther).map(each => ({
+    ...each,
+    copiedTo: each.copiedTo.filter(id => known !== undefined || id !== holder.nodeId),
+  }))
   return {
     ...backup,
-    holders: [...backup.holders.filter(isOther), newest],
+    holders: [...others, { ...newest, copiedTo: [], writes: (known?.writes ?? 0) + 1 }],
     holderFailures: backup.holderFailures.filter(isOther),
   }
 }
@@ -65,7 +72,7 @@ export function updateBackup(
 
 /**
  * Returns the nodes whose backup copy can be deleted, because all requested copies exist elsewhere
- * and are at least as recent as that copy.
+ * and have received its backups.
  */
 export function replacedHolders(
   tx: ReadTx,
@@ -76,9 +83,9 @@ export function replacedHolders(
   const copies = chosen.flatMap(nodeId => holderOn(volume, nodeId) ?? [])
   if (copies.length < requestedCopies(volume)) return []
   return holdersOf(volume).filter(
-    ({ nodeId, capturedAtMs }) =>
+    ({ nodeId, copiedTo }) =>
       !chosen.includes(nodeId) &&
-      copies.every(copy => copy.capturedAtMs >= capturedAtMs) &&
+      chosen.every(id => copiedTo.includes(id)) &&
       !isBeingRestored(tx, volume.id, nodeId),
   )
 }
@@ -109,7 +116,7 @@ export function copiesErrorOf(
   const count = chosen.length - missing.length
   const requested = requestedCopies(volume)
   if (count >= requested) return ''
-  const hasSource = holdersOf(volume).some(({ nodeId }) => isServing(tx.get('node', nodeId)))
+  const hasSource = holdersOf(volume).some(({ nodeId }) => isAgentUp(tx.get('node', nodeId)))
   const reasons = missing.map(nodeId => {
     const [host, problem] = [nodeNameOf(tx, nodeId), problemOn(nodeId)]
     if (problem !== undefined) return `${host}: ${problem}`

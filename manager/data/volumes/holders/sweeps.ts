@@ -1,16 +1,17 @@
 // Sends each node the list of backup repositories that are still needed, and discovers which
-// repositories the node stores.
+// repositories the node stores and which of them it has repaired.
 import { SetMap } from '../../../../runtime/collections.ts'
-import type { HeldRepositories, Volume } from '../../../../proto/index.ts'
+import type { Volume, VolumeReport } from '../../../../proto/index.ts'
 import { BACKUP_HOLDERS_FORMAT } from '../../../../proto/log-format.ts'
 import type { LoopDeps } from '../../../loops/loop.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { isServing } from '../backup/sources.ts'
 import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
 import type { CopiedBackups } from './copy.ts'
+import { recordRepairs } from './damage.ts'
 import { chosenFor, holderOn, placements } from './placement.ts'
 import { updateBackup } from './records.ts'
+import { isAgentUp } from '../../../../services/model/node.ts'
 
 const EVERY_MS = 3_600_000
 const RETRY_MS = 30_000
@@ -30,6 +31,8 @@ export class RepositorySweeper {
    * may be the only remaining copy.
    */
   readonly #replaced = new SetMap<string>()
+  /** The volumes whose copies may be damaged, by node ID. */
+  readonly #suspected = new SetMap<string>()
 
   constructor(deps: Deps) {
     this.#deps = deps
@@ -39,7 +42,13 @@ export class RepositorySweeper {
     this.#replaced.add(nodeId, volumeId)
   }
 
+  /** Has the node check all files of a copy now. */
+  suspect(nodeId: string, volumeId: string): void {
+    this.#suspected.add(nodeId, volumeId)
+  }
+
   reset(): void {
+    this.#suspected.clear()
     this.#sweptAtMs.clear()
     this.#replaced.clear()
   }
@@ -50,13 +59,14 @@ export class RepositorySweeper {
     const available = new Set(
       nodes
         .filter(node => (node.description?.logFormat ?? 0) >= BACKUP_HOLDERS_FORMAT)
-        .flatMap(node => (isServing(node) ? node.id : [])),
+        .flatMap(node => (isAgentUp(node) ? node.id : [])),
     )
     for (const id of this.#sweptAtMs.keys()) if (!available.has(id)) this.#sweptAtMs.delete(id)
-    for (const id of this.#replaced.keys())
-      if (!nodes.some(node => node.id === id)) this.#replaced.delete(id)
+    for (const pending of [this.#replaced, this.#suspected])
+      for (const id of pending.keys()) if (!nodes.some(node => node.id === id)) pending.delete(id)
     const isDue = (id: string): boolean =>
       this.#replaced.has(id) ||
+      this.#suspected.has(id) ||
       clock.monotonic() >= (this.#sweptAtMs.get(id) ?? -Infinity) + EVERY_MS
     return [...available].filter(isDue).map(id => ({
       key: `sweep/${id}`,
@@ -67,23 +77,40 @@ export class RepositorySweeper {
   }
 
   async #sweep(nodeId: string, context: OperationContext): Promise<void> {
-    const { store, clock, log } = this.#deps
+    const { store, clock } = this.#deps
     const before = store.view(tx => tx.list('volume').filter(volume => holderOn(volume, nodeId)))
     const needed = [
       ...new Set([...before.map(({ id }) => id), ...store.view(tx => neededVolumeIds(tx, nodeId))]),
     ]
-    const pending = this.#replaced.get(nodeId) ?? new Set()
-    const replaced = [...pending]
-    const order = { moveId: '', volume: '', kind: 'sweep', sweep: { needed, replaced } } as const
-    let held: HeldRepositories | undefined
+    const replaced = [...(this.#replaced.get(nodeId) ?? [])]
+    const suspected = [...(this.#suspected.get(nodeId) ?? [])]
+    const sweep = { needed, replaced, suspected }
+    const order = { moveId: '', volume: '', kind: 'sweep', sweep } as const
+    let result: VolumeReport | undefined
     await orderNode(this.#deps, nodeId, order, context.signal, report => {
-      held = report.held ?? held
+      if (report.held) result = report
     })
-    for (const id of replaced) pending.delete(id)
-    if (pending.size === 0 && this.#replaced.get(nodeId) === pending) this.#replaced.delete(nodeId)
+    // Write first, because the sweep is cancelled as soon as it is no longer due.
+    if (result) await this.#record(nodeId, before, result, context)
+    for (const id of replaced) this.#replaced.remove(nodeId, id)
+    for (const id of suspected) this.#suspected.remove(nodeId, id)
     this.#sweptAtMs.set(nodeId, clock.monotonic())
+  }
+
+  async #record(
+    nodeId: string,
+    before: readonly Volume[],
+    { held, repairs }: VolumeReport,
+    context: OperationContext,
+  ): Promise<void> {
     if (!held) return
+    const { store, log } = this.#deps
     const { volumeIds, expired } = held
+    const isAffected = ({ id, backup }: Volume): boolean =>
+      repairs.some(each => each.volumeId === id) ||
+      (backup?.damage ?? []).some(each => each.nodeId === nodeId)
+    for (const { id } of store.view(tx => tx.list('volume').filter(isAffected)))
+      await context.write(tx => recordRepairs(tx, id, nodeId, repairs))
     for (const volume of expired)
       log.warn('removed backups that no longer belong to any volume', { node: nodeId, volume })
     const lost = before.filter(({ id }) => !volumeIds.includes(id))

@@ -3,6 +3,7 @@ import { v1, type Volume, type VolumeLeftover, type VolumeMove } from '../../../
 import { boundDirectory } from '../../../../services/model/bound-volume.ts'
 import { isRestoreInPlace } from '../restore/state.ts'
 import { marksExcept } from '../marks.ts'
+import { withRestoredData } from '../identity.ts'
 
 const { Kind } = v1.VolumeLeftover
 
@@ -14,7 +15,10 @@ export function withMoveCommitted(volume: Volume, nowMs: number): Volume {
   const { move } = volume
   if (!move) return volume
   const { fromNodeId, toNodeId, keepSource, restore } = move
-  if (restore) return withMoveEnded(volume, '', nowMs, [{ nodeId: toNodeId, kind: Kind.WORKSPACE }])
+  if (restore)
+    return withMoveEnded(withRestoredData(volume, nowMs), '', nowMs, [
+      { nodeId: toNodeId, kind: Kind.WORKSPACE },
+    ])
   const source = keepSource ? Kind.KEPT_SOURCE : Kind.SOURCE
   return {
     ...withMoveEnded(volume, '', nowMs, [

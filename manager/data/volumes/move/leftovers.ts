@@ -1,5 +1,4 @@
 import {
-  NodeState,
   type Task,
   TaskState,
   v1,
@@ -22,6 +21,7 @@ import { blocksTasks } from '../restore/state.ts'
 import { removeSetAsideRecord, recordSetAside } from '../restore/set-aside.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing } from '../users.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
 
 const { Kind } = v1.VolumeLeftover
 /**
@@ -171,7 +171,7 @@ function dueOf(tx: ReadTx, volume: Volume, leftover: VolumeLeftover): ScheduledR
         each.nodeId === leftover.nodeId && (blocksTasks(each) || each.kind === Kind.WORKSPACE),
     )
   const isNeeded = hasContainers || isBehind
-  const isRemovable = !node || (node.status?.state === NodeState.NODE_READY && !isNeeded)
+  const isRemovable = !node || (isEngineUp(node) && !isNeeded)
   const isUsed = volume.copies.some(({ nodeId }) =>
     tasksUsing(tx, nameOf(volume), nodeId).some(task => observedState(task) === TaskState.RUNNING),
   )

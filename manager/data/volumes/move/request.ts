@@ -3,7 +3,6 @@ import { make } from '../../../../proto/codec.ts'
 import {
   type Node,
   NodeAvailability,
-  NodeState,
   v1,
   type Volume,
   type VolumeMove,
@@ -11,12 +10,16 @@ import {
 import { displayName, nodeName } from '../../../../services/model/object-names.ts'
 import { isStandalone, taskName } from '../../../../services/model/task.ts'
 import { satisfies } from '../../../../services/model/task-constraints.ts'
+import { staleSenderFinder } from '../../../nodes/dispatcher/stale-hosts.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { releaseObstacle, relocationObstacle } from '../directories/limits.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing } from '../users.ts'
 import { withMoveAborted } from './end.ts'
 import { endSuccessors } from './successors.ts'
+import { isEngineUp, isReady } from '../../../../services/model/node.ts'
+import { isOutOfService } from '../restore/state.ts'
+import { lastBackupMs } from '../restore/lost-home.ts'
 
 /** Returns the reason why the volumes cannot move between these nodes, or '' if they can. */
 export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node, to: Node): string {
@@ -25,7 +28,8 @@ export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node,
       nodeObstacle(volume, from, to) ||
       relocationObstacle(tx, volume, to) ||
       releaseObstacle(volume, from) ||
-      taskObstacle(tx, volume, from, to)
+      taskObstacle(tx, volume, from, to) ||
+      staleHostObstacle(tx, volume, from)
     if (obstacle !== '') return obstacle
   }
   return ''
@@ -61,13 +65,34 @@ function nodeObstacle(volume: Volume, from: Node, to: Node): string {
   const [name, host] = [displayName(volume), nodeName(to)]
   if (volume.move)
     return `volume ${name} is already being moved; to cancel that move, run: skein volume move --cancel ${name}`
+  if (volume.spec?.options['device'] !== undefined)
+    return `volume ${name} is a mount of a host path or a share; only volumes stored in the Docker Engine's data directory can be moved`
   if (from.id === to.id) return `volume ${name} is already on ${host}`
   if (isOn(volume, to.id)) return `${host} already has its own data for volume ${name}`
-  const unready = [from, to].find(node => node.status?.state !== NodeState.NODE_READY)
-  if (unready) return `${nodeName(unready)} is not ready`
+  if (!isEngineUp(from)) return unreadableSource(volume, from)
+  if (!isReady(to)) return notReady(to)
   return (to.spec?.availability ?? NodeAvailability.ACTIVE) === NodeAvailability.ACTIVE
     ? ''
     : `${host} is not accepting tasks because it is drained or paused`
+}
+
+function staleHostObstacle(tx: ReadTx, volume: Volume, from: Node): string {
+  const tasks = tasksUsing(tx, displayName(volume), from.id)
+  const sender = tasks.map(staleSenderFinder(tx)).find(Boolean)
+  if (!sender) return ''
+  const host = nodeName(sender)
+  return `the daemon on ${host} is not running, so that host would keep sending requests to ${nodeName(from)}; start the daemon or, to continue without that node, run: skein node update --availability pause ${host}`
+}
+
+function unreadableSource(volume: Volume, from: Node): string {
+  const canFailOver = isOutOfService(from) && lastBackupMs(volume) > 0
+  const advice = `; to restore the latest backup on another node instead: skein volume failover ${displayName(volume)}`
+  return notReady(from) + (canFailOver ? advice : '')
+}
+
+function notReady(node: Node): string {
+  const cause = node.status?.message
+  return `${nodeName(node)} is not ready${cause ? ` (${cause})` : ''}`
 }
 
 function taskObstacle(tx: ReadTx, volume: Volume, from: Node, to: Node): string {

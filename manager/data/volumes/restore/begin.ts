@@ -10,19 +10,24 @@ import { relocationObstacle } from '../directories/limits.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { cancelBackups } from '../backup/requests.ts'
 import type { BackupSource } from '../backup/sources.ts'
-import { homeNodeId, isLost } from './state.ts'
+import { homeNodeId, isOutOfService } from './state.ts'
+import { mayStoreIdentity } from '../identity.ts'
+import { mapBackups } from '../../../../services/model/backup-destinations.ts'
 
 export interface RestorePlan {
   /** A new random ID for the restore. */
   readonly id: string
   readonly nowMs: number
-  /** The node to restore on. See chooseRestoreNode() in scheduler/data-groups/restore-node.ts. */
+  /** The node to restore on. See scheduler/data-groups/destination.ts. */
   readonly toNodeId: string
   /**
    * The snapshots to restore by volume ID (see backupSources()). Defaults to the newest verified
    * snapshot.
    */
-  readonly snapshots?: ReadonlyMap<string, Pick<BackupSource, 'snapshot' | 'holderId'>>
+  readonly snapshots?: ReadonlyMap<
+    string,
+    Pick<BackupSource, 'snapshot' | 'holderId'> & Pick<VolumeRestore, 'dataId' | 'unconfirmed'>
+  >
   /**
    * The repository to restore from. Defaults to the repository in each volume's backup settings.
    */
@@ -41,6 +46,7 @@ export interface RestorePlan {
  * receive their new data in one transaction, or none do. The result is recorded in
  * `Volume.lastMove`. If the node is lost, the restore does not wait for the node's tasks, so the
  * caller must ensure that they have stopped.
+ * @param volumes each narrowed to the destination to restore from
  * @returns the updated volumes
  * @throws StatusError FailedPrecondition if a volume is busy or its data is not on exactly one node
  */
@@ -61,7 +67,12 @@ export function beginRestore(
     if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
     const fromNodeId = homeNodeId(volume)
     const { repository = '', secret = '' } = plan.source ?? volume.backup ?? {}
-    const { snapshot = '', holderId = '' } = plan.snapshots?.get(volume.id) ?? {}
+    const {
+      snapshot = '',
+      holderId = '',
+      dataId,
+      unconfirmed,
+    } = plan.snapshots?.get(volume.id) ?? {}
     const home = tx.get('node', fromNodeId)
     const move = make(v1.VolumeMove, {
       id: at === 0 ? plan.id : `${plan.id}-${at}`,
@@ -76,18 +87,19 @@ export function beginRestore(
         volumeId: volume.id,
         snapshot,
         holderId,
+        ...(dataId && mayStoreIdentity(tx) && { dataId }),
+        ...(unconfirmed && mayStoreIdentity(tx) && { unconfirmed }),
         reason: plan.reason ?? '',
-        homeLost: isLost(home),
+        homeLost: isOutOfService(home),
         homeSinceMs: home?.status?.sinceMs ?? 0,
         automatic: plan.automatic ?? false,
       },
     })
     const after = {
-      ...volume,
-      move,
       // Cancel any running backup, because its retention policy could delete the snapshot that is
       // being restored.
-      backup: volume.backup && cancelBackups(volume.backup, plan.nowMs),
+      ...mapBackups(tx.get('volume', volume.id) ?? volume, each => cancelBackups(each, plan.nowMs)),
+      move,
       // Keep any data that an earlier restore replaced. Even if tasks are healthy after this
       // restore, that does not prove that the earlier restore was good.
       leftovers: volume.leftovers.filter(({ kind }) => kind !== v1.VolumeLeftover.Kind.REPLACED),

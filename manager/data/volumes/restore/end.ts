@@ -7,6 +7,7 @@ import { releaseDirectory } from '../directories/release.ts'
 import { blocksTasks, isRestoreInPlace } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
 import { marksExcept } from '../marks.ts'
+import { withRestoredData } from '../identity.ts'
 
 const { Kind } = v1.VolumeLeftover
 /** Maximum number of leftover data records to keep for removed nodes that might rejoin. */
@@ -51,7 +52,7 @@ export function commitRestore(
     .filter(each => blocksTasks(each) && !tx.get('node', each.nodeId))
     .slice(0, -REMOVED_HOMES_MAX)
   tx.update('volume', {
-    ...volume,
+    ...withRestoredData(volume, nowMs),
     marks: marksExcept(volume, fromNodeId, toNodeId),
     move: null,
     lastMove,

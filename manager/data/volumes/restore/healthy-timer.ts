@@ -6,8 +6,9 @@ import { isStandalone, isDesired, observedState } from '../../../../services/mod
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { literalVolumes } from '../mounted.ts'
-import { homeNodeIds, isLost } from './state.ts'
+import { homeNodeIds } from './state.ts'
 import { tasksUsing } from '../users.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
 
 /**
  * How long tasks must stay healthy. Without a health check, a process that cannot use its data
@@ -51,7 +52,7 @@ export class HealthyTimer {
 function healthyProcesses(tx: ReadTx, volume: Volume): string {
   const name = nameOf('volume', volume)
   const [nodeId = ''] = homeNodeIds(volume)
-  if (isLost(tx.get('node', nodeId))) return ''
+  if (isLostNode(tx.get('node', nodeId))) return ''
   const tasks = tasksUsing(tx, name, nodeId).filter(shouldRun)
   const isMissing = tx.list('service').some(({ id, spec }) => {
     if (!spec || isJob(spec) || desiredReplicas(spec) === 0) return false

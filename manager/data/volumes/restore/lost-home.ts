@@ -8,12 +8,15 @@ import {
 } from '../../../../proto/index.ts'
 import { humanDuration } from '../../../../services/format/duration.ts'
 import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
+import { hasEnforcedLeases } from '../../../../services/model/node.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { isDirectory } from '../backup/sources.ts'
 import { mountedVolumes } from '../mounted.ts'
-import { homeNodeIds, isLost } from './state.ts'
+import { homeNodeIds } from './state.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
+import { backupsOf } from '../../../../services/model/backup-destinations.ts'
 
 /**
  * Whether the containers that use the volume on the lost node have stopped. A removed node is
@@ -21,7 +24,7 @@ import { homeNodeIds, isLost } from './state.ts'
  */
 export function hasStoppedWriting(home: Node | undefined, volume: Volume): boolean {
   if (!home) return true
-  return home.status?.fenced === true && hasConfirmedLease(home, nameOf('volume', volume))
+  return hasEnforcedLeases(home) && hasConfirmedLease(home, nameOf('volume', volume))
 }
 
 /**
@@ -37,8 +40,12 @@ export function hasConfirmedLease({ volumeLeases, description }: Node, name: str
  * Returns the capture time of the latest good backup in Unix milliseconds, or 0 if there is no such
  * backup.
  */
-export function lastBackupMs({ backup }: Volume): number {
-  return backup ? backup.capturedAtMs || backup.succeededAtMs : 0
+export function lastBackupMs(volume: Volume): number {
+  return Math.max(0, ...backupsOf(volume).map(each => each.capturedAtMs || each.succeededAtMs))
+}
+
+function hasOnlyDirectories(tx: ReadTx, volume: Volume): boolean {
+  return backupsOf(volume).every(({ repository }) => isDirectory(tx, repository))
 }
 
 /** Whether each of the task's volumes on the node has a backup. */
@@ -69,14 +76,14 @@ function lostVolume(
   const [homeId, other] = volume ? homeNodeIds(volume) : []
   if (!volume || homeId === undefined || other !== undefined) return undefined
   const home = tx.get('node', homeId)
-  return isLost(home) ? { volume, homeId, home } : undefined
+  return isLostNode(home) ? { volume, homeId, home } : undefined
 }
 
 /** Returns the step that restores a lost volume, if its backup is reachable from any node. */
 export function lostHomeRestore(tx: ReadTx, name: string): readonly FixStep[] {
   const { volume, home } = lostVolume(tx, name) ?? {}
   if (!volume || volume.move?.restore || lastBackupMs(volume) === 0) return []
-  return isDirectory(tx, volume.backup?.repository ?? '') ? [] : [restoreStep(volume, home)]
+  return hasOnlyDirectories(tx, volume) ? [] : [restoreStep(volume, home)]
 }
 
 /** Returns a note for each of the task's volumes whose node is lost. */
@@ -93,7 +100,7 @@ export function lostHomeNotes(tx: ReadTx, task: Task, nowMs: number): readonly s
     const age = humanDuration(nowMs - lastBackupMs(volume)).toLowerCase()
     const command = restoreCommand(volume, home)
     const last = `the last good backup of volume ${name} is ${age} old`
-    if (isDirectory(tx, volume.backup?.repository ?? ''))
+    if (hasOnlyDirectories(tx, volume))
       return `${last} and is stored in a directory on ${host}; if another node has access to that directory, run: ${command} --to NODE`
     const condition = hasStoppedWriting(home, volume)
       ? ''

@@ -11,6 +11,7 @@ import { nameOf } from '../../../state/store/kinds.ts'
 import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
 import { resolveRepository } from '../backup/repository.ts'
 import { withRepositoryLink } from '../backup/repository-link.ts'
+import { dataIdOf } from '../identity.ts'
 
 /**
  * Instructs the destination node to execute one step of a restore.
@@ -38,8 +39,9 @@ export async function orderRestore(
       resolveRepository(tx, restore, restore.volume),
     )
     const { holderId, volumeId } = restore
+    const data = volumeId === volume.id && { dataId: restore.dataId ?? dataIdOf(volume) }
     await withRepositoryLink(deps, { holderId, volumeId, toNodeId }, signal, (link, either) =>
-      send({ restore: { ...restore, repository }, environment, link }, either),
+      send({ restore: { ...restore, repository }, environment, link, ...data }, either),
     )
   }
   return result

@@ -2,7 +2,6 @@
 // replaces.
 import {
   type Node,
-  NodeState,
   v1,
   type Volume,
   type VolumeLeftover,
@@ -11,6 +10,7 @@ import {
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { waitingRequests } from '../backup/requests.ts'
+import { isEngineDown, isLostNode } from '../../../../services/model/node.ts'
 
 const { Kind } = v1.VolumeLeftover
 
@@ -18,9 +18,9 @@ export function isRestoreInPlace(move: VolumeMove | null | undefined): boolean {
   return Boolean(move?.restore) && move?.fromNodeId !== ''
 }
 
-/** Whether the node is down or was removed. */
-export function isLost(node: Node | undefined): boolean {
-  return !node || node.status?.state === NodeState.DOWN
+/** Whether the node's volumes are out of reach, because it is lost or its engine does not respond. */
+export function isOutOfService(node: Node | undefined): boolean {
+  return isLostNode(node) || isEngineDown(node)
 }
 
 /**
@@ -32,14 +32,20 @@ export function homeNodeIds({ copies }: Volume): readonly string[] {
   return [...new Set((claimed.length > 0 ? claimed : copies).map(({ nodeId }) => nodeId))]
 }
 
+/** The remedy for an operation that fails because several nodes have the volume's data. */
+export function settleAdvice(volume: Volume): string {
+  return `to choose the copy to use, run: skein volume settle ${nameOf('volume', volume)} --node NODE`
+}
+
 /** @throws StatusError FailedPrecondition unless exactly one node has the volume's data */
 export function homeNodeId(volume: Volume): string {
   const [first, second] = homeNodeIds(volume)
   if (first !== undefined && second === undefined) return first
   const problem = first === undefined ? 'has no data to replace' : 'has data on several nodes'
+  const other = first === undefined ? '' : ` or, ${settleAdvice(volume)}`
   throw new StatusError(
     'FailedPrecondition',
-    `volume ${nameOf('volume', volume)} ${problem}; restore it under another name with --as`,
+    `volume ${nameOf('volume', volume)} ${problem}; restore it under another name with --as${other}`,
   )
 }
 

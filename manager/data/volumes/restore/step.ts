@@ -18,8 +18,9 @@ import {
   type VolumeMoveFailure,
   SETTLING_RETRY_TIMEOUT_MS,
 } from '../move/step.ts'
-import { isLost } from './state.ts'
+import { isOutOfService } from './state.ts'
 import { tasksUsingAny } from '../users.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
 
 /** This leader's progress in restoring one volume. */
 export interface RestoreJob {
@@ -72,7 +73,7 @@ export function nextRestoreStep(
     return unstaged.length > 0 ? { do: 'stage', members: unstaged } : { do: 'stop' }
   }
   if (users.some(isDesired)) return { do: 'stop' }
-  if (users.length > 0 && !isLost(tx.get('node', move.fromNodeId))) return { do: 'wait' }
+  if (users.length > 0 && !isLostNode(tx.get('node', move.fromNodeId))) return { do: 'wait' }
   const unswapped = members.filter(({ job }) => job.isSwapped !== true)
   return unswapped.length > 0 ? { do: 'swap', members: unswapped } : { do: 'commit' }
 }
@@ -80,14 +81,15 @@ export function nextRestoreStep(
 function nodeObstacle(tx: ReadTx, move: VolumeMove, users: readonly Task[]): string {
   const [from, to] = [tx.get('node', move.fromNodeId), tx.get('node', move.toNodeId)]
   if (!to) return 'the destination node was removed'
-  if (isLost(to)) return `${nodeName(to)} is down`
+  if (isLostNode(to)) return `${nodeName(to)} is down`
   if (to.id !== from?.id && to.spec?.availability === NodeAvailability.DRAIN)
     return `${nodeName(to)} is drained`
   if (!from || (isSettling(move) && users.length === 0)) return ''
   const { homeLost = false, homeSinceMs = 0, automatic = false } = move.restore ?? {}
-  if (!isLost(from)) return automatic && !isSettling(move) ? `${nodeName(from)} is back online` : ''
+  if (homeLost && isOutOfService(from) && from.status?.sinceMs === homeSinceMs) return ''
   // If the node was lost after the restore began, the state of its containers is unknown.
-  return homeLost && from.status?.sinceMs === homeSinceMs ? '' : `${nodeName(from)} is down`
+  if (isLostNode(from)) return `${nodeName(from)} is down`
+  return automatic && !isSettling(move) ? `${nodeName(from)} is back online` : ''
 }
 
 function permanentFailure(members: readonly RestoreMember[], nowMs: number): string {

@@ -12,12 +12,12 @@ import {
   type Service,
   type Task,
   type Volume,
-  type VolumeBackup,
   type VolumeMove,
   NodeAvailability,
   RolloutCode,
   RolloutStage,
 } from '../../../../proto/index.ts'
+import { cloneNotice } from '../../../../services/model/clone.ts'
 import { outcomeLines } from '../../../../services/model/deploy-outcome.ts'
 import { nameOf, specName, nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { reasonText } from '../../../../services/model/rollout-text.ts'
@@ -38,7 +38,8 @@ import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type EventContext } from './causes.ts'
 import { emitMarkEvents } from './data-marks.ts'
 import { lostVolumes } from './lost-volumes.ts'
-import { type EventSink, type EventSubject, subjectOf } from './sink.ts'
+import { type EventSink, subjectOf } from './sink.ts'
+import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
 
 /**
  * Emits the events for one change. Bookkeeping changes emit no events. This is called for every
@@ -193,7 +194,8 @@ function isRoutine({ rollout }: Service): boolean {
   const { stage, pause, updateReason: reason } = rollout ?? {}
   if (pause || (stage !== RolloutStage.STAGE_UPDATING && stage !== RolloutStage.STAGE_UPDATED))
     return false
-  return !reason || (reason.code === RolloutCode.TASKS_REPLACED && reason.names.length === 0)
+  if (!reason) return true
+  return reason.code === RolloutCode.TASKS_REPLACED && reason.names.length === 0 && !reason.detail
 }
 
 const UPDATE_ACTIONS: Readonly<Record<UpdateState, string>> = {
@@ -247,6 +249,11 @@ function emitNodeEvents(before: Node | undefined, after: Node | undefined, to: E
   const pressure = after.description?.diskPressure ?? ''
   if ((pressure === '') !== !before.description?.diskPressure)
     to.tell(subject, pressure ? 'disk-pressure' : 'disk-recovered', { detail: pressure })
+  const clone = after.status?.cloneAddress
+  if (clone !== undefined && clone !== before.status?.cloneAddress)
+    to.tell(subject, 'clone', { detail: cloneNotice(clone) })
+  if ((after.status?.unstable ?? false) !== (before.status?.unstable ?? false))
+    to.tell(subject, after.status?.unstable ? 'unstable' : 'stable')
   const [open, wasOpen] = [availabilityOf(after), availabilityOf(before)]
   if (open !== wasOpen) to.tell(subject, 'availability', { from: wasOpen, to: open })
   if (after.spec?.role !== before.spec?.role)
@@ -318,7 +325,7 @@ function emitVolumeEvents(
 ): void {
   if (!after) return
   const subject = subjectOf('volume', after.id, nameOf(after))
-  const { move, lastMove, backup, failoverObstacle, lastFailover } = after
+  const { move, lastMove, failoverObstacle, lastFailover } = after
   const way = (of: Pick<VolumeMove, 'fromNodeId' | 'toNodeId'>, detail = '') => ({
     from: nodeNameOf(facts, of.fromNodeId),
     to: nodeNameOf(facts, of.toNodeId),
@@ -329,7 +336,7 @@ function emitVolumeEvents(
     to.tell(subject, 'failover-blocked', { detail: failoverObstacle })
   if (before && isEnded && lastMove.id === lastFailover?.moveId && lastMove.error === '')
     to.tell(subject, 'failover', way(lastMove, describeLoss(lastFailover)))
-  if (backup) emitBackupEvents(before?.backup, backup, subject, to)
+  emitVolumeBackupEvents(before, after, subject, to)
   const original = before ? undefined : after.spec?.annotations?.labels[SET_ASIDE_LABEL]
   const [copy] = after.copies
   if (original !== undefined && copy)
@@ -351,24 +358,4 @@ function emitVolumeEvents(
       lastMove.error ? 'move-failed' : 'moved',
       way(lastMove, lastMove.error || note),
     )
-}
-
-function emitBackupEvents(
-  before: VolumeBackup | null | undefined,
-  { runId, error, succeededAtMs, late, requests, copiesError }: VolumeBackup,
-  subject: EventSubject,
-  to: EventSink,
-): void {
-  if (late && before?.late !== true) to.tell(subject, 'backup-late', { detail: error })
-  if (copiesError !== (before?.copiesError ?? ''))
-    to.tell(subject, copiesError ? 'backup-copies-missing' : 'backup-copies-complete', {
-      detail: copiesError,
-    })
-  // Emit a result only when a backup run has just finished.
-  if (runId !== '' || !before || before.runId === '') return
-  const extra = requests.find(({ id, extra }) => id === before.runId && extra !== null)
-  if (extra)
-    to.tell(subject, extra.error === '' ? 'backup' : 'backup-failed', { detail: extra.error })
-  else if (error !== '') to.tell(subject, 'backup-failed', { detail: error })
-  else if (succeededAtMs !== before.succeededAtMs) to.tell(subject, 'backup')
 }

@@ -31,7 +31,10 @@ t.test('a rename with --prune names the volume, its node and how to mount it', a
   t.same((await deploy(renamed, { dryRun: true })).warnings, [])
   const { warnings } = await deploy(renamed, { prune: true, dryRun: true })
   t.match(warnings, [`${volumeOf(task())} (/data) on ${task().nodeId}`])
-  t.match(warnings, [/^service shop_db: .*constrain the service/])
+  t.match(warnings, [
+    /^service shop_db: .*constrain the service/,
+    /^service shop_postgres: .*empty/,
+  ])
 })
 
 t.test('a renewal names the old volume, and only a rollback across it warns', async t => {

@@ -46,7 +46,7 @@ t.test('backups after the restore of a cluster', async t => {
   const members = [{ volume, sources: store.view(tx => backupSources(tx, volume)) }]
   const home = tables.of('node').get('n1')
   t.match(
-    decideFailover({ members, home, mode: 'automatic', nowMs: nowMs + HOUR_MS }),
+    decideFailover({ members, home, tasks: [], mode: 'automatic', nowMs: nowMs + HOUR_MS }),
     { do: 'block', obstacle: /daemon on n1 .* may still be running/ },
     'a former node may still be running, so its volumes do not fail over',
   )

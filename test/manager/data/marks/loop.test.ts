@@ -19,6 +19,11 @@ function stack(source: string, deploy = '', more = ''): string {
   return `${service('db', [`${source}:/data`], `deploy: { ${ON_N1}, ${deploy} }, ${more}`)}volumes: { data: {} }\n`
 }
 
+/** What a node reports if it has one of these tokens in the place of the data. */
+const FINDINGS: Readonly<Record<string, (mark: string) => object>> = {
+  unmounted: mark => ({ mark, missing: 'nothing is mounted at /app', unmounted: true }),
+}
+
 /** Makes the agent answer checks, create absent data, and reject tasks whose marks differ. */
 function equip(agent: FakeAgent, data: Map<string, string>): void {
   const { onStream, outcome, nodeId, world } = agent
@@ -26,7 +31,10 @@ function equip(agent: FakeAgent, data: Map<string, string>): void {
     if (request.kind !== 'volume' || request.volume.kind !== 'check') return onStream(request)
     const { source, mark } = request.volume.check
     const found = data.get(source) ?? ''
-    const checked = { mark: mark || found, missing: mark && mark !== found ? 'it is gone' : '' }
+    const checked = FINDINGS[found]?.(mark) ?? {
+      mark: mark || found,
+      missing: mark && mark !== found ? 'it is gone' : '',
+    }
     const [ours, theirs] = duplexPair<StreamFrame, StreamFrame>()
     const streamId = request.id
     world.dispatcher.attachStream({ nodeId }, make(v1.StreamFrame, { streamId }), theirs)
@@ -109,10 +117,11 @@ t.test('a running task is left alone, and its successor starts when the data is 
   await r.world.run(SECOND)
   t.same([r.events(), r.running()], [['data-missing'], first])
   await r.deploy(stack('data', '', 'user: "7"'))
-  t.notOk(r.running())
+  t.same(r.running(), first, 'the update waits')
   r.data.set('shop_data', token)
-  await r.world.run(11 * SECOND)
+  await r.world.run(20 * SECOND)
   t.ok(r.running())
+  t.notSame(r.running(), first)
   t.same([r.events(), r.volume()?.dataId], [['data-missing', 'data-available'], dataId])
 })
 
@@ -213,4 +222,17 @@ t.test('missing data is the root cause, even if constraints reject more nodes', 
   await r.deploy(stack('data', '', 'user: "7"'))
   t.has(r.p.tasks('db')[0]?.explanation, { rootCause: 'missing-data' })
   t.match(r.p.where('db')[0], 'constraint')
+})
+
+t.test('a clone on another node does not stand in for a disk that is not mounted', async t => {
+  const r = await rig(t)
+  const db = service('db', ['./data:/data'])
+  await r.deploy(db)
+  r.data.set('/app/data', 'unmounted')
+  r.p.disk.delete('n1 /app/data')
+  await r.world.run(11 * 60 * SECOND)
+  r.p.disk.set('n2 /app/data', 'directory')
+  await r.p.deploy(db, { on: 'n2' })
+  const volume = r.world.store.view(tx => tx.resolve('volume', 'shop_path-data'))
+  t.has(volume.directory, { nodeId: 'n1' })
 })

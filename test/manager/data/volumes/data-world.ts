@@ -47,6 +47,10 @@ export class DataWorld {
   readWith: readonly Task[] = []
   /** The volumes included in each backup operation. */
   readonly backupOrders: (readonly string[])[] = []
+  /** Backups to repositories with these prefixes report progress, but never finish. */
+  readonly stalled: string[] = []
+  /** Backups to repositories with these prefixes fail. */
+  readonly unreachable: string[] = []
   /** Called when a volume operation starts and again when it finishes. */
   onStep: (nodeId: string) => void = () => undefined
   readonly #started = new Set<string>()
@@ -118,6 +122,14 @@ export class DataWorld {
       // Requests sent to agents running release 0.2 do not specify the volume.
       const members = order.backupSet?.members ?? [{ volume: '', order: order.backup }]
       this.backupOrders.push(members.map(({ volume }) => volume || order.volume))
+      const isTarget = (prefix: string): boolean =>
+        members[0]?.order?.backup?.repository.startsWith(prefix) === true
+      const stall = (): void => {
+        if (isOver) return
+        send({ volume: make(v1.VolumeReport, {}) })
+        this.world.clock.after(10_000, stall)
+      }
+      if (this.stalled.some(isTarget)) return stall()
       const isStill = members.some(member => member.order?.backup?.stop === true)
       const tell = (backupPhase: BackupPhase): void => {
         if (isStill) send({ volume: make(v1.VolumeReport, { backupPhase }) })
@@ -125,6 +137,7 @@ export class DataWorld {
       tell(BackupPhase.BACKUP_STILL)
       this.world.clock.after(COPY_MS, () =>
         done(() => {
+          if (this.unreachable.some(isTarget)) throw new StatusError('Internal', 'no route')
           this.readWith = this.world.store.view(tx => tx.tasksOnNode(nodeId)).filter(isRunnable)
           tell(BackupPhase.BACKUP_READ)
           const snapshot = `snapshot-${this.data.get(nodeId)}`

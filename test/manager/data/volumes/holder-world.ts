@@ -18,13 +18,15 @@ import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { grpcCode, StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
+import { HolderDisks } from './holder-disks.ts'
 
 const WORK_MS = 200
 
 export class HolderWorld {
   readonly world = new World()
+  readonly disks = new HolderDisks(this.world.clock)
   /** Snapshot IDs, keyed by "node/volume id". */
-  readonly repositories = new Map<string, readonly string[]>()
+  readonly repositories = this.disks.repositories
   /** Maps a node ID to the error that the node returns when asked to open a repository. */
   readonly rejections = new Map<string, StatusError>()
   rejected = 0
@@ -34,22 +36,26 @@ export class HolderWorld {
   readonly #writers = new Map<string, string>()
   #count = 0
 
-  async start(nodes: number, volumes: readonly string[]): Promise<void> {
+  async start(
+    nodes: number,
+    volumes: readonly string[],
+    constraints = ['node.hostname==n1'],
+  ): Promise<void> {
     const { world } = this
     await world.start(Array.from({ length: nodes }, (_, index) => `n${index + 1}`))
     for (const id of world.agents.keys()) await this.#equip(id)
     const mounts = volumes.map(source => ({ type: MountType.VOLUME, source, target: `/${source}` }))
-    const placement = { constraints: ['node.hostname==n1'] }
+    const placement = { constraints }
     const task = aTaskSpec({ container: { image: 'db:1', mounts }, placement })
     const { id } = await world.create(aService('db', { task }))
     await world.until(() => world.running(id).length === 1, 2 * SECOND)
   }
 
-  async connect(nodeId: string): Promise<void> {
-    this.world.connect(nodeId)
+  async connect(nodeId: string, waitMs = 61 * SECOND): Promise<void> {
+    this.world.connect(nodeId).onStream = request => this.#serve(nodeId, request)
     await this.world.run(100)
     await this.#equip(nodeId)
-    await this.world.run(61 * SECOND)
+    await this.world.run(waitMs)
   }
 
   /** Backs up all volumes and waits for the backups to be copied. */
@@ -100,6 +106,14 @@ export class HolderWorld {
     return this.repositories.get(`${nodeId}/${this.volume().id}`) ?? []
   }
 
+  intactOn(nodeId: string): readonly string[] {
+    return this.disks.intact(`${nodeId}/${this.volume().id}`)
+  }
+
+  damage(nodeId: string, snapshot: string): void {
+    this.disks.damage(`${nodeId}/${this.volume().id}`, snapshot)
+  }
+
   async #equip(id: string): Promise<void> {
     this.world.agent(id).onStream = request => this.#serve(id, request)
     await this.changeNode(id, node => ({
@@ -108,7 +122,7 @@ export class HolderWorld {
   }
 
   #serve(nodeId: string, request: StreamRequest): void {
-    if (request.kind !== 'volume') return
+    if (request.kind !== 'volume' || this.world.agent(nodeId).silent) return
     const { clock, dispatcher } = this.world
     const [ours, theirs] = duplexPair<StreamFrame, StreamFrame>()
     const first = make(v1.StreamFrame, { streamId: request.id })
@@ -119,7 +133,7 @@ export class HolderWorld {
       try {
         for (const report of this.#execute(nodeId, order, request.id))
           send({ volume: make(v1.VolumeReport, report) })
-        if (order.kind !== 'serve') send({ end: true })
+        if (order.kind !== 'serve' && order.kind !== 'offer') send({ end: true })
       } catch (thrown) {
         const { message, code } = toStatusError(thrown)
         send({ end: true, error: message, errorCode: grpcCode(code) })
@@ -139,40 +153,56 @@ export class HolderWorld {
         this.rejected++
         throw rejection
       }
-      const { volumeId, toNodeId, write } = order.serve
+      const { volumeId, toNodeId, write, checkAll = false } = order.serve
       if (write) this.#writers.set(token, toNodeId)
-      return [{ link: { nodeId, volumeId, address: `${nodeId}:1`, token } }]
+      const link = { nodeId, volumeId, address: `${nodeId}:1`, token }
+      return [{ link, repairs: write ? this.disks.openForWriting(keyOf(link), checkAll) : [] }]
     }
-    if (order.kind === 'backup') return [this.#backUp(nodeId, order.backup)]
+    if (order.kind === 'backup') return [this.#backUp(nodeId, order.backup, order.moveId)]
     if (order.kind === 'backupSet')
-      return order.backupSet.members.map(({ volume, order }) => ({
-        ...this.#backUp(nodeId, order),
-        volume,
+      return order.backupSet.members.map(member => ({
+        ...this.#backUp(nodeId, member.order, order.moveId),
+        volume: member.volume,
       }))
     if (order.kind === 'copy' && order.copy.to) {
       const { to, snapshot } = order.copy
-      const own = this.repositories.get(`${nodeId}/${to.volumeId}`) ?? []
-      if (!own.includes(snapshot)) throw new StatusError('NotFound', 'no such backup')
-      this.#write(nodeId, to, own)
+      this.disks.copy(`${nodeId}/${to.volumeId}`, this.#write(nodeId, to), order.copy)
       return [{ snapshot }]
     }
-    if (order.kind !== 'sweep') return []
-    const { needed, replaced } = order.sweep
-    for (const id of replaced) if (!needed.includes(id)) this.repositories.delete(`${nodeId}/${id}`)
-    const own = [...this.repositories.keys()].filter(key => key.startsWith(`${nodeId}/`))
-    return [{ held: { volumeIds: own.map(key => key.split('/')[1] ?? ''), expired: [] } }]
+    return order.kind === 'sweep' ? [this.disks.sweep(nodeId, order.sweep)] : this.#read(order)
   }
 
-  #backUp(nodeId: string, order: BackupOrder | null): Partial<VolumeReport> {
-    const snapshot = `snapshot${++this.#count}`
-    if (order?.link) this.#write(nodeId, order.link, [snapshot])
+  #read(order: VolumeOrder): readonly Partial<VolumeReport>[] {
+    if (order.kind === 'offer') return [{ offer: make(v1.VolumeOffer, {}) }]
+    if (order.kind === 'list' && order.list.link) {
+      const ids = this.repositories.get(keyOf(order.list.link)) ?? []
+      return [
+        { snapshots: ids.map(id => make(v1.VolumeSnapshot, { id, ...this.disks.made.get(id) })) },
+      ]
+    }
+    if (order.kind !== 'restore' || !order.restore.link) return []
+    const snapshot = order.restore.restore?.snapshot ?? ''
+    this.disks.requireIntact(keyOf(order.restore.link), snapshot)
+    return [{ snapshot }]
+  }
+
+  #backUp(nodeId: string, order: BackupOrder | null, setId: string): Partial<VolumeReport> {
+    // No ID may be a prefix of another.
+    const snapshot = `snapshot${String(++this.#count).padStart(4, '0')}`
+    if (!order?.link || !order.backup) return { snapshot }
+    const { link, backup, dataId = '' } = order
+    const key = this.#write(nodeId, link)
+    this.disks.made.set(snapshot, { atMs: this.world.clock.now(), setId, dataId })
+    this.disks.add(key, [snapshot], { ...backup, dataId }, [snapshot, backup.snapshot])
     return { snapshot }
   }
 
-  #write(from: string, link: RepositoryLink, snapshots: readonly string[]): void {
+  /** Checks and records a write. @returns the repository's key */
+  #write(from: string, link: RepositoryLink): string {
     if (this.#writers.get(link.token) !== from) throw new StatusError('Internal', 'not the writer')
-    const key = `${link.nodeId}/${link.volumeId}`
-    this.repositories.set(key, [...new Set([...(this.repositories.get(key) ?? []), ...snapshots])])
     this.writes.push(`${from}>${link.nodeId}`)
+    return keyOf(link)
   }
 }
+
+const keyOf = ({ nodeId, volumeId }: RepositoryLink): string => `${nodeId}/${volumeId}`

@@ -13,6 +13,7 @@ import { requireHolders } from '../../../../manager/data/volumes/holders/first-h
 import { make } from '../../../../proto/codec.ts'
 import { NodeAvailability, v1, type VolumeBackup } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
+import { randomBelow, seededRandom } from '../../../../runtime/random.ts'
 import { SECOND } from '../../world.ts'
 import { HolderWorld } from './holder-world.ts'
 
@@ -50,7 +51,7 @@ t.test('validates and merges the backup settings', async t => {
   const none = make(v1.VolumeBackup, {})
   const s3 = { ...none, repository: 's3:b/db', secret: 'keys', everyMs: 60_000 }
   const moved = mergeSettings(s3, { repository: 'cluster', everyMs: 60_000 }).settings
-  t.match(moved, { copies: 1, keep: 10, secret: /^$/ })
+  t.match(moved, { copies: 1, keep: 0, retention: { daily: 10 }, secret: /^$/ })
   t.throws(() => mergeSettings(s3, { repository: 'cluster' }), /add --every/)
   t.throws(() => mergeSettings(s3, { copies: 2 }), /requires --to cluster/)
   t.throws(() => mergeSettings(moved, { copies: 6 }), /limit 5/)
@@ -125,13 +126,41 @@ t.test(
     const [lost = ''] = h.holders()
     h.world.agent(lost).cut()
     await h.world.run(60 * SECOND)
-    const [next = ''] = h.holders()
-    t.not(next, lost)
-    t.same([h.holders(), h.backup().copiesError], [[next], ''])
+    const next = lost === 'n2' ? 'n3' : 'n2'
+    t.same([h.holders(), h.backup().copiesError], [['n2', 'n3'], ''])
+    const history = [...h.snapshotsOn(next), ...h.snapshotsOn(lost)]
     await h.connect(lost)
-    t.same(h.stored(), [next], 'the old copy is removed when its node returns')
+    t.same(h.snapshotsOn(next), history, 'the earlier backup is copied when its node returns')
+    t.same([h.holders(), h.stored()], [[next], [next]], 'only then is the old copy removed')
+    t.equal(h.backup().holders[0]?.snapshot, history[0], 'the newer backup is still the latest')
   },
 )
+
+t.test('no backup is lost while holders come and go, or reject copies', async t => {
+  const h = await cluster(t, 5)
+  const random = seededRandom(1)
+  const anyHolder = () => `n${2 + randomBelow(random, 4)}`
+  const everywhere = () => h.stored().flatMap(id => h.snapshotsOn(id))
+  const made = new Set<string>()
+  for (let round = 0; round < 8; round++) {
+    const away = h.holders().filter(() => random.next() < 0.7)
+    for (const id of away) h.world.agent(id).cut()
+    await h.world.run(70 * SECOND)
+    await h.backUp({ copies: 1 + randomBelow(random, 2) })
+    for (const snapshot of everywhere()) made.add(snapshot)
+    h.rejections.set(anyHolder(), new StatusError('ResourceExhausted', 'the disk is too full'))
+    for (const id of away) await h.connect(id)
+    h.rejections.clear()
+  }
+  await h.backUp({ copies: 1 })
+  await h.world.run(180 * SECOND)
+  t.ok(made.size > 5, `${made.size} backups were made`)
+  t.equal(h.stored().length, 1)
+  t.strictSame(
+    [...made].filter(snapshot => !everywhere().includes(snapshot)),
+    [],
+  )
+})
 
 t.test('the first scheduled backup waits for a task that mounts the volume', async t => {
   const h = await cluster(t, 3)

@@ -23,6 +23,8 @@ import { StatusError } from '../../../../runtime/errors.ts'
 import { isDesired } from '../../../../services/model/task.ts'
 import { aService, aTaskSpec, aWorld, SECOND } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
+import { dataIdOf } from '../../../../manager/data/volumes/identity.ts'
+import { beginFailover, planFailover } from '../../../../manager/workloads/failover/begin.ts'
 
 const OLD = 50
 const SAVED = 1
@@ -108,6 +110,57 @@ t.test('the replaced data stays if the task never becomes healthy', async t => {
   t.same([[...disks.setAside.values()], listed(), volume().leftovers], [[OLD], [home], []])
 })
 
+t.test('after a loss and a deploy, the user chooses the data, and the choice lasts', async t => {
+  for (const request of [{}, { repository: 's3:host/bucket' }]) {
+    const { w, disks, volume, restore, inUse } = await setUp(t)
+    disks.snapshots.set('db-data', [
+      { id: 'b7', setId: 'r', atMs: 1, dataId: 'lost' },
+      { id: 'a1', setId: 's', atMs: 2, dataId: dataIdOf(volume()) },
+    ])
+    const choices = /--snapshot a1 \(the .*--snapshot b7 \(earlier data/
+    for (const more of [{}, { snapshot: 'latest' }, { name: 'copy' }])
+      await t.rejects(restore({ ...request, ...more }), choices)
+    await restore({ ...request, snapshot: 'b7' })
+    t.same([await inUse(), volume().dataId], [7, 'lost'])
+    await restore(request)
+    t.same([await inUse(), volume().dataId], [7, 'lost'])
+    await restore({ ...request, snapshot: 'b7', name: 'copy' })
+    await w.until(() => !volume('copy').move, 60 * SECOND)
+    t.equal(volume('copy').dataId, 'lost')
+  }
+})
+
+t.test('a failover ignores a backup of replaced data, and keeps the identity', async t => {
+  const { w, disks, home, volume, restore, change, lose, inUse } = await setUp(t)
+  disks.snapshots.get('db-data')?.push({ id: 'b7', setId: 'r', atMs: 1, dataId: 'lost' })
+  await restore({ snapshot: 'b7' })
+  await inUse()
+  await lose(home)
+  const options = { id: 'f1', mode: 'forced', nowMs: w.clock.now() } as const
+  const plan = () => w.store.view(tx => planFailover(tx, volume(), options))
+  t.match(plan(), { do: 'block', obstacle: /verified backup/ })
+  await change('db-data', { snapshot: 'c8', capturedAtMs: w.clock.now() })
+  const ready = plan()
+  if (ready.do === 'restore') await w.store.update(tx => beginFailover(tx, ready, options))
+  t.same([await inUse(), volume().dataId], [8, 'lost'])
+})
+
+t.test('restored earlier data is backed up as soon as its tasks are healthy', async t => {
+  const { w, disks, volume, restore, change, inUse } = await setUp(t)
+  await change('db-data', { everyMs: 3_600 * SECOND })
+  disks.snapshots.get('db-data')?.push({ id: 'b7', setId: 'r', atMs: 1, dataId: 'lost' })
+  await restore({ snapshot: 'b7' })
+  await inUse()
+  await w.run(HEALTHY_FOR_MS + 5 * SECOND)
+  t.equal(volume().backup?.snapshot, 'snapshot-7')
+})
+
+t.test('the node checks the default backup if the managers cannot list the backups', async t => {
+  const { disks, home, restore } = await setUp(t, ['db-data', 'wal'])
+  disks.refusals.set(home, new StatusError('Unavailable', 'slow'))
+  t.has((await restore()).volume.move?.restore, { snapshot: 'a1', unconfirmed: true })
+})
+
 t.test('a backup that cannot be staged does not interrupt the task', async t => {
   const { w, id, disks, home, volume, restore, inUse } = await setUp(t)
   const [before] = w.running(id)
@@ -186,7 +239,7 @@ t.test(
     const { w, id, disks, home, other, volume, restore, lose, reconnect, inUse, listed } =
       await setUp(t)
     await lose(home)
-    const [waiting] = w.tasks(id).filter(isDesired)
+    const [waiting] = w.tasks(id).filter(task => isDesired(task) && task.nodeId === '')
     t.match(waiting?.status?.error, /skein volume restore db-data --force/)
     const notes = w.store.view(tx => (waiting ? lostHomeNotes(tx, waiting, w.clock.now()) : []))
     t.match(notes, [/is \d+ seconds old.*: skein volume restore db-data --force$/])

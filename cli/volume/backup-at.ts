@@ -1,0 +1,29 @@
+import type { VolumeSnapshot } from '../../proto/index.ts'
+import { timestamp } from '../../services/docker/json.ts'
+import { Failure, usage } from '../failure.ts'
+import { parseTime } from '../flags/values.ts'
+
+/** Parses `--at`. @throws Failure (usage) for values that would select an unintended backup */
+export function restoreTime(text: string, nowMs: number): number {
+  if (/^(-|\d{1,8}$)/.test(text.trim()))
+    throw usage(`--at: "${text}" is not a timestamp or an age (for example 2h for two hours ago)`)
+  return parseTime('--at', text, nowMs)
+}
+
+/**
+ * Returns the last backup that was created at or before a time.
+ * @param backups newest first
+ * @throws Failure if there is none
+ */
+export function backupAt(
+  volume: string,
+  backups: readonly VolumeSnapshot[],
+  atMs: number,
+): VolumeSnapshot {
+  const found = backups.find(backup => backup.atMs <= atMs)
+  if (found) return found
+  const oldest = backups.at(-1)
+  throw new Failure(`volume ${volume} has no backup that old`, {
+    why: oldest ? [`the oldest backup is from ${timestamp(oldest.atMs)}`] : [],
+  })
+}

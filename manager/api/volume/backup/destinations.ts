@@ -1,0 +1,119 @@
+// Selects, adds and removes the backup destinations of a volume.
+import { make } from '../../../../proto/codec.ts'
+import { v1, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import {
+  backupsOf,
+  defaultBackup,
+  destinationNames,
+  findDestination,
+  requireDestination,
+  withDestinations,
+} from '../../../../services/model/backup-destinations.ts'
+import { UNUSED_BACKUP_DAYS } from '../../../../services/model/backup-holders.ts'
+import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import {
+  removedSchedules,
+  requireValidDestinations,
+} from '../../../data/volumes/backup/destinations.ts'
+import { type SettingsRequest, specifiedSettings } from '../../../data/volumes/backup/settings.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { requireWorkingFailover } from '../../../workloads/failover/policy.ts'
+import type { ControlDeps } from '../../deps.ts'
+import { failedPrecondition } from '../../sequence.ts'
+
+/**
+ * Returns the destination that a backup request applies to. A new destination starts with the
+ * default one's secret and consistency settings, so that a database stays protected in both.
+ * @throws StatusError if the request is ambiguous or specifies an unknown destination
+ */
+export function requestedDestination(volume: Volume, request: SettingsRequest): VolumeBackup {
+  const { destination, severalDestinations } = request.update ?? {}
+  if (typeof destination === 'string') return requireDestination(volume, destination)
+  const usual = severalDestinations ? defaultBackup(volume) : volume.backup
+  if (!usual) return make(v1.VolumeBackup, {})
+  const specified = specifiedSettings(request)
+  const hasSeveral = volume.otherBackups.length > 0
+  if (specified.repository === undefined) {
+    if (!hasSeveral || Object.keys(specified).length === 0) return usual
+    throw new StatusError(
+      'InvalidArgument',
+      `volume ${nameOf(volume)} has several backup destinations (${destinationNames(volume).join(', ')}); specify the one to change with --to`,
+    )
+  }
+  const known = findDestination(volume, specified.repository)
+  // An earlier client would report the result of the first destination as its own.
+  if (known && known !== usual && !severalDestinations)
+    throw failedPrecondition(
+      `volume ${nameOf(volume)} has several backup destinations, and this client supports only the first; upgrade the client`,
+    )
+  if (known) return known
+  const isAdded = usual.everyMs > 0 ? specified.everyMs !== undefined : hasSeveral
+  if (!severalDestinations || !isAdded) return usual
+  const { pause, stop, before, beforeService, confined, secret } = usual
+  const inherited = { pause, stop, before, beforeService, confined, secret }
+  return make(v1.VolumeBackup, { ...inherited, manual: true })
+}
+
+/** Returns the volume with the new state of the destination that requestedDestination() chose. */
+export function withRequested(
+  tx: ReadTx,
+  volume: Volume,
+  chosen: VolumeBackup,
+  backup: VolumeBackup,
+): Volume {
+  const all = backupsOf(volume)
+  const changed = { ...backup, ...(chosen.manual && { manual: true }) }
+  const after = withDestinations(
+    volume,
+    all.includes(chosen) ? all.with(all.indexOf(chosen), changed) : [...all, changed],
+  )
+  requireValidDestinations(tx, after)
+  return after
+}
+
+/** Reports what a new destination means for the earlier ones. */
+export function scheduleWarnings(before: Volume, after: Volume): readonly string[] {
+  const name = nameOf(after)
+  if (after.otherBackups.length <= before.otherBackups.length)
+    return removedSchedules(before, after).map(
+      destination => `volume ${name} is no longer backed up to ${destination}`,
+    )
+  return destinationNames(before).map(
+    destination =>
+      `volume ${name} also keeps its backup destination ${destination}; to remove it, run: skein volume backup ${name} --remove ${destination}`,
+  )
+}
+
+/**
+ * Removes a destination and cancels its running backup. The repository need not be reachable.
+ * @throws StatusError NotFound, or FailedPrecondition if a restore or failover policy needs it
+ */
+export function removeBackupDestination(
+  { store }: ControlDeps,
+  request: { readonly id: string; readonly destination: string },
+): Promise<{ warnings: readonly string[] }> {
+  return store.update(tx => {
+    const volume = tx.resolve('volume', request.id)
+    const removed = requireDestination(volume, request.destination)
+    if (volume.move?.restore?.repository === removed.repository)
+      throw failedPrecondition(
+        `volume ${nameOf(volume)} is being restored from this destination; wait for the restore to finish`,
+      )
+    const after = withDestinations(
+      volume,
+      backupsOf(volume).filter(each => each !== removed),
+    )
+    requireWorkingFailover(tx, after)
+    tx.update('volume', after)
+    const warnings = [
+      removed.repository === CLUSTER_REPOSITORY &&
+        `the backups on other nodes will be deleted after ${UNUSED_BACKUP_DAYS} days`,
+      volume.policyStack !== '' &&
+        !removed.manual &&
+        `the next deploy of stack ${volume.policyStack} adds this destination again, unless you remove it from the Compose file`,
+    ]
+    return { warnings: warnings.filter(warning => warning !== false) }
+  })
+}

@@ -1,0 +1,35 @@
+// Reports missing data for tasks that have a node. The scheduler reports it for pending tasks.
+import type { DataMark, Task, Volume } from '../../../proto/index.ts'
+import { missingDataText } from '../../../services/model/missing-data.ts'
+import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { pathsOfTask } from '../paths/task-paths.ts'
+import { findMark } from '../volumes/marks.ts'
+import { mountedVolumes } from '../volumes/mounted.ts'
+import { lastBackupMs } from '../volumes/restore/lost-home.ts'
+
+export function missingDataNotes(tx: ReadTx, task: Task): readonly string[] {
+  const ofVolumes = mountedVolumes(task)
+    .flatMap(({ name, isRequired }) => (isRequired ? tx.byName('volume', name) : []))
+    .flatMap(volume => {
+      const mark = findMark(volume, task.nodeId)
+      return mark?.missing ? missingVolumeText(tx, volume, mark) : []
+    })
+  const ofPaths = pathsOfTask(task).flatMap(({ path, isOptional }) => {
+    const mark = findMark(tx.get('path', path), task.nodeId)
+    if (isOptional || !mark?.missing) return []
+    return missingDataText(path, nodeNameOf(tx, task.nodeId), mark, false)
+  })
+  return [...new Set([...ofVolumes, ...ofPaths])].map(
+    text => `a replacement for this task cannot start, because ${text}`,
+  )
+}
+
+export function missingVolumeText(tx: ReadTx, volume: Volume, mark: DataMark): string {
+  return missingDataText(
+    nameOf(volume),
+    nodeNameOf(tx, mark.nodeId),
+    mark,
+    lastBackupMs(volume) > 0,
+  )
+}

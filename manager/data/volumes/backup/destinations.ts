@@ -1,0 +1,37 @@
+// The rules that commands and deploys share when they change a volume's list of destinations.
+import type { Volume } from '../../../../proto/index.ts'
+import { BACKUP_DESTINATIONS_FORMAT } from '../../../../proto/log-format.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import {
+  backupsOf,
+  destinationName,
+  destinationNames,
+  MAX_DESTINATIONS,
+} from '../../../../services/model/backup-destinations.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { requireFormat } from '../../../state/store/log-format.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+
+/** @throws StatusError InvalidArgument, or FailedPrecondition during an upgrade */
+export function requireValidDestinations(tx: ReadTx, volume: Volume): void {
+  const names = destinationNames(volume)
+  if (names.length < 2) return
+  const what = `volume ${nameOf(volume)}`
+  const repeated = names.find((name, at) => names.indexOf(name) !== at)
+  if (repeated !== undefined)
+    throw new StatusError('InvalidArgument', `${what} can have only one schedule for ${repeated}`)
+  if (names.length > MAX_DESTINATIONS)
+    throw new StatusError(
+      'InvalidArgument',
+      `${what} has too many backup destinations (limit ${MAX_DESTINATIONS}); remove one first`,
+    )
+  requireFormat(tx.cluster(), BACKUP_DESTINATIONS_FORMAT, `${what}: several backup destinations`)
+}
+
+/** Returns the names of the destinations that had a schedule and have been removed. */
+export function removedSchedules(before: Volume, after: Volume): readonly string[] {
+  return backupsOf(before)
+    .filter(({ everyMs }) => everyMs > 0)
+    .map(backup => destinationName(before, backup))
+    .filter(name => !destinationNames(after).includes(name))
+}

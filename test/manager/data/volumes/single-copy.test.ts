@@ -1,0 +1,71 @@
+// Goal: scaling a service never stops the scheduled backups of its volume, and errors about a
+// volume with data on several nodes name the remedy.
+// Method: deploy and update services through the API of an in-memory manager with two nodes.
+import t, { type Test } from 'tap'
+import { make } from '../../../../proto/codec.ts'
+import { v1 } from '../../../../proto/index.ts'
+import { stackConsole } from '../../../compose/round-trip.ts'
+import { ROOT } from '../../../daemon/api/https/fixture.ts'
+import { aNode } from '../../api/fixture.ts'
+
+const BACKUP = 'backup: { to: s3://b/x, every: 1m }'
+const SETTLE = /skein volume settle shop_data --node/
+const id = 'shop_data'
+
+/** @param homes the node that has the data of each slot */
+async function setUp(t: Test, homes: readonly string[]) {
+  const manager = await stackConsole(t)
+  const { store, control } = manager
+  const deploy = (settings: string, policy = BACKUP) =>
+    manager.deployAs(
+      'admin',
+      `name: shop
+services: { db: { image: 'db:1', volumes: ['data:/data'], deploy: { ${settings} } } }
+volumes: { data: { x-skein: { ${policy} } } }`,
+    )
+  await deploy('')
+  await store.update(tx => {
+    tx.create('node', aNode('n2'))
+    const copies = homes.map((nodeId, at) =>
+      make(v1.VolumeCopy, { nodeId, owner: `shop_db.${at + 1}` }),
+    )
+    tx.update('volume', { ...tx.resolve('volume', id), copies })
+  })
+  const scale = (replicas: number) => {
+    const { spec, meta } = store.view(tx => tx.resolve('service', 'shop_db'))
+    const request = {
+      id: 'shop_db',
+      specVersion: meta?.specVersion ?? 0,
+      spec: { ...spec, replicated: { replicas } },
+    }
+    return control.updateService(make(v1.UpdateServiceRequest, request as never), ROOT)
+  }
+  return { control, deploy, scale }
+}
+
+t.test('a second replica is rejected until the replicas share one copy', async t => {
+  const { control, deploy, scale } = await setUp(t, ['m1'])
+  await t.rejects(scale(2), SETTLE)
+  await t.rejects(deploy('replicas: 2'), SETTLE)
+  await t.resolves(scale(0))
+  await t.resolves(scale(1))
+  await control.settleVolume({ id, nodeId: 'm1' }, ROOT)
+  await t.resolves(scale(2))
+})
+
+t.test('a second replica is accepted on the same node, or without backups', async t => {
+  const { deploy } = await setUp(t, ['m1'])
+  await t.resolves(deploy("replicas: 2, placement: { constraints: ['node.id==m1'] }"))
+  await t.resolves(deploy('replicas: 3', ''))
+})
+
+t.test('errors about data on several nodes name volume settle', async t => {
+  const { control, deploy } = await setUp(t, ['m1', 'n2'])
+  const backUp = () => control.backupVolume(make(v1.BackupVolumeRequest, { id }), ROOT)
+  await t.rejects(backUp(), SETTLE)
+  await t.rejects(control.restoreVolume(make(v1.RestoreVolumeRequest, { id }), ROOT), SETTLE)
+  await t.rejects(deploy('', `${BACKUP}, failover: {}`), SETTLE)
+  await t.resolves(deploy(''))
+  await control.settleVolume({ id, nodeId: 'm1' }, ROOT)
+  await t.resolves(backUp())
+})
