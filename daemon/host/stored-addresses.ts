@@ -20,6 +20,8 @@ export interface StoredAddresses {
    * found on an interface.
    */
   readonly device?: string
+  /** The MAC address of that interface, on the machine that last held the node's identity. */
+  readonly mac?: string
 }
 
 /** Returns the address on this host from which it sends container network traffic. */
@@ -44,7 +46,15 @@ export async function readAddresses(fs: Fs, dataDir: string): Promise<StoredAddr
   const bytes = await fs.read(file(dataDir))
   try {
     const stored = JSON.parse(new TextDecoder().decode(bytes)) as Partial<StoredAddresses>
-    const { address, dataPathAddress = address, localAddress, managers, listen, device } = stored
+    const {
+      address,
+      dataPathAddress = address,
+      localAddress,
+      managers,
+      listen,
+      device,
+      mac,
+    } = stored
     if (
       typeof address === 'string' &&
       typeof dataPathAddress === 'string' &&
@@ -57,6 +67,7 @@ export async function readAddresses(fs: Fs, dataDir: string): Promise<StoredAddr
         ...(typeof localAddress === 'string' && { localAddress }),
         ...(typeof listen === 'string' && { listen }),
         ...(typeof device === 'string' && { device }),
+        ...(typeof mac === 'string' && { mac }),
       }
   } catch {
     // The error is reported below, with instructions for fixing it.

@@ -273,6 +273,12 @@ export const SITUATIONS: Readonly<Record<string, AlertScenario>> = {
     labels: { cluster: 'c', volume: 'db' },
     quiet: { [node('skein_volume_failover_blocked', ', volume="db"')]: '0x60' },
   },
+  SkeinVolumeFailoverNotReady: {
+    series: { [node('skein_volume_failover_ready', ', volume="db"')]: '0x120' },
+    at: '16m',
+    labels: { cluster: 'c', volume: 'db' },
+    quiet: { [node('skein_volume_failover_ready', ', volume="db"')]: '1x120' },
+  },
   SkeinVolumeMoveFailed: {
     series: { [node('skein_volume_moves_total', ', result="failed"')]: '0 0 1x40' },
     at: '5m',

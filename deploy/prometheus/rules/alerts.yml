@@ -257,6 +257,13 @@ groups:
         annotations:
           summary: "The node that holds volume {{ $labels.volume }} is lost, and the volume cannot fail over"
           next_step: "skein volume inspect {{ $labels.volume }}"
+      - alert: SkeinVolumeFailoverNotReady
+        expr: max by (cluster, volume) (skein_volume_failover_ready) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Volume {{ $labels.volume }} could not fail over if its node were lost"
+          next_step: "skein volume inspect {{ $labels.volume }}"
       - alert: SkeinVolumeMoveFailed
         expr: sum by (cluster) (increase(skein_volume_moves_total{result="failed"}[1h])) > 0
         labels: {severity: warning}

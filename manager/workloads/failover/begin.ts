@@ -1,16 +1,25 @@
 // Starts a volume failover by turning the failover decision into an in-place restore.
 import type { Volume } from '../../../proto/index.ts'
-import { chooseRestoreNode } from '../scheduler/data-groups/restore-node.ts'
+import {
+  DestinationPlanner,
+  type DestinationRequest,
+  type VolumeDestination,
+} from '../scheduler/data-groups/destination.ts'
+import { restoreObstacle } from '../../data/volumes/restore/obstacle.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { backupSources } from '../../data/volumes/backup/sources.ts'
 import { beginRestore } from '../../data/volumes/restore/begin.ts'
-import { homeNodeIds } from '../../data/volumes/restore/state.ts'
+import { homeNodeIds, settleAdvice } from '../../data/volumes/restore/state.ts'
 import { volumesTogether } from '../../data/volumes/together.ts'
-import { decideFailover, type FailoverDecision, type FailoverInput } from './decide.ts'
+import type { FailoverDecision, FailoverInput } from './decide.ts'
+import { tasksThatUsed } from '../../data/volumes/users.ts'
+import { nameOf } from '../../state/store/kinds.ts'
+import { decideAmongDestinations } from './backups.ts'
 
 export interface FailoverOptions extends Pick<FailoverInput, 'mode' | 'nowMs'> {
   /** The destination node. Defaults to any node that can run the volume's tasks. */
   readonly toNodeId?: string | undefined
+  /** Lets several plans share one view of the cluster. */
+  readonly planner?: DestinationPlanner
 }
 
 export type ReadyFailover = Extract<FailoverDecision, { do: 'restore' }> & {
@@ -25,24 +34,53 @@ export type FailoverPlan = Exclude<FailoverDecision, { do: 'restore' }> | ReadyF
  */
 export function planFailover(tx: ReadTx, volume: Volume, options: FailoverOptions): FailoverPlan {
   const { mode, nowMs, toNodeId } = options
-  const [homeId, second] = homeNodeIds(volume)
+  const [homeId] = homeNodeIds(volume)
   if (homeId === undefined) return { do: 'wait' }
   const volumes = volumesTogether(tx, volume, homeId)
-  const members = volumes.map(each => ({ volume: each, sources: backupSources(tx, each) }))
-  const decision = decideFailover({ members, home: tx.get('node', homeId), mode, nowMs })
+  const tasks = tasksThatUsed(
+    tx,
+    volumes.map(each => nameOf('volume', each)),
+    homeId,
+  )
+  const decision = decideAmongDestinations(tx, volume, volumes, {
+    home: tx.get('node', homeId),
+    tasks,
+    mode,
+    nowMs,
+  })
   if (decision.do !== 'restore') return decision
-  if (second !== undefined || volumes.some(each => homeNodeIds(each).length > 1))
-    return { do: 'block', obstacle: 'the volume has data on more than one node' }
+  const split = volumes.find(each => homeNodeIds(each).length > 1)
+  if (split)
+    return {
+      do: 'block',
+      obstacle: `the volume has data on more than one node; ${settleAdvice(split)}`,
+    }
   // Prefer nodes that store a backup, because they can restore it from their local disk.
   const preferred = decision.members.flatMap(({ sources }) => sources.map(each => each.holderId))
-  const choose = (among: readonly string[]): ReturnType<typeof chooseRestoreNode> =>
-    chooseRestoreNode(tx, volumes, { among, preferred })
-  const all = toNodeId === undefined ? tx.list('node').map(({ id }) => id) : [toNodeId]
-  const untried = choose(all.filter(id => id !== failedNodeOf(volume)))
-  const { nodeId, problem } = untried.nodeId === '' ? choose(all) : untried
-  if (nodeId === '')
-    return { do: 'block', obstacle: `no node can run the tasks that use the volume: ${problem}` }
-  return { ...decision, toNodeId: nodeId }
+  const planner = options.planner ?? new DestinationPlanner(tx, nowMs)
+  const choose = (avoided?: string): VolumeDestination =>
+    failoverDestination(tx, planner, {
+      volumes,
+      fromNodeId: homeId,
+      preferred,
+      accepts: id => id !== avoided && id === (toNodeId ?? id),
+    })
+  const failed = failedNodeOf(volume)
+  const untried = choose(failed)
+  const { nodeId, problem } = untried.nodeId === '' && failed ? choose() : untried
+  return nodeId === '' ? { do: 'block', obstacle: problem } : { ...decision, toNodeId: nodeId }
+}
+
+export function failoverDestination(
+  tx: ReadTx,
+  planner: DestinationPlanner,
+  request: Omit<DestinationRequest, 'obstacleOn'>,
+): VolumeDestination {
+  const { nodeId, problem } = planner.choose({
+    ...request,
+    obstacleOn: node => restoreObstacle(tx, request.volumes, node),
+  })
+  return { nodeId, problem: problem && `no node can run the tasks that use the volume: ${problem}` }
 }
 
 /** @returns the updated volumes */

@@ -1,13 +1,25 @@
 // Decides whether the volumes of a lost node fail over, and which backups to restore. Safety
 // depends only on fencing, which the leader times with its monotonic clock. The wall clock is only
-// used to decide when to start and how old a backup is.
-import type { Node, Volume } from '../../../proto/index.ts'
+// used to decide when to start and how old a backup is. If only the node's engine is down, its
+// agent reports which containers have exited, and that takes the place of fencing.
+import { type Node, type Volume, type Task, TaskState } from '../../../proto/index.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import type { BackupSource } from '../../data/volumes/backup/sources.ts'
 import { hasConfirmedLease } from '../../data/volumes/restore/lost-home.ts'
-import { isLost } from '../../data/volumes/restore/state.ts'
+import { isOutOfService } from '../../data/volumes/restore/state.ts'
+import { isLostNode, engineProblem, isEngineDown } from '../../../services/model/node.ts'
+import {
+  appliedAtMs,
+  hasProcess,
+  diedWithoutEngine,
+  isRestartedByEngine,
+  isStandalone,
+  isTerminal,
+  observedState,
+  taskName,
+} from '../../../services/model/task.ts'
 
 /** Delay before retrying a failover whose restore failed. */
 export const RETRY_MS = 30_000
@@ -23,8 +35,13 @@ export interface FailoverInput {
   readonly members: readonly FailoverMember[]
   /** The node that holds the volumes' data, or undefined if that node has been removed. */
   readonly home: Node | undefined
-  /** `manual` skips the policy's `after` delay. `forced` also ignores all safety checks. */
-  readonly mode: 'automatic' | 'manual' | 'forced'
+  /** The tasks on that node that mount the volumes, including those that have terminated. */
+  readonly tasks: readonly Task[]
+  /**
+   * `manual` skips the policy's `after` delay. `forced` also ignores all safety checks. `dry-run`
+   * predicts what `automatic` decides after the delay.
+   */
+  readonly mode: 'automatic' | 'manual' | 'forced' | 'dry-run'
   /** The current time, in Unix milliseconds. */
   readonly nowMs: number
 }
@@ -56,9 +73,15 @@ export type FailoverDecision =
     }
 
 export function decideFailover(input: FailoverInput): FailoverDecision {
-  const { members, home, mode, nowMs } = input
-  if (!isLost(home) || members.some(({ volume }) => volume.move)) return { do: 'wait' }
-  const delay = mode === 'automatic' ? delayOf(input) : undefined
+  const { members, home, tasks, mode } = input
+  if (!isOutOfService(home) || members.some(({ volume }) => volume.move)) return { do: 'wait' }
+  const writer = tasks.find(mayBeWriting)
+  if (home && isEngineDown(home) && writer)
+    return {
+      do: 'block',
+      obstacle: `Docker Engine on ${nodeName(home)} is not responding, but ${taskName(writer)} may still be running there; restart the engine, or power off the host`,
+    }
+  const delay = mode === 'automatic' || mode === 'dry-run' ? delayOf(input) : undefined
   if (delay) return delay
   const unsaved = members.find(({ sources }) => sources.length === 0)
   if (unsaved)
@@ -69,19 +92,38 @@ export function decideFailover(input: FailoverInput): FailoverDecision {
   const set = newestSet(members)
   const chosen = set ?? members.map(member => withSet(member, member.sources[0]?.setId ?? ''))
   const capturedAtMs = Math.min(...chosen.map(({ sources }) => sources[0]?.capturedAtMs ?? 0))
-  const lostMs = Math.max(0, (home?.status?.sinceMs ?? nowMs) - capturedAtMs)
-  const risk = fenceRisk(input) || (set ? '' : setRisk(members)) || ageRisk(members, lostMs)
+  const lostMs = Math.max(0, outageStartMs(input) - capturedAtMs)
+  const risk = fenceRisk(input) || (set ? '' : setRisk(members)) || ageRisk(input, lostMs)
   if (risk !== '' && mode !== 'forced') return { do: 'block', obstacle: risk, isForcible: true }
   return { do: 'restore', members: chosen, capturedAtMs, lostMs }
+}
+
+function mayBeWriting(task: Task): boolean {
+  const state = observedState(task)
+  if (diedWithoutEngine(task)) return false
+  return (
+    state === TaskState.STARTING ||
+    (state === TaskState.RUNNING && (!isStandalone(task) || hasProcess(task)))
+  )
+}
+
+/** Containers can outlive their engine, in which case the outage begins when the last one exits. */
+function outageStartMs({ home, tasks, nowMs }: FailoverInput): number {
+  const exits = isEngineDown(home)
+    ? tasks.filter(task => task.status?.runningAtMs).map(appliedAtMs)
+    : []
+  return Math.max(home?.status?.sinceMs ?? nowMs, ...exits)
 }
 
 /**
  * Returns the decision that delays or blocks an automatic failover, or undefined if the failover
  * may proceed.
  */
-function delayOf({ members, home, nowMs }: FailoverInput): FailoverDecision | undefined {
+function delayOf(input: FailoverInput): FailoverDecision | undefined {
+  const { members, home, mode } = input
+  const nowMs = mode === 'dry-run' ? Infinity : input.nowMs
   const afterMs = Math.max(...members.map(({ volume }) => volume.failover?.afterMs ?? 0))
-  const dueMs = home?.status ? home.status.sinceMs + afterMs : nowMs
+  const dueMs = home?.status ? outageStartMs(input) + afterMs : nowMs
   if (nowMs < dueMs) return { do: 'wait', dueMs }
   const without = members.find(({ volume }) => !volume.failover)
   if (without) {
@@ -90,7 +132,8 @@ function delayOf({ members, home, nowMs }: FailoverInput): FailoverDecision | un
   }
   // Fencing takes longer than the policy's `after` delay only if a new leader had to restart the
   // fencing timer.
-  if (home?.status && !home.status.fenced && !home.status.unattended) return { do: 'wait' }
+  if (home?.status && isLostNode(home) && !home.status.fenced && !home.status.unattended)
+    return { do: 'wait' }
   for (const { lastMove, lastFailover } of members.map(({ volume }) => volume)) {
     if (!lastMove || lastMove.id !== lastFailover?.moveId || lastMove.error === '') continue
     const retryMs = lastMove.endedAtMs + RETRY_MS
@@ -104,10 +147,20 @@ function delayOf({ members, home, nowMs }: FailoverInput): FailoverDecision | un
  * Returns the reason why containers may still be running on the volumes' node, or '' if they are
  * known to have stopped.
  */
-function fenceRisk({ members, home }: FailoverInput): string {
+function fenceRisk({ members, home, tasks }: FailoverInput): string {
   if (!home)
     return "the volume's node was removed from the cluster, and its containers may still be running"
   const host = nodeName(home)
+  if (isEngineDown(home)) {
+    const restarted = tasks.find(
+      task => isRestartedByEngine(task) && !isTerminal(observedState(task)),
+    )
+    return restarted
+      ? `container ${taskName(restarted)} has a restart policy, so Docker Engine on ${host} may start it again when the engine returns`
+      : ''
+  }
+  if (engineProblem(home) !== undefined && tasks.some(mayBeWriting))
+    return `Docker Engine on ${host} was not responding when the node was lost, so its containers may still be running`
   if (home.status?.unattended)
     return `the daemon on ${host} exited before the node was lost, so its containers may still be running`
   const unconfirmed = members.find(member => !hasConfirmedLease(home, nameIn(member)))
@@ -124,9 +177,10 @@ function setRisk(members: readonly FailoverMember[]): string {
   return `the backups of volumes ${members.map(nameIn).join(', ')} were not taken at the same point in time`
 }
 
-function ageRisk(members: readonly FailoverMember[], lostMs: number): string {
+function ageRisk({ members, mode }: FailoverInput, lostMs: number): string {
   const maxAgeMs = Math.min(...members.map(({ volume }) => volume.failover?.maxAgeMs ?? Infinity))
   if (lostMs <= maxAgeMs) return ''
+  if (mode === 'dry-run') return `the latest backup is more than ${formatDuration(maxAgeMs)} old`
   const age = formatDuration(Math.ceil(lostMs / 1_000) * 1_000)
   return `the latest backup was ${age} old when the node was lost (limit: ${formatDuration(maxAgeMs)})`
 }

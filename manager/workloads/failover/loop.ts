@@ -6,7 +6,7 @@ import { incrementCounter } from '../../metrics/instruments.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
-import { homeNodeIds, isLost } from '../../data/volumes/restore/state.ts'
+import { homeNodeIds, isOutOfService } from '../../data/volumes/restore/state.ts'
 import { volumeUses } from '../../data/volumes/users.ts'
 import { beginFailover, type FailoverPlan, planFailover } from './begin.ts'
 import { hasLeases, type LeasedData, leasedVolumes, withLeases } from './leases.ts'
@@ -103,7 +103,8 @@ function planned(
   nowMs: number,
 ): { readonly volume: Volume | undefined; readonly plan: FailoverPlan } {
   const volume = tx.get('volume', id)
-  const isHomeLost = volume && homeNodeIds(volume).some(nodeId => isLost(tx.get('node', nodeId)))
+  const isHomeLost =
+    volume && homeNodeIds(volume).some(nodeId => isOutOfService(tx.get('node', nodeId)))
   if (!volume?.failover || !isHomeLost) return { volume, plan: { do: 'wait' } }
   // If the volume is unused, no task is waiting for it, so a failover would lose its latest writes
   // for no benefit.

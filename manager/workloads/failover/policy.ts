@@ -1,13 +1,18 @@
 // Validates that a volume meets the requirements of its failover policy.
-import { type FailoverPolicy, type Volume, VolumeLocality } from '../../../proto/index.ts'
+import {
+  type FailoverPolicy,
+  type Volume,
+  VolumeLocality,
+  type VolumeBackup,
+} from '../../../proto/index.ts'
 import { FAILOVER_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { isGlobal, desiredReplicas } from '../../../services/model/service.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
-import { policyOf } from '../../../services/model/volume-policy.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
+import { destinationName, findDestination } from '../../../services/model/backup-destinations.ts'
 import { releaseObstacle } from '../../data/volumes/directories/limits.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
@@ -15,7 +20,8 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { isDirectory } from '../../data/volumes/backup/sources.ts'
 import { homeOf } from '../../data/volumes/home.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
-import { homeNodeIds } from '../../data/volumes/restore/state.ts'
+import { homeNodeIds, settleAdvice } from '../../data/volumes/restore/state.ts'
+import { failoverBackup } from './backups.ts'
 
 const DEFAULT_AFTER_MS = 120_000
 const DEFAULT_MAX_AGE_MS = 600_000
@@ -25,7 +31,7 @@ const DEFAULT_MAX_AGE_MS = 600_000
  */
 export function withPolicyDefaults(
   { afterMs, maxAgeMs }: FailoverPolicy,
-  { backup }: Pick<Volume, 'backup'>,
+  backup: VolumeBackup | null,
 ): FailoverPolicy {
   return {
     afterMs: afterMs || DEFAULT_AFTER_MS,
@@ -39,8 +45,9 @@ export function withPolicyDefaults(
  * @throws StatusError InvalidArgument or FailedPrecondition if the volume could never fail over
  */
 export function requireWorkingFailover(tx: ReadTx, volume: Volume): void {
-  const { failover, backup } = volume
+  const { failover } = volume
   if (!failover) return
+  const backup = failoverBackup(tx, volume)
   requireFormat(tx.cluster(), FAILOVER_FORMAT, 'volume failovers')
   const name = nameOf('volume', volume)
   const invalid = (problem: string): StatusError =>
@@ -49,7 +56,7 @@ export function requireWorkingFailover(tx: ReadTx, volume: Volume): void {
     throw invalid(
       `the failover delay (${formatDuration(failover.afterMs)}) must be at least ${formatDuration(FENCED_AFTER_MS)}, because a lost node may take that long to stop its containers`,
     )
-  const problem = backupProblem(tx, volume) || dataProblem(tx, volume)
+  const problem = backupProblem(tx, backup) || dataProblem(tx, volume)
   if (problem !== '') throw new StatusError('FailedPrecondition', `volume ${name}: ${problem}`)
   if (backup && failover.maxAgeMs <= backup.everyMs)
     throw invalid(
@@ -57,7 +64,7 @@ export function requireWorkingFailover(tx: ReadTx, volume: Volume): void {
     )
 }
 
-function backupProblem(tx: ReadTx, { backup }: Volume): string {
+function backupProblem(tx: ReadTx, backup: VolumeBackup | null): string {
   if (!backup || backup.everyMs === 0)
     return 'failover requires scheduled backups; for example, back up to "cluster" every 1m'
   if (isDirectory(tx, backup.repository))
@@ -73,7 +80,7 @@ function dataProblem(tx: ReadTx, volume: Volume): string {
   const obstacle = releaseObstacle(volume, tx.get('node', volume.directory?.nodeId ?? ''))
   if (obstacle !== '') return obstacle
   if (homeNodeIds(volume).length > 1)
-    return 'failover requires a single copy of the data, but more than one node has a copy'
+    return `failover requires a single copy of the data, but more than one node has a copy; ${settleAdvice(volume)}`
   const name = nameOf('volume', volume)
   const users = tx
     .list('service')
@@ -117,13 +124,16 @@ export function failoverWarnings(tx: ReadTx, volume: Volume): readonly string[] 
     const [companion] = tx.byName('volume', other)
     const lead = `volume ${name} will not fail over automatically because it is mounted together with volume ${other}`
     if (!companion?.failover) return [`${lead}, which has no failover policy`]
-    return other === name || isSameSchedule(volume, companion)
+    return other === name || isSameSchedule(tx, volume, companion)
       ? []
       : [`${lead}, which has different backup settings and is not backed up at the same time`]
   })
 }
 
-function isSameSchedule(volume: Volume, other: Volume): boolean {
-  const [first, second] = [volume, other].map(each => policyOf(each).backup)
-  return first?.repository === second?.repository && first?.everyMs === second?.everyMs
+function isSameSchedule(tx: ReadTx, volume: Volume, other: Volume): boolean {
+  const backup = failoverBackup(tx, volume)
+  return (
+    backup !== null &&
+    findDestination(other, destinationName(volume, backup))?.everyMs === backup.everyMs
+  )
 }

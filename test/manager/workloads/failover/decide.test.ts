@@ -12,7 +12,7 @@ import {
 import { leasedVolumes, withLeases } from '../../../../manager/workloads/failover/leases.ts'
 import { hasConfirmedLease } from '../../../../manager/data/volumes/restore/lost-home.ts'
 import { type InitOf, make } from '../../../../proto/codec.ts'
-import { type Node, NodeState, type NodeStatus, v1 } from '../../../../proto/index.ts'
+import { type Node, NodeState, type NodeStatus, v1, TaskState } from '../../../../proto/index.ts'
 
 const MINUTE = 60_000
 const LOST_MS = 100 * MINUTE
@@ -56,6 +56,7 @@ function decided(changes: Partial<FailoverInput>): string {
   const decision = decideFailover({
     members: [aMember('db')],
     home: aHome(),
+    tasks: [],
     mode: 'automatic',
     nowMs,
     ...changes,
@@ -128,4 +129,33 @@ t.test('a confirmation does not count for a policy that was removed and set agai
     n1: [{ volume: 'db' }],
     n2: [{ volume: 'db' }],
   })
+})
+
+t.test('a volume whose engine is down fails over only after its writers have exited', async t => {
+  const node = aHome({ state: NodeState.UNABLE, fenced: false })
+  const withProblem = (part: string, { description, ...rest }: Node = node): Node => ({
+    ...rest,
+    description: description && { ...description, problems: [{ part, reason: 'broken' }] },
+  })
+  const home = withProblem('engine')
+  const db = (state: TaskState, appliedAtMs = LOST_MS) => [
+    make(v1.Task, { serviceName: 'db', slot: 1, status: { state, appliedAtMs, runningAtMs: 1 } }),
+  ]
+  t.equal(decided({ home, tasks: db(TaskState.FAILED) }), 'restore db-1, losing 1m')
+  t.equal(decided({ home: withProblem('disk'), mode: 'forced' }), 'wait Infinity')
+  for (const state of [TaskState.STARTING, TaskState.RUNNING])
+    t.match(decided({ home, tasks: db(state), mode: 'forced' }), /db.1 may still be running/)
+  const late = db(TaskState.FAILED, LOST_MS + MINUTE)
+  t.equal(decided({ home, tasks: late }), `wait ${MINUTE}`)
+  t.equal(decided({ home, tasks: late, mode: 'manual' }), 'restore db-1, losing 2m')
+  const status = { state: TaskState.RUNNING, container: { state: 'exited' } }
+  const engine = { restartPolicy: 'always' }
+  const tasks = [make(v1.Task, { containerWorkloadId: 'w', engine, status })]
+  t.match(decided({ home, tasks }), /may start it again/)
+  t.match(decided({ home, tasks, mode: 'forced' }), /^restore/)
+  t.match(
+    decided({ home: withProblem('engine', aHome()), tasks: db(TaskState.RUNNING) }),
+    /was not responding when the node was lost/,
+    'an agent cannot fence without its engine',
+  )
 })

@@ -36,7 +36,7 @@ t.test(
     }
     const plan = [
       'ADD',
-      'backup to cluster every 1m0s, pauses its containers, keeps 10',
+      'backup to cluster every 1m0s, pauses its containers, keeps last 10, all within 1h, 24 hourly, 10 daily',
       'failover after 2m0s, to a backup at most 10m0s old',
     ]
     t.same(await deploy(BOTH, true), plan)
@@ -61,6 +61,20 @@ t.test(
     t.match(stored(manager), { failover: null, backup: { everyMs: 0 } })
   },
 )
+
+t.test('a deploy sets retention rules, and leaves the default of release 0.3 alone', async t => {
+  const manager = await stackConsole(t)
+  const deploy = (keep: string) =>
+    manager.deployAs('shop', file(`backup: { to: cluster, every: 1m, ${keep} }`))
+  await deploy('keep: { last: 2, within: 2d, monthly: 6 }')
+  t.has(stored(manager).backup?.retention, { last: 2, withinMs: 172_800_000, monthly: 6, daily: 0 })
+  t.strictSame(await roundTrip(manager, 'shop', 'shop'), [])
+  await t.rejects(deploy('keep: {}'), /at least one rule/)
+  await t.rejects(deploy('keep: { last: 1, dayly: 7 }'), /dayly/)
+  await deploy('keep: 10')
+  await deploy('')
+  t.has(stored(manager).backup, { keep: 10, retention: null })
+})
 
 t.test('a deploy preserves settings that were made with a command', async t => {
   const manager = await stackConsole(t)
@@ -179,4 +193,22 @@ t.test('all settings are exported, and backups follow a new version of their sec
     t.equal(Buffer.from(secret.spec?.data ?? []).toString(), KEY)
     t.strictSame(await roundTrip(manager, 'admin', 'shop'), [])
   }
+})
+
+t.test('the plan warns if a new volume would have nowhere to fail over to', async t => {
+  const manager = await stackConsole(t)
+  await manager.store.update(tx => {
+    for (const id of ['n8', 'n9'])
+      tx.create('node', {
+        ...aNode(id),
+        description: make(v1.NodeDescription, { hostname: id, logFormat: 6 }),
+      })
+  })
+  const warnings = async (service: string): Promise<string> =>
+    (await manager.deployAs('admin', file(BOTH, service), true)).warnings.join()
+  t.notMatch(await warnings(''), /fail over/)
+  t.match(
+    await warnings('deploy: { placement: { constraints: [node.hostname==n8] } }'),
+    /volume shop_data cannot fail over if its node is lost: .*on n9: constraint not satisfied/,
+  )
 })
