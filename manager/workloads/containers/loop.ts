@@ -1,7 +1,7 @@
-import { NodeState, type StandaloneContainer } from '../../../proto/index.ts'
+import type { StandaloneContainer } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
 import { specName } from '../../../services/model/object-names.ts'
-import { isStandalone } from '../../../services/model/task.ts'
+import { isStandalone, diedWithoutEngine } from '../../../services/model/task.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
@@ -11,8 +11,10 @@ import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, ReadTx, Tx } from '../../state/store/types.ts'
 import { hasBackupsOfDataOn } from '../../data/volumes/restore/lost-home.ts'
 import { hasDataOn } from '../../data/volumes/users.ts'
+import { capacityOutlook } from '../scheduler/room.ts'
 import { decideContainer, type ContainerReconcileInput } from './reconcile.ts'
 import { prepare, recreateContainer, removeTasks, stay, successorOf } from './recreate.ts'
+import { isOutOfService } from '../../data/volumes/restore/state.ts'
 
 const DEBOUNCE_MS = 5
 
@@ -29,27 +31,35 @@ export function containerReconciler(deps: LoopDeps): LeaderLoop {
     nodes: ContainerReconcileInput['nodes'],
   ): ContainerReconcileInput => {
     const task = tx.get('task', container.taskId)
-    const state = nodes.get(task?.nodeId ?? '')?.status?.state ?? NodeState.DOWN
     const hasData =
-      state === NodeState.DOWN &&
+      isOutOfService(nodes.get(task?.nodeId ?? '')) &&
       !!task &&
       (hasDataOn(tx, task, task.nodeId) || hasPathOn(tx, task, task.nodeId))
     const isRestorable =
       hasData && !hasPathOn(tx, task, task.nodeId) && hasBackupsOfDataOn(tx, task, task.nodeId)
     const successor = task && successorOf(tx, task)
-    return { container, task, successor, nodes, hasData, isRestorable, nowMs: clock.now() }
+    const fitsElsewhere = (): boolean =>
+      !!task && capacityOutlook({ ...task, nodeId: '' }, [], tx) === 'soon'
+    const facts = { hasData, isRestorable, fitsElsewhere }
+    return { container, task, successor, nodes, ...facts, nowMs: clock.now() }
   }
 
   const notice = (change: StoreChange): boolean => {
     if (change.kind === 'container') return true
-    if (change.kind === 'node')
-      return change.before?.status?.state !== change.after?.status?.state || !change.after
+    if (change.kind === 'node') {
+      const { before, after } = change
+      const isSame =
+        before?.status?.state === after?.status?.state &&
+        before?.spec?.availability === after?.spec?.availability
+      return !isSame || !after
+    }
     if (change.kind === 'volume')
       return Boolean(change.before?.move?.restore) && !change.after?.move
     if (change.kind !== 'task') return false
     const { before, after } = change
     const task = after ?? before
     if (!task || !isStandalone(task)) return false
+    if (after && diedWithoutEngine(after)) return true
     return hasNewState(before, after) || before?.move?.volumeMove !== after?.move?.volumeMove
   }
 

@@ -8,7 +8,8 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
-import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
+import { hasExclusiveVolume, wasFenced } from '../../../services/model/fencing.ts'
+import { acceptsTasks } from '../../../services/model/node.ts'
 import { isMoving } from '../../../services/model/task-shutdown.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import {
@@ -17,11 +18,14 @@ import {
   isTerminal,
   isDesired,
   observedState,
+  appliedAtMs,
+  diedWithoutEngine,
 } from '../../../services/model/task.ts'
 import { platformCheck } from '../../../services/model/platform.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
 import { delayOf } from '../orchestrator/move.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
+import { isEngineDown } from '../../../services/model/node.ts'
 
 // Reconciles standalone containers. A task represents the container on its node from creation to
 // removal, while the engine runs the container and applies its restart policy. Managers only
@@ -33,6 +37,8 @@ import { routePortsOf } from '../../../services/routes/servers.ts'
 export const CREATE_ERROR_RETENTION_MS = 30_000
 /** Delay before retrying the creation of the container on another node. */
 export const RETRY_MS = 10_000
+/** How long a container that died with its engine waits for the engine to restart it. */
+export const ENGINE_WAIT_MS = 30_000
 
 export interface ContainerReconcileInput {
   readonly container: StandaloneContainer
@@ -42,8 +48,8 @@ export interface ContainerReconcileInput {
   readonly successor?: Task | undefined
   readonly nodes: ReadonlyMap<string, Node>
   /**
-   * Whether the task's node is lost and holds the data of a volume or host path that the task
-   * mounts. Defaults to false.
+   * Whether the task's node is out of service and holds the data of a volume or host path that the
+   * task mounts. Defaults to false.
    */
   readonly hasData?: boolean
   /**
@@ -51,6 +57,8 @@ export interface ContainerReconcileInput {
    * false.
    */
   readonly isRestorable?: boolean
+  /** Whether another node has room for the container. Defaults to true. */
+  readonly fitsElsewhere?: () => boolean
   /** The leader's wall-clock time, in Unix milliseconds. */
   readonly nowMs: number
 }
@@ -89,18 +97,24 @@ export function decideContainer(input: ContainerReconcileInput): ContainerDecisi
   if (isRemoved && !outlivesNode(container, task, hasData)) return { do: 'forget' }
   const isLost = isRemoved || node?.status?.state === NodeState.DOWN
   if (!isLost && isMoving(task)) return follow(task, successor, nowMs)
+  const isStranded = isEngineDown(node) && diedWithoutEngine(task) && !hasExclusiveVolume(task)
+  const dueAtMs = appliedAtMs(task) + ENGINE_WAIT_MS
+  if (isStranded && nowMs < dueAtMs) return { do: 'keep', dueAtMs }
   // A task whose data is on the lost node waits for that node to return. The engine then restarts
   // the container.
-  if (!isLost || hasData || !shouldRestart(container, task)) return { do: 'keep' }
+  if (!(isLost || isStranded) || hasData || !shouldRestart(container, task)) return { do: 'keep' }
   const supports = platformCheck(task.spec)
   const elsewhere = [...nodes.values()].some(
     other =>
       other.id !== task.nodeId &&
-      other.status?.state === NodeState.NODE_READY &&
+      acceptsTasks(other) &&
       supports(other) &&
       satisfies(task.spec?.placement?.constraints ?? [], other),
   )
-  return elsewhere ? { do: 'move' } : { do: 'keep' }
+  if (!elsewhere) return { do: 'keep' }
+  // The container may still be running, so it is given up only if it can be replaced.
+  if (isRemoved || (input.fitsElsewhere?.() ?? true)) return { do: 'move' }
+  return { do: 'keep', dueAtMs: nowMs + RETRY_MS }
 }
 
 /**
@@ -141,12 +155,10 @@ function ended(container: StandaloneContainer, task: Task, nowMs: number): Conta
 
 /**
  * Whether the agent removed the running container because its lease expired and its volume might
- * have failed over. This is the only case in which a task that should be running shuts down with an
- * error.
+ * have failed over.
  */
 function wasFencedForFailover(task: Task): boolean {
-  const isShutDown = observedState(task) === TaskState.SHUTDOWN && task.status?.error !== ''
-  return isShutDown && isDesired(task) && !hasExclusiveVolume(task)
+  return wasFenced(task) && !hasExclusiveVolume(task)
 }
 
 /** Whether the container has a restart policy and was running when its node was lost. */
@@ -154,7 +166,7 @@ function shouldRestart(container: StandaloneContainer, task: Task): boolean {
   if (!hasRestartPolicy(container)) return false
   const isCreated = (task.status?.container?.containerId ?? '') !== ''
   if (observedState(task) < TaskState.RUNNING || !isCreated) return container.formerIds.length > 0
-  return hasProcess(task)
+  return hasProcess(task) || diedWithoutEngine(task)
 }
 
 /**
@@ -215,6 +227,6 @@ export function taskOf(
  */
 function startsAgain(before: Task): boolean {
   const isNew = ['', 'created'].includes(before.status?.container?.state ?? '')
-  if (wasFencedForFailover(before)) return true
+  if (wasFencedForFailover(before) || diedWithoutEngine(before)) return true
   return hasProcess(before) || (isNew && (before.engine?.start ?? false))
 }

@@ -9,7 +9,7 @@ import {
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { displayName } from '../../../services/model/object-names.ts'
-import { ClusterView } from '../scheduler/cluster-view.ts'
+import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import type { DrainDryRun } from './dry-run.ts'
 import { displace, placeReplacements } from './replacements.ts'
 import { displacedStep, followerStep } from './steps.ts'
@@ -27,8 +27,9 @@ export function planNodeDrain(
   input: Omit<DrainDryRun, 'view' | 'followers'>,
   movesData: boolean,
 ): DrainPlan {
-  const run: DrainDryRun = { ...input, view: ClusterView.of(input.tx), followers: new Map() }
-  const groups = movesData ? planVolumeMoves(run) : []
+  const planner = new DestinationPlanner(input.tx, input.nowMs, input.addresses)
+  const run: DrainDryRun = { ...input, view: planner.view, followers: new Map() }
+  const groups = movesData ? planVolumeMoves(run, planner) : []
   run.view.apply({ kind: 'node', before: run.node, after: drained(run.node) })
   const groupOf = new Map(groups.flatMap(group => group.volumes.map(({ id }) => [id, group])))
   const volumes = volumesOn(run).map((volume): DrainVolume => {

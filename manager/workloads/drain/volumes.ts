@@ -1,17 +1,15 @@
-// Chooses a destination for each volume on a node that is about to be drained. A destination must
-// pass the scheduler's filters for all tasks that mount the volume.
+// Plans the moves of the volumes on a node that is about to be drained.
 import { make } from '../../../proto/codec.ts'
 import { type Task, TaskState, v1, type Volume } from '../../../proto/index.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
-import { hasProcess, isDesired, isStandalone, taskName } from '../../../services/model/task.ts'
+import { isDesired } from '../../../services/model/task.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { movedCopies } from '../../data/volumes/move/end.ts'
 import { moveObstacle } from '../../data/volumes/move/request.ts'
 import { isOn, volumesTogether } from '../../data/volumes/together.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
-import { filtersFor } from '../scheduler/filters.ts'
-import { JOINED_SERVICE } from '../scheduler/filters/joined-service.ts'
+import type { DestinationPlanner, VolumeDestination } from '../scheduler/data-groups/destination.ts'
 import type { SchedulerNodeInfo } from '../scheduler/node-info.ts'
 import { placementOn, toAssignedTask } from '../scheduler/place.ts'
 import { isPending } from '../scheduler/waiting.ts'
@@ -35,15 +33,23 @@ export function volumesOn({ tx, node, access }: DrainDryRun): readonly Volume[] 
 }
 
 /** Plans the volume moves and applies them to the dry run, so that later decisions include them. */
-export function planVolumeMoves(run: DrainDryRun): readonly VolumeGroupPlan[] {
-  const pending = run.tx.list('task').filter(task => isPending(task) && task.nodeId === '')
+export function planVolumeMoves(
+  run: DrainDryRun,
+  planner: DestinationPlanner,
+): readonly VolumeGroupPlan[] {
+  const pending = planner.unassigned.filter(isPending)
   const planned = new Set<string>()
   const plans: VolumeGroupPlan[] = []
   for (const volume of volumesOn(run)) {
     if (planned.has(volume.id)) continue
     const volumes = volumesTogether(run.tx, volume, run.node.id)
     for (const { id } of volumes) planned.add(id)
-    plans.push({ volumes, ...planGroup(run, volumes, tasksToFollow(run, volumes, pending)) })
+    const { nodeId, problem } = destinationOf(run, planner, volumes)
+    plans.push({ volumes, toNodeId: nodeId, obstacle: problem })
+    const target = run.view.nodes.get(nodeId)
+    if (!target) continue
+    for (const task of tasksToFollow(run, volumes, pending)) follow(run, task, target)
+    moveData(run, volumes, target)
   }
   return plans
 }
@@ -65,65 +71,29 @@ function tasksToFollow(
   return [...tasksUsingAny(tx, names, node.id).filter(isDesired), ...waiting]
 }
 
-function planGroup(
-  run: DrainDryRun,
+function destinationOf(
+  { tx, node, access }: DrainDryRun,
+  planner: DestinationPlanner,
   volumes: readonly Volume[],
-  tasks: readonly Task[],
-): Omit<VolumeGroupPlan, 'volumes'> {
-  const { tx, node, view, access } = run
-  const stay = (obstacle: string) => ({ toNodeId: '', obstacle })
+): VolumeDestination {
+  const stay = (problem: string): VolumeDestination => ({ nodeId: '', problem })
   if (!volumes.every(volume => access.allows('deploy', 'volume', volume)))
     return stay('moving it requires the "deploy" permission for the stacks that use it')
   if (volumes.some(volume => boundDirectory(volume) && !access.allows('host', 'volume', volume)))
     return stay('moving a directory of the host requires the "host" permission')
   const restored = volumes.find(({ move }) => move?.restore)
   if (restored) return stay(`volume ${displayName(restored)} is being restored`)
-  const [target] = volumes.map(({ move }) => view.nodes.get(move?.toNodeId ?? ''))
-  if (target && volumes.every(({ move }) => move?.fromNodeId === node.id)) {
-    for (const task of tasks) follow(run, task, target)
-    return moveData(run, volumes, target)
-  }
-  const candidates = [...view.nodes.values()]
-    .filter(info => info.node.id !== node.id)
-    .toSorted((a, b) => Number(b.isReady) - Number(a.isReady) || a.activeTotal - b.activeTotal)
-  let first = ''
-  for (const info of candidates) {
-    const obstacle = moveObstacle(tx, volumes, node, info.node) || followAll(run, tasks, info)
-    if (obstacle === '') return moveData(run, volumes, info)
-    first ||= obstacle
-  }
-  if (first === '') return stay('the cluster has no other node')
-  return stay(access.viewsAll ? first : 'no other node can run the tasks that mount it')
-}
-
-/**
- * Places all of the tasks on the node, or none of them.
- * @returns the reason why a task cannot run there, or ''
- */
-function followAll(run: DrainDryRun, tasks: readonly Task[], info: SchedulerNodeInfo): string {
-  for (const task of tasks) {
-    const reason = rejectionOf(run, task, info)
-    if (reason === undefined) {
-      follow(run, task, info)
-      continue
-    }
-    for (const each of tasks) if (run.followers.delete(each.id)) run.view.putTask(each)
-    return `${taskName(task)} cannot run on ${info.hostname}: ${reason}`
-  }
-  return ''
-}
-
-/** Checks the replacement task that the volume mover would prepare on the node. */
-function rejectionOf(run: DrainDryRun, task: Task, info: SchedulerNodeInfo): string | undefined {
-  if (isStandalone(task) && !hasProcess(task)) return undefined
-  const spec = run.tx.get('service', task.serviceId)?.spec?.task ?? task.spec
-  const successor = { ...task, spec, meta: null, nodeId: '', awaitsMove: 'planned' }
-  for (const filter of filtersFor(successor, run.view, run.addresses)) {
-    // The task that it joins has not moved yet.
-    const reason = filter.name === JOINED_SERVICE ? undefined : filter.check(info)
-    if (reason !== undefined) return reason
-  }
-  return undefined
+  const target = tx.get('node', volumes[0]?.move?.toNodeId ?? '')
+  if (target && volumes.every(({ move }) => move?.fromNodeId === node.id))
+    return { nodeId: target.id, problem: '' }
+  const chosen = planner.choose({
+    volumes,
+    fromNodeId: node.id,
+    obstacleOn: to => moveObstacle(tx, volumes, node, to),
+  })
+  return chosen.nodeId !== '' || access.viewsAll
+    ? chosen
+    : stay('no other node can run the tasks that mount it')
 }
 
 function follow({ view, followers, nowMs }: DrainDryRun, task: Task, info: SchedulerNodeInfo) {
@@ -141,11 +111,10 @@ function moveData(
   { view, node, nowMs }: DrainDryRun,
   volumes: readonly Volume[],
   { node: { id: toNodeId } }: SchedulerNodeInfo,
-): Omit<VolumeGroupPlan, 'volumes'> {
+): void {
   const move = make(v1.VolumeMove, { fromNodeId: node.id, toNodeId })
   for (const volume of volumes) {
     const copies = movedCopies(volume, move, nowMs)
     view.volumes.putVolume(volume.id, { ...volume, move: null, copies })
   }
-  return { toNodeId, obstacle: '' }
 }

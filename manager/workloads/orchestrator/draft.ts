@@ -58,6 +58,10 @@ export interface ReconcileInput {
   hasLostJoinedTask(task: Task): boolean
   /** Whether new tasks must wait for a rollback to restore the files in their volumes. */
   awaitsFileRollback?(): boolean
+  /** Whether the task mounts data that is missing on its node. */
+  isDataMissing?(task: Task): boolean
+  /** Whether a host without a running daemon may send requests to the task. */
+  hasStaleSender?(task: Task): boolean
   /** The cluster's default log driver, for tasks whose service does not specify one. */
   readonly defaultLogDriver: LogDriver | null
 }
@@ -232,6 +236,10 @@ export class PlanDraft {
    * does not have to wait
    */
   end(task: Task, desired: TaskState, stopFirst = ''): void {
+    this.#stop(task, desired, stopFirst, onLostNode(this, task))
+  }
+
+  #stop(task: Task, desired: TaskState, stopFirst: string, isLost: boolean): void {
     const current = this.#tasks.get(task.id) ?? task
     if (current.desiredState >= desired) return
     if (observedState(current) < TaskState.ASSIGNED && current.status) {
@@ -242,19 +250,21 @@ export class PlanDraft {
     const how = {
       nowMs: this.nowMs,
       waitMs: drainWaitMs(current, this.service.spec),
-      isLost: onLostNode(this, current),
+      isLost,
       stopFirst,
+      isFallback: desired === TaskState.SHUTDOWN,
     }
     this.#put(beginWithdrawal(current, desired, how))
   }
 
   /**
    * Stops a task because `other` has replaced it. If `other` changes before the stop is committed,
-   * the plan is recomputed.
+   * the plan is recomputed. If the two tasks may overlap, the task is drained even on a DOWN node,
+   * because other nodes may still reach it.
    */
   supersede(task: Task, other: Task, desired = TaskState.SHUTDOWN, stopFirst = ''): void {
     const { writes } = this
-    this.end(task, desired, stopFirst)
+    this.#stop(task, desired, stopFirst, stopFirst !== '' && onLostNode(this, task))
     if (this.writes > writes) this.#replacedBy.set(task.id, other.id)
   }
 
@@ -277,6 +287,13 @@ export class PlanDraft {
 
   setStorage(task: Task, change: Partial<TaskStorage>): void {
     this.#put({ ...task, storage: make(v1.TaskStorage, { ...task.storage, ...change }) })
+  }
+
+  /** Records that a stopping task must never get traffic again. */
+  endFallback(task: Task): void {
+    if (task.leaving === null) return
+    const { fallback: _, ...leaving } = task.leaving
+    this.#put({ ...task, leaving })
   }
 
   /** Cancels the task's move to another node. */

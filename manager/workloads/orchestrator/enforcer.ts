@@ -28,7 +28,7 @@ import { statusIn } from '../../state/task-status.ts'
 const REJECTION = 'task rejected by constraint enforcer'
 const UNFIT = 'assigned node no longer meets constraints'
 
-/** A node's tasks are marked ORPHANED once the node has been DOWN for this long. */
+/** Stopping tasks and job tasks are marked ORPHANED once their node has been DOWN for this long. */
 export const ORPHAN_AFTER_MS = 24 * 3_600_000
 
 /**
@@ -56,18 +56,19 @@ export function violators(
 }
 
 /**
- * Returns the tasks that will never report a status again, because their node has been removed or
- * has been DOWN for a day.
+ * Returns the tasks that are given up, because their node has been removed or has been DOWN for a
+ * day. A task that has not been replaced is kept for as long as its node exists, unless it belongs
+ * to a job, whose run has to end.
  */
 export function orphans(
   node: Node | undefined,
   tasks: readonly Task[],
   nowMs: number,
 ): readonly Task[] {
-  const lost =
-    node === undefined ||
-    (node.status?.state === NodeState.DOWN && nowMs - node.status.sinceMs >= ORPHAN_AFTER_MS)
-  return lost ? tasks.filter(isWithAgent) : []
+  if (node === undefined) return tasks.filter(isWithAgent)
+  const { state, sinceMs = nowMs } = node.status ?? {}
+  if (state !== NodeState.DOWN || nowMs - sinceMs < ORPHAN_AFTER_MS) return []
+  return tasks.filter(task => isWithAgent(task) && task.desiredState > TaskState.RUNNING)
 }
 
 function isWithAgent(task: Task): boolean {

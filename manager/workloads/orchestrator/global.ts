@@ -1,10 +1,14 @@
 import { type Node, NodeAvailability, type Task, TaskState } from '../../../proto/index.ts'
 import { globalPlatformCheck } from '../../../services/model/global.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { nodeName } from '../../../services/model/object-names.ts'
+import { hasOldFiles } from '../../../services/model/outdated.ts'
+import { isRunnable, observedState } from '../../../services/model/task.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import type { PlanDraft } from './draft.ts'
 import { isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
+
+const SKIPPED_NAMES_MAX = 10
 
 /**
  * Creates one task on every node that satisfies the constraints and is not drained. Unlike in
@@ -39,6 +43,18 @@ export function reconcileGlobal(draft: PlanDraft): void {
 export function isServiceable(draft: PlanDraft, slot: TaskSlot): boolean {
   const node = draft.node(slot.nodeId)
   return node !== undefined && belongs(draft, node) && acceptsTasks(node)
+}
+
+/** Names the nodes that an update had to skip, or returns '' if there are none. */
+export function skippedNodesText(draft: PlanDraft): string {
+  const outdated = draft.tasks
+    .filter(task => task.slot === 0 && isRunnable(task))
+    .filter(task => draft.isDirty(task) || hasOldFiles(task, draft.service))
+  const names = new Set(outdated.flatMap(({ nodeId }) => draft.node(nodeId) ?? []).map(nodeName))
+  if (names.size === 0) return ''
+  const shown = [...names].sort().slice(0, SKIPPED_NAMES_MAX).join(', ')
+  const more = names.size > SKIPPED_NAMES_MAX ? ` and ${names.size - SKIPPED_NAMES_MAX} more` : ''
+  return `the previous version stays on unavailable nodes until they accept tasks again: ${shown}${more}`
 }
 
 /** Returns false for a completed job task, which is left alone even if its node changes. */

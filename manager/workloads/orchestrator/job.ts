@@ -7,6 +7,7 @@ import { endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
 import { promoteSlot } from './promote.ts'
 import { restartSlot } from './restart.ts'
 import { isStopped, type TaskSlot, slotsOf } from './slots.ts'
+import { resolveTakeovers } from './takeover.ts'
 
 /**
  * Runs one reconciliation round for a job. Only tasks of the current iteration are considered, and
@@ -28,6 +29,7 @@ export function runJob(draft: PlanDraft, global: boolean): void {
     return
   }
   if (isOverdue(draft)) return expireRun(draft, slotsOf(draft, global))
+  if (!global) for (const slot of slotsOf(draft, false)) resolveTakeovers(draft, slot)
   for (const slot of slotsOf(draft, global)) {
     if (isComplete(slot)) endDuplicates(draft, slot)
     else if (!global || isServiceable(draft, slot)) restartSlot(draft, slot, global)

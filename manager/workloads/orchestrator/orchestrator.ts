@@ -34,8 +34,10 @@ import { LONG } from '../../../runtime/instruments.ts'
 import { saveService } from '../revisions/history.ts'
 import { countVerdict } from '../rollout/loop.ts'
 import { JoiningServices } from './joining-services.ts'
+import { staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import { findRollbackConflict } from '../../nodes/routes/changes.ts'
 import { isHeldForRollback } from '../../data/volumes/home.ts'
+import { missingDataNotes } from '../../data/marks/notes.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
@@ -162,6 +164,7 @@ export function orchestrator(
     let rooms = new Map<string, CapacityOutlook>()
     /** IDs of the tasks that the node enforcer is about to stop, by node ID. */
     let unfit = new Map<string, ReadonlySet<string>>()
+    let findStaleSender: ((task: Task) => Node | undefined) | undefined
     let made = 0
     return addresses.locked({
       subject: id => ({ kind: 'service', id }),
@@ -170,6 +173,7 @@ export function orchestrator(
         defaultLogDriver = tx.list('cluster')[0]?.spec?.defaultLogDriver ?? null
         rooms = new Map()
         unfit = new Map()
+        findStaleSender = staleSenderFinder(tx)
         made = 0
         placer.begin()
       },
@@ -195,6 +199,8 @@ export function orchestrator(
             literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
               isHeldForRollback(tx.byName('volume', name)[0]),
             ),
+          isDataMissing: task => missingDataNotes(tx, task).length > 0,
+          hasStaleSender: task => findStaleSender?.(task) !== undefined,
           portConflict: spec =>
             findPortConflict(tx, spec, id) ?? findRollbackConflict(tx, service, spec),
           mayStay: ({ id: taskId, nodeId }) => {

@@ -1,8 +1,10 @@
 import { type Task, TaskState } from '../../../proto/index.ts'
+import { isEngineDown } from '../../../services/model/node.ts'
 import { byAge, createdAtMs, isDesired, observedState } from '../../../services/model/task.ts'
 import { type PlanDraft, isFromFuture, onLostNode } from './draft.ts'
 import { stopDeadlineMs } from '../../../services/model/task-withdrawal.ts'
 import { isStopped, type TaskSlot } from './slots.ts'
+import { awaitsOriginal, whyExclusive } from './takeover.ts'
 
 /** How long a prepared task waits for its predecessor to stop. */
 export const PREDECESSOR_LIMIT_MS = 60_000
@@ -17,7 +19,7 @@ export function promoteSlot(draft: PlanDraft, slot: TaskSlot): void {
     if (task.desiredState !== TaskState.READY || isStopped(task)) continue
     // The task is started when its volume's data has arrived. See
     // manager/data/volumes/move/successors.ts.
-    if (task.awaitsMove !== '') continue
+    if (task.awaitsMove !== '' || awaitsOriginal(draft, slot, task)) continue
     if (isFromFuture(draft, task)) {
       // No timeout applies here, because the timestamps are unreliable. The task only starts once
       // its predecessor is reported as stopped or the predecessor's node is lost.
@@ -41,6 +43,9 @@ export function promoteSlot(draft: PlanDraft, slot: TaskSlot): void {
 }
 
 function predecessors(draft: PlanDraft, slot: TaskSlot, task: Task): readonly Task[] {
+  // A node cannot stop a task without its engine, so waiting would only stall the update.
+  const isStalled = (other: Task): boolean =>
+    isEngineDown(draft.node(other.nodeId)) && whyExclusive(draft, slot) === ''
   return [...slot.tasks, ...slot.leaving].filter(
     other =>
       other.id !== task.id &&
@@ -48,6 +53,7 @@ function predecessors(draft: PlanDraft, slot: TaskSlot, task: Task): readonly Ta
       !isDesired(other) &&
       !isStopped(other) &&
       observedState(other) >= TaskState.ASSIGNED &&
-      !onLostNode(draft, other),
+      !onLostNode(draft, other) &&
+      !isStalled(other),
   )
 }

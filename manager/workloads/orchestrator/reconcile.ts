@@ -6,8 +6,10 @@ import { moveSlot } from './move.ts'
 import { promoteSlot } from './promote.ts'
 import { scale } from './replicated.ts'
 import { restartSlot } from './restart.ts'
+import { settleSlot } from './settle-slot.ts'
 import { slotsOf } from './slots.ts'
-import { settleSlot, stepUpdate } from './update.ts'
+import { endFallbacks, resolveTakeovers } from './takeover.ts'
+import { stepUpdate } from './update.ts'
 import { reconcileKeptVolumes } from './kept-volumes.ts'
 
 const ROUNDS_MAX = 8
@@ -35,7 +37,10 @@ export function reconcile(input: ReconcileInput): ReconcilePlan {
 
 function runRound(draft: PlanDraft, global: boolean): void {
   if (global) reconcileGlobal(draft)
-  else scale(draft)
+  else {
+    scale(draft)
+    for (const slot of slotsOf(draft, false)) resolveTakeovers(draft, slot)
+  }
   const changeable = () =>
     slotsOf(draft, global).filter(slot => !global || isServiceable(draft, slot))
   for (const slot of changeable())
@@ -45,5 +50,8 @@ function runRound(draft: PlanDraft, global: boolean): void {
   // created in the next reconciliation.
   if (draft.rolledBack) return
   for (const slot of slotsOf(draft, global)) settleSlot(draft, slot)
-  for (const slot of slotsOf(draft, global)) promoteSlot(draft, slot)
+  for (const slot of slotsOf(draft, global)) {
+    endFallbacks(draft, slot)
+    promoteSlot(draft, slot)
+  }
 }

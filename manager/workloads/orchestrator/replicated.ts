@@ -1,7 +1,7 @@
 import { groupBy } from '../../../runtime/collections.ts'
 import { type Task, TaskState } from '../../../proto/index.ts'
 import { isCanarySlot } from '../../../services/model/rollout.ts'
-import type { PlanDraft } from './draft.ts'
+import { type PlanDraft, onLostNode } from './draft.ts'
 import { isRunning, type TaskSlot, slotsOf, wanted } from './slots.ts'
 import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
@@ -57,7 +57,9 @@ function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): v
       for (const task of slot.tasks) draft.end(task, TaskState.REMOVE)
     return
   }
-  const idle = slots.filter(slot => !wanted(slot).some(isRunning))
+  const serving = (slot: TaskSlot): Task | undefined =>
+    wanted(slot).find(task => isRunning(task) && !onLostNode(draft, task))
+  const idle = slots.filter(slot => !serving(slot))
   const hadCanary = (draft.service.rollout?.number ?? 0) > 0
   const outdated = hadCanary
     ? slots.filter(slot => !idle.includes(slot) && wanted(slot).every(task => draft.isDirty(task)))
@@ -65,7 +67,7 @@ function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): v
   const first = [idle, outdated].flatMap(some => some.toSorted((a, b) => b.slot - a.slot))
   const victims = first.slice(0, excess)
   const others = slots.filter(slot => !first.includes(slot))
-  const perNode = groupBy(others, slot => wanted(slot).find(isRunning)?.nodeId ?? '')
+  const perNode = groupBy(others, slot => serving(slot)?.nodeId ?? '')
   while (victims.length < excess) {
     const fullest = [...perNode.values()].reduce((best, next) => (fuller(next, best) ? next : best))
     const victim = fullest.pop()
@@ -88,7 +90,9 @@ function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): v
 
 /** Returns the slot's running, up-to-date task, if there is one. */
 function server(draft: PlanDraft, slot: TaskSlot): readonly Task[] {
-  const task = wanted(slot).find(each => isRunning(each) && !draft.isDirty(each))
+  const task = wanted(slot).find(
+    each => isRunning(each) && !draft.isDirty(each) && !onLostNode(draft, each),
+  )
   return task ? [task] : []
 }
 

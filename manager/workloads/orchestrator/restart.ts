@@ -15,16 +15,19 @@ import {
   type NewTask,
 } from './draft.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
+import { awaitsReturn, isAbsent } from './takeover.ts'
 
 /** Gives the managers time to confirm that data is missing, after which the next task waits. */
 const MISSING_DATA_DELAY_MS = 2_000
 
 /**
- * Shuts down a slot's stopped and unreachable tasks and creates replacements. Unlike in Swarm, a
- * task on a lost node is replaced without the restart delay, because the task itself did not fail.
+ * Creates replacements for a slot's stopped and unreachable tasks. Unlike in Swarm, a task on a
+ * lost node is replaced without the restart delay, because the task itself did not fail, and it is
+ * kept until its replacement has taken over (see takeover.ts).
  */
 export function restartSlot(draft: PlanDraft, slot: TaskSlot, global: boolean): void {
-  const live = wanted(slot)
+  const absent = wanted(slot).filter(task => isAbsent(draft, slot, task))
+  const live = wanted(slot).filter(task => !absent.includes(task))
   const dead = live.filter(
     task =>
       isStopped(task) ||
@@ -34,7 +37,8 @@ export function restartSlot(draft: PlanDraft, slot: TaskSlot, global: boolean): 
   const moving = global ? [] : live.filter(t => !dead.includes(t) && onDrainedNode(draft, t))
   const healthy = live.filter(task => !dead.includes(task) && !moving.includes(task))
   if (live.length === 0) {
-    revive(draft, slot)
+    if (absent.some(task => awaitsReturn(draft, slot, task))) return
+    revive(draft, slot, absent.length > 0 ? 'node_down' : 'exit')
     return
   }
   for (const task of dead) retireDead(draft, slot, task, healthy)
@@ -54,13 +58,13 @@ function isStuck(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
 }
 
 /**
- * If none of a slot's tasks is meant to be running, restarts the slot, provided that the restart
- * policy allows it. This happens, for example, after a drained node is reactivated.
+ * If none of a slot's reachable tasks is meant to be running, restarts the slot, provided that the
+ * restart policy allows it. This happens when a node is lost, or a drained node is reactivated.
  */
-function revive(draft: PlanDraft, slot: TaskSlot): void {
+function revive(draft: PlanDraft, slot: TaskSlot, cause: RestartCause): void {
   const last = newest(slot)
   if (!last || !willBeReplaced(last, slot.tasks)) return
-  replace(draft, slot, last, { desired: TaskState.READY, startAfterMs: 0, cause: 'exit' })
+  replace(draft, slot, last, { desired: TaskState.READY, startAfterMs: 0, cause })
 }
 
 function retireDead(draft: PlanDraft, slot: TaskSlot, task: Task, healthy: readonly Task[]): void {
@@ -90,8 +94,10 @@ function retireDead(draft: PlanDraft, slot: TaskSlot, task: Task, healthy: reado
     ? MISSING_DATA_DELAY_MS
     : restartDelayMs(task.spec?.restart, crashes, task.id)
   const delayMs = gone ? 0 : backoffMs
+  const hasOriginal = wanted(slot).some(other => isAbsent(draft, slot, other))
+  const mayStart = delayMs === 0 && (isLost || isStopped(task)) && !hasOriginal
   replace(draft, slot, task, {
-    desired: delayMs === 0 && (isLost || isStopped(task)) ? TaskState.RUNNING : TaskState.READY,
+    desired: mayStart ? TaskState.RUNNING : TaskState.READY,
     startAfterMs: delayMs === 0 ? 0 : draft.nowMs + delayMs,
     cause: hasLostJoinedTask ? 'joined_task' : causeOf(draft, task),
   })

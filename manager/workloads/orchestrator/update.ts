@@ -2,6 +2,7 @@ import {
   Monitoring,
   RestartCondition,
   RolloutCode,
+  RolloutStage,
   type Task,
   TaskState,
   type UpdateConfig,
@@ -9,21 +10,20 @@ import {
   UpdateOrder,
 } from '../../../proto/index.ts'
 import { CONFIRM_LIMIT_MS, isMonitored } from '../../../services/model/monitor.ts'
-import { exclusiveReason, isMoving } from '../../../services/model/task-shutdown.ts'
 import { mayRestart } from '../../../services/model/restart.ts'
 import { appliedAtMs, createdAtMs, observedState, taskName } from '../../../services/model/task.ts'
 import { activeConfig, isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { hasOldFiles } from '../../../services/model/outdated.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { type RolloutEvent, transition } from '../rollout/machine.ts'
-import { reportWait, updateObstacle } from './update-wait.ts'
-import { type PlanDraft, isFromFuture, onDrainedNode, onLostNode } from './draft.ts'
+import { skippedNodesText } from './global.ts'
+import { earlierAttempt, isFailingSlot } from './update-retry.ts'
+import { completionObstacle, reportWait, updateObstacle } from './update-wait.ts'
+import { type PlanDraft, isFromFuture, onLostNode } from './draft.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
-import {
-  inheritsVolumes,
-  keptVolumesOf,
-  hasKeptVolumes,
-} from '../../../services/model/kept-volumes.ts'
+import { ONE_WRITER } from './takeover.ts'
+import { keptVolumesOf, hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 
 // Rolling updates. So that a new leader can continue an update, each step is derived from stored
 // state: which slots are outdated, which have a task with the new version, and when that task first
@@ -43,8 +43,6 @@ const REFRESH_LIMIT_MS = 30_000
 const CAPACITY_WAIT_MS = 5_000
 
 const FILES_RECHECK_MS = 500
-
-const ONE_WRITER = 'only one task at a time may write to its anonymous volumes'
 
 /** The progress of an update in one slot. */
 interface SlotProgress {
@@ -77,9 +75,12 @@ export function stepUpdate(draft: PlanDraft, slots: readonly TaskSlot[]): void {
   const progress = slots.map(slot => progressOf(draft, slot, isRolledBack, config))
   const startFirst = config?.order === UpdateOrder.START_FIRST
   if (!isUpdating(draft.service)) {
-    if (progress.some(p => p.dirty)) raise(draft, { kind: 'replace' })
-    // Scaling a service ends its update, but may leave pending replacement tasks alongside the
-    // tasks that they were meant to replace.
+    // Scaling resets the update status, and a global update may have to skip every outdated task.
+    // In both cases, the status must still show that outdated tasks are running.
+    const isIdle = rolloutOf(draft.service).stage === RolloutStage.STAGE_IDLE
+    const isUnfinished =
+      isIdle && (slots.some(slot => awaitsSuccessor(draft, slot)) || skippedNodesText(draft) !== '')
+    if (isUnfinished || progress.some(p => p.dirty)) raise(draft, { kind: 'replace' })
     else if (startFirst) freeCapacity(draft, slots)
     return
   }
@@ -88,53 +89,20 @@ export function stepUpdate(draft: PlanDraft, slots: readonly TaskSlot[]): void {
   if (!progress.some(p => p.dirty || p.underWay)) complete(draft, progress, config)
   // Running tasks keep serving for as long as their replacements could not start.
   else if (draft.situation.awaitsFileRollback?.()) draft.due(draft.nowMs + FILES_RECHECK_MS)
-  else startSlots(draft, progress, config)
+  else startSlots(draft, withEarlierAttempts(draft, progress), config)
 }
 
-/** Stops a slot's surplus tasks once an up-to-date task is serving traffic. */
-export function settleSlot(draft: PlanDraft, slot: TaskSlot): void {
-  const live = wanted(slot).filter(task => !isStopped(task))
-  if (live.length < 2) return
-  const staying = live.filter(task => !onDrainedNode(draft, task) && !isMoving(task))
-  const clean = staying.filter(task => !draft.isDirty(task))
-  const current =
-    clean.findLast(isRunning) ?? (clean.length === live.length ? clean.at(-1) : undefined)
-  // An abandoned start-first update may leave two old tasks. Keep only one of them, even if a newer
-  // task is paused or has not been scheduled.
-  const keep = current ?? staying.findLast(isRunning)
-  if (!keep) return settleLeaving(draft, live)
-  // If the slot's tasks are mutually exclusive, the new task can only run after the old task has
-  // stopped.
-  const inherits = clean.some(task => task.nodeId !== '' && inheritsVolumes(task))
-  const exclusive = inherits ? ONE_WRITER : exclusiveReason(draft.service.spec)
-  if (!current && clean.length > 0 && exclusive !== '' && !isPaused(draft.service)) {
-    for (const task of live)
-      if (!clean.includes(task)) draft.end(task, TaskState.SHUTDOWN, exclusive)
-    return
-  }
-  // Other nodes send traffic to the old task until they have the new task in their endpoint tables.
-  if (isRunning(keep) && !draft.serves(keep)) {
-    // Stop outdated tasks that have no node yet. They handle no traffic, and would be replaced as
-    // soon as they started.
-    for (const task of live)
-      if (observedState(task) < TaskState.ASSIGNED && draft.isDirty(task))
-        draft.supersede(task, keep)
-    return
-  }
-  const staysToo = current ? [] : clean
-  for (const task of live)
-    if (task !== keep && !staysToo.includes(task)) draft.supersede(task, keep)
-}
-
-/**
- * Handles a slot whose running tasks are all waiting to be replaced. One of them is enough to serve
- * traffic in the meantime.
- */
-function settleLeaving(draft: PlanDraft, live: readonly Task[]): void {
-  const running = live.filter(isRunning)
-  const keep = running.findLast(task => !onDrainedNode(draft, task)) ?? running.at(-1)
-  if (!keep || !draft.serves(keep)) return
-  for (const task of running) if (task !== keep) draft.supersede(task, keep)
+/** Adds the slots that an earlier attempt has left unfinished, and lists failing slots first. */
+function withEarlierAttempts(
+  draft: PlanDraft,
+  progress: readonly SlotProgress[],
+): readonly SlotProgress[] {
+  const all = progress.map(p => {
+    if (p.dirty || p.underWay || isRollback(draft.service)) return p
+    const left = earlierAttempt(draft, p.slot)
+    return left ? { ...p, dirty: left === 'failed', underWay: left === 'starting' } : p
+  })
+  return partition(all, p => isFailingSlot(p.slot)).flat()
 }
 
 function progressOf(
@@ -151,7 +119,8 @@ function progressOf(
     task => !isStopped(task) && !draft.isDirty(task) && hasOldFiles(task, draft.serviceOf(task)),
   )
   const doneTimes = made.flatMap(task => reachedAtMs(task) ?? [])
-  const underWay = doneTimes.length === 0 && made.some(t => live.includes(t) && !isStopped(t))
+  const isStarting = made.some(t => live.includes(t) && !isStopped(t))
+  const underWay = doneTimes.length === 0 && (isStarting || awaitsSuccessor(draft, slot))
   const current = live.some(
     task => !draft.isDirty(task) && !refreshable.includes(task) && !overdue.includes(task),
   )
@@ -173,6 +142,14 @@ function progressOf(
     monitored: first && isMonitored(first) && !onLostNode(draft, first) ? first : undefined,
     refreshable,
   }
+}
+
+/** Whether an outdated task is kept because its up-to-date replacement is not running yet. */
+function awaitsSuccessor(draft: PlanDraft, slot: TaskSlot): boolean {
+  const live = wanted(slot).filter(task => !isStopped(task))
+  if (live.length < 2) return false
+  const [old, current] = partition(live, task => draft.isDirty(task))
+  return old.length > 0 && current.length > 0 && !current.some(isRunning)
 }
 
 /** Whether the agent has failed to replace the task's files within the timeout. */
@@ -276,6 +253,12 @@ function complete(
   progress: readonly SlotProgress[],
   config: UpdateConfig | null | undefined,
 ): void {
+  const obstacle = completionObstacle(
+    draft,
+    progress.map(p => p.slot),
+  )
+  reportWait(draft, obstacle)
+  if (obstacle !== '') return
   const delayMs = config?.delayMs ?? 0
   const monitorMs = config?.monitorMs ?? 0
   const lastMs = Math.max(-Infinity, ...progress.flatMap(p => p.doneAtMs ?? []))
@@ -284,7 +267,10 @@ function complete(
   const monitored = monitorMs > 0 ? progress.flatMap(p => p.monitored ?? []) : []
   const limitMs = Math.max(0, ...monitored.map(confirmationLimitMs))
   if (monitored.length > 0 && draft.nowMs < limitMs) return draft.due(limitMs)
-  const reason = reasonOf(RolloutCode.TASKS_REPLACED, { names: monitored.map(taskName) })
+  const reason = reasonOf(RolloutCode.TASKS_REPLACED, {
+    names: monitored.map(taskName),
+    detail: skippedNodesText(draft),
+  })
   raise(draft, { kind: 'complete', reason })
 }
 

@@ -6,7 +6,11 @@ import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
-import { ackDeadlineMs, completeWithdrawal } from '../../../services/model/task-withdrawal.ts'
+import {
+  ackDeadlineMs,
+  completeWithdrawal,
+  lostDrainEndMs,
+} from '../../../services/model/task-withdrawal.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import type { EndpointTableAcks } from './orchestrator.ts'
 
@@ -95,7 +99,7 @@ function release(tx: Tx, id: string, tables: EndpointTableAcks, nowMs: number): 
   const isOver = nowMs >= ackDeadlineMs(task, [{ name: '', isConnected: true }])
   const senders = isLost ? [] : tables.sendersTo(task, isOver)
   const after = completeWithdrawal(task, senders, isLost, nowMs)
-  if (!after) return { dueMs: ackDeadlineMs(task, senders) }
+  if (!after) return { dueMs: isLost ? lostDrainEndMs(task) : ackDeadlineMs(task, senders) }
   tx.update('task', after)
   return { released: after }
 }

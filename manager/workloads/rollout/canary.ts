@@ -1,5 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import {
+  NodeState,
   type Rollout,
   RolloutCode,
   RolloutPhase,
@@ -62,6 +63,10 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   }
   if (!config.manual && responses && hasMoreServerErrors(responses))
     return { kind: 'fail', reason: because(RolloutCode.CANARY_SERVER_ERRORS) }
+  const runs = (task: Task): boolean =>
+    isDesired(task) &&
+    observedState(task) === TaskState.RUNNING &&
+    input.nodes.get(task.nodeId)?.status?.state !== NodeState.DOWN
   const missing = canarySlots - new Set(own.filter(runs).map(task => task.slot)).size
   const runningAtMs = rollout.runningAtMs || (missing === 0 ? nowMs : 0)
   const bakeMs = bakeTimeMs(service)
@@ -105,10 +110,6 @@ export function isBaked(service: Service, nowMs: number): boolean {
 function bakeTimeMs({ spec }: Service): number {
   const { canary } = spec?.rollout ?? {}
   return canary?.manual ? Infinity : canary?.bakeMs || BAKE_MS
-}
-
-function runs(task: Task): boolean {
-  return isDesired(task) && observedState(task) === TaskState.RUNNING
 }
 
 function hasFailed(task: Task): boolean {

@@ -13,6 +13,8 @@ export interface RankedNode {
    * the threshold.
    */
   readonly failures: number
+  /** See SchedulerNodeInfo.brokenPaths. 0 if the task uses no overlay network. */
+  readonly brokenPaths: number
   readonly ofService: number
   readonly total: number
   /**

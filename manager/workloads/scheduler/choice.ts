@@ -40,6 +40,7 @@ export class NodeChooser {
   #group = 0
   #owner = ''
   #specVersion = 0
+  #usesOverlay = false
   #cpus = -Infinity
   #memory = -Infinity
   #nowMs = 0
@@ -58,6 +59,7 @@ export class NodeChooser {
     this.#group = this.#ranking.newGroup()
     this.#owner = ownerId(task)
     this.#specVersion = task.specVersion
+    this.#usesOverlay = task.networks.length > 0
     this.#nowMs = nowMs
     this.#fits = fits
     const need = demandOf(task.spec)
@@ -175,12 +177,12 @@ export class NodeChooser {
   }
 
   /**
-   * Whether the node ranks below every node on which the service has no tasks and no failures,
-   * regardless of utilization.
+   * Whether the node ranks below every node on which the service has no tasks and no failures, and
+   * that has no broken paths, regardless of utilization.
    */
   #isLater(info: SchedulerNodeInfo): boolean {
     const isSpread = !this.#ranking.isPacked && this.#ofService(info) > 0
-    return isSpread || this.#failures(info) > 0
+    return isSpread || this.#failures(info) > 0 || this.#brokenPaths(info) > 0
   }
 
   /**
@@ -196,6 +198,7 @@ export class NodeChooser {
     state.nodes.push({
       info,
       failures: this.#failures(info),
+      brokenPaths: this.#brokenPaths(info),
       ofService: this.#ofService(info),
       total: info.activeTotal,
       load: this.#ranking.isPacked ? info.load : info.fullness,
@@ -221,6 +224,10 @@ export class NodeChooser {
     return branch.state.begin(this.#group)
   }
 
+  #brokenPaths(info: SchedulerNodeInfo): number {
+    return this.#usesOverlay ? info.brokenPaths : 0
+  }
+
   #failures(info: SchedulerNodeInfo): number {
     const failures = info.failures(this.#owner, this.#specVersion, this.#nowMs)
     return failures >= FAILURES_MAX ? failures : 0
@@ -229,6 +236,7 @@ export class NodeChooser {
 
 function better(a: RankedNode, b: RankedNode): boolean {
   if (a.failures !== b.failures) return a.failures < b.failures
+  if (a.brokenPaths !== b.brokenPaths) return a.brokenPaths < b.brokenPaths
   if (a.ofService !== b.ofService) return a.ofService < b.ofService
   if (a.load !== b.load) return a.load < b.load
   if (a.total !== b.total) return a.total < b.total
@@ -241,6 +249,7 @@ function better(a: RankedNode, b: RankedNode): boolean {
  */
 function fuller(a: RankedNode, b: RankedNode): boolean {
   if (a.failures !== b.failures) return a.failures < b.failures
+  if (a.brokenPaths !== b.brokenPaths) return a.brokenPaths < b.brokenPaths
   if (a.load !== b.load) return a.load > b.load
   if (a.total !== b.total) return a.total > b.total
   return a.info.node.id < b.info.node.id

@@ -5,6 +5,7 @@ import { dataGroupFilter } from './filters/data-group.ts'
 import type { Filter } from './filters/filter.ts'
 import { nodeFilters } from './filters/node-filters.ts'
 import { capacityFilters } from './filters/capacity-filters.ts'
+import { boundNodes } from './filters/bound-nodes.ts'
 
 /** Returns a task's filters in evaluation order, omitting filters that cannot reject any node. */
 export function filtersFor(
@@ -12,7 +13,10 @@ export function filtersFor(
   view: ClusterView,
   addresses?: Addresses,
 ): readonly Filter[] {
-  const all = [...nodeFilters(task), ...capacityFilters(task, view, addresses)]
+  const all = [
+    ...nodeFilters(task, boundNodes(task, view)),
+    ...capacityFilters(task, view, addresses),
+  ]
   const group = dataGroupFilter(task, view)
   if (group) all.push(group)
   return [

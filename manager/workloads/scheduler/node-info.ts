@@ -155,6 +155,11 @@ export class SchedulerNodeInfo {
     return this.#hostPorts?.get(key)
   }
 
+  /** The number of other nodes that this node cannot reach over the overlay networks. */
+  get brokenPaths(): number {
+    return this.node.description?.unreachablePeers.length ?? 0
+  }
+
   /**
    * Counts the recent task failures on this node for the given owner and spec version.
    * @param owner see ownerId()

@@ -11,6 +11,7 @@ import { capacityFilters } from './filters/capacity-filters.ts'
 import { dataGroupFilter } from './filters/data-group.ts'
 import { preferredNodes } from './filters/volumes.ts'
 import { statusIn } from '../../state/task-status.ts'
+import { boundNodes } from './filters/bound-nodes.ts'
 
 export interface PlaceOptions {
   readonly nowMs: number
@@ -61,16 +62,39 @@ export function placeGroup(
 
 /**
  * Places a task that has task-specific requirements. Nodes that hold its volumes' data are tried
- * first.
+ * first. Other nodes to which it is bound are tried last, because the ranking omits them if they
+ * are nearly full or unstable.
  */
 export function placeOne(task: Task, view: ClusterView, options: PlaceOptions): PlacementResult {
   const companions = companionNodes(task, view, options.nowMs)
-  for (const nodeId of [...preferredNodes(task, view), ...companions]) {
+  const preferred = placeOnFirst(
+    task,
+    [...preferredNodes(task, view), ...companions],
+    view,
+    options,
+  )
+  if (preferred) return preferred
+  const ranked = placeGroup([task], view, options, dataGroupFilter(task, view))
+  if (ranked.unplaced.length === 0) return ranked
+  return (
+    placeOnFirst(task, boundNodes(task, view), view, { ...options, refused: () => {} }) ?? ranked
+  )
+}
+
+function placeOnFirst(
+  task: Task,
+  nodeIds: readonly string[],
+  view: ClusterView,
+  options: PlaceOptions,
+): PlacementResult | undefined {
+  if (nodeIds.length === 0) return undefined
+  const filters = filtersFor(task, view, options.addresses)
+  for (const nodeId of nodeIds) {
     const info = view.nodes.get(nodeId)
-    if (!info || !passes(filtersFor(task, view, options.addresses), info, options)) continue
-    return { assigned: [assign(task, info, view)], unplaced: [] }
+    if (info && passes(filters, info, options))
+      return { assigned: [assign(task, info, view)], unplaced: [] }
   }
-  return placeGroup([task], view, options, dataGroupFilter(task, view))
+  return undefined
 }
 
 /** Confirms that a task can run on its preassigned node. */

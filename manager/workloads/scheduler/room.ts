@@ -25,9 +25,16 @@ export function capacityOutlook(
   return fitsIn(view, task) ? 'instead' : 'none'
 }
 
+/**
+ * A nearly full node does not count even if the task is bound to it: the task's image may not fit,
+ * so it is no reason to stop a running task.
+ */
 function fitsIn(view: ClusterView, task: Task): boolean {
   const filters = filtersFor(task, view)
   return [...view.nodes.values()].some(
-    info => (task.nodeId === '' || task.nodeId === info.node.id) && passesAll(filters, info),
+    info =>
+      !info.node.description?.diskPressure &&
+      (task.nodeId === '' || task.nodeId === info.node.id) &&
+      passesAll(filters, info),
   )
 }

@@ -53,13 +53,17 @@ export function scoresOf(
   const inBranches = countBranches(task, view, ranking)
   const pathOf = (info: SchedulerNodeInfo): readonly Branch[] =>
     pathTo(ranking.branchAt(info.number))
+  const hasBrokenPaths =
+    task.networks.length > 0 && home.brokenPaths + (other?.brokenPaths ?? 0) > 0
   const scores = [home, ...(other ? [other] : [])].map(info => ({
     nodeId: info.node.id,
     hostname: info.hostname,
     parts: [
       ...volumeParts(task, info, view),
       ...branchParts(task, pathOf(info), inBranches),
-      ...nodeParts(task, info, nowMs),
+      ...failureParts(task, info, nowMs),
+      ...(hasBrokenPaths ? [part('unreachable nodes', info.brokenPaths)] : []),
+      ...loadParts(task, info),
     ],
   }))
   const [ours, theirs] = scores
@@ -129,17 +133,18 @@ function countBranches(
   return counts
 }
 
-function nodeParts(task: Task, info: SchedulerNodeInfo, nowMs: number): readonly ScorePart[] {
+function failureParts(task: Task, info: SchedulerNodeInfo, nowMs: number): readonly ScorePart[] {
   const failures = info.failures(ownerId(task), task.specVersion, nowMs)
-  const failed = part('recent failures', failures >= FAILURES_MAX ? failures : 0)
+  return [part('recent failures', failures >= FAILURES_MAX ? failures : 0)]
+}
+
+function loadParts(task: Task, info: SchedulerNodeInfo): readonly ScorePart[] {
   if (task.spec?.placement?.strategy === PlacementStrategy.BINPACK)
     return [
-      failed,
       part('reserved resources', info.load, { moreWins: true, share: true }),
       part('total tasks', info.activeTotal, { moreWins: true }),
     ]
   return [
-    failed,
     part('service tasks', info.activeOf(task.serviceId)),
     part('estimated utilization', info.fullness, { share: true }),
     part('total tasks', info.activeTotal),

@@ -10,6 +10,7 @@ import { boundPorts } from '../host-ports.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import type { DataLink } from './links.ts'
 import { byName, type DataGroupMember } from './member.ts'
+import { boundNodes } from '../filters/bound-nodes.ts'
 
 /** The capacity filters that depend on the location of data rather than on free capacity. */
 const DATA_FILTERS: ReadonlySet<string> = new Set(['volume', 'host-path'])
@@ -54,7 +55,7 @@ export function groupOf(first: DataGroupMember, task: Task, view: ClusterView): 
     } else if (all.some(allows)) continue
     // A data group member that cannot run on any node yet, for example because a host path is
     // missing, still links the other members together.
-    else common = filterNodes(nodes, propertyFilters(next.model))
+    else common = filterNodes(nodes, propertyFilters(next.model, view))
     if (common.length > 0 && common.length < nodes.length) [nodes, limitedBy] = [common, next]
     frontier.expand(next)
   }
@@ -64,13 +65,13 @@ export function groupOf(first: DataGroupMember, task: Task, view: ClusterView): 
 /** Returns the filters whose result does not depend on a node's state or free capacity. */
 export function hardFilters(task: Task, view: ClusterView): readonly Filter[] {
   return [
-    ...propertyFilters(task),
+    ...propertyFilters(task, view),
     ...capacityFilters(task, view).filter(({ name }) => DATA_FILTERS.has(name)),
   ]
 }
 
-function propertyFilters(task: Task): readonly Filter[] {
-  return nodeFilters(task).filter(({ name }) => name !== 'ready')
+function propertyFilters(task: Task, view: ClusterView): readonly Filter[] {
+  return nodeFilters(task, boundNodes(task, view)).filter(({ name }) => name !== 'ready')
 }
 
 export function filterNodes(

@@ -11,6 +11,7 @@ import { bestNode } from './best-node.ts'
 import { groupOf } from './group.ts'
 import type { DataGroupMember } from './member.ts'
 import type { Placeholders } from './placeholders.ts'
+import { boundNodes } from '../filters/bound-nodes.ts'
 
 /**
  * The first task of a data group chooses the node for all members and reserves capacity for them.
@@ -24,7 +25,10 @@ export function placeMember(
   options: PlaceOptions & { readonly placeholders: Placeholders },
 ): PlacementResult {
   const { placeholders, nowMs } = options
-  const filters = [...nodeFilters(task), ...capacityFilters(task, view, options.addresses)]
+  const filters = [
+    ...nodeFilters(task, boundNodes(task, view)),
+    ...capacityFilters(task, view, options.addresses),
+  ]
   const passes = (info: SchedulerNodeInfo): boolean => passesAll(filters, info)
   const on = (info: SchedulerNodeInfo): PlacementResult => ({
     assigned: [assign(task, info, view)],

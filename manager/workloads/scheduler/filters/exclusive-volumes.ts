@@ -1,4 +1,5 @@
 import type { Task } from '../../../../proto/index.ts'
+import { engineProblem } from '../../../../services/model/node.ts'
 import { taskName } from '../../../../services/model/task.ts'
 import { NodeState } from '../../../../proto/index.ts'
 import { mayUseVolumes } from '../../../data/volumes/exclusive.ts'
@@ -27,5 +28,7 @@ function useOf(task: string, node: ReturnType<ClusterView['nodeOf']>, view: Clus
   if (node?.status?.state !== NodeState.DOWN) return `is in use by ${task} on ${host}`
   if (node.status.unattended)
     return `may still be in use by ${task} on ${host}, where the Skein daemon has stopped; start the daemon, or remove the node: skein node rm ${view.referenceTo(node.id)}`
+  if (engineProblem(node) !== undefined)
+    return `may still be in use by ${task} on ${host}, whose engine was not responding when the node was lost; make sure that the host is off, and remove the node: skein node rm ${view.referenceTo(node.id)}`
   return `may still be in use by ${task} on ${host}, which is down; that task will stop within a minute`
 }

@@ -27,7 +27,7 @@ export function keptVolumeFilter(
   if (!home || isLostNode(home.node)) return undefined
   if (home.node.spec?.availability === NodeAvailability.DRAIN) return undefined
   const requirements = [
-    ...nodeFilters(task).filter(({ name }) => name !== 'ready' && name !== 'disk'),
+    ...nodeFilters(task, [kept.nodeId]).filter(({ name }) => name !== 'ready'),
     ...[volumeFilter, hostPathFilter, joinedServiceFilter].flatMap(
       create => create(task, view) ?? [],
     ),

@@ -1,5 +1,5 @@
 import type { DataMark, Task } from '../../../../proto/index.ts'
-import { dataName, missingDataAdvice } from '../../../../services/model/missing-data.ts'
+import { missingDataText } from '../../../../services/model/missing-data.ts'
 import { pathsOfTask } from '../../../data/paths/task-paths.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import { lastBackupMs } from '../../../data/volumes/restore/lost-home.ts'
@@ -10,14 +10,10 @@ import type { Filter } from './filter.ts'
 export function missingDataFilter(task: Task, view: ClusterView): Filter | undefined {
   const reasons = new Map<string, string>()
   const add = (source: string, marks: readonly DataMark[], hasBackup: boolean): void => {
-    for (const { nodeId, missing } of marks) {
+    for (const mark of marks) {
+      const { nodeId, missing } = mark
       if (missing === '' || reasons.has(nodeId)) continue
-      const node = view.referenceTo(nodeId)
-      const advice = missingDataAdvice(source, node, hasBackup)
-      reasons.set(
-        nodeId,
-        `the data of ${dataName(source)} is missing on node ${node} (${missing}); ${advice}`,
-      )
+      reasons.set(nodeId, missingDataText(source, view.referenceTo(nodeId), mark, hasBackup))
     }
   }
   for (const { name, isRequired } of mountedVolumes(task)) {

@@ -28,7 +28,7 @@ interface Kind {
   /**
    * Creates the filter for a task, or returns undefined if the filter does not apply to that task.
    */
-  readonly create: (task: Task) => NodeFilter | undefined
+  readonly create: (task: Task, bound: readonly string[]) => NodeFilter | undefined
   /**
    * Returns a key made of every task field that the filter reads. Tasks with the same key share a
    * node ranking, so omitting a field would place tasks on the wrong nodes. The separators are
@@ -47,6 +47,7 @@ const KINDS: readonly Kind[] = [
   { create: platform, inputs: platformInputs },
   { create: nodeRelease, inputs: releaseInputs },
   { create: disk, inputs: () => '' },
+  { create: stable, inputs: () => '' },
 ]
 
 /** Returns the task's combined inputs to all node filters. */
@@ -56,9 +57,12 @@ export function nodeInputs(task: Task): string {
   return all
 }
 
-/** Returns the node property filters that apply to the task, in evaluation order. */
-export function nodeFilters(task: Task): readonly NodeFilter[] {
-  return KINDS.flatMap(({ create }) => create(task) ?? [])
+/**
+ * Returns the node property filters that apply to the task, in evaluation order.
+ * @param bound the result of boundNodes(). Rankings omit it, because tasks share them.
+ */
+export function nodeFilters(task: Task, bound: readonly string[] = []): readonly NodeFilter[] {
+  return KINDS.flatMap(({ create }) => create(task, bound) ?? [])
 }
 
 function ready(): NodeFilter {
@@ -79,15 +83,27 @@ function ready(): NodeFilter {
   }
 }
 
-function disk(): NodeFilter {
+function disk(_: Task, bound: readonly string[]): NodeFilter {
   return {
     name: 'disk',
-    passes: ({ node }) => !node.description?.diskPressure,
-    check({ node }) {
-      const pressure = node.description?.diskPressure
-      return pressure ? `disk pressure: ${pressure}` : undefined
+    passes: ({ node }) => !node.description?.diskPressure || bound.includes(node.id),
+    check(info) {
+      return this.passes(info) ? undefined : `disk pressure: ${info.node.description?.diskPressure}`
     },
     explain: count => `disk nearly full on ${pluralize(count, 'node')}`,
+  }
+}
+
+function stable(_: Task, bound: readonly string[]): NodeFilter {
+  return {
+    name: 'stable',
+    passes: ({ node }) => !node.status?.unstable || bound.includes(node.id),
+    check(info) {
+      return this.passes(info)
+        ? undefined
+        : 'node is unstable: it lost contact with the managers repeatedly, and accepts only tasks that are bound to it until it has stayed connected'
+    },
+    explain: count => `unstable connection on ${pluralize(count, 'node')}`,
   }
 }
 

@@ -2,7 +2,7 @@ import { FixKind, NodeState, type Task, type Volume } from '../../../../proto/in
 import { matchesAll } from '../../../../services/constraint/match.ts'
 import { type Constraint, parseConstraint } from '../../../../services/constraint/parse.ts'
 import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
-import { duplicateHostnameHint } from '../../../../services/model/node.ts'
+import { duplicateHostnameHint, isLostNode } from '../../../../services/model/node.ts'
 import { failoverNote } from '../../../../services/model/volume-policy.ts'
 import { nodeStateName } from '../../../../services/model/enum-names.ts'
 import {
@@ -13,7 +13,7 @@ import {
 } from '../../../data/volumes/home.ts'
 import { lastBackupMs, restoreCommand } from '../../../data/volumes/restore/lost-home.ts'
 import { type MountedVolume, mountedVolumes } from '../../../data/volumes/mounted.ts'
-import { blocksTasks, hasWrongDataOn, isLost } from '../../../data/volumes/restore/state.ts'
+import { blocksTasks, hasWrongDataOn, isOutOfService } from '../../../data/volumes/restore/state.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
 
@@ -158,7 +158,7 @@ function describeLocation(
   if (info.isReady) return `${what} is on node ${info.hostname}`
   const nodes = Array.from(view.nodes.values(), ({ node }) => node)
   const word = state === NodeState.NODE_READY ? 'not available' : nodeStateName(state)
-  const note = state === NodeState.DOWN ? failoverNote(view.volumes.volume(name)) : ''
+  const note = isOutOfService(info.node) ? failoverNote(view.volumes.volume(name)) : ''
   return `${what} is on node ${info.hostname}, which is ${word}${duplicateHostnameHint(info.node, nodes)}${note}`
 }
 
@@ -168,7 +168,7 @@ function describeLocation(
  */
 function remedy(volume: Volume | undefined, nodeIds: readonly string[], view: ClusterView): string {
   const home = view.nodes.get(nodeIds[0] ?? '')?.node
-  if (!volume || nodeIds.length > 1 || !isLost(home)) return ''
+  if (!volume || nodeIds.length > 1 || !isLostNode(home)) return ''
   if (volume.move?.restore)
     return `; it is being restored on ${hostname(view, volume.move.toNodeId)}`
   // failoverNote() already tells the user how to fix the problem.

@@ -8,6 +8,7 @@ import {
   RETRY_MS,
   type ContainerReconcileInput,
   taskOf,
+  ENGINE_WAIT_MS,
 } from '../../../../manager/workloads/containers/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
 import { NodeState, type Task, TaskState, v1 } from '../../../../proto/index.ts'
@@ -188,4 +189,24 @@ t.test('restarts a container that was stopped because its volume lease expired',
   t.equal(taskOf(workload('always'), 't2', 2, fenced).engine?.start, true)
   t.equal(verdict('no', fenced), 'forget')
   t.equal(verdict('always', { ...fenced, status: { ...status, error: '' } }), 'forget', 'removed')
+})
+
+t.test('a container that died with its engine is recreated unless the engine returns', async t => {
+  const exited = task(TaskState.RUNNING, 'exited')
+  const died = { ...exited, status: exited.status && { ...exited.status, reason: 'engine-down' } }
+  const description = { problems: [{ part: 'engine' }] }
+  const home = make(v1.Node, { id: 'n1', description, status: { state: NodeState.UNABLE } })
+  const dueAtMs = NOW + ENGINE_WAIT_MS
+  const at = {
+    container: workload('always'),
+    task: died,
+    nodes: nodes(NodeState.UNABLE).set('n1', home),
+    nowMs: dueAtMs,
+  }
+  t.same(decideContainer({ ...at, nowMs: NOW }), { do: 'keep', dueAtMs })
+  t.same(decideContainer(at), { do: 'move' })
+  t.equal(taskOf(at.container, 't2', 2, died).engine?.start, true)
+  t.same(decideContainer({ ...at, hasData: true }), { do: 'keep' })
+  t.same(decideContainer({ ...at, task: exited }), { do: 'keep' }, 'stopped by the user')
+  t.same(decideContainer({ ...at, nodes: nodes(NodeState.NODE_READY) }), { do: 'keep' })
 })

@@ -73,8 +73,9 @@ t.test(
       waitMs: 2_000,
       unacknowledged: 'n2, n3',
     })
-    t.match(completeWithdrawal(task, [], true, NOW + 10)?.leaving, {
-      withdrawnAtMs: NOW + 10,
+    t.equal(completeWithdrawal(task, [], true, NOW + 10), undefined, 'other nodes may reach it')
+    t.match(completeWithdrawal(task, [], true, NOW + 2_000)?.leaving, {
+      withdrawnAtMs: NOW + 2_000,
       waitMs: 0,
     })
     t.equal(

@@ -36,3 +36,17 @@ t.test(
     )
   },
 )
+
+t.test('an update is still shown as unfinished after scaling has reset its status', async t => {
+  const at = (specVersion: number, image: string) =>
+    aService(
+      'web',
+      { task: aTaskSpec({ container: { image } }), update: { order: UpdateOrder.START_FIRST } },
+      { meta: { version: specVersion, specVersion } },
+    )
+  const pending = { nodeId: '', status: { state: TaskState.PENDING } }
+  const tasks = [aTask(at(1, 'web:1')), aTask(at(2, 'web:2'), pending)]
+  const plan = reconcile(situationOf(at(3, 'web:2'), tasks, [aNode('n1')]))
+  t.equal(plan.service?.updateStatus?.state, UpdateState.UPDATING)
+  t.strictSame([plan.created, plan.updated], [[], []])
+})

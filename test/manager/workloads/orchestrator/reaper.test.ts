@@ -112,6 +112,9 @@ t.test('tasks are orphaned when their node is removed or has been down for a day
     [tasks[0]?.id],
   )
   const down = aNode('n1', { status: { state: NodeState.DOWN, sinceMs: 1_000 } })
-  t.same(orphans(down, tasks, 2_000), [])
-  t.equal(orphans(down, tasks, 1_000 + ORPHAN_AFTER_MS).length, 1)
+  const givenUp = [TaskState.COMPLETE, TaskState.SHUTDOWN].map(desiredState =>
+    aTask(service, { desiredState }),
+  )
+  t.same(orphans(down, givenUp, 2_000), [])
+  t.same(orphans(down, [...tasks, ...givenUp], 1_000 + ORPHAN_AFTER_MS), givenUp)
 })

@@ -193,17 +193,17 @@ t.test(
   },
 )
 
-t.test('tasks of a lost node are replaced without delay, and get the state SHUTDOWN', async t => {
-  for (const nodeId of ['n3', 'gone']) {
+t.test(
+  'tasks of a removed node are replaced without delay, and get the state SHUTDOWN',
+  async t => {
     const service = aService('web')
-    const plan = decide(service, [aTask(service, { nodeId })], NODES)
+    const plan = decide(service, [aTask(service, { nodeId: 'gone' })], NODES)
     t.match(plan.created, [{ desiredState: TaskState.RUNNING, startAfterMs: 0 }])
     t.match(plan.updated, [{ desiredState: TaskState.SHUTDOWN }])
-  }
-  const unknown = aNode('n5', { status: { state: NodeState.UNKNOWN } })
-  const service = aService('web')
-  t.same(decide(service, [aTask(service, { nodeId: 'n5' })], [unknown]).created, [])
-})
+    const unknown = aNode('n5', { status: { state: NodeState.UNKNOWN } })
+    t.same(decide(service, [aTask(service, { nodeId: 'n5' })], [unknown]).created, [])
+  },
+)
 
 t.test('a prepared task waits for its predecessor, for a minute at most', async t => {
   const service = aService('web')

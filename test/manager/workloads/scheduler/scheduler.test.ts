@@ -357,9 +357,13 @@ t.test(
     const spec = aTaskSpec({ container: { image: 'x', mounts: [mount] } })
     const first = aTask(aService('old', { task: spec }), { nodeId: 'w3' })
     const next = waiting(aService('new', { task: spec }))
-    const tried = async (status: InitOf<typeof v1.NodeStatus>, state = TaskState.RUNNING) => {
+    const tried = async (
+      status: InitOf<typeof v1.NodeStatus>,
+      state = TaskState.RUNNING,
+      init = {},
+    ) => {
       const old = { ...first, status: make(v1.TaskStatus, { state }) }
-      const store = await storeOf([aNode('w1'), aNode('w3', { status })], [old, next])
+      const store = await storeOf([aNode('w1'), aNode('w3', { status, ...init })], [old, next])
       const view = store.view(tx => ClusterView.of(tx))
       const nodeId = placeOne(next, view, at).assigned[0]?.nodeId
       return nodeId ?? store.view(tx => explain(next, tx, at.nowMs)).summary
@@ -371,6 +375,11 @@ t.test(
     )
     t.match(await tried({ state: NodeState.DOWN, unattended: true }), /skein node rm w3/)
     t.equal(await tried({ state: NodeState.DOWN, fenced: true }), 'w1')
+    const description = { hostname: 'w3', problems: [{ part: 'engine', reason: 'timed out' }] }
+    t.match(
+      await tried({ state: NodeState.DOWN, fenced: true }, TaskState.RUNNING, { description }),
+      /whose engine was not responding .* skein node rm w3/,
+    )
     t.equal(await tried({ state: NodeState.DOWN }, TaskState.SHUTDOWN), 'w1')
     const view = await viewOf([aNode('w1')])
     const both = [next, waiting(aService('new', { task: spec }), 2)]
@@ -381,3 +390,17 @@ t.test(
     )
   },
 )
+
+t.test('a task on an overlay network prefers the nodes with the fewest broken paths', async t => {
+  const cutOff = (id: string, ...peers: string[]) =>
+    aNode(id, {
+      description: { ...aDescription(id), unreachablePeers: peers.map(nodeId => ({ nodeId })) },
+    })
+  const placed = async (nodes: Node[], networks: { networkId: string }[]) =>
+    placeOne(waiting(aService('web'), 1, { networks }), await viewOf(nodes), at).assigned[0]?.nodeId
+  const blue = [{ networkId: 'blue' }]
+  const nodes = [cutOff('w1', 'w2', 'w3'), cutOff('w2', 'w1'), cutOff('w3', 'w1')]
+  t.equal(await placed(nodes, blue), 'w2')
+  t.equal(await placed(nodes, []), 'w1', 'a task without a network is not affected')
+  t.equal(await placed(nodes.slice(0, 1), blue), 'w1', 'the node is still used as a last resort')
+})
