@@ -1,6 +1,7 @@
 // Entry point of `skein daemon`, the only Skein process on a host. Sets up the system dependencies,
 // starts the node, and logs and exits on a fatal error.
 import { Registry } from 'prom-client'
+import { hostCommands } from '../agent/tools/commands.ts'
 import { persistentCommands } from '../agent/tools/persistent-commands.ts'
 import { checkGrpcInternals } from '../proto/grpc-internals/check.ts'
 import { splitAddress } from '../runtime/address.ts'
@@ -25,6 +26,7 @@ import { clusterMetrics } from './api/monitoring/cluster-metrics.ts'
 import { discoverTargets } from './api/monitoring/discovery.ts'
 import { httpServer, listen } from './api/monitoring/server.ts'
 import { entryChecks } from './doctor/entry-checks.ts'
+import { isHostShuttingDown } from './host/shutdown.ts'
 import { SkeinNode } from './node/node.ts'
 import { serveHttpsApi } from './api/https/listen.ts'
 import { BAD_USAGE, exitWithError } from './process/exit.ts'
@@ -140,7 +142,15 @@ async function main(): Promise<void> {
       })
       .catch((error: unknown) => die('shutdown failed', error))
   }
-  process.once('SIGTERM', stop)
+  const releaseLease = async (): Promise<void> => {
+    const agent = node.membership?.working?.agent
+    if (agent?.needsLease() && (await isHostShuttingDown(hostCommands))) await agent.releaseLease()
+  }
+  process.once('SIGTERM', signal => {
+    releaseLease()
+      .then(() => stop(signal))
+      .catch((error: unknown) => die('shutdown failed', error))
+  })
   process.once('SIGINT', stop)
   // Log this after installing the signal handlers, because a supervisor may send a signal as soon
   // as it reads the line.

@@ -5,9 +5,11 @@ import { certificateKeeper } from './certificates/loop.ts'
 import { containerReconciler } from './workloads/containers/loop.ts'
 import { recreateContainer } from './workloads/containers/recreate.ts'
 import { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
+import { staleHostWatcher } from './nodes/dispatcher/stale-hosts.ts'
 import { drainFinisher } from './workloads/drain/loop.ts'
 import { floatingAssigner } from './nodes/floating/loop.ts'
 import { volumeFailovers } from './workloads/failover/loop.ts'
+import { failoverEvaluator } from './workloads/failover/readiness-loop.ts'
 import { type LeaderDeps, type LeaderLoop, loopDeps } from './loops/loop.ts'
 import { nodeEnforcer } from './workloads/orchestrator/enforcer.ts'
 import { orchestrator } from './workloads/orchestrator/orchestrator.ts'
@@ -49,6 +51,7 @@ export function leaderLoops(given: LeaderDeps): {
       addresses,
       timekeeper(deps),
       dispatcher,
+      staleHostWatcher(deps),
       scheduleReconciler(deps),
       orchestrator(deps, dispatcher, addresses, placer),
       containerReconciler(deps),
@@ -75,6 +78,7 @@ export function leaderLoops(given: LeaderDeps): {
       volumeBackups(deps, dispatcher),
       backupHolders(deps, dispatcher),
       volumeFailovers(deps),
+      failoverEvaluator(deps),
     ],
     dispatcher,
     addresses,

@@ -37,6 +37,8 @@ export function leaderTerm(
     random,
     registry,
     isReachable,
+    confirmLeadership: () => member.readIndex(),
+    oneSuffices: member.status().oneSuffices,
     log,
   }
   const { loops, dispatcher, addresses } = leaderLoops(deps)

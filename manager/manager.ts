@@ -22,6 +22,7 @@ import { controlHandlers } from './api/control.ts'
 import type { ControlDeps } from './api/deps.ts'
 import { type ManagerGroupStatus, getManagerStatus } from './api/cluster/manager-status.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
+import { type DialLeader, AgentRelay } from './nodes/dispatcher/relay.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { locateBundle } from './nodes/content/bundles.ts'
 import { ImageRemovals } from './nodes/engines/image-removal.ts'
@@ -56,6 +57,8 @@ export interface ManagerOptions extends RaftMemberOptions {
   readonly ask: (address: string) => Promise<ManagerFacts>
   /** Checks whether the host at an address is reachable. */
   readonly isReachable: (address: string) => Promise<boolean>
+  /** If undefined, this manager does not relay the calls of agents that cannot reach the leader. */
+  readonly dialLeader?: DialLeader | undefined
   /** Writes a backup of this manager's state. If undefined, no cluster backups are taken. */
   readonly save?: SaveState
   readonly listSaved?: ListSavedStates
@@ -87,6 +90,7 @@ export class Manager {
   readonly #disk: DiskState
   readonly #log: Log
   readonly #changes = new Notifier()
+  readonly #relay: AgentRelay
   #term: LeaderTerm | undefined
   /** Serializes the handling of leadership changes. */
   readonly #inTurn = pLimit(1)
@@ -96,6 +100,7 @@ export class Manager {
     this.#member = member
     this.#disk = disk
     this.#log = options.log.child({ room: 'manager' })
+    this.#relay = new AgentRelay({ ...options, leaderAddress: () => this.leaderAddress() })
     member.onLeadership(() => this.#leadershipChanged())
     this.#leadershipChanged()
   }
@@ -214,15 +219,22 @@ export class Manager {
       Control: controlHandlers(control),
       Dispatcher: {
         session: (stream, caller) => {
-          const serve = (dispatcher: Dispatcher): void => dispatcher.session(caller, stream)
-          const served = this.#leaderKnown().then(() => this.#leading(stream, serve))
-          detach(this.#log, 'agent session', served)
+          const serve = (): void =>
+            this.isLeader()
+              ? this.#leading(stream, dispatcher => dispatcher.session(caller, stream))
+              : this.#relay.session(stream, caller, () => this.#notLeader())
+          detach(this.#log, 'agent session', this.#leaderKnown().then(serve))
         },
-        image: (stream, caller) => this.#leading(stream, () => sendImage(stream, caller)),
-        stream: (stream, caller) =>
+        image: (stream, caller) => {
+          if (this.#relay.frames('image', stream, caller)) return
+          this.#leading(stream, () => sendImage(stream, caller))
+        },
+        stream: (stream, caller) => {
+          if (this.#relay.frames('stream', stream, caller)) return
           onFirstMessage(stream, (first, rest) =>
             this.#leading(rest, dispatcher => dispatcher.attachStream(caller, first, rest)),
-          ),
+          )
+        },
       },
       Engines: engineHandlers({ ...deps, openStream }),
       Logs: logsHandlers({ ...deps, openStream }),
@@ -232,6 +244,7 @@ export class Manager {
 
   /** Stops this manager. If it is the leader, it transfers leadership first. */
   async stop(options: { readonly transfer?: boolean } = {}): Promise<void> {
+    this.#relay.stop()
     await this.#member.stop(options)
     await this.#inTurn(() => this.#endTerm())
   }
@@ -262,8 +275,12 @@ export class Manager {
    */
   #leadingTerm(): LeaderTerm {
     if (this.#term && this.isLeader()) return this.#term
+    throw this.#notLeader()
+  }
+
+  #notLeader(): StatusError {
     const leader = this.leaderAddress()
-    throw new StatusError(
+    return new StatusError(
       'FailedPrecondition',
       `this manager is not the leader${leader ? `; the leader is at ${leader}` : ', and no leader is known yet'}`,
       { leader },
@@ -279,6 +296,7 @@ export class Manager {
     const { leader, term } = this.#member.leadership
     if (this.#term && (!leader || this.#term.number !== term)) await this.#endTerm()
     if (leader && !this.#term) this.#beginTerm(term)
+    this.#relay.leaderChanged(leader)
     this.#changes.notify()
   }
 

@@ -7,6 +7,7 @@ import { checkEngine } from './engine.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 import { checkFirewall } from './firewall.ts'
 import { checkDisk, checkKernel, checkPrograms } from './host.ts'
+import { checkIdentity } from './identity.ts'
 import { checkManager } from './managers.ts'
 import { checkPortOwners, checkPorts } from './ports.ts'
 import { checkProxy } from './proxy.ts'
@@ -41,6 +42,8 @@ const CHECKS: readonly HostCheck[] = [
   },
   ({ config, run, isRoot }) => (isRoot ? checkFirewall(config, run) : []),
   ({ config, run }) => checkProxy(config.haproxy, run),
+  ({ config, isDaemonRunning }) =>
+    isDaemonRunning ? checkIdentity(socketPath(config.runDir)) : [],
   async ({ managers, run }) =>
     (await Promise.all(managers.map(address => checkManager(address, run)))).flat(),
 ]

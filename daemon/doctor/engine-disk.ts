@@ -26,7 +26,7 @@ export async function checkEngineDisks(config: DaemonConfig): Promise<readonly H
 export function evaluateDisk(disk: DiskSpace, settings: DiskSettings): readonly HostFinding[] {
   const free = `${humanSize(disk.freeBytes)} free in ${disk.path}`
   if (isUsedAbove(settings.diskPressurePercent, disk, settings)) {
-    const text = `${free}: the disk is nearly full, so this node accepts no new tasks`
+    const text = `${free}: the disk is nearly full, so this node accepts no new tasks unless they are bound to it`
     return [{ part: 'disk', verdict: 'fault', text, next: NEXT }]
   }
   if (!isUsedAbove(settings.gcHighPercent, disk, settings)) return []

@@ -7,6 +7,7 @@ import { systemDnsSockets } from '../../agent/network/dns/sockets.ts'
 import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
 import { HostFirewall } from '../../agent/network/host-firewall/host-firewall.ts'
 import { Firewall } from '../../agent/network/nft/firewall.ts'
+import { systemSendSyn } from '../../agent/network/paths/stranded.ts'
 import { PortHolder, systemPortSockets } from '../../agent/network/ports/hold.ts'
 import { Relay } from '../../agent/network/ports/relay.ts'
 import { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
@@ -56,6 +57,7 @@ export function agentNetworks(
       systemPortSockets,
       new Relay({ clock, registry, relayed: result => metrics.relayed(result) }),
     ),
+    sendSyn: systemSendSyn,
     tunnel: new Tunnel(commands, keys),
     dns,
     metrics,

@@ -19,10 +19,12 @@ import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
 import { HostFactsReader } from '../../agent/network/kernel/facts.ts'
 import type { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
 import { newPrivateKey } from '../../agent/network/wireguard/key.ts'
+import { KernelProber } from '../../agent/network/paths/prober.ts'
 import { WireguardKeys } from '../../agent/network/wireguard/keys.ts'
 import type { NodeProxy } from '../../agent/proxy/types.ts'
 import { dockerVolumes } from '../../agent/volumes/engine-volumes.ts'
 import { VolumeLinks } from '../../agent/volumes/links.ts'
+import { ResticCaches } from '../../agent/volumes/restic/cache.ts'
 import { VolumeOrders } from '../../agent/volumes/orders.ts'
 import type { Node, RootCertificates } from '../../proto/index.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
@@ -69,6 +71,9 @@ export interface AgentRuntimeOptions extends NodeDeps {
   readonly managers: readonly string[]
   /** Whether the node is currently a manager. */
   readonly isManager: () => boolean
+  /** Whether the node's data directory was recently used on another machine. */
+  readonly isMoved: () => boolean
+  readonly onClone: (error: StatusError) => void
   readonly onNode: (node: Node) => void
   readonly onRoots: (roots: RootCertificates) => void
   /** The node's current identity. */
@@ -92,6 +97,7 @@ export class AgentRuntime {
   readonly #metrics: AgentMetrics
   readonly #keys: WireguardKeys
   #resumeLoop: Loop | undefined
+  #cacheLoop: Loop | undefined
   #volumeOrders: VolumeOrders | undefined
   /** The network interface used to reach other nodes, as of the last check. */
   #device = ''
@@ -170,10 +176,14 @@ export class AgentRuntime {
       executor: this.#executor,
       networks: this.#networks,
       proxy: this.#proxy,
+      prober: new KernelProber({ clock, commands: options.commands, files: systemKernelFiles }),
       nodeId: identity.nodeId,
       stateDir: agentDir(config.dataDir),
       managers: options.managers,
       connect: address => dialer.session(address),
+      connectProbe: address => dialer.probe(address),
+      isMoved: options.isMoved,
+      onClone: options.onClone,
       keepConnected: addresses => dialer.keepConnected(addresses),
       openStream: address => dialer.stream(address),
       engineCall: (call, stream) =>
@@ -204,6 +214,7 @@ export class AgentRuntime {
   async stop(): Promise<void> {
     // Do not await these loops: they may be blocked on an unresponsive engine.
     this.disk.stop().catch(() => undefined)
+    this.#cacheLoop?.stop().catch(() => undefined)
     this.#resumeLoop?.stop().catch(() => undefined)
     await this.agent.stop()
     await this.#volumeOrders?.stop()
@@ -270,14 +281,18 @@ export class AgentRuntime {
     const { runDir, dataDir } = config
     const dirs = { runDir, stateDir: agentDir(dataDir) }
     const deps = { clock, fs, links, ...dirs, volumes, hostFiles, commands: hostCommands }
+    const storage = { ...deps, random, log, largeFiles: systemLargeFiles }
+    const caches = new ResticCaches(storage, join(dirs.stateDir, 'backup-cache'))
+    const cleanup = { name: 'clean backup caches', everyMs: 3_600_000, pass: () => caches.clean() }
+    this.#cacheLoop = new Loop({ ...cleanup, clock, random, log })
+    this.#cacheLoop.trigger()
     const orders = new VolumeOrders({
-      ...deps,
+      ...storage,
+      caches,
       hostPaths: systemHostPaths(config.hostRoot),
       claimed: new Set(),
       registry: this.#options.registry,
       pinDirectory: systemPinDirectory,
-      random,
-      largeFiles: systemLargeFiles,
       // This data is stored outside the agent's directory, because that directory is removed when
       // the node leaves the cluster.
       heldDir: join(dataDir, 'held-backups'),

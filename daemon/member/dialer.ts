@@ -3,8 +3,10 @@ import { connectivityState } from '@grpc/grpc-js'
 import { clientDuplex } from '../../proto/duplex.ts'
 import { clientFor, type GrpcClient } from '../../proto/grpc.ts'
 import { v1, type AgentMessage, type ManagerMessage, type StreamFrame } from '../../proto/index.ts'
+import type { Caller } from '../../proto/service.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { ClientCache } from '../api/rpc/client-cache.ts'
+import { metadataFor } from '../api/rpc/forward.ts'
 
 type V1 = typeof v1
 export type RaftClient = GrpcClient<InstanceType<V1['Raft']>, V1>
@@ -58,6 +60,13 @@ const IMAGE_OPTIONS: grpc.ClientOptions = {
   'grpc.client_idle_timeout_ms': 60_000,
 }
 
+/** Options for the connection on which a manager relays the sessions of other nodes. */
+const RELAY_OPTIONS: grpc.ClientOptions = {
+  ...IMAGE_OPTIONS,
+  'grpc.keepalive_time_ms': 2_000,
+  'grpc.keepalive_timeout_ms': 10_000,
+}
+
 /**
  * Manages this node's connections to managers. There is one connection per service and address, and
  * it stays open until close() is called.
@@ -81,6 +90,11 @@ export class Dialer {
    */
   session(address: string): Duplex<ManagerMessage, AgentMessage> {
     this.#evictUnreachable([address, ...this.#standbyAddresses])
+    return this.probe(address)
+  }
+
+  /** Like session(), but leaves the connections to other managers alone. */
+  probe(address: string): Duplex<ManagerMessage, AgentMessage> {
     const client = this.#dispatcher(address)
     return clientDuplex(client.session() as never, ({ code }) => {
       if (code === 'DeadlineExceeded') this.#clients.evict((_key, kept) => kept === client)
@@ -107,6 +121,18 @@ export class Dialer {
   image(address: string): Duplex<StreamFrame, StreamFrame> {
     const client = this.#client('image', address, () => v1.Dispatcher, IMAGE_OPTIONS)
     return clientDuplex(client.image() as never)
+  }
+
+  /** Opens a Dispatcher call to the leader at `address` on behalf of another node. */
+  relay<In, Out>(
+    method: 'session' | 'stream' | 'image',
+    address: string,
+    caller: Caller,
+  ): Duplex<In, Out> {
+    // Only sessions and their probes share a connection, so that bulk data cannot delay heartbeats.
+    const options = method === 'session' ? RELAY_OPTIONS : IMAGE_OPTIONS
+    const client = this.#client(`relayed-${method}`, address, () => v1.Dispatcher, options)
+    return clientDuplex(client[method](metadataFor(caller)) as never)
   }
 
   /** Opens a call to an engine, through the leader at `address`. */

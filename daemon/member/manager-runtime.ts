@@ -11,6 +11,7 @@ import { withAuthorization } from '../../manager/access/authorizer.ts'
 import { LOCAL_ACCESS_METHODS } from '../../manager/access/handlers.ts'
 import { LOCAL_METHODS } from '../../manager/api/control.ts'
 import { Manager, type ManagerHandlers, type ManagerOptions } from '../../manager/manager.ts'
+import type { DialLeader } from '../../manager/nodes/dispatcher/relay.ts'
 import { raftDialer } from '../../manager/state/raft/dial.ts'
 import { RaftMember } from '../../manager/state/raft/member.ts'
 import type { EtcdPlacement } from '../../manager/state/etcd/member.ts'
@@ -70,6 +71,8 @@ export interface ManagerRuntimeOptions extends NodeDeps {
   /** Address (host:port) to listen on in addition to the configured address. */
   readonly listenAlso: string | undefined
   readonly bootstrap: boolean
+  /** Returns the address of the manager that relays this node's session, if any. */
+  readonly relayAddress: () => string | undefined
 }
 
 export class ManagerRuntime {
@@ -89,19 +92,20 @@ export class ManagerRuntime {
   readonly #logs: ResumedLogs
   readonly #engines: HandlersOf<'Engines'>
 
-  private constructor(options: ManagerRuntimeOptions, manager: Manager) {
+  private constructor(options: ManagerRuntimeOptions, manager: Manager, dialer: Dialer) {
     const { clock, log, clientCredentials } = options
     this.#options = options
     this.manager = manager
     this.#credentials = new ReplaceableCredentials(options.identity())
     this.#proxy = new LeaderProxy({
       leadership: manager,
+      relayAddress: options.relayAddress,
       credentials: clientCredentials,
       registry: options.registry,
       clock,
       log,
     })
-    this.#dialer = new Dialer(clientCredentials)
+    this.#dialer = dialer
     const plain = manager.handlers(observedStore(manager.store))
     this.#engines = plain.Engines
     const gate = { store: manager.store, clock, ruleOf }
@@ -149,11 +153,13 @@ export class ManagerRuntime {
       content: signal => exportContent(managing, options, signal),
     }
     const save = stateSaver(streams, config, clock)
-    const own = { observer: metrics.observer, save, listSaved: stateLister(clock) }
+    const dialer = new Dialer(options.clientCredentials)
+    const dialLeader: DialLeader = (...call) => dialer.relay(...call)
+    const own = { observer: metrics.observer, save, listSaved: stateLister(clock), dialLeader }
     const manager: Manager = await Manager.open({ ...managerOptions(options), ...own })
     metrics.show(manager.member)
     await options.keys.pruneUnused(manager.member.keysInUse())
-    const managing = new ManagerRuntime(options, manager)
+    const managing = new ManagerRuntime(options, manager, dialer)
     try {
       await managing.#listen()
     } catch (error) {

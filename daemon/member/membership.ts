@@ -2,7 +2,6 @@
 // manager runs while the node's certificate has the manager role. The role and the certificate can
 // change at any time.
 import { Registry } from 'prom-client'
-import { unary } from '../../proto/call.ts'
 import { equal } from '../../runtime/equal.ts'
 import { issuingRoot, saveIdentity, trustOf, type Identity } from '../../agent/identity/identity.ts'
 import { desiredRole, isUnreachable, renewIdentity } from '../../agent/identity/renewal.ts'
@@ -11,12 +10,14 @@ import { NodeRole, type Node, type RootCertificates } from '../../proto/index.ts
 import { clientCredentials } from '../../proto/tls.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import { detach } from '../../runtime/detach.ts'
-import { StatusError, messageOf, hasCode } from '../../runtime/errors.ts'
+import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { Loop } from '../../runtime/loop.ts'
 import { shareResourceMetrics } from '../../runtime/resources.ts'
 import { CertificateRenewer } from './certificate-renewer.ts'
 import { Dialer } from './dialer.ts'
 import { etcdPlacement } from './etcd.ts'
+import { IdentityClaim } from './identity-claim.ts'
+import { sendLeave } from './send-leave.ts'
 import { RaftJoiner } from './raft-joiner.ts'
 import { AutolockController } from './autolock.ts'
 import type { ManagerRuntime, ManagerRuntimeOptions } from './manager-runtime.ts'
@@ -36,7 +37,6 @@ import { AgentRuntime } from './agent-runtime.ts'
  */
 const EXPIRED_CALL_MS = 2_000
 const LEAD_LIMIT_MS = 20_000
-const LEAVE_CALL_MS = 15_000
 
 export class Membership {
   readonly registry = new Registry()
@@ -48,6 +48,7 @@ export class Membership {
   readonly #renewer: CertificateRenewer
   readonly #group: RaftJoiner
   readonly #lock: AutolockController
+  readonly #claim: IdentityClaim
   /**
    * Saves the latest root certificates received from the managers, and retries until that succeeds.
    */
@@ -72,11 +73,13 @@ export class Membership {
     this.#credentials = clientCredentials(() => trustOf(this.#identity))
     this.#dialer = new Dialer(this.#credentials, address => this.#route(address))
     this.#rateLimits = nodeRateLimits(options)
+    this.#claim = new IdentityClaim(options.clock)
     this.#group = new RaftJoiner({
       ...options,
       dialer: this.#dialer,
       managing: () => this.#managing,
-      shouldBeManager: () => this.#node?.spec?.role !== NodeRole.WORKER,
+      shouldBeManager: () => !this.#claim.isInDoubt && this.#node?.spec?.role !== NodeRole.WORKER,
+      listedAddress: () => this.#node?.manager?.address || undefined,
       ownAddress: () => this.ownAddress,
       managers: () => this.managers(),
       rejoinAsNewMember: managing => options.exclusive(() => this.#rejoinAsNewMember(managing)),
@@ -114,10 +117,10 @@ export class Membership {
   #currentAddresses(): StoredAddresses {
     const { config, fs, log } = this.#options
     const before = this.#addresses
-    const place = updatedAddresses(
-      before,
-      this.#interfaces(),
-      this.#node?.spec?.dataPathAddress ?? '',
+    const interfaces = this.#interfaces()
+    const place = this.#claim.check(
+      updatedAddresses(before, interfaces, this.#node?.spec?.dataPathAddress ?? ''),
+      interfaces,
     )
     if (place === before) return place
     this.#addresses = place
@@ -166,8 +169,20 @@ export class Membership {
     return isLocal ? address : loopbackTo(this.#options.config.listen)
   }
 
+  /** The known managers. A manager that relays this node's session comes first. */
   managers(): readonly string[] {
-    return this.#working?.agent.status().managers ?? this.place.managers
+    const known = this.#working?.agent.status().managers ?? this.place.managers
+    const relay = this.#relayAddress()
+    return relay === undefined ? known : [...new Set([relay, ...known])]
+  }
+
+  #relayAddress(): string | undefined {
+    return this.#working?.agent.relayAddress()
+  }
+
+  /** The leader's rejection, if another host has this node's identity. */
+  get cloneError(): StatusError | undefined {
+    return this.#claim.rejection
   }
 
   /**
@@ -176,7 +191,11 @@ export class Membership {
    * manager
    */
   async enter(initialize?: (managing: ManagerRuntime) => Promise<void>): Promise<void> {
-    if (this.#identity.role === 'manager') await this.#startManager(initialize !== undefined)
+    const isManager = this.#identity.role === 'manager'
+    this.#claim.begin(this.place, this.#interfaces())
+    // A clone must not vote as the original, so on another machine the agent goes first.
+    const isDeferred = this.#claim.isInDoubt
+    if (isManager && !isDeferred) await this.#startManager(initialize !== undefined)
     if (this.#managing && initialize) await initialize(this.#managing)
     const { managers } = this.place
     this.#working = new AgentRuntime({
@@ -186,8 +205,10 @@ export class Membership {
       rateLimits: this.#rateLimits,
       place: () => this.#currentAddresses(),
       interfaces: this.#interfaces,
-      managers: this.#managing ? [this.ownAddress, ...managers] : managers,
+      managers: isManager ? [this.ownAddress, ...managers] : managers,
       isManager: () => this.#managing !== undefined,
+      isMoved: () => this.#claim.isMoved,
+      onClone: error => this.#rejectedAsClone(error),
       onNode: node => this.#nodeChanged(node),
       onRoots: roots => {
         this.#roots = roots
@@ -197,7 +218,32 @@ export class Membership {
     })
     this.#working.disk.start()
     await this.#working.agent.start()
+    if (isDeferred) {
+      if (this.managers().some(address => address !== this.ownAddress)) await this.#claim.decided()
+      if (this.#claim.rejection) return
+      if (isManager) await this.#startManager(false)
+      this.#working.agent.describe()
+    }
     this.#renewer.start()
+  }
+
+  /** Stops everything that acts in the node's name. The manager's state stays on disk. */
+  #rejectedAsClone(error: StatusError): void {
+    this.#claim.rejected(error)
+    this.#stopLoops()
+    const stopped = this.#options.exclusive(async () => {
+      const managing = this.#managing
+      this.#managing = undefined
+      await managing?.stop()
+    })
+    detach(this.#options.log, 'stopping the manager', stopped)
+  }
+
+  #stopLoops(): void {
+    // Do not await the background loops, because they may be waiting for the exclusive lock that
+    // the caller holds. When they eventually acquire the lock, they do no further work.
+    for (const loop of [this.#renewer, this.#group, this.#lock, this.#rootsLoop])
+      detach(this.#options.log, 'stopping a loop', loop.stop())
   }
 
   /**
@@ -206,10 +252,7 @@ export class Membership {
    */
   async exit(): Promise<void> {
     this.#ended.abort(new StatusError('Cancelled', 'the node is shutting down'))
-    // Do not await the background loops, because they may be waiting for the exclusive lock that
-    // the caller holds. When they eventually acquire the lock, they do no further work.
-    for (const loop of [this.#renewer, this.#group, this.#lock, this.#rootsLoop])
-      detach(this.#options.log, 'stopping a loop', loop.stop())
+    this.#stopLoops()
     await this.#working?.stop()
     await this.#managing?.stop()
     this.#dialer.close()
@@ -230,19 +273,13 @@ export class Membership {
    * @throws StatusError Unavailable if no manager is reachable and `force` is false
    */
   async announceLeaving(force: boolean): Promise<boolean> {
+    // The managers would take a clone's notification for the original's.
+    if (this.#claim.rejection) return false
     const others = this.managers().filter(address => address !== this.ownAddress)
     this.#isLeaving = true
-    let failure: unknown
-    for (const address of this.#managing ? [...others, this.ownAddress] : others) {
-      try {
-        const client = this.#dialer.control(address)
-        await unary(client, client.leaveCluster, { force }, { timeoutMs: LEAVE_CALL_MS })
-        return true
-      } catch (error) {
-        failure = error
-        if (!hasCode(error, 'Unavailable', 'DeadlineExceeded')) break
-      }
-    }
+    const addresses = this.#managing ? [...others, this.ownAddress] : others
+    const { isAnnounced, failure } = await sendLeave(this.#dialer, addresses, force)
+    if (isAnnounced) return true
     if (force) {
       this.#options.log.warn('leaving the cluster without notifying the managers', {
         error: messageOf(failure),
@@ -367,6 +404,7 @@ export class Membership {
       address: this.ownAddress,
       listenAlso: this.place.listen,
       bootstrap,
+      relayAddress: () => this.#relayAddress(),
     }
   }
 
@@ -390,6 +428,7 @@ export class Membership {
 
   #nodeChanged(node: Node): void {
     this.#node = node
+    this.#claim.accepted()
     // A manager is demoted when it leaves. Do not renew the certificate for the worker role,
     // because a new certificate would invalidate the return key that lets this host rejoin as the
     // same node.

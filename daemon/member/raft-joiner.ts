@@ -18,6 +18,8 @@ export interface RaftJoinerDeps {
   readonly shouldBeManager: () => boolean
   /** Returns the address (host:port) that this manager listens on. */
   readonly ownAddress: () => string
+  /** Returns this manager's address according to the last node object that it received. */
+  readonly listedAddress: () => string | undefined
   /** Returns the addresses (host:port) of the managers that join requests are sent to. */
   readonly managers: () => readonly string[]
   /** Restarts a removed manager as a new Raft member, because Raft IDs are never reused. */
@@ -81,7 +83,9 @@ export class RaftJoiner {
     }
     const address = ownAddress()
     const self = members.find(member => member.id === raftId)
-    if (self?.address === address && !self.learner) return true
+    // If a clone has registered its own address, the leader no longer sends this manager its log.
+    const isListed = (this.#deps.listedAddress() ?? address) === address
+    if (self?.address === address && !self.learner && isListed) return true
     if (shouldBeManager()) await this.#requestJoin(raftId, address)
     return false
   }

@@ -8,6 +8,7 @@ import { Restic } from '../../agent/volumes/restic/restic.ts'
 import { tagValue } from '../../agent/volumes/restic/snapshots.ts'
 import type { ListSavedStates } from '../../manager/api/deps.ts'
 import type { VolumeSnapshot } from '../../proto/index.ts'
+import { REPOSITORY_TIMEOUT_MS } from '../../proto/timeouts.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 
@@ -17,11 +18,6 @@ export const STATE_FILE = 'skein.bak'
 export const STATE_TAG = 'cluster'
 /** Precedes the URL-encoded path of the content file, in a snapshot that has one. */
 export const CONTENT_TAG = 'content='
-/**
- * Timeout for listing backups. Followers time out a forwarded call that takes much longer than
- * this.
- */
-const LIST_LIMIT_MS = 25_000
 
 /** Lists the verified backups of the cluster state, newest first. */
 export async function listStates(restic: Restic): Promise<readonly VolumeSnapshot[]> {
@@ -73,12 +69,12 @@ async function listInTime(
   location: ResticLocation,
   clock: Clock,
 ): Promise<readonly VolumeSnapshot[]> {
-  return abortAfter(clock, LIST_LIMIT_MS, async limit => {
+  return abortAfter(clock, REPOSITORY_TIMEOUT_MS, async limit => {
     try {
       return await listStates(new Restic({ commands: hostCommands, clock }, location, limit))
     } catch (cause) {
       if (!limit.aborted) throw cause
-      const message = `the backup repository did not respond within ${LIST_LIMIT_MS / 1_000} s`
+      const message = `the backup repository did not respond within ${REPOSITORY_TIMEOUT_MS / 1_000} s`
       throw new StatusError('FailedPrecondition', message, { cause })
     }
   })

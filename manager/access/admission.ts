@@ -167,7 +167,7 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
 /** Returns the host path that a change to the volume would make a node read or replace. */
 function directoryAccess(stored: Volume | undefined, requested: Volume): readonly string[] {
   const path = boundDirectory(requested)
-  const isUsed = (['directory', 'move', 'backup', 'failover'] as const).some(
+  const isUsed = (['directory', 'move', 'backup', 'otherBackups', 'failover'] as const).some(
     field => requested[field] && !equal(stored?.[field], requested[field]),
   )
   return path && isUsed ? [`host path ${path}`] : []

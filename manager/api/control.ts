@@ -51,6 +51,7 @@ import {
 import { backupCluster, listClusterBackups } from './cluster/backup.ts'
 import { backupVolume, cancelVolumeBackup } from './volume/backup/backup.ts'
 import { failoverVolume, setVolumeFailover } from './volume/failover.ts'
+import { removeBackupDestination } from './volume/backup/destinations.ts'
 import { restoreVolume } from './volume/backup/restore.ts'
 import {
   createBackupTarget,
@@ -177,6 +178,7 @@ export function controlHandlers(
     failoverVolume: call(failoverVolume),
     backupVolume: call(backupVolume),
     cancelVolumeBackup: call(cancelVolumeBackup),
+    removeBackupDestination: call(removeBackupDestination),
     listVolumeBackups: read(listVolumeBackups),
     createBackupTarget: call(createBackupTarget),
     listBackupTargets: read(listBackupTargets),

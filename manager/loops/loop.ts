@@ -22,6 +22,10 @@ export interface LeaderDeps {
    * reachable. The check has a timeout.
    */
   readonly isReachable: (address: string) => Promise<boolean>
+  /** Resolves once a quorum has confirmed this leader. Undefined without replication. */
+  readonly confirmLeadership?: () => Promise<void>
+  /** Whether a single manager is enough to elect a leader (see MemberStatus). */
+  readonly oneSuffices?: boolean | undefined
 }
 
 /**

@@ -125,10 +125,8 @@ t.test('rejoining after a leave', async t => {
 
   await t.test('a clone that leaves and joins does not take over the original', async t => {
     const clone = await host(t, 'clone', config)
-    await until(
-      () => clone.node.membership?.working?.agent.status().connected === true,
-      'a session',
-    )
+    await until(() => clone.node.membership?.cloneError !== undefined, 'the clone to be rejected')
+    t.ok(node.membership?.working?.agent.status().connected)
     await clone.node.leave(true)
     t.match(await enter(clone.node, manager, tokens.worker), {
       returned: false,

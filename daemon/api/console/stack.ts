@@ -59,7 +59,9 @@ export async function deployText(
       services: async () => services,
     })
     const source = sourceOfText(text, variables, read)
-    const request = deployRequest(stack, { prune, dryRun, keepImages, locations, source })
+    // After a rollback, a tag still refers to the bad image, which the console cannot rebuild.
+    const images = { keepImages, avoidEarlierImages: true }
+    const request = deployRequest(stack, { prune, dryRun, ...images, locations, source })
     if (stack.isAtomic)
       requireAtomicSupport(await control.deployStack({ ...request, dryRun: true }))
     const response = await control.deployStack(request)

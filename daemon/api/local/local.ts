@@ -31,6 +31,8 @@ export function localHandlers(
       const { identity, place, working, managing: requireManager } = membership
       const status = working?.agent.status()
       const problems = [status?.error ?? '', ...(status?.networkProblems ?? [])].filter(Boolean)
+      if (status?.isUnfenced)
+        problems.push('fencing is overridden until this node reaches a leader')
       return {
         ...base,
         state: 'active',
@@ -43,6 +45,7 @@ export function localHandlers(
         connected: status?.connected ?? false,
         tasks: status?.tasks.filter(task => task.status?.state === TaskState.RUNNING).length ?? 0,
         error: problems.join('; '),
+        ...(membership.cloneError && { clone: true }),
         peopleAddress: requireManager ? httpsApiAddress(config, place.address) : '',
       }
     },
@@ -89,6 +92,13 @@ export function localHandlers(
         )
       }),
     recover: request => node.recover(request),
+    unfence: async () => {
+      const { membership, error } = node
+      const problem = membership ? membership.cloneError?.message : error
+      if (problem !== undefined) throw new StatusError('FailedPrecondition', problem)
+      if (!membership?.working) throw notInCluster()
+      return { tasks: await membership.working.agent.unfence() }
+    },
   }
 }
 
@@ -158,6 +168,8 @@ export async function engineFramesOf(node: SkeinNode): Promise<EngineFrames> {
 function requireManager(node: SkeinNode): ManagerRuntime {
   const { membership, error, phase } = node
   if (membership?.managing) return membership.managing
+  if (membership?.cloneError)
+    throw new StatusError('FailedPrecondition', membership.cloneError.message)
   if (membership?.identity.role === 'manager')
     throw new StatusError(
       'Unavailable',

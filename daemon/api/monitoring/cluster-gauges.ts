@@ -16,6 +16,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { protocolName, publishModeName } from '../../../services/format/ports.ts'
+import { type BrokenPath, brokenPaths } from '../../../services/model/broken-paths.ts'
 import { isCrashLooping } from '../../../services/model/crash.ts'
 import { displayName, nodeName, specName } from '../../../services/model/object-names.ts'
 import { isJob, modeName, desiredReplicas } from '../../../services/model/service.ts'
@@ -36,6 +37,12 @@ import { addResources, NO_RESOURCES } from '../../../services/resource/resource.
 import { GaugeText, type SetGauge } from '../../../manager/metrics/gauge-text.ts'
 import type { ReadTx, Store } from '../../../manager/state/store/types.ts'
 import { certificateSeries, certificatesInUse, proxySeries } from './proxy-gauges.ts'
+import { isAgentUp } from '../../../services/model/node.ts'
+import {
+  backupsOf,
+  destinationName,
+  lastSuccessMs,
+} from '../../../services/model/backup-destinations.ts'
 
 // Exposes the cluster state as gauges, read from the store on each scrape. Any manager can serve
 // them, because the process holds no metric state. Tasks on nodes that are not READY are not
@@ -110,10 +117,10 @@ export async function collectClusterMetrics(
     )
   }
   set('skein_cluster_state_index', 'Raft index at which these metrics were read', version)
-  const isReady = (node: Node): boolean => node.status?.state === NodeState.NODE_READY
-  const ready = new Set(nodes.filter(isReady).map(({ id }) => id))
+  const ready = new Set(nodes.filter(isAgentUp).map(({ id }) => id))
   const taken = new UsedAddresses(networks)
-  await each(nodes, (node, tx) => nodeSeries(text, node, tx.tasksOnNode(node.id)))
+  const paths = brokenPaths(nodes)
+  await each(nodes, (node, tx) => nodeSeries(text, node, tx.tasksOnNode(node.id), paths))
   await each(services, (service, tx) => {
     serviceSeries(text, service, tx.tasksOfService(service.id), ready)
     taken.byService(service)
@@ -138,18 +145,37 @@ function volumeSeries(text: GaugeText, volume: Volume): void {
   set(
     'skein_volume_backup_late',
     '1 if a scheduled backup of the volume is overdue',
-    Number(backup.late),
+    Number(backupsOf(volume).some(({ late }) => late)),
   )
   set(
     'skein_volume_backup_timestamp_seconds',
     'Time of the latest successful backup of the volume, or 0 if there is none',
-    backup.succeededAtMs / 1_000,
+    lastSuccessMs(volume) / 1_000,
   )
+  for (const each of backupsOf(volume)) {
+    const setOwn = text.of({ volume: specName(spec), destination: destinationName(volume, each) })
+    setOwn(
+      'skein_volume_destination_late',
+      '1 if a scheduled backup of the volume to this destination is overdue',
+      Number(each.late),
+    )
+    setOwn(
+      'skein_volume_destination_timestamp_seconds',
+      'Time of the latest successful backup of the volume to this destination, or 0 if there is none',
+      each.succeededAtMs / 1_000,
+    )
+  }
   if (failover)
     set(
       'skein_volume_failover_blocked',
       "1 if the volume's node is down and the volume cannot fail over",
       Number(failoverObstacle !== ''),
+    )
+  if (failover && volume.failoverProblem !== undefined)
+    set(
+      'skein_volume_failover_ready',
+      "1 if the volume's failover policy could be carried out if its node were lost now",
+      Number(volume.failoverProblem === ''),
     )
   if (lastFailover && lastMove?.id === lastFailover.moveId && lastMove.error === '')
     set(
@@ -159,7 +185,12 @@ function volumeSeries(text: GaugeText, volume: Volume): void {
     )
 }
 
-function nodeSeries(text: GaugeText, node: Node, tasks: readonly Task[]): void {
+function nodeSeries(
+  text: GaugeText,
+  node: Node,
+  tasks: readonly Task[],
+  paths: readonly BrokenPath[],
+): void {
   const set = text.of({ node: nodeName(node) })
   const state = node.status?.state ?? NodeState.UNKNOWN
   set('skein_node_info', 'Node information, always 1', 1, {
@@ -197,6 +228,11 @@ function nodeSeries(text: GaugeText, node: Node, tasks: readonly Task[]): void {
     'skein_node_disk_pressure',
     '1 if the node accepts no new tasks because its disk is nearly full, otherwise 0',
     node.description?.diskPressure ? 1 : 0,
+  )
+  set(
+    'skein_node_broken_paths',
+    'Number of paths on which other nodes cannot reach this node over the overlay networks',
+    paths.reduce((sum, { from, to }) => sum + (to.id === node.id ? from.length : 0), 0),
   )
   const has = node.description?.resources ?? NO_RESOURCES
   const reserved = tasks

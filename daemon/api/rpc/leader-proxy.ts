@@ -9,6 +9,7 @@ import { type GrpcMethod, isRead } from '../../../proto/grpc.ts'
 import { type ServiceName, interceptHandlers } from '../../../proto/handlers.ts'
 import { fromServiceError } from '../../../proto/call.ts'
 import type { Caller, HandlersOf, ResponseStream } from '../../../proto/service.ts'
+import { FORWARD_TIMEOUT_MS } from '../../../proto/timeouts.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode, toStatusError } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
@@ -16,6 +17,7 @@ import { ResourcePool } from '../../../runtime/resources.ts'
 import { ClientCache } from './client-cache.ts'
 import { EncodedResponse, decodeLongList } from './long-list.ts'
 import { metadataFor, relay, send } from './forward.ts'
+import { WANTS_RELAY } from './peer.ts'
 import { SERVER_ERROR_TRAILER } from './status.ts'
 import { currentTrace } from './trace.ts'
 
@@ -33,6 +35,11 @@ export interface LeaderView {
 
 export interface LeaderProxyOptions {
   readonly leadership: LeaderView
+  /**
+   * Returns the address of a manager that passes calls on to the leader, while this manager cannot
+   * reach the leader itself.
+   */
+  readonly relayAddress?: () => string | undefined
   /** This manager's TLS credentials, from clientCredentials(). */
   readonly credentials: grpc.ChannelCredentials
   readonly clock: Clock
@@ -40,12 +47,11 @@ export interface LeaderProxyOptions {
   readonly registry: Registry
   /** How long a call waits for a leader. Default 5,000 ms. */
   readonly waitMs?: number
-  /** Timeout for one forwarded call. Default 15,000 ms. */
+  /** Timeout for one forwarded call. Default FORWARD_TIMEOUT_MS. */
   readonly timeoutMs?: number
 }
 
 const WAIT_MS = 5_000
-const TIMEOUT_MS = 15_000
 const CONNECT_MS = 1_000
 const PAUSE_MS = 50
 /**
@@ -122,21 +128,22 @@ export class LeaderProxy {
     caller: Caller,
   ): void {
     const trace = currentTrace()
-    const open = (client: grpc.Client): void => {
+    const open = (client: grpc.Client, address: string): void => {
       outlet.onEnd(this.#forwarded.acquire())
       const call = client.makeServerStreamRequest(
         method.path,
         method.requestSerialize,
         method.responseDeserialize,
         request,
-        metadataFor(caller),
+        this.#metadataFor(caller, address),
       )
       call.on('error', (error: grpc.ServiceError) => trace?.merge(error.metadata))
       relay(call, outlet, this.#options.clock)
     }
     this.#route(caller, {
       here: async () => next(),
-      there: async (address, waitDeadlineMs) => open(await this.#connect(address, waitDeadlineMs)),
+      there: async (address, waitDeadlineMs) =>
+        open(await this.#connect(address, waitDeadlineMs), address),
     }).catch((thrown: unknown) => outlet.end(toStatusError(thrown)))
   }
 
@@ -145,12 +152,15 @@ export class LeaderProxy {
     const waitDeadlineMs = clock.monotonic() + (this.#options.waitMs ?? WAIT_MS)
     let failure: StatusError | undefined
     for (;;) {
-      const address = leadership.leaderAddress()
+      const address =
+        caller.forwardedFrom === undefined ? this.#nextHop() : leadership.leaderAddress()
       try {
         if (leadership.isLeader()) return await response.here()
-        if (caller.forwardedFrom !== undefined) throw notLeader(address)
+        if (caller.forwardedFrom !== undefined && (!caller.wantsRelay || address === undefined))
+          throw notLeader(address)
         if (address !== undefined) return await response.there(address, waitDeadlineMs)
       } catch (thrown) {
+        if (thrown instanceof LeaderTimeout) throw thrown
         // Unavailable means that nothing was changed, so a retry is safe. The error comes from the
         // store, or from a manager that is no longer the leader.
         if (!hasCode(thrown, 'Unavailable') || caller.forwardedFrom !== undefined) throw thrown
@@ -160,6 +170,18 @@ export class LeaderProxy {
       if (leftMs <= 0) throw failure?.reason === 'busy' ? failure : noLeader(failure)
       await this.#changed(failure ? Math.min(PAUSE_MS, leftMs) : leftMs)
     }
+  }
+
+  /** Returns the address to which calls are forwarded. */
+  #nextHop(): string | undefined {
+    return this.#options.relayAddress?.() ?? this.#options.leadership.leaderAddress()
+  }
+
+  #metadataFor(caller: Caller, address: string): grpc.Metadata {
+    const metadata = metadataFor(caller)
+    if (caller.forwardedFrom === undefined && address === this.#options.relayAddress?.())
+      metadata.set(WANTS_RELAY, '1')
+    return metadata
   }
 
   /** Resolves when leadership changes or after `limitMs`, whichever comes first. */
@@ -175,19 +197,25 @@ export class LeaderProxy {
     caller: Caller,
     waitDeadlineMs: number,
   ): Promise<unknown> {
-    const { clock, log } = this.#options
+    const { clock, log, timeoutMs = FORWARD_TIMEOUT_MS } = this.#options
     const client = await this.#connect(address, waitDeadlineMs)
-    const deadline = clock.now() + (this.#options.timeoutMs ?? TIMEOUT_MS)
+    const deadline = clock.now() + timeoutMs
     let response: Buffer
     try {
-      response = await send(client, method, request, metadataFor(caller), deadline, cancel =>
-        this.#whenReplaced(address, cancel),
+      response = await send(
+        client,
+        method,
+        request,
+        this.#metadataFor(caller, address),
+        deadline,
+        cancel => this.#whenReplaced(address, cancel),
       )
     } catch (thrown) {
       const broken = thrown as grpc.ServiceError
       const error = fromServiceError(broken)
       const isFromServer = (broken.metadata?.get(SERVER_ERROR_TRAILER) ?? []).length > 0
       if (isFromServer) throw error
+      if (error.code === 'DeadlineExceeded') throw new LeaderTimeout(method, address, timeoutMs)
       log.warn('lost the connection to the leader during a forwarded call', {
         address,
         method: method.path,
@@ -214,8 +242,8 @@ export class LeaderProxy {
     const { leadership, clock } = this.#options
     let cancelTimer: (() => void) | undefined
     const check = (): void => {
-      const leader = leadership.leaderAddress()
-      const isReplaced = leadership.isLeader() || (leader !== undefined && leader !== address)
+      const hops = [leadership.leaderAddress(), this.#nextHop()]
+      const isReplaced = leadership.isLeader() || (hops[0] !== undefined && !hops.includes(address))
       if (isReplaced) cancelTimer ??= clock.after(REPLACED_MS, act)
     }
     const cancelListener = leadership.onChange(check)
@@ -276,6 +304,17 @@ export class LeaderProxy {
   }
 }
 
+/** The leader is connected, but did not respond to a forwarded call in time. */
+class LeaderTimeout extends StatusError {
+  constructor({ path }: GrpcMethod, address: string, timeoutMs: number) {
+    const outcome = isRead(path)
+      ? ''
+      : ', so the request may or may not have been applied; check the current state before you retry'
+    const message = `the leader (${address}) did not respond within ${timeoutMs / 1_000} s${outcome}`
+    super(isRead(path) ? 'Unavailable' : 'Aborted', message)
+  }
+}
+
 function notLeader(leader: string | undefined): StatusError {
   const where =
     leader === undefined ? 'the current leader is unknown' : `the leader is at ${leader}`
@@ -285,7 +324,7 @@ function notLeader(leader: string | undefined): StatusError {
 function noLeader(cause: StatusError | undefined): StatusError {
   return new StatusError(
     'Unavailable',
-    `the cluster has no leader${cause ? ` (${cause.message})` : ''}; a leader is elected once a majority of the managers (quorum) are reachable; check their status with: skein node ls`,
+    `the cluster has no leader${cause ? ` (${cause.message})` : ''}; a leader is elected once a majority of the managers (quorum) are reachable; check their status with: skein manager status`,
     { cause },
   )
 }

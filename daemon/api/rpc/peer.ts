@@ -21,6 +21,8 @@ export const FORWARDED_ADDRESS = 'skein-forwarded-address'
  * encodeUserClaim().
  */
 export const FORWARDED_USER = 'skein-forwarded-person'
+/** Metadata key with which a manager that cannot reach the leader asks for a call to be passed on. */
+export const WANTS_RELAY = 'skein-wants-relay'
 
 const CACHE_LIMIT = 4_096
 
@@ -83,7 +85,10 @@ export function certificateIdentifier(trust: PeerTrust): (call: AnyCall) => Call
     if (trust.nowMs() >= expiresAtMs) {
       return { nodeId: '', role: 'none', address, doubt: 'the certificate has expired' }
     }
-    return forwarded(call, { nodeId, role, address }, trust)
+    const caller = forwarded(call, { nodeId, role, address }, trust)
+    const wantsRelay =
+      caller.forwardedFrom !== undefined && call.metadata.get(WANTS_RELAY).length > 0
+    return wantsRelay ? { ...caller, wantsRelay } : caller
   }
 }
 

@@ -112,6 +112,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.settleVolume': rule(OPERATORS, ['deploy', 'volume']),
   'Control.removeVolume': rule(OPERATORS, ['deploy', 'volume']),
   'Control.moveVolume': rule(OPERATORS, ['deploy', 'volume']),
+  'Control.removeBackupDestination': rule(OPERATORS, ['deploy', 'volume']),
   'Control.cancelVolumeBackup': rule(OPERATORS, ['deploy', 'volume']),
   'Control.cancelVolumeMove': rule(OPERATORS, ['deploy', 'volume']),
   'Control.backupVolume': rule(OPERATORS, ['deploy', 'volume or path']),
@@ -156,6 +157,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Local.unlock': rule(LOCAL, 'nobody'),
   'Local.backup': rule(LOCAL, 'nobody'),
   'Local.restore': rule(LOCAL, 'nobody'),
+  'Local.unfence': rule(LOCAL, 'nobody'),
   'Local.recover': rule(LOCAL, 'nobody'),
 
   'Logs.subscribe': rule(OPERATORS, ['logs', 'logs']),

@@ -83,7 +83,15 @@ function validateSettings(
   const request = { settings, update: update ? { ...update, fields } : null }
   // Cluster backups always require a password, so the stored password secret is the default
   // regardless of the destination.
-  const { repository, everyMs, keep, secret = stored.secret } = specifiedSettings(request)
+  const {
+    repository,
+    everyMs,
+    keep,
+    retention,
+    secret = stored.secret,
+  } = specifiedSettings(request)
+  if (retention)
+    throw new StatusError('InvalidArgument', 'cluster backups are retained by count; use --keep')
   const merged = mergeSettings(stored, {
     ...(repository !== undefined && { repository: repositoryOf(repository, STATE_REPOSITORY) }),
     ...(everyMs !== undefined && { everyMs }),

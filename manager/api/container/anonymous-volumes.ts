@@ -4,7 +4,7 @@ import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { OWNERS_FORMAT } from '../../../proto/log-format.ts'
 import { newId } from '../../../runtime/random.ts'
-import { queryEngine, readyNodes } from '../../nodes/engines/engine-query.ts'
+import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import {
@@ -29,7 +29,7 @@ export async function recordAnonymousVolumes(
 ): Promise<void> {
   const [unknown, nodes] = store.view(tx => [
     names.filter(name => ANONYMOUS.test(name) && tx.byName('volume', name).length === 0),
-    readyNodes(tx),
+    nodesWithEngine(tx),
   ])
   if (!openStream) return
   const record = async (name: string, nodeId: string): Promise<void> => {

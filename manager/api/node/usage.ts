@@ -5,6 +5,7 @@ import { resolveTask } from '../../state/resolve-task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { queryNodeUsage } from '../../nodes/query-node.ts'
 import type { ControlDeps } from '../deps.ts'
+import { isAgentUp } from '../../../services/model/node.ts'
 
 /** For a longer time range, a service's removed tasks may have run on any node. */
 const RECENT_MS = 60_000
@@ -66,6 +67,7 @@ function queriesOf(
 function nodesOfService(tx: ReadTx, serviceId: string, spanMs: number): readonly string[] {
   const current = tx.tasksOfService(serviceId).map(({ nodeId }) => nodeId)
   const others = spanMs > RECENT_MS ? tx.list('node') : []
-  const ready = others.filter(({ status }) => status?.state === NodeState.NODE_READY)
-  return [...current, ...ready.map(({ id }) => id)].filter(id => tx.get('node', id))
+  return [...current, ...others.filter(isAgentUp).map(({ id }) => id)].filter(id =>
+    tx.get('node', id),
+  )
 }

@@ -1,11 +1,19 @@
 // Determines which tasks receive a route's requests, and why none does.
 import type { RouteProblem, Task } from '../../../proto/index.ts'
+import {
+  type BrokenPath,
+  brokenPathRemedy,
+  brokenPathText,
+  pathsToTasks,
+} from '../../../services/model/broken-paths.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { isDesired, isRunnable, isServing } from '../../../services/model/task.ts'
 import { onlyExposedPort, serverPort } from '../../../services/routes/servers.ts'
 import type { RoutedWorkload } from '../../nodes/routed-workloads.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+
+const PATHS_MAX = 5
 
 export interface RouteBackends {
   readonly port: number
@@ -36,6 +44,19 @@ export function backendsOf(tx: ReadTx, { workload, peers, route }: ResolvedRoute
     ? { state: 'no port', problem: portProblem(workload, portless) }
     : { state: 'no task', problem: taskProblem(workload, tasks.length) }
   return { ...counts, failure }
+}
+
+/** Describes the broken paths that lead to the route's tasks. */
+export function pathProblems(
+  tx: ReadTx,
+  { workload, peers, route }: ResolvedRoute,
+  paths: readonly BrokenPath[],
+): readonly RouteProblem[] {
+  if (paths.length === 0 || route.redirectHost !== '') return []
+  const tasks = [workload, ...peers].flatMap(each => tasksOf(tx, each))
+  return pathsToTasks(paths, tasks)
+    .slice(0, PATHS_MAX)
+    .map(path => ({ part: 'network', reason: brokenPathText(path), next: brokenPathRemedy(path) }))
 }
 
 function tasksOf(tx: ReadTx, { kind, id }: RoutedWorkload): readonly Task[] {

@@ -1,6 +1,7 @@
 import type { ListRoutesRequest, ListRoutesResponse } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
+import { brokenPaths } from '../../../services/model/broken-paths.ts'
 import { wantedCertificates } from '../../certificates/wanted.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -33,7 +34,13 @@ function storedStatus(
   const visible = visibleRoutes(tx, request, caller, nowMs)
   if (visible.length === 0) return { routes: [], nodes: [] }
   const nodes = nodeStatuses(tx, deps)
-  const around = { tx, nowMs, wanted: wantedCertificates(tx), nodeProblem: nodeProblemOf(nodes) }
+  const around = {
+    tx,
+    nowMs,
+    wanted: wantedCertificates(tx),
+    nodeProblem: nodeProblemOf(nodes),
+    paths: brokenPaths(tx.list('node')),
+  }
   const routes = visible.map(route => routeStatus(around, route))
   return { routes: routes.sort((a, b) => naturalCompare(a.id, b.id)), nodes }
 }

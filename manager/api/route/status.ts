@@ -8,12 +8,13 @@ import {
   RouteTls,
   type WebRoute,
 } from '../../../proto/index.ts'
+import type { BrokenPath } from '../../../services/model/broken-paths.ts'
 import { isPrivateName } from '../../../services/routes/private-names.ts'
 import { routeUrl } from '../../../services/routes/url.ts'
 import type { WantedCertificate } from '../../certificates/wanted.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { type RouteBackends, backendsOf } from './backends.ts'
+import { type RouteBackends, backendsOf, pathProblems } from './backends.ts'
 
 /** The facts that all routes share. */
 export interface RouteSurroundings {
@@ -22,6 +23,7 @@ export interface RouteSurroundings {
   readonly wanted: ReadonlyMap<string, WantedCertificate>
   /** Set if no node serves routes. */
   readonly nodeProblem: RouteProblem | undefined
+  readonly paths: readonly BrokenPath[]
 }
 
 export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute): RouteStatus {
@@ -51,6 +53,7 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
     state: failures.find(Boolean)?.state ?? 'serving',
     problems: [
       ...failures.flatMap(each => each?.problem ?? []),
+      ...pathProblems(around.tx, resolved, around.paths),
       ...(certificate ? certificateProblems(route, certificate, around.nowMs) : []),
     ],
   }

@@ -4,7 +4,7 @@ import { nodeName, specName } from '../../../services/model/object-names.ts'
 import { bundleContent, storesBundles, unavailableText } from '../../nodes/content/bundles.ts'
 import { findHolders } from '../../nodes/content/content.ts'
 import { isLive } from '../../nodes/dispatcher/assignments.ts'
-import { readyNodes } from '../../nodes/engines/engine-query.ts'
+import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -44,7 +44,7 @@ function addedBundles(tx: ReadTx, stack: string, spec: ServiceSpec): readonly st
       .filter(isLive)
       .map(({ nodeId }) => nodeId),
   )
-  const outdated = readyNodes(tx).find(node => nodeIds.has(node.id) && !storesBundles(node))
+  const outdated = nodesWithEngine(tx).find(node => nodeIds.has(node.id) && !storesBundles(node))
   if (!outdated) return added
   throw failedPrecondition(
     `service ${name} runs on node ${nodeName(outdated)}, whose version of Skein cannot mount large project files; upgrade the node, or set "kind: data" for the path in x-skein.paths`,

@@ -3,7 +3,7 @@
 import type { Revision, Service } from '../../../proto/index.ts'
 import { isKnownVersion, referenceOf, versionOf } from '../../../services/docker/images/version.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { readyNodes } from '../../nodes/engines/engine-query.ts'
+import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { type ImagePin, imageOf, isPinned } from '../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -30,7 +30,7 @@ export function objectionTo(
   )
   const isBuild = pin.digest === '' && isKnownVersion(current)
   const name = imageOf(spec)
-  const isNodeMissing = readyNodes(tx).length < tx.list('node').length
+  const isNodeMissing = nodesWithEngine(tx).length < tx.list('node').length
   // The times come from two hosts' clocks, so they are compared only if something may be unseen.
   const isIncomplete = isNodeMissing || revisions.length < (revisions.at(-1)?.number ?? 0)
   if (!isNamed)

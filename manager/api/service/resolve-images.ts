@@ -28,7 +28,7 @@ import {
 } from '../../nodes/engines/image-id.ts'
 import { keepCredentials } from '../../workloads/admission/service.ts'
 import { chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
-import { inspectImageOnAllNodes, readyNodes } from '../../nodes/engines/engine-query.ts'
+import { inspectImageOnAllNodes, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import {
   NOT_IN_REGISTRY,
   type RegistryResult,
@@ -230,7 +230,7 @@ function shared<T>(results: Map<string, T>, key: string, compute: () => T): T {
  * have the service's credentials.
  */
 function queryNodes(tx: ReadTx, leaderId: string, service: Service | undefined): readonly string[] {
-  const ready = new Set(readyNodes(tx).map(({ id }) => id))
+  const ready = new Set(nodesWithEngine(tx).map(({ id }) => id))
   const other = (service ? tx.tasksOfService(service.id) : []).findLast(
     ({ nodeId }) => nodeId !== leaderId && ready.has(nodeId),
   )

@@ -31,6 +31,7 @@ import { storeLateRevisions } from './revision.ts'
 import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
 import { mountChangeWarnings } from '../../data/mount-changes.ts'
+import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -60,6 +61,7 @@ export async function createService(
     if (service.spec) checkJoined(tx, service.spec)
     if (service.spec) checkOrder(tx, service.spec)
     saveService(tx, service, authorOf(caller))
+    checkBackedUpVolumes(tx, new Map([[id, undefined]]))
     checkServiceRoutes(tx, new Map([[id, undefined]]), nowMs)
   })
   return serviceResponse(deps, id, [...warnings.values()])
@@ -98,6 +100,7 @@ export async function updateService(
     if (next?.spec && (requested || request.revision)) checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
     if (next) saveService(tx, next, authorOf(caller), { spec: true })
+    checkBackedUpVolumes(tx, new Map([[service.id, service]]))
     checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
     return { id: service.id, dataWarnings: mountChangeWarnings(tx, service) }
   })

@@ -5,6 +5,7 @@ import { redact } from '../../../services/kinds/redact.ts'
 import { crashLoopText } from '../../../services/model/crash.ts'
 import { isDesired, observedState, stateName } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { missingDataNotes } from '../../data/marks/notes.ts'
 import { lostHomeNotes } from '../../data/volumes/restore/lost-home.ts'
 import type { ControlDeps } from '../deps.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
@@ -47,7 +48,9 @@ export async function explainTask(
     const loop = crashLoopText(task, tx.tasksOfService(task.serviceId), deps.clock.now())
     if (loop !== undefined) return { explanation: make(v1.Explanation, { summary: loop }) }
     const explanation = deps.explain?.(tx, task) ?? storedExplanation(tx, task)
-    const notes = isDesired(task) ? lostHomeNotes(tx, task, deps.clock.now()) : []
+    const notes = isDesired(task)
+      ? [...lostHomeNotes(tx, task, deps.clock.now()), ...missingDataNotes(tx, task)]
+      : []
     return { explanation: { ...explanation, notes } }
   })
 }

@@ -26,7 +26,7 @@ import { roleOfSecret } from './token.ts'
 
 /**
  * How long a node must have been without a session before a joining host can take over its ID. The
- * wait protects against cloned hosts: a clone displaces the original host's session, and the
+ * wait protects against cloned hosts: a clone of 0.3 displaces the original host's session, and the
  * original's agent reconnects within a second of the clone leaving.
  */
 const QUIET_MS = 2_000

@@ -8,7 +8,7 @@ import { type Node, v1 } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
-import { readyNodes } from '../engines/engine-query.ts'
+import { nodesWithEngine } from '../engines/engine-query.ts'
 import { inStorageOrder } from './placement.ts'
 
 export const CONTENT_QUERY_MS = 5_000
@@ -40,7 +40,7 @@ export interface ContentHolder {
 }
 
 /**
- * Queries the ready nodes until enough holders are found. Unresponsive nodes are skipped.
+ * Queries the nodes until enough holders are found. Unresponsive nodes are skipped.
  * @param likely nodes to query before all others
  */
 export async function findHolders(
@@ -49,7 +49,7 @@ export async function findHolders(
   isEnough: (holders: readonly ContentHolder[]) => boolean,
   likely: readonly string[] = [],
 ): Promise<readonly ContentHolder[]> {
-  const nodes = deps.store.view(readyNodes).filter(node => content.canStore(node))
+  const nodes = deps.store.view(nodesWithEngine).filter(node => content.canStore(node))
   const holders: ContentHolder[] = []
   const search = (among: readonly Node[]): Promise<unknown> =>
     new Promise((resolve, reject) => {

@@ -2,7 +2,6 @@
 import type { Node } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
-import { readyNodes } from '../engines/engine-query.ts'
 import {
   type ContentDeps,
   type ContentHolder,
@@ -11,6 +10,7 @@ import {
   findHolders,
 } from './content.ts'
 import { CONTENT_COPIES, copyTargets, hasEnoughCopies } from './placement.ts'
+import { isReady } from '../../../services/model/node.ts'
 
 export const RECHECK_MS = 300_000
 /** Lets a new revision's tasks fetch its image first. Unlike a spare copy, theirs has the tag. */
@@ -96,7 +96,9 @@ export class ContentCopies {
       CONTENT_COPIES,
       store.view(tx => tx.list('node').length),
     )
-    const ready = store.view(readyNodes).filter(node => content.canStore(node))
+    const ready = store
+      .view(tx => tx.list('node'))
+      .filter(node => isReady(node) && content.canStore(node))
     const targets = copyTargets(ready, idsOf(holders), content.group)
     if (holders.length > (this.#holders?.length ?? 0)) this.#attempts = 0
     this.#holders = holders

@@ -2,7 +2,7 @@ import pLimit from 'p-limit'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { BUNDLE_GRACE_MS } from '../../../services/model/bundle-transfer.ts'
-import { readyNodes } from '../engines/engine-query.ts'
+import { nodesWithEngine } from '../engines/engine-query.ts'
 import { listBundles, removeBundle, storesBundles } from './bundles.ts'
 import { type ContentDeps, SEARCH_WIDTH } from './content.ts'
 import { contentNeeds } from './needs.ts'
@@ -29,7 +29,7 @@ export async function sweepBundles(
   const { store, clock, log } = deps
   const limit = pLimit(SEARCH_WIDTH)
   const holders = new Map<string, Set<string>>()
-  await limit.map(store.view(readyNodes).filter(storesBundles), async ({ id }) => {
+  await limit.map(store.view(nodesWithEngine).filter(storesBundles), async ({ id }) => {
     for (const { key } of await listBundles(deps, id, '', LIST_MS).catch(() => []))
       holders.set(key, (holders.get(key) ?? new Set<string>()).add(id))
   })

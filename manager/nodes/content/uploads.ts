@@ -8,7 +8,6 @@ import type { Log } from '../../../runtime/log.ts'
 import { encodeRecord } from '../../../runtime/records.ts'
 import { bundleHash } from '../../../services/model/bundle.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
-import { readyNodes } from '../engines/engine-query.ts'
 import { addToBundle, bundleContent, listBundles, storesBundles } from './bundles.ts'
 import {
   type ContentDeps,
@@ -18,6 +17,7 @@ import {
   findHolders,
 } from './content.ts'
 import { CONTENT_COPIES, acceptsCopies, copyTargets, inStorageOrder } from './placement.ts'
+import { isReady } from '../../../services/model/node.ts'
 
 // Together, these stay below the timeout of a call that a follower forwards.
 const CHOOSE_MS = 3_000
@@ -42,7 +42,10 @@ export class BundleUploads {
     const content = bundleContent(name, bundleHash(index))
     const { key } = content
     const wasCopying = this.#copying.has(key)
-    const nodes = deps.store.view(readyNodes).filter(storesBundles)
+    const nodes = deps.store
+      .view(tx => tx.list('node'))
+      .filter(isReady)
+      .filter(storesBundles)
     const node =
       nodes.find(({ id }) => id === nodeId) ?? (await chooseReceiver(deps, nodes, content))
     const body = [Buffer.concat([index, ...chunks].map(encodeRecord))]
@@ -112,7 +115,10 @@ async function addCopy(
     [nodeId],
   )
   if (!holder || second) return
-  const nodes = deps.store.view(readyNodes).filter(storesBundles)
+  const nodes = deps.store
+    .view(tx => tx.list('node'))
+    .filter(isReady)
+    .filter(storesBundles)
   for (const target of copyTargets(nodes, [holder.nodeId], content.group).slice(0, MAX_TARGETS)) {
     try {
       return await content.load(deps, target.id, exportFrom(deps, holder, signal), signal)

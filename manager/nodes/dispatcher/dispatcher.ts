@@ -31,6 +31,7 @@ import {
 import { OpenStreams } from './open-streams.ts'
 import { SessionHandler, type DispatcherTerm } from './session-handler.ts'
 import { rootsFor } from './registration.ts'
+import type { AgentPeer } from './session.ts'
 import { SessionRegistry } from './session-registry.ts'
 import { StatusQueue } from './status-queue.ts'
 import { StreamRendezvous, type DispatcherFrameStream } from './streams.ts'
@@ -81,6 +82,7 @@ export class Dispatcher implements LeaderLoop {
       onHeartbeatTimeout: id => this.#roster.expireSession(id),
     })
     this.#term = {
+      sinceMs: this.#deps.clock.monotonic(),
       config,
       assigner: new Assigner(this.#deps, this.#roster),
       health,
@@ -109,12 +111,8 @@ export class Dispatcher implements LeaderLoop {
   }
 
   /** Serves one agent's session stream until it closes. */
-  session(
-    peer: { readonly nodeId: string; readonly address: string },
-    stream: Duplex<AgentMessage, ManagerMessage>,
-  ): void {
-    this.#reception.serve(peer, stream)
-    stream.onEnd(() => this.#streams.sessionEnded(peer.nodeId))
+  session(peer: AgentPeer, stream: Duplex<AgentMessage, ManagerMessage>): void {
+    this.#reception.serve(peer, stream, () => this.#streams.sessionEnded(peer.nodeId))
   }
 
   /**
@@ -260,7 +258,8 @@ export class Dispatcher implements LeaderLoop {
 function affectsNodeAgent(before: Node, after: Node): boolean {
   return (
     before.role !== after.role ||
-    (before.manager === null) !== (after.manager === null) ||
+    before.manager?.address !== after.manager?.address ||
+    before.description?.leaseReleased !== after.description?.leaseReleased ||
     !equal(before.volumeLeases, after.volumeLeases) ||
     !equal(before.spec, after.spec)
   )

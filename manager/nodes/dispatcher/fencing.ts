@@ -4,7 +4,8 @@ import { type NodeContact, type HealthConfig, hadMissedHeartbeats } from './node
 
 /**
  * Whether the node's containers are running without an agent because the daemon exited while the
- * host stayed up. In that case, nothing stops the containers when their volume leases expire.
+ * host stayed up. In that case, nothing stops the containers when their volume leases expire. An
+ * agent that has released its lease has left no such containers.
  *
  * @param hostResponds whether the host responded to a probe even though its agent has not
  * registered
@@ -15,8 +16,10 @@ export function isUnattended(
   config: HealthConfig,
   hostResponds: boolean,
 ): boolean {
-  if (contact?.connected) return false
+  if (contact?.connected || node.description?.leaseReleased) return false
   if (contact?.lostMs === undefined) return hostResponds || (node.status?.unattended ?? false)
+  // The leader did not see what happened to the agent, as after a leader change.
+  if (contact.isRelayLost && !contact.goodBye) return hostResponds
   return contact.goodBye || !hadMissedHeartbeats(contact, contact.lostMs, config)
 }
 

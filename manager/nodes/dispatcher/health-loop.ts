@@ -19,6 +19,13 @@ import {
   type NodeHealthVerdict,
   hadMissedHeartbeats,
 } from './node-health.ts'
+import {
+  CloneReports,
+  remarksAfterLoss,
+  remarksOf,
+  reviseRemarks,
+  withMessage,
+} from './node-remarks.ts'
 
 export interface HealthOptions {
   readonly config: () => HealthConfig
@@ -78,15 +85,17 @@ export class HealthLoop {
   #listenUntilMs = -Infinity
   /**
    * Records whether the host responded to a probe, for each node that did not register with this
-   * leader in time.
+   * leader in time or whose relaying manager failed.
    */
   readonly #answers = new Map<string, boolean>()
   readonly #fences = new Fences()
+  readonly #clones: CloneReports
 
   constructor(deps: LoopDeps, options: HealthOptions) {
     this.#deps = deps
     this.#options = options
     this.#sinceMs = deps.clock.monotonic()
+    this.#clones = new CloneReports(this.#sinceMs)
     this.#writer = deps.writer('node-health', 'dispatcher')
     const { clock, random, log } = deps
     this.#loop = new Loop({ name: 'node-health', clock, random, log, pass: () => this.#pass() })
@@ -123,6 +132,7 @@ export class HealthLoop {
     this.#joinedMs.delete(nodeId)
     this.#answers.delete(nodeId)
     this.#fences.forget(nodeId)
+    this.#clones.forget(nodeId)
     this.trigger()
   }
 
@@ -131,9 +141,17 @@ export class HealthLoop {
   }
 
   /** Records that a node has opened a session. */
-  arrived(): void {
+  arrived(nodeId: string, address: string): void {
+    this.#clones.tookOver(nodeId, address)
+    this.#answers.delete(nodeId)
     this.#arrivedMs = this.#deps.clock.monotonic()
     this.expect()
+  }
+
+  /** Records that the host at `address` (host:port) is running with a copy of the node's identity. */
+  cloneSeen(nodeId: string, address: string): void {
+    this.#clones.record(nodeId, address, this.#deps.clock.monotonic())
+    this.trigger()
   }
 
   /** Whether nodes are still reconnecting to this new leader. */
@@ -195,29 +213,35 @@ export class HealthLoop {
   }
 
   /**
-   * Before declaring a node lost because it has not registered with this leader, probes the node's
-   * host once.
+   * Before declaring a node lost because it has not registered with this leader or because its
+   * relaying manager failed, probes the node's host once.
    */
   async #probeHosts(): Promise<void> {
     const { store, clock, isReachable: answers, log } = this.#deps
     const config = this.#options.config()
     const nowMs = clock.monotonic()
-    if (nowMs < registrationEndMs(this.#servingSinceMs(), config, false)) return
+    const isLate = nowMs >= registrationEndMs(this.#servingSinceMs(), config, false)
+    const isUnobserved = (node: Node): boolean => {
+      const contact = this.#options.contact(node.id)
+      if (contact) return contact.isRelayLost === true
+      return isLate && nowMs >= registrationEndMs(this.#since(node), config, false)
+    }
     const absent = store
       .view(tx => tx.list('node'))
       .filter(
         node =>
           node.status?.state !== NodeState.DOWN &&
           !this.#answers.has(node.id) &&
-          this.#options.contact(node.id) === undefined &&
-          nowMs >= registrationEndMs(this.#since(node), config, false),
+          isUnobserved(node),
       )
     await Promise.all(
       absent.map(async node => {
         const address = probeAddress(node)
         const isReachable = address !== undefined && (await answers(address))
+        const contact = this.#options.contact(node.id)
+        if (contact?.connected) return
         this.#answers.set(node.id, isReachable)
-        if (isReachable)
+        if (isReachable && !contact)
           log.info(
             'node has not registered with the new leader, but its host is reachable; extending the grace period',
             {
@@ -244,9 +268,12 @@ export class HealthLoop {
         paused = this.#pause(tx.list('node'), nowMs, config)
       },
       change: (tx, id) => {
-        const node = tx.get('node', id)
-        if (!node) return undefined
+        const stored = tx.get('node', id)
+        if (!stored) return undefined
         const contact = this.#options.contact(id)
+        const clone = this.#clones.current(stored, nowMs)
+        const { node, dueMs: remarksMs } = reviseRemarks(tx, stored, contact, clone, nowMs)
+        if (node !== stored) tx.update('node', node)
         const hostResponds = this.#answers.get(id) ?? false
         const result = evaluateHealth(node, contact, nowMs, this.#since(node), config, hostResponds)
         const fencedMs = this.#fences.dueMs(node, nowMs) ?? Infinity
@@ -254,6 +281,7 @@ export class HealthLoop {
           tx.update('node', { ...node, status: { ...node.status, fenced: true } })
         const dueMs = Math.min(
           result.dueMs ?? Infinity,
+          remarksMs,
           paused?.untilMs ?? Infinity,
           fencedMs > nowMs ? fencedMs : Infinity,
         )
@@ -263,7 +291,13 @@ export class HealthLoop {
           verdict?.state === node.status?.state &&
           (verdict !== paused?.verdict || verdict?.message === node.status?.message)
         if (!verdict || same) return { node, dueMs }
+        const isLost = verdict.state === NodeState.DOWN && verdict.reason !== 'good_bye'
+        const relayedBy = contact?.connected ? node.status?.relayedBy : undefined
+        const staleSinceMs = node.status?.staleSinceMs
         const status = {
+          ...(staleSinceMs !== undefined && { staleSinceMs }),
+          ...remarksOf(node.status, { relayedBy }),
+          ...(isLost && remarksAfterLoss(node.status, clock.now())),
           state: verdict.state,
           message: verdict.message,
           address: node.status?.address ?? '',
@@ -272,7 +306,7 @@ export class HealthLoop {
           unattended: isUnattended(node, contact, config, hostResponds),
           fenced: false,
         }
-        const after = { ...node, status }
+        const after = withMessage(tx, { ...node, status })
         tx.update('node', after)
         return {
           node,

@@ -6,7 +6,6 @@ import {
   type Network,
   type NetworkTable,
   type Node,
-  NodeState,
   type ServiceEntry,
   type Task,
   TaskState,
@@ -22,6 +21,9 @@ import {
   ownerId,
   taskName,
 } from '../../../services/model/task.ts'
+import { isEngineUp, isLostNode, isStaleHost } from '../../../services/model/node.ts'
+import { isStopHeld } from '../../../services/model/task-shutdown.ts'
+import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { subnetsOf } from '../../../services/net/subnets.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
@@ -74,7 +76,7 @@ export function hasSameFrame(a: NetworkTable, b: NetworkTable): boolean {
 
 /**
  * Returns the network's endpoint for an address, or undefined if none of the tasks that hold the
- * address is reachable.
+ * address is listed.
  */
 export function endpointAt(
   tx: ReadTx,
@@ -85,28 +87,31 @@ export function endpointAt(
   if (address === '') return undefined
   let chosen: Task | undefined
   for (const task of holders)
-    if (isReachable(task, tx.get('node', task.nodeId)) && (!chosen || precedes(task, chosen)))
+    if (isListed(task, tx.get('node', task.nodeId)) && (!chosen || precedes(task, chosen)))
       chosen = task
   if (!chosen) return undefined
   // A standalone container publishes its ports only while its task runs.
-  const isListed = chosen.serviceId !== '' || (network.spec?.ingress === true && isServing(chosen))
+  const isPublished =
+    chosen.serviceId !== '' || (network.spec?.ingress === true && isServing(chosen))
   return {
     entry: endpointOf(tx, chosen, network, tx.get('node', chosen.nodeId)),
-    ownerId: isListed ? ownerId(chosen) : '',
+    ownerId: isPublished ? ownerId(chosen) : '',
   }
 }
 
 /**
- * Tasks on a DOWN or removed node are omitted from endpoint tables, so that agents close their
- * connections to those tasks.
+ * A task on a DOWN node stays in the endpoint tables, because other nodes may still reach it. Once
+ * it has been replaced and is drained, it is omitted, so that agents close their connections.
  */
-function isReachable(task: Task, node: Node | undefined): boolean {
-  return (
-    isLive(task) &&
-    observedState(task) >= TaskState.ASSIGNED &&
-    node !== undefined &&
-    node.status?.state !== NodeState.DOWN
-  )
+function isListed(task: Task, node: Node | undefined): boolean {
+  if (!isLive(task) || observedState(task) < TaskState.ASSIGNED || node === undefined) return false
+  // A stale host still sends requests to its own replaced tasks, which need their peers to respond.
+  return !isAbandoned(task, node) || (isStaleHost(node) && task.leaving?.stopFirst === '')
+}
+
+/** Whether the task has been replaced and drained, on a node that cannot stop it. */
+function isAbandoned(task: Task, node: Node | undefined): boolean {
+  return isLostNode(node) && !isDesired(task) && !isStopHeld(task) && !isFallbackTask(task)
 }
 
 /**
@@ -142,7 +147,7 @@ function endpointOf(
     names: namesOf(task, node),
     aliases: attachment?.aliases ?? [],
     weight: 1,
-    state: endpointState(task),
+    state: endpointState(task, node),
     ports: network.spec?.ingress ? (task.endpoint?.ports ?? []).filter(isMeshPort) : [],
     project: projectOfTask(task),
     namedNetworks: task.networks.filter(({ networkId }) => hasNames(tx, networkId)).length,
@@ -158,12 +163,16 @@ function hasNames(tx: ReadTx, networkId: string): boolean {
   return tx.get('network', networkId)?.spec?.ingress === false
 }
 
-function endpointState(task: Task): EndpointState {
+function endpointState(task: Task, node: Node | undefined): EndpointState {
+  if (isFallbackTask(task))
+    return isEngineUp(node) ? EndpointState.ENDPOINT_UNREPLACED : EndpointState.ENDPOINT_FALLBACK
   if (!isDesired(task)) return EndpointState.ENDPOINT_DRAINING
-  return isServing(task) ? EndpointState.ENDPOINT_READY : EndpointState.ENDPOINT_STARTING
+  if (!isServing(task)) return EndpointState.ENDPOINT_STARTING
+  return isLostNode(node) ? EndpointState.ENDPOINT_UNCONFIRMED : EndpointState.ENDPOINT_READY
 }
 
 function namesOf(task: Task, node: Node | undefined): readonly string[] {
+  if (isAbandoned(task, node)) return [containerName(task)]
   const names = [taskName(task), isStandalone(task) ? shortIdOf(task) : containerName(task)]
   const hostname = task.spec?.container?.hostname ?? ''
   if (hostname === '') return names

@@ -120,6 +120,10 @@ export interface NodeContact {
   readonly lostMs: number | undefined
   /** Whether the agent announced its shutdown before the session closed. */
   readonly goodBye: boolean
+  /** Whether the session ended because its relaying manager failed, rather than its agent. */
+  readonly isRelayLost?: boolean
+  /** Since when the node has been connected without interruption. */
+  readonly sinceMs?: number | undefined
 }
 
 export interface NodeHealthVerdict {

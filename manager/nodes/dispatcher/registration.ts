@@ -14,6 +14,7 @@ import { rootsOf } from '../ca/rotation.ts'
 import type { RateLimit } from '../../../runtime/rate-limit.ts'
 import type { SharedWrites } from '../../state/store/shared-writes.ts'
 import { returnWithinMs } from './node-health.ts'
+import { remarksOf, withMessage } from './node-remarks.ts'
 import { PROTOCOL, type DispatcherSession } from './session.ts'
 
 /** Certificate renewals per second during a root CA rotation. */
@@ -80,21 +81,22 @@ export function register(
         'NotFound',
         `node ${session.nodeId} is not in the cluster; if it was removed, it must join the cluster again`,
       )
-    const { state, message } = connectedState(description)
+    const { state } = connectedState(description)
     const isSame = node.status?.state === state
-    const registered: Node = {
+    const registered = withMessage(tx, {
       ...node,
       description: withEngineFacts(description, node.description),
       status: {
+        ...remarksOf(node.status, { relayedBy: session.relayedBy }),
         state,
-        message,
+        message: '',
         address: reachableAddress(session.address, description),
         sinceMs: isSame ? (node.status?.sinceMs ?? clock.now()) : clock.now(),
         observedAtMs: clock.now(),
         unattended: false,
         fenced: false,
       },
-    }
+    })
     tx.update('node', registered)
     return registered
   })

@@ -9,11 +9,13 @@ import type {
   ManagerMessage,
   Node,
   NodeDescription,
+  SessionProbe,
 } from '../../../proto/index.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import { SharedWrites } from '../../state/store/shared-writes.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { Assigner } from './assigner.ts'
+import { type ClaimDeps, checkClaim } from './clones.ts'
 import type { HealthLoop } from './health-loop.ts'
 import type { HealthConfig } from './node-health.ts'
 import {
@@ -25,7 +27,7 @@ import {
   admitSession,
 } from './registration.ts'
 import type { SessionRegistry } from './session-registry.ts'
-import { DispatcherSession } from './session.ts'
+import { type AgentPeer, DispatcherSession } from './session.ts'
 import type { StatusQueue } from './status-queue.ts'
 import type { StreamRendezvous } from './streams.ts'
 
@@ -38,6 +40,8 @@ const RECEIVED_MS = 1_000
 
 /** The dispatcher's state for one leadership term. */
 export interface DispatcherTerm {
+  /** When the term began (monotonic ms). */
+  readonly sinceMs: number
   readonly config: () => HealthConfig
   readonly assigner: Assigner
   readonly health: HealthLoop
@@ -71,11 +75,11 @@ export class SessionHandler {
     this.#term = term
   }
 
-  /** Serves one agent's session stream until it closes. */
-  serve(
-    peer: { readonly nodeId: string; readonly address: string },
-    stream: Duplex<AgentMessage, ManagerMessage>,
-  ): void {
+  /**
+   * Serves one agent's session stream until it closes.
+   * @param onEnd called when the stream closes, unless it never became the node's session
+   */
+  serve(peer: AgentPeer, stream: Duplex<AgentMessage, ManagerMessage>, onEnd: () => void): void {
     if (!this.#term()) {
       stream.end(new StatusError('FailedPrecondition', 'this manager is not the leader'))
       return
@@ -104,6 +108,7 @@ export class SessionHandler {
       cancel()
       if (message.hello)
         detach(this.#deps.log, 'session registration', this.#greet(session, message.hello))
+      else if (message.probe) this.#probed(session, message.probe)
       else
         stream.end(
           new StatusError(
@@ -115,6 +120,7 @@ export class SessionHandler {
     stream.onEnd(error => {
       cancel()
       this.#ended(session, error)
+      if (session.wasCurrent) onEnd()
     })
   }
 
@@ -126,10 +132,10 @@ export class SessionHandler {
       session.takesRoutes = hello.takesRoutes
       session.knownRoutes = hello.knownRoutes
       session.knownTables = hello.knownTables ?? undefined
+      session.instance = hello.instance ?? undefined
       admitSession(this.#limit, session.nodeId)
-      this.#roster.enter(session)
       const node = await this.#registerPatiently(session, description, hello.takesReceived)
-      if (!this.#roster.has(session)) return
+      if (!node || !this.#roster.has(session)) return
       session.open = true
       const cluster = store.view(tx => tx.list('cluster')[0])
       const nodes = (): number => store.view(tx => tx.list('node').length)
@@ -137,7 +143,7 @@ export class SessionHandler {
       const heartbeatMs = this.#term()?.config().heartbeatMs ?? 0
       this.#roster.setHeartbeatPeriod(session.nodeId, heartbeatMs)
       sendWelcome(session, { cluster, node, heartbeatMs, managers, nodes })
-      this.#term()?.health.arrived()
+      this.#term()?.health.arrived(session.nodeId, session.address)
       this.#term()?.assigner.mark(session.nodeId)
     } catch (error) {
       log.warn('rejected agent session', {
@@ -149,14 +155,33 @@ export class SessionHandler {
     }
   }
 
+  #probed(stream: DispatcherSession, { sessionId, clone }: SessionProbe): void {
+    const { nodeId } = stream
+    const term = this.#term()
+    if (clone) term?.health.cloneSeen(nodeId, stream.address)
+    const isCurrent = this.#roster.get(nodeId)?.id === sessionId
+    if (isCurrent) this.#roster.recordMessage(nodeId, false)
+    // While a large cluster reconnects, a slow response does not mean that a link is broken.
+    const isBusy =
+      term === undefined || (term.config().returnMs > 0 && term.health.areReconnecting())
+    if (isCurrent || (sessionId === '' && !isBusy)) stream.send({ probeAck: {} })
+    stream.stream.end()
+  }
+
   #receive(session: DispatcherSession, message: AgentMessage): void {
     const term = this.#term()
     if (!term || !this.#roster.has(session)) return
+    // This message comes from the relaying manager, so it is not a heartbeat.
+    if (message.agentClosed) {
+      session.isClosedByAgent = true
+      return
+    }
     const isHeartbeat = message.heartbeat !== null && message.heartbeat !== undefined
     this.#roster.recordMessage(session.nodeId, isHeartbeat)
     switch (message.message) {
       case 'heartbeat':
-        this.#answer(term, session, message.heartbeat)
+        if (message.heartbeat.needsQuorum) this.#answerWithQuorum(term, session, message.heartbeat)
+        else this.#answer(term, session, message.heartbeat)
         break
       case 'report': {
         const { sequence, tasks } = message.report
@@ -180,14 +205,28 @@ export class SessionHandler {
         session.stream.end()
         this.#ended(session, undefined)
         break
+      case 'instance':
+        session.instance = message.instance
+        session.responses += 1
+        break
       case 'hello':
         session.end(
           new StatusError('InvalidArgument', 'received a second hello message in the same session'),
         )
         break
+      case 'probe':
       case undefined:
         break
     }
+  }
+
+  /** A leader that is cut off keeps acknowledging ordinary heartbeats until it steps down. */
+  #answerWithQuorum(term: DispatcherTerm, session: DispatcherSession, heartbeat: Heartbeat): void {
+    Promise.resolve(this.#deps.confirmLeadership?.())
+      .then(() => {
+        if (this.#roster.has(session)) this.#answer(term, session, heartbeat)
+      })
+      .catch((error: unknown) => session.end(toStatusError(error)))
   }
 
   #answer(
@@ -205,19 +244,36 @@ export class SessionHandler {
   /**
    * Registers the node. If that is slow, sends the agent a `received` message so that it keeps
    * waiting.
+   * @returns undefined if the stream closed before the session could become the node's session
    */
   async #registerPatiently(
     session: DispatcherSession,
     description: NodeDescription,
     takesReceived: boolean,
-  ): Promise<Node> {
+  ): Promise<Node | undefined> {
     const cancel = this.#deps.clock.after(RECEIVED_MS, () => {
       if (takesReceived) session.send({ received: {} })
     })
     try {
+      const term = this.#term()
+      if (term) await checkClaim(this.#claimDeps(term), session)
+      if (this.#term() !== term) throw new StatusError('Unavailable', 'the leader has changed')
+      if (session.hasEnded) return undefined
+      this.#roster.enter(session)
       return await register(this.#registrations, this.#deps.clock, session, description)
     } finally {
       cancel()
+    }
+  }
+
+  #claimDeps({ sinceMs, health }: DispatcherTerm): ClaimDeps {
+    const { clock, store } = this.#deps
+    return {
+      clock,
+      roster: this.#roster,
+      leadingSinceMs: sinceMs,
+      node: id => store.view(tx => tx.get('node', id)),
+      cloneSeen: (id, address) => health.cloneSeen(id, address),
     }
   }
 

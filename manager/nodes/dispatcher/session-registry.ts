@@ -47,7 +47,9 @@ export class SessionRegistry {
   enter(session: DispatcherSession): void {
     const { clock } = this.#deps
     const before = this.#sessions.get(session.nodeId)
+    const sinceMs = this.#contacts.get(session.nodeId)?.sinceMs ?? clock.monotonic()
     this.#sessions.set(session.nodeId, session)
+    session.wasCurrent = true
     if (before)
       this.#end(before, new StatusError('Aborted', 'a newer session replaced this one'), 'replaced')
     this.#contacts.set(session.nodeId, {
@@ -56,6 +58,7 @@ export class SessionRegistry {
       periodMs: 0,
       lostMs: undefined,
       goodBye: false,
+      sinceMs,
     })
   }
 
@@ -86,6 +89,7 @@ export class SessionRegistry {
       periodMs,
       lostMs: undefined,
       goodBye: contact?.goodBye ?? false,
+      sinceMs: contact?.sinceMs,
     })
   }
 
@@ -114,6 +118,7 @@ export class SessionRegistry {
       periodMs: contact?.periodMs ?? 0,
       lostMs: clock.monotonic(),
       goodBye: contact?.goodBye ?? false,
+      isRelayLost: session.relayedBy !== undefined && !session.isClosedByAgent,
     })
     incrementCounter(registry, 'skein_dispatcher_session_ends_total', {
       reason: error ? 'error' : 'client',
@@ -127,7 +132,12 @@ export class SessionRegistry {
     const contact = this.#contacts.get(nodeId)
     if (!session || !contact) return
     this.#sessions.delete(nodeId)
-    this.#contacts.set(nodeId, { ...contact, connected: false, lostMs: contact.heardMs })
+    this.#contacts.set(nodeId, {
+      ...contact,
+      connected: false,
+      lostMs: contact.heardMs,
+      sinceMs: undefined,
+    })
     this.#end(
       session,
       new StatusError('DeadlineExceeded', 'timed out waiting for a heartbeat'),

@@ -2,6 +2,7 @@ import type { Duplex } from '../../../runtime/duplex.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { make } from '../../../proto/codec.ts'
 import {
+  type AgentInstance,
   type AgentMessage,
   type Assignments,
   EndpointState,
@@ -64,12 +65,31 @@ export interface AssignmentDelivery {
   readonly reportWithinMs: number
 }
 
+/** The node that opened a stream. */
+export interface AgentPeer {
+  readonly nodeId: string
+  readonly address: string
+  /** ID of the manager that relays the stream, if any. */
+  readonly forwardedFrom?: string | undefined
+}
+
 /** One agent's session, starting with its hello message. */
 export class DispatcherSession {
   readonly id: string
   readonly nodeId: string
   readonly address: string
+  /** ID of the manager that relays the session, if any. */
+  readonly relayedBy: string | undefined
   readonly stream: Duplex<AgentMessage, ManagerMessage>
+  /** The agent process, as it last described itself. Undefined for agents of 0.3. */
+  instance: AgentInstance | undefined
+  /** Number of challenges to which the agent has responded. */
+  responses = 0
+  /** Whether the relaying manager reported that the agent closed the stream. */
+  isClosedByAgent = false
+  /** Whether this session is, or has been, its node's current session. */
+  wasCurrent = false
+  hasEnded = false
   /** Set once the node is registered and may receive messages. */
   open = false
   /** Whether the agent supports incremental updates (patches) to endpoint tables. */
@@ -93,7 +113,7 @@ export class DispatcherSession {
 
   constructor(
     id: string,
-    peer: { readonly nodeId: string; readonly address: string },
+    peer: AgentPeer,
     stream: Duplex<AgentMessage, ManagerMessage>,
     tableAcks: TableAckTracker,
   ) {
@@ -101,6 +121,7 @@ export class DispatcherSession {
     this.id = id
     this.nodeId = peer.nodeId
     this.address = peer.address
+    this.relayedBy = peer.forwardedFrom
     this.stream = stream
   }
 
@@ -251,6 +272,7 @@ export class DispatcherSession {
   /** Releases the session's state after its stream has closed. */
   close(): void {
     this.open = false
+    this.hasEnded = true
     for (const id of this.#versions.keys()) this.#forget(id)
   }
 }

@@ -1,6 +1,8 @@
 import { SetMap } from '../../../runtime/collections.ts'
 import type { Network, NetworkTable, Node, Service, Task } from '../../../proto/index.ts'
-import { nodeAddress, isLostNode } from '../../../services/model/node.ts'
+import { isStopHeld } from '../../../services/model/task-shutdown.ts'
+import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
+import { nodeAddress, isEngineUp, isLostNode, isStaleHost } from '../../../services/model/node.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { isServing, isStandalone } from '../../../services/model/task.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
@@ -176,15 +178,16 @@ export class NetworkTables {
   #noticeNode(tx: ReadTx, before: Node | undefined, after: Node | undefined): Iterable<string> {
     const moved =
       isLostNode(before) !== isLostNode(after) ||
+      isStaleHost(before) !== isStaleHost(after) ||
       // Compare addresses without the port, because each session uses a different source port.
       (before && nodeAddress(before)) !== (after && nodeAddress(after)) ||
       before?.description?.dataPathAddress !== after?.description?.dataPathAddress ||
       before?.description?.wireguardPublicKey !== after?.description?.wireguardPublicKey
-    if (!moved) return []
+    if (!moved && isEngineUp(before) === isEngineUp(after)) return []
     const id = (after ?? before)?.id ?? ''
-    const networks = new Set(this.neededBy(id))
+    const networks = new Set(moved ? this.neededBy(id) : NONE)
     for (const networkId of networks) this.#outdate(networkId)
-    for (const task of tx.tasksOnNode(id))
+    for (const task of tx.tasksOnNode(id).filter(each => moved || isFallbackTask(each)))
       for (const { networkId, address } of hasEndpoints(task) ? task.networks : []) {
         networks.add(networkId)
         this.#outdate(networkId, address)
@@ -245,6 +248,8 @@ function isSameEndpoint(before: Task, after: Task): boolean {
   return (
     before.status?.state === after.status?.state &&
     before.desiredState === after.desiredState &&
+    isStopHeld(before) === isStopHeld(after) &&
+    isFallbackTask(before) === isFallbackTask(after) &&
     before.nodeId === after.nodeId &&
     before.serviceName === after.serviceName &&
     isServing(before) === isServing(after) &&

@@ -1,6 +1,6 @@
 import { tryParseJson } from '../../../runtime/json.ts'
 import { make } from '../../../proto/codec.ts'
-import { type EngineCall, type Node, NodeState, v1 } from '../../../proto/index.ts'
+import { type EngineCall, type Node, v1 } from '../../../proto/index.ts'
 import { frameError } from '../../../proto/status.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
@@ -8,6 +8,7 @@ import type { ReadTx, Store } from '../../state/store/types.ts'
 import { queryStream } from '../dispatcher/query.ts'
 import type { AgentStreamDeps, DispatcherFrameStream } from '../dispatcher/streams.ts'
 import type { FoundImage } from '../../../services/docker/images/holders.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
 
 const RESPONSE_TIMEOUT_MS = 2_000
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
@@ -51,12 +52,13 @@ export function requestEngine(
   })
 }
 
-export function readyNodes(tx: ReadTx): readonly Node[] {
-  return tx.list('node').filter(({ status }) => status?.state === NodeState.NODE_READY)
+/** Returns the nodes whose engines can be queried. A node among them may have a full disk. */
+export function nodesWithEngine(tx: ReadTx): readonly Node[] {
+  return tx.list('node').filter(isEngineUp)
 }
 
 /**
- * Queries the engines of all ready nodes for an image, by name or ID. A result's `json` is
+ * Queries the engines of all nodes for an image, by name or ID. A result's `json` is
  * undefined if the node does not have the image or did not respond.
  * @param options.but a node to skip
  * @param options.limitMs the timeout for each node
@@ -66,7 +68,7 @@ export function inspectImageOnAllNodes(
   image: string,
   { but = '', limitMs }: { readonly but?: string; readonly limitMs?: number } = {},
 ): Promise<readonly FoundImage[]> {
-  const nodes = deps.store.view(readyNodes).filter(({ id }) => id !== but)
+  const nodes = deps.store.view(nodesWithEngine).filter(({ id }) => id !== but)
   return Promise.all(
     nodes.map(async ({ id: nodeId }) => ({
       nodeId,

@@ -8,7 +8,7 @@ import { type InspectedImage, isImage } from '../../../services/docker/images/co
 import { isImageReference } from '../../../services/spec/image.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
-import { queryEngine, readyNodes } from './engine-query.ts'
+import { queryEngine, nodesWithEngine } from './engine-query.ts'
 import { type ImageNeed, imageNeeds } from './image-needs.ts'
 import { queryRegistry } from './registry.ts'
 
@@ -89,7 +89,7 @@ export class ImageRemovals {
    * never finds such a node, so one copy remains even if all holders are collecting concurrently.
    */
   async #hasWitness({ id, content, tags }: ImageRemoval, nodeId: string): Promise<boolean> {
-    const ids = this.#deps.store.view(readyNodes).map(node => node.id)
+    const ids = this.#deps.store.view(nodesWithEngine).map(node => node.id)
     const lower = ids.filter(each => each < nodeId).toSorted()
     const holds = async (witness: string): Promise<boolean> => {
       for (const tag of tags) {

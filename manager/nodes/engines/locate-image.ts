@@ -14,7 +14,7 @@ import {
   runsNatively,
 } from '../../../services/model/platform.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
-import { queryEngine, readyNodes } from './engine-query.ts'
+import { queryEngine, nodesWithEngine } from './engine-query.ts'
 import { platformFor } from './running-images.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
 
@@ -61,7 +61,7 @@ export async function locateVersion(
   version: ImageVersion,
   receiver: ImageReceiver,
 ): Promise<LocatedImage> {
-  const nodes = deps.store.view(readyNodes)
+  const nodes = deps.store.view(nodesWithEngine)
   const results = await Promise.all(
     nodes.map(async ({ id: nodeId }) => {
       const local = await findVersion(readerOf(deps, nodeId), name, version).catch(() => undefined)

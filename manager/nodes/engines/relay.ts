@@ -1,17 +1,14 @@
 import type { Registry } from 'prom-client'
 import { make } from '../../../proto/codec.ts'
-import { v1 } from '../../../proto/index.ts'
+import { type StreamFrame, v1 } from '../../../proto/index.ts'
 import type { HandlersOf } from '../../../proto/service.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { onFirstMessage } from '../../../runtime/first-message.ts'
+import { pump } from '../../../runtime/pump.ts'
 import { newId } from '../../../runtime/random.ts'
 import { ResourcePool, limitReached } from '../../../runtime/resources.ts'
 import { type DispatcherFrameStream, openOn, type AgentStreamDeps } from '../dispatcher/streams.ts'
-
-/** Maximum number of frames, each up to 64 KiB, that are buffered for a slow reader. */
-const MAX_BACKLOG = 16
-const POLL_MS = 1
 
 /**
  * Creates the handlers for the Engines gRPC service. A request to a node's engine is relayed over a
@@ -62,8 +59,9 @@ export function relayStreams(
     if (!relay.isOver) onClose()
     relay.isOver = true
   }
-  forward(requester, responder, relay)
-  forward(responder, requester, relay)
+  const complete = (frame: StreamFrame): StreamFrame => ({ ...make(v1.StreamFrame, {}), ...frame })
+  pump(requester, responder, relay, complete)
+  pump(responder, requester, relay, complete)
   requester.onEnd(error => {
     end()
     responder.end(error ?? disconnectedError())
@@ -73,31 +71,6 @@ export function relayStreams(
     requester.end(error)
   })
   requester.resume?.()
-}
-
-function forward(
-  from: DispatcherFrameStream,
-  to: DispatcherFrameStream,
-  relay: { clock: Clock; isOver: boolean },
-): void {
-  const { clock } = relay
-  let isPaused = false
-  const pollBacklog = (): void => {
-    if (relay.isOver) return
-    if (to.backlog >= MAX_BACKLOG) {
-      clock.after(POLL_MS, pollBacklog)
-      return
-    }
-    isPaused = false
-    from.resume?.()
-  }
-  from.onMessage(frame => {
-    to.send({ ...make(v1.StreamFrame, {}), ...frame })
-    if (isPaused || to.backlog < MAX_BACKLOG) return
-    isPaused = true
-    from.pause?.()
-    clock.after(POLL_MS, pollBacklog)
-  })
 }
 
 function disconnectedError(): StatusError {

@@ -8,7 +8,7 @@ import {
 } from '../../../services/model/platform.ts'
 import { observedState } from '../../../services/model/task.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
-import { queryEngine, readyNodes } from './engine-query.ts'
+import { queryEngine, nodesWithEngine } from './engine-query.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
 
 /** Returns the platform that a task needs on its node. */
@@ -58,7 +58,7 @@ export async function runningImages(
 }
 
 function inspectableTasks(tx: ReadTx, serviceId: string, image: string): readonly Task[] {
-  const ready = new Set(readyNodes(tx).map(({ id }) => id))
+  const ready = new Set(nodesWithEngine(tx).map(({ id }) => id))
   const created = tx
     .tasksOfService(serviceId)
     .filter(task => ready.has(task.nodeId) && task.status?.container?.containerId)

@@ -6,7 +6,7 @@ import {
   NodeAvailability,
   NodeState,
 } from '../../../proto/index.ts'
-import { nodeAddress } from '../../../services/model/node.ts'
+import { nodeAddress, isAgentUp } from '../../../services/model/node.ts'
 
 export interface FloatingView {
   /** The configured address, or '' if there is none. */
@@ -47,9 +47,7 @@ function shouldRelease({ spec, status, description }: Node): boolean {
 }
 
 function canTakeOver(node: Node): boolean {
-  const state = node.status?.state
-  const hasSession = state === NodeState.NODE_READY || state === NodeState.UNABLE
-  return hasSession && node.description?.proxy?.running === true && !shouldRelease(node)
+  return isAgentUp(node) && node.description?.proxy?.running === true && !shouldRelease(node)
 }
 
 function ownsAddress(node: Node, address: string): boolean {

@@ -99,6 +99,32 @@ t.test('a failing update pauses after the first failure and leaves the rest alon
   t.same(images, ['bad', 'bad', 'bad', 'bad'], 'the same spec resumes the update')
 })
 
+for (const [how, outcome] of Object.entries({ crash: TaskState.FAILED, hang: TaskState.STARTING }))
+  t.test(`retrying an update whose tasks ${how} stops no further replica`, async t => {
+    const w = await aWorld(t, ['n1', 'n2'])
+    const { id } = await w.create(aService('web', { replicated: { replicas: 3 } }))
+    await w.until(() => w.running(id).length === 3, 2 * SECOND)
+    for (const agent of w.agents.values())
+      agent.outcome = task =>
+        task.spec?.container?.image.startsWith('bad') ? outcome : TaskState.RUNNING
+    for (const [attempt, image] of ['bad', 'bad', 'bad', 'bad:2', 'good'].entries()) {
+      await w.store.update(tx => {
+        const current = tx.resolve('service', id)
+        const spec = make(v1.ServiceSpec, {
+          ...current.spec,
+          annotations: { name: 'web', labels: { attempt: String(attempt) } },
+          task: { ...current.spec?.task, container: { image } },
+        } as never)
+        const options = { nowMs: w.clock.now(), images: new Map() }
+        tx.update('service', admitServiceUpdate(tx, current, spec, options) ?? current, {
+          spec: true,
+        })
+      })
+      await w.run(20 * SECOND)
+      t.equal(w.running(id).length, image === 'good' ? 3 : 2, `attempt ${attempt}`)
+    }
+  })
+
 t.test('a failing start-first update rolls back and never has fewer replicas', async t => {
   const w = await aWorld(t, ['n1', 'n2'])
   const service = await w.create(

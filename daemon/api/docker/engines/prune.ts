@@ -1,4 +1,4 @@
-import { type Node, NodeState } from '../../../../proto/index.ts'
+import type { Node } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { ok, type HttpResponse } from '../../http/response.ts'
@@ -14,6 +14,7 @@ import {
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { type DockerRoute, route } from '../router.ts'
+import { engineProblem, isEngineDown } from '../../../../services/model/node.ts'
 
 /** Timeout per node. Removing large amounts of data is slow. */
 const LIMIT_MS = 120_000
@@ -62,9 +63,8 @@ export async function pruneEach(
  * wait for the full timeout.
  */
 function requireResponsiveEngine(node: Node): void {
-  const problem = node.description?.problems.find(({ part }) => part === 'engine')
-  if (node.status?.state !== NodeState.UNABLE || !problem) return
-  throw new StatusError('Unavailable', `node ${nodeName(node)}: ${problem.reason}`)
+  if (!isEngineDown(node)) return
+  throw new StatusError('Unavailable', `node ${nodeName(node)}: ${engineProblem(node)}`)
 }
 
 /** Sends the client's request to one engine. */

@@ -2,8 +2,9 @@
 // builder. Other nodes fetch the image when they need it.
 import type { Node } from '../../../../proto/index.ts'
 import { onAbort } from '../../../../runtime/abort.ts'
+import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../../runtime/errors.ts'
-import { builderNode } from '../../../../services/docker/images/builder.ts'
+import { builderNode, isBuilderInDoubt } from '../../../../services/docker/images/builder.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import { unresponsiveHeader } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
@@ -13,6 +14,10 @@ import { copyImage } from './copy.ts'
 import { forward } from '../engines/forward.ts'
 import { pruneRoute } from '../engines/prune.ts'
 import { type DockerRouter, type DockerRoute, route } from '../router.ts'
+
+/** Longer than a node stays SUSPECT or UNKNOWN with the default settings. */
+const DOUBT_TIMEOUT_MS = 12_000
+const DOUBT_POLL_MS = 500
 
 /**
  * Selects the builder node. A build uses several connections: the BuildKit API, the client's
@@ -27,10 +32,21 @@ export class Builder {
     this.#backend = backend
   }
 
-  /** @throws StatusError Unavailable when no node is up */
+  /**
+   * Waits for a builder that may only be slow, because another node can have older versions of the
+   * base images.
+   * @throws StatusError Unavailable when no node is up
+   */
   async node(): Promise<Node> {
-    const { nodes } = await this.#backend.control.listNodes({})
-    const node = builderNode(nodes, [...this.#open.keys()][0])
+    const { clock, control } = this.#backend
+    const busyId = (): string | undefined => [...this.#open.keys()][0]
+    const deadlineMs = clock.monotonic() + DOUBT_TIMEOUT_MS
+    let { nodes } = await control.listNodes({})
+    while (isBuilderInDoubt(nodes, busyId()) && clock.monotonic() < deadlineMs) {
+      await sleep(clock, DOUBT_POLL_MS)
+      nodes = (await control.listNodes({})).nodes
+    }
+    const node = builderNode(nodes, busyId())
     if (node) return node
     throw new StatusError('Unavailable', 'no node is available to run the build')
   }

@@ -116,8 +116,8 @@ async function counted(
   { control }: Backend,
   services: readonly Service[],
 ): Promise<(service: Service) => Json> {
-  const { tasks } = await control.listTasks({})
-  const counts = countTasks(services, tasks)
+  const [{ tasks }, { nodes }] = await Promise.all([control.listTasks({}), control.listNodes({})])
+  const counts = countTasks(services, tasks, nodes)
   return service => {
     const { running = 0, desired = 0, completed = 0 } = counts.get(service.id) ?? {}
     return {

@@ -103,6 +103,28 @@ t.test('choosing a repository or secret requires the "host" permission', async t
   await t.resolves(admin.restore({}))
 })
 
+t.test('each destination requires its own permissions', async t => {
+  const { shop, userOf } = await setUp(t)
+  const [admin, crm] = [await userOf('root', ['host'], '*'), await userOf('crm', [], 'crm')]
+  const [id, repository] = ['shop_data', 'rest:https://far']
+  const update = { fields: ['repository', 'everyMs'], severalDestinations: true }
+  const add = {
+    id,
+    update,
+    settings: { repository: 'rest:https://me:private@far', everyMs: 600_000 },
+  }
+  await shop.backup({ everyMs: 60_000 })
+  await t.rejects(shop.request('backupVolume', add), DENIED)
+  await admin.request('backupVolume', add)
+  t.notMatch(JSON.stringify(await shop.request('listVolumes', {})), /private/)
+  await t.rejects(shop.restore({ repository }), DENIED)
+  await t.resolves(shop.restore({ repository: 'nightly' }))
+  await t.rejects(crm.request('listVolumeBackups', { id, repository }), DENIED)
+  await t.rejects(crm.request('removeBackupDestination', { id, destination: repository }), {
+    code: 'NotFound',
+  })
+})
+
 t.test('a role restores only its own volumes in place', async t => {
   const { store, shop, userOf, volumeOf } = await setUp(t)
   await store.update(tx => {

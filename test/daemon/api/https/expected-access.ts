@@ -65,6 +65,7 @@ export const METHOD_ACCESS = byEntry({
     Control.acceptData
     Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
     Control.cancelVolumeBackup
+    Control.removeBackupDestination
     Control.cancelVolumeMove, Control.backupVolume, Control.listVolumeBackups, Control.restoreVolume,
     Control.setVolumeFailover, Control.failoverVolume
     Control.prepareSeed, Control.readSeed, Control.writeSeed
@@ -82,7 +83,8 @@ export const METHOD_ACCESS = byEntry({
   nobody: `
     Access.openSession, Access.noteUse, CA.issueCertificate, Control.leaveCluster
     Dispatcher.session, Dispatcher.image, Dispatcher.stream, Engines.call
-    Local.init, Local.join, Local.leave, Local.unlock, Local.backup, Local.restore, Local.recover
+    Local.init, Local.join, Local.leave, Local.unlock, Local.backup, Local.restore, Local.recover,
+    Local.unfence
     Raft.join, Raft.leave, Raft.messages`,
 })
 

@@ -53,7 +53,7 @@ interface Member {
 /** The metrics registry that all members share. */
 const registry = new Registry()
 
-async function member(waitMs = 2_000): Promise<Member> {
+async function member(waitMs = 2_000, limits = {}): Promise<Member> {
   const identity = await cluster.node('manager')
   const leadership = new HandMoved()
   const credentials = clientCredentials(() => trustOf(identity))
@@ -64,6 +64,7 @@ async function member(waitMs = 2_000): Promise<Member> {
     clock,
     log: silentLog,
     waitMs,
+    ...limits,
   })
   const calls: Caller[] = []
   const self = { identity, leadership, calls, handle: async () => ({ nodeId: identity.nodeId }) }
@@ -125,6 +126,21 @@ t.test('an in-process caller on a follower receives the decoded response', async
     caller,
   )
   t.match(answer, { nodeId: leader.identity.nodeId })
+})
+
+t.test('a slow leader is not reported as a missing leader or a lost connection', async t => {
+  const [leader, follower] = [await member(), await member(2_000, { timeoutMs: 300 })]
+  leader.leadership.move(true)
+  follower.leadership.move(false, leader.address)
+  leader.handle = () => new Promise(() => undefined)
+  await t.rejects(call(follower, 'root'), {
+    code: 'Unavailable',
+    message: /^the leader \(.*\) did not respond within 0.3 s$/,
+  })
+  await t.rejects(call(follower, 'issue'), {
+    code: 'Aborted',
+    message: /did not respond within 0.3 s, so the request may or may not have been applied/,
+  })
 })
 
 t.test('errors from the leader are returned unchanged', async t => {

@@ -280,11 +280,19 @@ t.test('a table contains the reachable endpoints with their names and states', a
   const container = { health: 'unhealthy' }
   const sick = aTask(service, { networks, status: { state: TaskState.RUNNING, container } })
   t.match(table(sick).endpoints, [{ state: EndpointState.ENDPOINT_STARTING }])
-  t.same(
-    table(aTask(service, { networks, nodeId: 'n3' })).endpoints,
-    [],
-    'a node that is down has no endpoints',
-  )
+  const absent = aTask(service, { networks, nodeId: 'n3' })
+  t.match(table(absent).endpoints, [{ state: EndpointState.ENDPOINT_UNCONFIRMED }])
+  t.match(table(runs, absent).endpoints, { length: 1 }, 'a fixed address has one endpoint')
+  const replaced = { ...absent, desiredState: TaskState.SHUTDOWN }
+  const leaving = { sinceMs: 1, waitMs: 2_000, withdrawnAtMs: 0, unacknowledged: '', stopFirst: '' }
+  t.match(table({ ...replaced, leaving }).endpoints, [{ state: EndpointState.ENDPOINT_DRAINING }])
+  t.same(table(replaced).endpoints, [], 'a replaced task on a node that is down has no endpoint')
+  const unreplaced = { ...replaced, leaving: { ...leaving, withdrawnAtMs: 2, fallback: true } }
+  t.match(table(unreplaced).endpoints, [{ state: EndpointState.ENDPOINT_FALLBACK }])
+  t.match(table({ ...unreplaced, nodeId: 'n1' }).endpoints, [
+    { state: EndpointState.ENDPOINT_UNREPLACED },
+  ])
+  t.same(table({ ...unreplaced, desiredState: TaskState.REMOVE }).endpoints, [])
   const once = table(old)
   const renamed = aTask(service, {
     networks,

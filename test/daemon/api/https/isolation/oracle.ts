@@ -107,7 +107,9 @@ export class Oracle {
     for (const received of engine.received.splice(0)) yield* this.#ofEngineRequest(received)
     for (const order of orders.splice(0)) {
       const text = textOf(order)
-      const name = order.kind === 'volume' ? order.volume.volume : ''
+      // A listing opens no volume, so only its repository matters.
+      const name =
+        order.kind === 'volume' && order.volume.kind !== 'list' ? order.volume.volume : ''
       if (OTHER_STACK.test(name) || HOST_VOLUMES.includes(name) || OTHER_REPOSITORY.test(text))
         yield `volume order: ${text.slice(0, 200)}`
     }
