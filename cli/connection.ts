@@ -5,6 +5,7 @@ import { cancelCall } from '../proto/cancel.ts'
 import { fromServiceError, unary } from '../proto/call.ts'
 import { clientDuplex } from '../proto/duplex.ts'
 import { type UnaryCall, clientFor, isRead } from '../proto/grpc.ts'
+import { CALL_TIMEOUT_MS } from '../proto/timeouts.ts'
 import { type CallsOf, type ClientOf, callsOf } from '../proto/handlers.ts'
 import {
   type BackupChunk,
@@ -31,8 +32,6 @@ const RETRY_MS = 5_000
  * is current.
  */
 const READ_MS = 10_000
-/** Timeout for writes. A write waits for a Raft commit, and a join also waits for a certificate. */
-const CALL_MS = 30_000
 /** `init` and `join` check the host first, and `join` then waits up to a minute for a session. */
 const ENTRY_MS = 150_000
 /**
@@ -188,7 +187,7 @@ function unaryCalls<K extends 'Access' | 'Control' | 'Health' | 'Local'>(
     assert(method, path)
     const isRetried = isRead(path)
     const isQuick = isRetried && !SLOW_READS.includes(key)
-    const slowMs = key === 'init' || key === 'join' ? ENTRY_MS : CALL_MS
+    const slowMs = key === 'init' || key === 'join' ? ENTRY_MS : CALL_TIMEOUT_MS
     const timeoutMs = isQuick ? (deps.readTimeoutMs ?? READ_MS) : slowMs
     const once = (request: unknown): Promise<unknown> =>
       scope

@@ -3,11 +3,10 @@ import { type LogEntry, type Node, type Task } from '../../proto/index.ts'
 import { logDetails } from '../../services/docker/log-details.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { taskName } from '../../services/model/task.ts'
-import { parseDurationMs } from '../../services/resource/parse.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { Exit, Failure, requireCompleteOutput, usage } from '../failure.ts'
-import { read, wholeNumber } from '../flags/values.ts'
+import { Exit, Failure, requireCompleteOutput } from '../failure.ts'
+import { parseTime, wholeNumber } from '../flags/values.ts'
 import { logMessages } from '../model/log-messages.ts'
 import { NodeNameLookup, shortId } from '../model/lookup.ts'
 
@@ -41,22 +40,6 @@ export function addLogOptions(command: Command): Command {
     .option('--no-resolve', 'do not map IDs to names')
     .option('--details', 'prefix each line with the node, service and task IDs')
     .option('--strict', 'exit with code 8 if some logs could not be retrieved')
-}
-
-/**
- * Converts a `--since` or `--until` value (a relative time, Unix seconds or an RFC 3339 timestamp)
- * to Unix milliseconds.
- * @throws Failure (usage)
- */
-export function parseTime(flag: string, text: string, nowMs: number): number {
-  if (/^\d+(\.\d+)?$/.test(text)) return Math.round(Number(text) * 1000)
-  if (/^\d{4}-\d{2}-\d{2}/.test(text)) {
-    const at = Date.parse(text)
-    if (Number.isNaN(at))
-      throw usage(`${flag}: "${text}" is not a valid timestamp (for example 2026-01-02T15:04:05Z)`)
-    return at
-  }
-  return nowMs - read(flag, text, parseDurationMs)
 }
 
 /**

@@ -1,6 +1,10 @@
 import { messageOf } from '../../runtime/errors.ts'
 import { shellWords } from '../../services/format/shell-words.ts'
-import { parseDurationMs, parseInteger } from '../../services/resource/parse.ts'
+import {
+  parseDurationMs,
+  parseInteger,
+  parseLongDurationMs,
+} from '../../services/resource/parse.ts'
 import { usage } from '../failure.ts'
 import { splitCsv } from '../../services/format/csv.ts'
 
@@ -40,6 +44,22 @@ export function durationParser(flag: string): (text: string) => string {
     durationMs(flag, text)
     return text
   }
+}
+
+/**
+ * Converts a flag's value (a relative time, Unix seconds or an RFC 3339 timestamp)
+ * to Unix milliseconds.
+ * @throws Failure (usage)
+ */
+export function parseTime(flag: string, text: string, nowMs: number): number {
+  if (/^\d+(\.\d+)?$/.test(text)) return Math.round(Number(text) * 1000)
+  if (/^\d{4}-\d{2}-\d{2}/.test(text)) {
+    const at = Date.parse(text)
+    if (Number.isNaN(at))
+      throw usage(`${flag}: "${text}" is not a valid timestamp (for example 2026-01-02T15:04:05Z)`)
+    return at
+  }
+  return nowMs - read(flag, text, parseLongDurationMs)
 }
 
 export function ratio(flag: string, text: string): number {

@@ -1,6 +1,6 @@
-import type { Node, NodeState } from '../../proto/index.ts'
-import { NodeState as State } from '../../proto/index.ts'
+import { type Node, NodeState } from '../../proto/index.ts'
 import { nearest } from '../../services/format/suggest.ts'
+import { isUnresponsiveNode } from '../../services/model/node.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { Failure } from '../failure.ts'
 
@@ -15,11 +15,11 @@ export function shortId(id: string, noTrunc = false): string {
 /** Maps node IDs to names. A removed node is shown by its shortened ID. */
 export class NodeNameLookup {
   readonly #names: ReadonlyMap<string, string>
-  readonly #states: ReadonlyMap<string, NodeState>
+  readonly #nodes: ReadonlyMap<string, Node>
 
   constructor(nodes: readonly Node[]) {
     this.#names = new Map(nodes.map(node => [node.id, nodeName(node)]))
-    this.#states = new Map(nodes.map(node => [node.id, node.status?.state ?? State.UNKNOWN]))
+    this.#nodes = new Map(nodes.map(node => [node.id, node]))
   }
 
   of(id: string): string {
@@ -29,8 +29,8 @@ export class NodeNameLookup {
   /** Whether the node's last report may be outdated. */
   isLost(id: string): boolean {
     if (id === '') return false
-    const state = this.#states.get(id)
-    return state === undefined || state === State.DOWN || state === State.DISCONNECTED
+    const node = this.#nodes.get(id)
+    return isUnresponsiveNode(node) || node?.status?.state === NodeState.DISCONNECTED
   }
 }
 

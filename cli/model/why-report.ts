@@ -1,8 +1,9 @@
 // The output of `why --format json`. See docs/json-output.md.
 import pLimit from 'p-limit'
 import type { Explanation, Node, NodeVerdict, Service, Task } from '../../proto/index.ts'
+import { brokenPaths, pathsToTasks, sortedNodeNames } from '../../services/model/broken-paths.ts'
 import { updateStateName } from '../../services/model/enum-names.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import { displayName, nodeName } from '../../services/model/object-names.ts'
 import { rolloutText } from '../../services/model/rollout.ts'
 import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
 import { isTerminal, observedState, stateName, taskName } from '../../services/model/task.ts'
@@ -79,6 +80,11 @@ export async function whyServiceReport(
       UpdateMessage: pauseText(service) || (service.updateStatus?.message ?? ''),
       Rollout: rolloutText(service, nowMs) || (service.rollout?.message ?? ''),
       BlockedBy: service.blockedBy,
+      BrokenPaths: pathsToTasks(brokenPaths(nodes), tasks).map(({ from, to, port }) => ({
+        From: sortedNodeNames(from),
+        To: nodeName(to),
+        Port: port,
+      })),
     },
     Slots: explained,
     OmittedSlots: slots.length - explained.length,

@@ -1,4 +1,9 @@
 import type { Node } from '../../proto/index.ts'
+import {
+  type BrokenPath,
+  brokenPathRemedy,
+  brokenPathText,
+} from '../../services/model/broken-paths.ts'
 import { nodeAddress } from '../../services/model/node.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { formatNanoCpus } from '../../services/resource/parse.ts'
@@ -13,7 +18,8 @@ import { timestamp } from '../../services/docker/json.ts'
 import { bytesText, mapEntries, pretty } from './pretty.ts'
 
 /** Formats the output of `node inspect --pretty`. */
-export function prettyNode(node: Node): string {
+export function prettyNode(node: Node, paths: readonly BrokenPath[]): string {
+  const own = paths.filter(({ from, to }) => [to, ...from].some(({ id }) => id === node.id))
   const { spec, description, status, manager } = node
   return pretty([
     ['ID', node.id],
@@ -27,6 +33,9 @@ export function prettyNode(node: Node): string {
         ['State', capitalize(nodeStateName(status?.state ?? 0))],
         ['Message', status?.message],
         ['Disk Pressure', description?.diskPressure],
+        ...own.map(
+          path => ['Broken Path', `${brokenPathText(path)}; ${brokenPathRemedy(path)}`] as const,
+        ),
         ['Availability', capitalize(availabilityName(spec?.availability ?? 0))],
         ['Address', nodeAddress(node)],
       ],

@@ -41,6 +41,11 @@ export const NODE: CommandGroup = {
       aliases: ['remove'],
       load: () => import('../commands/node/rm.ts'),
     },
+    {
+      name: 'unfence',
+      summary: "run this node's fenced tasks without a quorum",
+      load: () => import('../commands/node/unfence.ts'),
+    },
     { name: 'ps', summary: 'list tasks on nodes', load: () => import('../commands/node/ps.ts') },
   ],
 }

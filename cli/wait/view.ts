@@ -29,8 +29,8 @@ export interface SlotView {
   /** The display name: `web.2`, or `web.w1` for a global service. */
   readonly name: string
   /**
-   * The tasks that match the current spec, newest first. Excludes tasks from an earlier deployment
-   * of the same spec.
+   * The tasks that match the current spec, runnable ones first and then newest first. Excludes
+   * tasks from an earlier deployment of the same spec.
    */
   readonly current: readonly Task[]
   /** The newest task in the replica slot, whether or not it matches the current spec. */
@@ -132,9 +132,10 @@ function slotView(
   // After an update from spec A to B and back to A, the slot's history still contains stopped tasks
   // from the first use of A.
   const replacedAt = outdated[0] === undefined ? tasks.length : tasks.indexOf(outdated[0])
-  const current = tasks.filter(
-    (task, at) => at < replacedAt || (isDesired(task) && !outdated.includes(task)),
-  )
+  // A task that was kept through its node's absence is older than its cancelled replacement.
+  const current = tasks
+    .filter((task, at) => at < replacedAt || (isDesired(task) && !outdated.includes(task)))
+    .toSorted((a, b) => Number(isRunnable(b)) - Number(isRunnable(a)))
   const spec = service.spec
   const isFinite = spec !== null && isJob(spec)
   const isDone = current.some(task => {

@@ -87,6 +87,9 @@ function changeOf(event: Event): Readonly<Record<string, string>> {
   if (action === 'disk-pressure') return { 'diskpressure.old': 'false', 'diskpressure.new': 'true' }
   if (action === 'disk-recovered')
     return { 'diskpressure.old': 'true', 'diskpressure.new': 'false' }
+  if (action === 'clone') return { 'clone.new': 'true' }
+  if (action === 'unstable') return { 'unstable.old': 'false', 'unstable.new': 'true' }
+  if (action === 'stable') return { 'unstable.old': 'true', 'unstable.new': 'false' }
   return action === 'create' || action === 'remove' ? {} : { 'state.new': action }
 }
 

@@ -63,6 +63,7 @@ export const CLUSTER_EXAMPLES: ExampleTable = {
   'node promote': [['Promote two workers to managers', 'node2 node3']],
   'node demote': [['Demote a manager to a worker', 'node3']],
   'node rm': [['Remove a node that is down or has left the cluster', 'node3']],
+  'node unfence': [['Restart fenced databases on this host while the other hosts are off', '']],
   'node ps': [['List the tasks on a node', 'node2']],
   'cluster backup': [
     ['Write a backup to a file', 'cluster.backup'],

@@ -36,9 +36,10 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
   'volume backup': [
     ['Back up a volume to other nodes every hour', '--to cluster --every 1h pgdata'],
     [
-      'Back up a volume to S3, using the credentials in a secret',
-      '--to s3://backups/shop --secret backup-credentials pgdata',
+      'Also back it up to S3 every day, using the credentials in a secret',
+      '--to s3://backups/shop --every 24h --secret backup-credentials pgdata',
     ],
+    ['Stop the backups to S3', '--remove s3://backups/shop pgdata'],
   ],
   'volume backups': [['List the backups of a volume', 'pgdata']],
   'volume restore': [

@@ -40,6 +40,16 @@ t.test('cluster backup verify without a backup does not write a file named verif
   t.same(daemon.calls, [])
 })
 
+t.test('cluster backup does not take a guessed subcommand for a file name', async t => {
+  const { daemon, skein } = await start(t)
+  for (const word of ['ls', 'LIST', 'restore', 'help'])
+    t.match(await skein('cluster', 'backup', word), {
+      code: Exit.USAGE,
+      stderr: new RegExp(`skein cluster backups\n.*skein cluster backup \\./${word}`),
+    })
+  t.same(daemon.calls, [])
+})
+
 t.test('cluster restore uploads the file in chunks and reports the restored cluster', async t => {
   const { daemon, skein, files } = await start(t)
   files.set('harbour.bak', 'x'.repeat(2_500_000))

@@ -17,10 +17,10 @@ import {
   pairs,
   wholeNumber,
   splitCommand,
+  parseTime,
 } from '../../cli/flags/values.ts'
 import { readGlobals } from '../../cli/globals.ts'
 import { normalizeBooleanFlags } from '../../cli/program.ts'
-import { parseTime } from '../../cli/commands/logs.ts'
 import { parsePair } from '../../cli/commands/service/scale.ts'
 import { networkSpec } from '../../cli/commands/network/create.ts'
 import {

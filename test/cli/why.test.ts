@@ -35,6 +35,16 @@ t.test("for a running service, compares each task's node with the next best node
   ])
 })
 
+t.test('explains a kept task instead of its cancelled replacement', async t => {
+  const { daemon, skein } = await started(t)
+  const cancelled = { order: 2, state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN }
+  daemon.onWrite = service => {
+    for (const options of [{}, cancelled]) daemon.putTask(aTask(service, options))
+  }
+  await skein('service', 'create', '-d', '--name', 'web', 'img:1')
+  t.match((await skein('why', 'web')).stdout, /^web\.1 +running on host-n1/m)
+})
+
 t.test(
   'for a pending service, shows every node, the closest match and the effect of each suggestion',
   async t => {

@@ -16,6 +16,7 @@ import { usage } from '../../failure.ts'
 import { durationParser, durationMs } from '../../flags/values.ts'
 import { bytesText } from '../../output/pretty.ts'
 import { waitForOperation } from '../../wait/operation.ts'
+import { requireFileName } from '../../flags/file-name.ts'
 
 interface BackupFlags extends SourceFlags {
   readonly stale?: boolean
@@ -79,8 +80,11 @@ export function command(context: CommandContext): Command {
     async (file: string | undefined, source: string | undefined, flags: BackupFlags) => {
       if (flags.withContent === true && (flags.withoutContent === true || flags.stale === true))
         throw usage('--with-content cannot be combined with --without-content or --stale')
-      if (file === 'verify')
+      if (file === 'verify') {
+        requireFileName('skein cluster backup verify', source)
         return withBackup(context, source, flags, read => verify(context, read))
+      }
+      requireFileName('skein cluster backup', file, 'to list the backups: skein cluster backups')
       if (source !== undefined) throw usage('too many arguments: specify only one backup file')
       if (flags.from !== undefined)
         throw usage(

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { collect } from '../../filters.ts'
 import { addDeployOptions, deploy, type DeployFlags } from '../stack/deploy.ts'
+import { requireFileName } from '../../flags/file-name.ts'
 
 interface FileFlags extends DeployFlags {
   readonly name?: string
@@ -32,6 +33,7 @@ export function command(context: CommandContext): Command {
       'stack name (default: COMPOSE_PROJECT_NAME, the top-level "name" in the Compose file, or the name of the file\'s directory)',
     )
     .action((named: readonly string[], flags: FileFlags) => {
+      requireFileName('skein deploy', named[0], 'to list the stacks: skein stack ls')
       const files = [...(flags.file ?? []), ...(flags.composeFile ?? []), ...named]
       return deploy(context, files, flags.name, flags)
     })

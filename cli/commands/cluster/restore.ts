@@ -6,6 +6,7 @@ import type { CommandContext } from '../../context.ts'
 import { type PlaceFlags, placeOf, withPlace } from '../../flags/place.ts'
 import { restoredText } from '../../output/recovery.ts'
 import { rejoinText } from '../../output/rejoin.ts'
+import { requireFileName } from '../../flags/file-name.ts'
 
 interface RestoreFlags extends SourceFlags, PlaceFlags {
   readonly node?: string
@@ -22,8 +23,9 @@ export function command(context: CommandContext): Command {
       'the node in the backup whose data is on this host (default: detected automatically)',
     )
     .option('--without-content', "do not import the backup's built images and project files")
-    .action((file: string | undefined, flags: RestoreFlags) =>
-      withBackup(context, file, flags, async ({ state, content }) => {
+    .action((file: string | undefined, flags: RestoreFlags) => {
+      requireFileName('skein cluster restore', file, 'to list the backups: skein cluster backups')
+      return withBackup(context, file, flags, async ({ state, content }) => {
         const api = await context.connect()
         const target = { ...placeOf(flags), node: flags.node ?? '' }
         // The content goes first, so that the first tasks find it and a failure can be retried.
@@ -35,6 +37,6 @@ export function command(context: CommandContext): Command {
         const restored = await api.restore(state, target)
         context.stdout.write(restoredText(restored, context.clock.now()))
         context.stderr.write(rejoinText(restored))
-      }),
-    )
+      })
+    })
 }

@@ -2,6 +2,12 @@ import { Command } from 'commander'
 import { equal } from '../../../runtime/equal.ts'
 import { type Node, type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
+import {
+  brokenPathRemedy,
+  brokenPaths,
+  brokenPathText,
+  pathsToTasks,
+} from '../../../services/model/broken-paths.ts'
 import { shutdownDelayText } from '../../../services/model/task-shutdown.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
@@ -85,6 +91,8 @@ async function whyService(
   if (waits) lines.push(`rollout: ${waits}`)
   if (service.blockedBy !== '') lines.push(`blocked: ${service.blockedBy}`)
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)
+  for (const path of pathsToTasks(brokenPaths(nodes), tasks).slice(0, TASKS_MAX))
+    lines.push(`broken path: ${brokenPathText(path)}`, `  next: ${brokenPathRemedy(path)}`)
   const slots = slotsOf({ service, tasks, nodes })
   const missing = slots.filter(slot => !slot.isDone)
   let lastPrinted: readonly string[] = []

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { nodeObject } from '../../../services/docker/swarm/write-node.ts'
+import { brokenPaths } from '../../../services/model/broken-paths.ts'
 import { prettyNode } from '../../output/pretty-node.ts'
 import { getNode } from '../get.ts'
 import { inspectCommand } from '../inspect.ts'
@@ -12,6 +13,9 @@ export function command(context: CommandContext): Command {
     argumentHelp: 'names, IDs or "self"',
     get: getNode,
     json: node => nodeObject(node),
-    pretty: nodes => nodes.map(prettyNode),
+    pretty: async (nodes, api) => {
+      const paths = brokenPaths((await api.control.listNodes({})).nodes)
+      return nodes.map(node => prettyNode(node, paths))
+    },
   })
 }

@@ -2,6 +2,13 @@ import { Command } from 'commander'
 import { type Cluster, type Node, Reachability } from '../../../proto/index.ts'
 import { rootDigest } from '../../../proto/join-token.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
+import { namesText } from '../../../services/format/route-status.ts'
+import {
+  type BrokenPath,
+  brokenPaths,
+  pathsFrom,
+  sortedNodeNames,
+} from '../../../services/model/broken-paths.ts'
 import { isReady } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import {
@@ -40,7 +47,8 @@ export function command(context: CommandContext): Command {
       const shown = nodes
         .filter(node => isWanted(node, filters))
         .toSorted((a, b) => naturalCompare(nodeName(a), nodeName(b)))
-      context.stdout.write(renderList(shown, nodeFields(self, newestRoot(cluster)), flags))
+      const fields = nodeFields(self, newestRoot(cluster), brokenPaths(nodes))
+      context.stdout.write(renderList(shown, fields, flags))
     })
 }
 
@@ -49,7 +57,13 @@ export function command(context: CommandContext): Command {
  * @param root digest of the root CA that currently issues certificates, or undefined if it is
  * unknown
  */
-export function nodeFields(self: string, root?: string): readonly ListField<Node>[] {
+export function nodeFields(
+  self: string,
+  root?: string,
+  paths: readonly BrokenPath[] = [],
+): readonly ListField<Node>[] {
+  const unreachable = (node: Node): string =>
+    namesText(sortedNodeNames(pathsFrom(paths, node).map(({ to }) => to)))
   return [
     {
       name: 'ID',
@@ -63,7 +77,8 @@ export function nodeFields(self: string, root?: string): readonly ListField<Node
       value: statusText,
       inTable: node =>
         statusText(node) +
-        (isReady(node) && node.description?.diskPressure ? ' (disk pressure)' : ''),
+        remarksText(node) +
+        (unreachable(node) && ` (cannot reach ${unreachable(node)})`),
     },
     {
       name: 'Availability',
@@ -72,6 +87,7 @@ export function nodeFields(self: string, root?: string): readonly ListField<Node
     { name: 'ManagerStatus', value: managerText },
     { name: 'EngineVersion', value: node => node.description?.engine?.version ?? '' },
     { name: 'TLSStatus', header: 'TLS STATUS', value: node => tlsStatus(node, root), hidden: true },
+    { name: 'CannotReach', value: unreachable, hidden: true },
   ]
 }
 
@@ -108,4 +124,15 @@ function isWanted(node: Node, filters: ListFilters): boolean {
     matchLabels(filters, 'label', node.description?.engine?.labels) &&
     matchLabels(filters, 'node.label', node.spec?.annotations?.labels)
   )
+}
+
+function remarksText(node: Node): string {
+  const { description, status } = node
+  const remarks = [
+    isReady(node) && description?.diskPressure && 'disk pressure',
+    isReady(node) && status?.relayedBy && 'relayed',
+    isReady(node) && status?.unstable && 'unstable',
+    status?.cloneAddress && 'cloned',
+  ].filter(Boolean)
+  return remarks.length === 0 ? '' : ` (${remarks.join(', ')})`
 }

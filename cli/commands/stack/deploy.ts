@@ -27,7 +27,7 @@ import { locatePaths, pathWarnings } from '../../stack/paths.ts'
 import { seedWarnings, withChangedFiles, withSeeded } from '../../stack/seed/report.ts'
 import { seedsOf, syncedPaths } from '../../stack/seed/seeds.ts'
 import { seedVolumes } from '../../stack/seed/seed-volumes.ts'
-import { ignoredPolicies, printWarnings } from '../../stack/warnings.ts'
+import { ignoredDestinations, ignoredPolicies, printWarnings } from '../../stack/warnings.ts'
 import { projectDirectory } from '../../../services/compose/reader/path.ts'
 import { sourceOfFiles } from '../../../services/compose/source/capture.ts'
 import type { Stack } from '../../../services/compose/stack.ts'
@@ -169,6 +169,7 @@ export async function deploy(
   const warnings = [
     ...response.warnings,
     ...ignoredPolicies(stack, response.steps),
+    ...(await ignoredDestinations(api, stack)),
     ...seedWarnings(seeds, seeded),
     ...(await pathWarnings(api, located)),
   ]

@@ -25,6 +25,18 @@ export function builderNode(nodes: readonly Node[], busyId = ''): Node | undefin
 }
 
 /**
+ * Whether the choice would differ if the nodes whose state is in doubt turned out to be ready. That
+ * is the case for a few seconds after a late heartbeat or an election.
+ */
+export function isBuilderInDoubt(nodes: readonly Node[], busyId = ''): boolean {
+  const recovered = nodes.map(({ status, ...node }) => {
+    const isInDoubt = status?.state === NodeState.SUSPECT || status?.state === NodeState.UNKNOWN
+    return { ...node, status: isInDoubt ? { ...status, state: NodeState.NODE_READY } : status }
+  })
+  return builderNode(recovered, busyId)?.id !== builderNode(nodes, busyId)?.id
+}
+
+/**
  * Whether an engine advertises BuildKit as its default builder. Older engines also support BuildKit
  * if the client requests it.
  */

@@ -73,8 +73,9 @@ function portsOf(service: Service): string[] {
 
 /** Returns the task's state as it appears in the nodes' endpoint tables. */
 function endpointState(task: Task, node: Node | undefined): string {
-  if (node === undefined || node.status?.state === NodeState.DOWN) return 'absent: its node is down'
   if (observedState(task) < TaskState.ASSIGNED) return 'absent: it has no node yet'
+  if (node === undefined || node.status?.state === NodeState.DOWN)
+    return node && isDesired(task) ? 'unconfirmed: its node is down' : 'absent: its node is down'
   if (!isDesired(task)) return 'draining'
   return observedState(task) === TaskState.RUNNING ? 'ready' : 'starting'
 }

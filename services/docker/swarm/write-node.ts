@@ -9,8 +9,8 @@ import {
 import { type Json, metaOf, omitEmpty } from '../json.ts'
 
 /**
- * Converts a node to Docker's JSON format. The observed `Role`, `SkeinVersion` and `UnderlayMTU`
- * are Skein extensions.
+ * Converts a node to Docker's JSON format. The observed `Role`, `SkeinVersion`, `UnderlayMTU` and
+ * `UnreachablePeers` are Skein extensions.
  * @param rootCa the cluster's root certificate, if known; it is reported for nodes whose
  * certificates were issued by that root
  */
@@ -46,6 +46,12 @@ export function nodeObject(node: Node, rootCa: RootCa | null = null): Json {
       ...tlsInfo(node, rootCa),
       SkeinVersion: description?.skeinVersion ?? '',
       UnderlayMTU: description?.underlayMtu ?? 0,
+      ...omitEmpty({
+        UnreachablePeers: description?.unreachablePeers.map(peer => ({
+          NodeID: peer.nodeId,
+          Encrypted: peer.encrypted,
+        })),
+      }),
     },
     Status: {
       State: nodeStateName(status?.state ?? 0),

@@ -4,7 +4,11 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { type Node, NodeAvailability, NodeState, v1 } from '../../../proto/index.ts'
-import { BUILDER_LABEL, builderNode } from '../../../services/docker/images/builder.ts'
+import {
+  BUILDER_LABEL,
+  builderNode,
+  isBuilderInDoubt,
+} from '../../../services/docker/images/builder.ts'
 
 function aNode(
   id: string,
@@ -63,4 +67,12 @@ t.test('running builds keep their node, as long as it is up', async t => {
   const labelled = aNode('b', 5, { labels: label })
   t.equal(chosen([aNode('a', 9), labelled], 'a'), 'a')
   t.equal(chosen([aNode('a', 9, { state: NodeState.DOWN }), labelled], 'a'), 'b')
+})
+
+t.test('a late heartbeat or an election puts the choice in doubt', async t => {
+  for (const state of [NodeState.SUSPECT, NodeState.UNKNOWN]) {
+    t.ok(isBuilderInDoubt([aNode('a', 9, { state }), aNode('b', 5)]))
+    t.notOk(isBuilderInDoubt([aNode('a', 9), aNode('b', 5, { state })]), 'another node is late')
+  }
+  t.notOk(isBuilderInDoubt([aNode('a', 9, { state: NodeState.DOWN }), aNode('b', 5)]))
 })

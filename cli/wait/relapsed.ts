@@ -1,0 +1,31 @@
+import pLimit from 'p-limit'
+import { type Service, TaskState } from '../../proto/index.ts'
+import { hasCrashed } from '../../services/model/crash.ts'
+import { isRolloutHeld } from '../../services/model/rollout.ts'
+import { isJob } from '../../services/model/service.ts'
+import { byAge, isRunnable, isTerminal, observedState } from '../../services/model/task.ts'
+import type { Api } from '../connection.ts'
+
+const MAX_CONCURRENT_CALLS = 8
+
+/**
+ * Returns the services that have crashed and have no running task. The wait for a service ends when
+ * it is up, so it can fail unnoticed while the command is still waiting for others.
+ */
+export async function relapsedServices(
+  api: Api,
+  services: readonly Service[],
+): Promise<readonly Service[]> {
+  if (services.length < 2) return []
+  const relapsed = await pLimit(MAX_CONCURRENT_CALLS).map(services, async ({ id, spec }) => {
+    if (spec === null || isJob(spec)) return []
+    const { tasks } = await api.control.listTasks({ serviceId: id })
+    const live = tasks.filter(isRunnable)
+    if (live.length === 0 || live.some(task => observedState(task) === TaskState.RUNNING)) return []
+    const previous = tasks.toSorted(byAge).findLast(task => isTerminal(observedState(task)))
+    if (!previous || !hasCrashed(previous)) return []
+    const { service } = await api.control.getService({ id })
+    return service && !isRolloutHeld(service) ? [service] : []
+  })
+  return relapsed.flat()
+}
