@@ -12,11 +12,12 @@ import { runOk } from '../lab/run.ts'
 const TIMEOUT_MS = 60_000
 
 /**
- * Opens a browser that is closed when the test ends.
+ * Opens Chromium's headless shell, which needs less than half the CPU time of the full browser. It
+ * is closed when the test ends.
  * @param lab if set, the browser runs on the lab's client host instead of this machine
  */
 export async function browserFor(t: Test, lab?: Lab): Promise<Browser> {
-  const browser = await openBrowser(line => t.comment(line), lab)
+  const browser = await openBrowser(line => t.comment(line), lab, 'chromium-headless-shell')
   t.teardown(() => browser.close())
   return browser
 }
@@ -25,9 +26,13 @@ export async function browserFor(t: Test, lab?: Lab): Promise<Browser> {
  * Starts Chromium.
  * @param lab if set, the browser runs on the lab's client host instead of this machine
  */
-export async function openBrowser(log: (line: string) => void, lab?: Lab): Promise<Browser> {
-  await ensurePackages(['chromium'], log)
-  const executablePath = lab ? onClient(lab.client) : (programPath('chromium') ?? '')
+export async function openBrowser(
+  log: (line: string) => void,
+  lab?: Lab,
+  program: 'chromium' | 'chromium-headless-shell' = 'chromium',
+): Promise<Browser> {
+  await ensurePackages([program], log)
+  const executablePath = lab ? onClient(lab.client, [program]) : (programPath(program) ?? '')
   // In a lab, the console's service worker contacts other managers, so the browser must accept
   // their certificates.
   const args = ['--no-sandbox', ...(lab ? ['--ignore-certificate-errors'] : [])]
@@ -50,7 +55,7 @@ export async function verifyingBrowser(
   const certutil = ['certutil', '-d', `sql:${database}`]
   await runOk([...certutil, '-N', '--empty-password'])
   await runOk([...certutil, '-A', '-a', '-n', 'sites', '-t', 'C,,'], { input: rootPem })
-  const executablePath = onClient(client, ['env', `HOME=${home}`])
+  const executablePath = onClient(client, ['env', `HOME=${home}`, 'chromium'])
   const args = ['--no-sandbox', '--no-proxy-server', `--host-resolver-rules=MAP * ${node.address}`]
   const browser = await chromium.launch({ executablePath, args })
   t.teardown(() => browser.close())
@@ -58,11 +63,9 @@ export async function verifyingBrowser(
 }
 
 /** Creates a script that starts Chromium on the lab's network. */
-function onClient(client: Host, prefix: readonly string[] = []): string {
+function onClient(client: Host, argv: readonly string[]): string {
   const program = join(client.dir, 'chromium')
-  const words = client
-    .command([...prefix, 'chromium'], '/')
-    .map(word => `'${word.replaceAll("'", `'\\''`)}'`)
+  const words = client.command(argv, '/').map(word => `'${word.replaceAll("'", `'\\''`)}'`)
   writeFileSync(program, `#!/bin/sh\nexec ${words.join(' ')} "$@"\n`, { mode: 0o755 })
   return program
 }
@@ -82,7 +85,8 @@ export async function watchedPage(
   allowed: readonly string[],
   options: BrowserContextOptions = {},
 ): Promise<WatchedPage> {
-  const context = await browser.newContext(options)
+  // Without a GPU, every frame of an animation is drawn by the CPU.
+  const context = await browser.newContext({ reducedMotion: 'reduce', ...options })
   context.setDefaultTimeout(TIMEOUT_MS)
   const page = await context.newPage()
   const faults: string[] = []

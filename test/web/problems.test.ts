@@ -49,3 +49,15 @@ t.test('a running service with missing copies is a problem', async t => {
     ['is missing copies: disk full'],
   )
 })
+
+t.test('a node that others cannot reach is listed once', async t => {
+  const description = { unreachablePeers: [{ nodeId: 'h3' }] }
+  const nodes = [aNode('h1', { description }), aNode('h2', { description }), aNode('h3')]
+  const rest = { services: [], tasks: [], networks: [], volumes: [], cluster: undefined }
+  t.match(
+    problemsOf({ nowMs: 1, nodes, ...rest })
+      .map(({ subject, text }) => `${subject} ${text}`)
+      .join('\n'),
+    /^h3 cannot be reached from h1, h2 over the overlay network; allow 4790\/udp .*$/,
+  )
+})

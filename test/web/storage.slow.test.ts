@@ -3,6 +3,7 @@
 // Method: drive Chromium against the simulated cluster, and check what the managers stored.
 import t from 'tap'
 import { environmentOf } from '../../services/model/backup-repository.ts'
+import { destinationNames } from '../../services/model/backup-destinations.ts'
 import { browserFor, watchedPage } from './browser.ts'
 import { Harbour } from './harbour.ts'
 import { servedHost } from './served.ts'
@@ -62,6 +63,23 @@ t.test('a target is created with its secret, and a volume is scheduled to it', a
   await page.getByText('Every 6h, keep all').waitFor()
   const volume = store.view(tx => tx.byName('volume', 'shop_data')[0])
   t.match(volume?.backup, { repository: 'nightly/shop', everyMs: 21_600_000 })
+})
+
+t.test('a second destination is added and removed', async t => {
+  const names = () => store.view(tx => destinationNames(tx.resolve('volume', 'shop_data')))
+  await page.goto(`http://${host}/#/volumes/shop_data`)
+  await press('Add destination…')
+  await field('Destination').selectOption('(custom)')
+  await field('Directory').fill('/mnt/second')
+  await field('I have saved the password').check()
+  await submit('Save and back up')
+  const heading = page.getByRole('heading', { name: 'Backups to /mnt/second' })
+  await heading.waitFor()
+  t.strictSame(names(), ['nightly', '/mnt/second'])
+  await page.getByRole('button', { name: 'Remove destination…' }).last().click()
+  await submit('Remove destination')
+  await heading.waitFor({ state: 'detached' })
+  t.strictSame(names(), ['nightly'])
 })
 
 t.test('a network can be created and removed', async t => {

@@ -19,6 +19,7 @@ import {
   scheduleFormOf,
   settingsRequest,
   volumeSettings,
+  volumeFormOf,
 } from '../../web/screens/backups/schedule-form.ts'
 import { backupAge, backupOutcome } from '../../web/screens/backups/status.ts'
 import { prunedImages } from '../../web/screens/images/prune-preview.ts'
@@ -71,6 +72,15 @@ t.test('saving an unedited schedule changes nothing', async t => {
   })
   t.same(mergeSettings(stored, specified), { settings: stored, isExtra: false })
   t.same(intervalOptions(form.every)[0], ['1h30m', 'Every 1h30m'])
+})
+
+t.test('the form leaves retention by age in place unless a number is entered', async t => {
+  const stored = make(v1.VolumeBackup, { repository: 'cluster', retention: { daily: 7 } })
+  const form = scheduleFormOf(stored)
+  t.notOk('keep' in volumeSettings(form, {}, stored))
+  t.equal(volumeSettings({ ...form, keep: '3' }, {}, stored).keep, 3)
+  const fresh = volumeFormOf(make(v1.Volume, {}), null)
+  t.notOk('keep' in volumeSettings(fresh, { repository: 'cluster' }, null))
 })
 
 t.test('the command matches the schedule form', async t => {

@@ -28,6 +28,8 @@ export class ManagerFailover {
   #timer: ReturnType<typeof setTimeout> | undefined
   /** When the connection was lost, or 0 while connected. */
   #lostMs = 0
+  /** Slow probes overlap, and a second navigation would abort the first. */
+  #isLeaving = false
 
   constructor(nodes: () => Iterable<Node>) {
     this.#nodes = nodes
@@ -40,6 +42,7 @@ export class ManagerFailover {
     const isLost = state === 'lost'
     if (isLost === this.#lostMs > 0) return
     this.#lostMs = isLost ? performance.now() : 0
+    this.#isLeaving = false
     clearTimeout(this.#timer)
     // Probe immediately, so that the result is available when the failover delay expires.
     if (isLost) this.#look()
@@ -53,7 +56,8 @@ export class ManagerFailover {
 
   /** Called when another manager responds to the probe. */
   #found(console: string): void {
-    if (this.#lostMs === 0) return
+    if (this.#lostMs === 0 || this.#isLeaving) return
+    this.#isLeaving = true
     clearTimeout(this.#timer)
     const waitMs = this.#lostMs + FAILOVER_DELAY_MS - performance.now()
     this.#timer = setTimeout(() => location.replace(handOver(console)), waitMs)

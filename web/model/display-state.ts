@@ -2,6 +2,7 @@
 // depends on colour alone.
 import type { ConsoleTaskRow } from '../../proto/console.ts'
 import { type Node, NodeAvailability, NodeState, TaskState } from '../../proto/index.ts'
+import { isUnresponsiveNode } from '../../services/model/node.ts'
 
 export type DisplayState =
   | 'running'
@@ -30,7 +31,7 @@ function isLost(task: ConsoleTaskRow, node: Node | undefined): boolean {
   if (task.nodeId === '' || task.state < TaskState.ASSIGNED || task.state > TaskState.RUNNING)
     return false
   const state = node?.status?.state
-  return state === undefined || state === NodeState.DOWN || state === NodeState.DISCONNECTED
+  return state === undefined || isUnresponsiveNode(node) || state === NodeState.DISCONNECTED
 }
 
 export function displayStateOf(task: ConsoleTaskRow, node: Node | undefined): DisplayState {

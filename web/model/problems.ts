@@ -2,8 +2,16 @@
 // the affected object.
 import type { ConsoleRows } from '../../proto/console.ts'
 import { type Node, NodeState, Reachability, type VolumeBackup } from '../../proto/index.ts'
+import { namesText } from '../../services/format/route-status.ts'
+import {
+  type BrokenPath,
+  brokenPathRemedy,
+  brokenPaths,
+  sortedNodeNames,
+} from '../../services/model/broken-paths.ts'
 import { nameOf, nodeName, specName } from '../../services/model/object-names.ts'
 import { tolerance } from '../../services/model/quorum.ts'
+import { backupsOf, destinationName } from '../../services/model/backup-destinations.ts'
 import { displayStateOf, isWanted, type DisplayState } from './display-state.ts'
 import type { ServiceView } from './service.ts'
 import { count } from './text.ts'
@@ -47,6 +55,7 @@ export function problemsOf(input: ClusterOverview): readonly Problem[] {
   const { cluster, services, networks, volumes } = input
   const found = [
     ...hostProblems(input),
+    ...brokenPaths(input.nodes).map(pathProblem),
     // Tasks on an unreachable node are reported as part of that node's problem.
     ...services.filter(({ look }) => look === 'failed' || look === 'waiting').map(serviceProblem),
     ...services.flatMap(({ id, name, service: { contentProblem } }) =>
@@ -143,6 +152,12 @@ function nodeProblem(node: Node, { nowMs, tasks }: ClusterOverview): readonly Pr
   return failed ? [problem('waiting', name, `#/nodes/${node.id}`, stayed, startedAtMs)] : []
 }
 
+function pathProblem(path: BrokenPath): Problem {
+  const from = namesText(sortedNodeNames(path.from))
+  const text = `cannot be reached from ${from} over the overlay network; ${brokenPathRemedy(path)}`
+  return problem('failed', nodeName(path.to), `#/nodes/${path.to.id}`, text)
+}
+
 function serviceProblem({ id, name, look, sentence, atMs }: ServiceView): Problem {
   return { ...problem(look, name, `#/services/${id}`, sentence, atMs), serviceId: id }
 }
@@ -172,11 +187,17 @@ function containerProblem(
   return [{ ...problem('failed', task.name, href, text), lines, ...(crashes > 0 && { owner }) }]
 }
 
-function volumeProblem({ spec, backup, move }: ConsoleRows['volume']): readonly Problem[] {
+function volumeProblem(volume: ConsoleRows['volume']): readonly Problem[] {
+  const { spec, move } = volume
   const name = `Volume ${specName(spec)}`
   return move && move.error !== ''
     ? [problem('failed', name, '#/volumes', `could not be restored: ${move.error}`)]
-    : backupProblem(name, backup)
+    : backupsOf(volume).flatMap((backup, _, all) =>
+        backupProblem(
+          all.length > 1 ? `${name} (${destinationName(volume, backup)})` : name,
+          backup,
+        ),
+      )
 }
 
 function backupProblem(name: string, backup?: VolumeBackup | null): readonly Problem[] {

@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks'
 import type { Config, Secret } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { nameOf } from '../../services/model/object-names.ts'
+import { backupsOf } from '../../services/model/backup-destinations.ts'
 import { bytes, control, textOf } from '../live/call.ts'
 import { may } from '../live/permissions.ts'
 import { cluster, named, deniedKinds, services } from '../live/store.ts'
@@ -46,7 +47,9 @@ function useBackupSecrets(): ReadonlySet<string> {
   const state = cluster.value?.backup
   return new Set([
     ...(useTargets().data ?? []).map(secretOfTarget),
-    ...named('volume').map(({ backup }) => backup?.secret ?? ''),
+    ...named('volume')
+      .flatMap(backupsOf)
+      .map(({ secret }) => secret),
     state?.everyMs ? state.secret : '',
   ])
 }

@@ -1,6 +1,11 @@
 import { HardDrive } from 'lucide-preact'
 import type { BackupTarget, Volume } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import {
+  backupsOf,
+  defaultBackup,
+  lastSuccessMs,
+} from '../../../services/model/backup-destinations.ts'
 import { may } from '../../live/permissions.ts'
 import { named, now } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
@@ -13,22 +18,24 @@ import { Section } from '../../parts/section.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { MoveStatus, VolumeLink } from '../volumes/volume-parts.tsx'
 import { ClusterState } from './cluster-state.tsx'
-import { FailOverNow, failoverSummary } from './failover.tsx'
+import { FailOverNow, FailoverProblem, failoverSummary } from './failover.tsx'
 import { isNodeLost, mayRestore, Restore, RestoreLost } from './restore.tsx'
 import { AgeBadge, Outcome } from './results.tsx'
-import { BackUpNow, CancelBackup, destinationText, ScheduleBackups } from './schedule.tsx'
-import { backupUrgency, needsBackups, scheduleSummary } from './status.ts'
+import { destinationText, ScheduleBackups } from './schedule.tsx'
+import { backupUrgency, needsBackups, scheduleSummary, mostUrgentBackup } from './status.ts'
 import { CreateTarget, Targets } from './targets.tsx'
 import { useTargets } from './use-targets.ts'
 import { Warnings } from './warnings.tsx'
+import { BackUpNow, CancelBackup } from './destination-actions.tsx'
 
 function columns(targets: readonly BackupTarget[]): readonly Column<Volume>[] {
   return [
     { head: 'Volume', cell: volume => <VolumeLink volume={volume} />, sort: nameOf },
     {
       head: 'Last backup',
-      cell: volume => needsBackups(volume) && <AgeBadge backup={volume.backup} />,
-      sort: ({ backup }) => backup?.succeededAtMs ?? 0,
+      cell: volume =>
+        needsBackups(volume) && <AgeBadge backup={mostUrgentBackup(volume, now.value)} />,
+      sort: lastSuccessMs,
     },
     { head: 'Last result', cell: volume => <Result volume={volume} />, className: 'words' },
     { head: 'Schedule', cell: volume => <Schedule volume={volume} />, isExtra: true },
@@ -45,10 +52,18 @@ function Result({ volume }: { readonly volume: Volume }) {
   const { backup, copies, failoverObstacle } = volume
   return (
     <>
-      {backup && <Outcome backup={backup} />}
+      {backupsOf(volume).map((each, _, all) => (
+        <div key={each.repository}>
+          {all.length > 1 && (
+            <div class="soft">{destinationText(each.repository, nameOf(volume))}</div>
+          )}
+          <Outcome backup={each} />
+        </div>
+      ))}
       {!backup && copies.length === 0 && <span class="soft">No data yet</span>}
       <MoveStatus volume={volume} />
       {failoverObstacle !== '' && <p class="error">Failover is blocked: {failoverObstacle}</p>}
+      <FailoverProblem volume={volume} />
     </>
   )
 }
@@ -57,8 +72,12 @@ function Schedule({ volume }: { readonly volume: Volume }) {
   if (!volume.backup) return <span class="soft">None</span>
   return (
     <>
-      {scheduleSummary(volume.backup)}
-      <div class="soft">{destinationText(volume.backup.repository, nameOf(volume))}</div>
+      {backupsOf(volume).map(backup => (
+        <div key={backup.repository}>
+          {scheduleSummary(backup)}
+          <div class="soft">{destinationText(backup.repository, nameOf(volume))}</div>
+        </div>
+      ))}
     </>
   )
 }
@@ -70,13 +89,18 @@ function Actions({
   readonly volume: Volume
   readonly targets: readonly BackupTarget[]
 }) {
-  const { backup, copies, move } = volume
+  const { copies, move } = volume
+  const backup = defaultBackup(volume)
   if (!may('deploy', stackOf(volume)) || copies.length === 0) return null
   const isLost = isNodeLost(volume)
   return (
     <div class="actions">
       {backup && isLost && !move && <FailOverNow volume={volume} />}
-      {backup?.runId ? <CancelBackup volume={volume} /> : !isLost && <BackUpNow volume={volume} />}
+      {backup?.runId ? (
+        <CancelBackup volume={volume} backup={backup} />
+      ) : (
+        !isLost && <BackUpNow volume={volume} />
+      )}
       {mayRestore(volume) && <Restore volume={volume} />}
       <ScheduleBackups volume={volume} targets={targets} />
     </div>
@@ -87,9 +111,9 @@ export function Backups() {
   const query = useTargets()
   const targets = query.data ?? []
   const urgency = (volume: Volume): number =>
-    needsBackups(volume) ? backupUrgency(volume.backup, now.value) : 3
+    needsBackups(volume) ? backupUrgency(mostUrgentBackup(volume, now.value), now.value) : 3
   const volumes = named('volume').toSorted((a, b) => urgency(a) - urgency(b))
-  const missing = volumes.filter(volume => needsBackups(volume) && !volume.backup?.succeededAtMs)
+  const missing = volumes.filter(volume => needsBackups(volume) && lastSuccessMs(volume) === 0)
   return (
     <Page
       title="Backups"

@@ -1,6 +1,7 @@
 // Dialogs that set a volume's failover policy and start a failover.
 import type { Volume } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { failoverState } from '../../../services/model/failover-state.ts'
 import { parseDurationMs } from '../../../services/resource/parse.ts'
 import { control } from '../../live/call.ts'
 import { commandLine } from '../../model/command-line.ts'
@@ -12,6 +13,12 @@ import { showWarnings } from './warnings.tsx'
 
 export function failoverSummary({ failover }: Volume): string {
   return failover ? `After ${shortDuration(failover.afterMs)}` : 'Off'
+}
+
+/** Explains why the policy could not be carried out. Renders nothing if it could. */
+export function FailoverProblem({ volume }: { readonly volume: Volume }) {
+  if (failoverState(volume) !== 'not ready') return null
+  return <p class="error">Cannot fail over if its node is lost: {volume.failoverProblem}</p>
 }
 
 /** @throws Error that names the field if the text is not a positive duration */

@@ -1,11 +1,17 @@
 // Dialogs that restore a backup in place, as a new volume, or after its volume was removed.
 import { ArchiveRestore } from 'lucide-preact'
-import { type BackupTarget, NodeState, type Volume } from '../../../proto/index.ts'
+import {
+  type BackupTarget,
+  NodeState,
+  type Volume,
+  type VolumeBackup,
+} from '../../../proto/index.ts'
 import {
   CLUSTER_REPOSITORY,
   parseTargetReference,
 } from '../../../services/model/backup-repository.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { defaultBackup } from '../../../services/model/backup-destinations.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
@@ -19,6 +25,8 @@ import { secretOptions } from './repository-inputs.tsx'
 import { SHORT_SNAPSHOT } from './results.tsx'
 import { CUSTOM } from './schedule.tsx'
 import { showWarnings } from './warnings.tsx'
+import { hasMixedData } from '../../../services/model/backup-data.ts'
+import { destinationFlag } from './schedule-form.ts'
 
 const MODES = [
   ['new', 'A new volume'],
@@ -26,7 +34,7 @@ const MODES = [
 ] as const
 
 /** Restoring from a directory or bucket that is not a backup target requires `host`. */
-export function mayRestore({ backup }: Volume): boolean {
+export function mayRestore(volume: Volume, backup = defaultBackup(volume)): boolean {
   const isFirstRun = backup?.succeededAtMs === 0 && backup.runId !== ''
   if (!backup || isFirstRun) return false
   const { repository } = backup
@@ -46,9 +54,12 @@ export function isNodeLost({ copies }: Volume): boolean {
 
 export function Restore({
   volume,
+  backup = defaultBackup(volume),
   snapshot = '',
 }: {
   readonly volume: Volume
+  /** The destination to restore from. */
+  readonly backup?: VolumeBackup | null
   /** The backup to preselect. Default: the latest. */
   readonly snapshot?: string
 }) {
@@ -60,11 +71,13 @@ export function Restore({
     node: '',
     force: false,
   })
+  const repository = destinationFlag(volume, backup)
   const isInPlace = form.mode === 'replace'
   const as = isInPlace ? '' : form.as.trim()
   const force = isInPlace && form.force
   const flags = {
     '--as': !isInPlace && (as || 'NAME'),
+    '--from': repository,
     '--snapshot': form.snapshot.slice(0, SHORT_SNAPSHOT),
     '--to': form.node,
     '--force': force,
@@ -72,20 +85,21 @@ export function Restore({
   return (
     <Action
       label="Restore…"
-      title={`Restore ${name}`}
+      title={repository ? `Restore ${name} from ${repository}` : `Restore ${name}`}
       verb={isInPlace ? 'Replace data' : 'Restore'}
       command={commandLine('skein volume restore', flags, name)}
       run={async () => {
         // The managers would treat an empty name as a request to restore in place.
         if (!isInPlace && as === '') throw new Error('enter a name for the new volume')
         const request = { id: volume.id, name: as, snapshot: form.snapshot, node: form.node, force }
-        showWarnings(`Restore of ${name}`, await control.restoreVolume(request))
+        showWarnings(`Restore of ${name}`, await control.restoreVolume({ ...request, repository }))
         reset()
         return `${as || name}: restore started`
       }}
     >
       <SnapshotChoice
         id={volume.id}
+        repository={repository}
         value={form.snapshot}
         change={snapshot => edit({ snapshot })}
       />
@@ -131,16 +145,25 @@ export function Restore({
 /** Loading is slow, because a node reads the list from the repository. */
 function SnapshotChoice({
   id,
+  repository,
   value,
   change,
 }: {
   readonly id: string
+  readonly repository: string
   readonly value: string
   readonly change: (id: string) => void
 }) {
-  const { data, error } = useQuery(() => control.listVolumeBackups({ id }), [id])
+  const { data, error } = useQuery(
+    () => control.listVolumeBackups({ id, repository }),
+    [id, repository],
+  )
+  const isMixed = hasMixedData(data?.backups ?? [])
+  const noteOf = (dataId = 'unknown'): string =>
+    isMixed ? ` (data: ${dataId.slice(0, SHORT_SNAPSHOT)})` : ''
   const listed = (data?.backups ?? []).map(
-    ({ id, atMs }) => [id, `${exactTime(atMs)}, ${ago(atMs, now.value)}`] as const,
+    ({ id, atMs, dataId }) =>
+      [id, `${exactTime(atMs)}, ${ago(atMs, now.value)}${noteOf(dataId)}`] as const,
   )
   const pending = data || value === '' ? [] : [[value, value.slice(0, SHORT_SNAPSHOT)] as const]
   return (

@@ -37,6 +37,11 @@ export function Outcome({ backup }: { readonly backup: VolumeBackup }) {
         </div>
       )}
       {copiesError !== '' && <p class="soft">Copies are missing: {copiesError}</p>}
+      {backup.damage.map(({ nodeId, detail }) => (
+        <p key={nodeId} class="soft">
+          Damage was found: {detail}
+        </p>
+      ))}
     </>
   )
 }

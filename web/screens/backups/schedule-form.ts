@@ -1,8 +1,10 @@
 // The form for a backup schedule, and the request and command that it produces.
-import type { VolumeBackup } from '../../../proto/index.ts'
+import type { VolumeBackup, Volume } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
 import { parseDurationMs } from '../../../services/resource/parse.ts'
+import { defaultBackup, destinationName } from '../../../services/model/backup-destinations.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { shortDuration } from './status.ts'
 
@@ -19,7 +21,7 @@ const INTERVALS = [
 
 export interface ScheduleForm {
   readonly every: string
-  /** Empty to keep all backups. */
+  /** A number or `all`. Empty means all too, unless there are default or stored rules by age. */
   readonly keep: string
   readonly copies: string
   readonly mode: 'live' | 'pause' | 'stop'
@@ -62,6 +64,13 @@ export function scheduleFormOf(backup: VolumeBackup | null): ScheduleForm {
   }
 }
 
+/** A new destination starts with the consistency settings of the volume's default one. */
+export function volumeFormOf(volume: Volume, backup: VolumeBackup | null): ScheduleForm {
+  if (backup) return scheduleFormOf(backup)
+  const { mode, before, beforeService } = scheduleFormOf(defaultBackup(volume))
+  return { ...scheduleFormOf(null), keep: '', mode, before, beforeService }
+}
+
 /** Returns the usual intervals, and the stored interval if it is not one of them. */
 export function intervalOptions(stored: string): readonly (readonly [string, string])[] {
   return INTERVALS.some(([value]) => value === stored)
@@ -90,8 +99,11 @@ export function volumeSettings(
   const isHeld = (destination.repository ?? stored?.repository) === CLUSTER_REPOSITORY
   const isCommandEdited = form.before !== initial.before
   const isServiceEdited = form.beforeService !== initial.beforeService
+  const { keep = 0, ...common } = commonSettings(form, destination)
+  const hasRules = Boolean(stored?.retention) || destination.repository === CLUSTER_REPOSITORY
   return {
-    ...commonSettings(form, destination),
+    ...common,
+    ...((form.keep.trim() !== '' || !hasRules) && { keep }),
     ...(isHeld && { copies: Number(form.copies) }),
     pause: form.mode === 'pause',
     stop: form.mode === 'stop',
@@ -121,11 +133,36 @@ export function settingsRequest(settings: Settings): {
   return { settings, update: { fields: Object.keys(settings) } }
 }
 
+/** @param backup the destination to change, or null to add one */
+export function volumeRequest(volume: Volume, backup: VolumeBackup | null, settings: Settings) {
+  const { update } = settingsRequest(settings)
+  const selected = backup && { destination: destinationName(volume, backup) }
+  return { id: volume.id, settings, update: { ...update, severalDestinations: true, ...selected } }
+}
+
+/** Returns the command that is equivalent to volumeRequest(). */
+export function volumeCommand(
+  volume: Volume,
+  backup: VolumeBackup | null,
+  settings: Settings,
+): string {
+  if (backup && settings.repository !== undefined)
+    return backupCommand(settings, nameOf(volume), destinationName(volume, backup))
+  const repository = destinationFlag(volume, backup)
+  return backupCommand({ ...settings, ...(repository && { repository }) }, nameOf(volume))
+}
+
+/** Returns the value for `--to` or `--from`, which is empty if there is nothing to choose. */
+export function destinationFlag(volume: Volume, backup: VolumeBackup | null): string {
+  return backup && volume.otherBackups.length > 0 ? destinationName(volume, backup) : ''
+}
+
 /** Returns the equivalent command for a volume or, if `volume` is omitted, the cluster state. */
-export function backupCommand(settings: Settings, volume?: string): string {
+export function backupCommand(settings: Settings, volume?: string, replaced?: string): string {
   const { repository, everyMs, keep, copies, pause, stop, before, beforeService, secret } = settings
   const flags = {
     '--to': repository === '' ? 'DESTINATION' : repository,
+    '--replace': replaced,
     '--every': everyMs === undefined ? undefined : shortDuration(everyMs),
     '--keep': keep === 0 ? 'all' : Number.isNaN(keep) ? 'N' : keep,
     '--copies': copies,

@@ -1,14 +1,15 @@
-// Dialogs that schedule, start and cancel the backups of a volume.
+// The dialog that adds or edits a backup destination of a volume.
 import { Archive } from 'lucide-preact'
-import type { BackupTarget, Volume } from '../../../proto/index.ts'
+import type { BackupTarget, Volume, VolumeBackup } from '../../../proto/index.ts'
 import { MAX_BACKUP_COPIES } from '../../../services/model/backup-holders.ts'
 import { CLUSTER_REPOSITORY, destinationOf } from '../../../services/model/backup-repository.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { matches } from '../../../services/model/permissions.ts'
+import { defaultBackup, destinationNames } from '../../../services/model/backup-destinations.ts'
+import { describeRetention } from '../../../services/model/retention.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { nodes } from '../../live/store.ts'
-import { commandLine } from '../../model/command-line.ts'
 import { stackOf } from '../../model/rights.ts'
 import { Action } from '../../parts/action.tsx'
 import { CheckInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
@@ -21,12 +22,12 @@ import {
 } from './repository-inputs.tsx'
 import {
   type ScheduleDestination,
-  backupCommand,
   intervalOptions,
   type ScheduleForm,
-  scheduleFormOf,
-  settingsRequest,
   volumeSettings,
+  volumeCommand,
+  volumeFormOf,
+  volumeRequest,
 } from './schedule-form.ts'
 import { withoutPassword } from './status.ts'
 import { showWarnings } from './warnings.tsx'
@@ -55,11 +56,11 @@ export function destinationText(repository: string, name: string): string {
 
 function destinationOptions(
   volume: Volume,
+  backup: VolumeBackup | null,
   targets: readonly BackupTarget[],
 ): readonly (readonly [string, string])[] {
-  const { backup } = volume
   const stack = stackOf(volume)
-  const current = backup && destinationOf(backup.repository, nameOf(volume))
+  const used = destinationNames(volume)
   const options: readonly (readonly [string, string] | false | null)[] = [
     backup && [UNCHANGED, `${destinationText(backup.repository, nameOf(volume))} (current)`],
     ...targets
@@ -70,22 +71,24 @@ function destinationOptions(
     !may('cluster') && [NAMED_TARGET, 'A backup target'],
     may('host', stack) && [CUSTOM, 'Another directory or bucket'],
   ]
-  return options.flatMap(option => (option && option[0] !== current ? [option] : []))
+  return options.flatMap(option => (option && !used.includes(option[0]) ? [option] : []))
 }
 
 export function ScheduleBackups({
   volume,
+  backup = defaultBackup(volume),
   targets,
   isPrimary = false,
 }: {
   readonly volume: Volume
+  /** The destination to edit, or null to add one. */
+  readonly backup?: VolumeBackup | null
   readonly targets: readonly BackupTarget[]
   readonly isPrimary?: boolean
 }) {
-  const { backup } = volume
   const name = nameOf(volume)
-  const options = destinationOptions(volume, targets)
-  const initial = scheduleFormOf(backup)
+  const options = destinationOptions(volume, backup, targets)
+  const initial = volumeFormOf(volume, backup)
   const [form, edit, reset] = useDraft({ ...initial, to: options[0]?.[0] ?? '', target: '' })
   const [custom, editCustom, resetCustom] = useRepositoryDraft()
   const isCustom = form.to === CUSTOM
@@ -95,18 +98,18 @@ export function ScheduleBackups({
     : form.to === UNCHANGED
       ? {}
       : { repository: form.to === NAMED_TARGET ? form.target.trim() : form.to }
-  const settings = volumeSettings(form, destination, backup)
-  const command = backupCommand(settings, name)
+  const settings = volumeSettings(form, destination, backup ?? defaultBackup(volume))
+  const command = volumeCommand(volume, backup, settings)
   return (
     <Action
-      label={backup ? 'Edit schedule…' : 'Set up backups…'}
+      label={backup ? 'Edit schedule…' : volume.backup ? 'Add destination…' : 'Set up backups…'}
       title={`Backups of ${name}`}
       verb="Save and back up"
       isPrimary={isPrimary}
       {...(isPrimary && { icon: Archive })}
       command={isCustom ? withSecretCommand(custom, secretName, command) : command}
       run={async () => {
-        const request = { id: volume.id, ...settingsRequest(settings) }
+        const request = volumeRequest(volume, backup, settings)
         const save = () => control.backupVolume(request)
         showWarnings(
           `Volume ${name}`,
@@ -117,7 +120,7 @@ export function ScheduleBackups({
         return `${name}: backup started`
       }}
     >
-      {volume.policyStack !== '' && (
+      {volume.policyStack !== '' && backup && !backup.manual && (
         <p class="callout">
           The Compose file of stack {volume.policyStack} defines these settings. Its next deploy
           replaces your changes.
@@ -130,6 +133,12 @@ export function ScheduleBackups({
         options={options}
         change={to => edit({ to })}
       />
+      {backup && form.to !== UNCHANGED && (
+        <p class="callout">
+          This replaces the current destination. To back up to both, use “Add destination” on the
+          volume’s page.
+        </p>
+      )}
       {form.to === NAMED_TARGET && (
         <TextInput
           label="Target name"
@@ -152,7 +161,18 @@ export function ScheduleBackups({
           change={copies => edit({ copies })}
         />
       )}
-      <IntervalInputs form={form} edit={edit} stored={initial.every} />
+      <IntervalInputs
+        form={form}
+        edit={edit}
+        stored={initial.every}
+        rules={
+          form.to === CLUSTER_REPOSITORY
+            ? 'default rules by age'
+            : backup?.retention
+              ? describeRetention(backup)
+              : 'all'
+        }
+      />
       <ConsistencyInputs form={form} edit={edit} mayRunCommand={may('exec', stackOf(volume))} />
     </Action>
   )
@@ -162,7 +182,12 @@ export function IntervalInputs({
   form,
   edit,
   stored,
-}: ScheduleInputsProps & { readonly stored: string }) {
+  rules = 'all',
+}: ScheduleInputsProps & {
+  readonly stored: string
+  /** What is kept if the user enters no number. */
+  readonly rules?: string
+}) {
   return (
     <div class="input-pair">
       <SelectInput
@@ -173,7 +198,7 @@ export function IntervalInputs({
       />
       <TextInput
         label="Backups to keep"
-        placeholder="all"
+        placeholder={rules}
         hint="If set, older backups are deleted."
         value={form.keep}
         change={keep => edit({ keep })}
@@ -237,85 +262,5 @@ export function NewRepositoryInput({
         hint="Select this only if you deleted or replaced the repository on purpose."
       />
     </>
-  )
-}
-
-export function BackUpNow({
-  volume,
-  isPrimary = false,
-}: {
-  readonly volume: Volume
-  readonly isPrimary?: boolean
-}) {
-  const name = nameOf(volume)
-  const [{ newRepository }, edit, reset] = useDraft({ newRepository: false })
-  if (!volume.backup) return null
-  return (
-    <Action
-      label="Back up…"
-      title={`Back up ${name}`}
-      isPrimary={isPrimary}
-      {...(isPrimary && { icon: Archive })}
-      command={commandLine('skein volume backup', { '--new-repository': newRepository }, name)}
-      run={async () => {
-        await control.backupVolume({
-          id: volume.id,
-          settings: null,
-          update: { fields: [], newRepository },
-        })
-        reset()
-        return `${name}: backup started`
-      }}
-    >
-      <p>
-        Destination: {destinationText(volume.backup.repository, name)}. The schedule is not changed.
-      </p>
-      <NewRepositoryInput
-        error={volume.backup.error}
-        value={newRepository}
-        change={newRepository => edit({ newRepository })}
-      />
-    </Action>
-  )
-}
-
-export function CancelBackup({ volume }: { readonly volume: Volume }) {
-  const name = nameOf(volume)
-  return (
-    <Action
-      label="Cancel backup…"
-      title={`Cancel the backup of ${name}`}
-      command={commandLine('skein volume backup --cancel', {}, name)}
-      run={async () => {
-        await control.cancelVolumeBackup({ id: volume.id })
-        return `${name}: backup cancelled`
-      }}
-    >
-      <p>
-        Volumes that are backed up together with this one are cancelled too. Earlier backups and the
-        schedule are not affected.
-      </p>
-    </Action>
-  )
-}
-
-export function RemoveSchedule({ volume }: { readonly volume: Volume }) {
-  const name = nameOf(volume)
-  return (
-    <Action
-      label="Remove schedule…"
-      title={`Stop the scheduled backups of ${name}`}
-      isDangerous
-      command={backupCommand({ everyMs: 0 }, name)}
-      run={async () => {
-        await control.backupVolume({ id: volume.id, ...settingsRequest({ everyMs: 0 }) })
-        return `${name}: schedule removed`
-      }}
-    >
-      <p>
-        The volume is backed up one last time, and after that only on request. You can still restore
-        its backups.
-      </p>
-    </Action>
   )
 }

@@ -2,6 +2,8 @@
 import type { Volume, VolumeBackup } from '../../../proto/index.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
+import { backupsByInterval } from '../../../services/model/backup-destinations.ts'
+import { describeRetention } from '../../../services/model/retention.ts'
 import { size } from '../../model/text.ts'
 import { ago } from '../../model/time.ts'
 
@@ -61,6 +63,12 @@ export function backupUrgency(backup: VolumeBackup | null, nowMs: number): numbe
   return ['bad', 'wait', 'good'].indexOf(backupAge(backup, nowMs).tone)
 }
 
+/** Returns the destination that most needs attention, to represent the volume in a list. */
+export function mostUrgentBackup(volume: Volume, nowMs: number): VolumeBackup | null {
+  const urgency = (backup: VolumeBackup): number => backupUrgency(backup, nowMs)
+  return backupsByInterval(volume).toSorted((a, b) => urgency(a) - urgency(b))[0] ?? null
+}
+
 /** Formats a duration as the CLI accepts it, without trailing zero units: `6h` or `1h30m`. */
 export function shortDuration(ms: number): string {
   return formatDuration(ms)
@@ -68,9 +76,10 @@ export function shortDuration(ms: number): string {
     .replace(/(?<=h)0m$/, '')
 }
 
-export function scheduleSummary({ everyMs, keep }: VolumeBackup): string {
+export function scheduleSummary(backup: VolumeBackup): string {
+  const { everyMs } = backup
   if (everyMs === 0) return 'On request only'
-  return `Every ${shortDuration(everyMs)}, keep ${keep > 0 ? keep : 'all'}`
+  return `Every ${shortDuration(everyMs)}, keep ${describeRetention(backup) || 'all'}`
 }
 
 /** Hides the password of a repository URL. */

@@ -1,8 +1,8 @@
 import { Archive, Plus } from 'lucide-preact'
 import type { BackupTarget } from '../../../proto/index.ts'
-import { parseTargetReference } from '../../../services/model/backup-repository.ts'
 import { checkObjectName } from '../../../services/model/names.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { destinationNames } from '../../../services/model/backup-destinations.ts'
 import { control } from '../../live/call.ts'
 import type { QueryState } from '../../live/query.ts'
 import { named } from '../../live/store.ts'
@@ -121,9 +121,7 @@ export function CreateTarget({ isPrimary = false }: { readonly isPrimary?: boole
 
 function RemoveTarget({ target }: { readonly target: BackupTarget }) {
   const { name } = target
-  const users = named('volume').filter(
-    ({ backup }) => parseTargetReference(backup?.repository ?? '')?.target === name,
-  )
+  const users = named('volume').filter(volume => destinationNames(volume).includes(name))
   return (
     <Action
       label="Remove…"

@@ -13,6 +13,8 @@ import { CheckInput, LinesInput, SelectInput, TextInput, useDraft } from '../../
 import { StackChoice, stackLabel, stackLabels } from '../../parts/stack-choice.tsx'
 import { withoutPassword } from '../backups/status.ts'
 import { type VolumeForm, volumeDriver } from './volume-form.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { backupsOf } from '../../../services/model/backup-destinations.ts'
 
 export const readyNodes = (except: readonly string[] = []): readonly string[] =>
   nodes.value
@@ -237,7 +239,7 @@ export function RemoveVolume({
   const name = nameOf(volume)
   const [{ force }, edit] = useDraft({ force: false })
   const isUnreachable = volume.copies.some(
-    ({ nodeId }) => tables.node.value.get(nodeId)?.status?.state !== NodeState.NODE_READY,
+    ({ nodeId }) => !isEngineUp(tables.node.value.get(nodeId)),
   )
   return (
     <Action
@@ -272,9 +274,13 @@ export function RemoveVolume({
   )
 }
 
-function backupsAfterRemoval({ backup }: Volume): string {
-  if (!backup?.succeededAtMs) return 'It has no backup.'
-  return backup.repository === CLUSTER_REPOSITORY
-    ? `Its backups on other nodes are deleted after ${UNUSED_BACKUP_DAYS} days.`
-    : `Its backups in ${withoutPassword(backup.repository)} are kept.`
+function backupsAfterRemoval(volume: Volume): string {
+  const notes = backupsOf(volume)
+    .filter(({ succeededAtMs }) => succeededAtMs > 0)
+    .map(backup =>
+      backup.repository === CLUSTER_REPOSITORY
+        ? `Its backups on other nodes are deleted after ${UNUSED_BACKUP_DAYS} days.`
+        : `Its backups in ${withoutPassword(backup.repository)} are kept.`,
+    )
+  return notes.join(' ') || 'It has no backup.'
 }

@@ -1,5 +1,7 @@
-import type { Volume } from '../../../proto/index.ts'
+import { Fragment } from 'preact'
+import type { BackupTarget, Volume, VolumeBackup } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { failoverState } from '../../../services/model/failover-state.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
@@ -10,17 +12,12 @@ import { Facts } from '../../parts/facts.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
+import { backupsOf, MAX_DESTINATIONS } from '../../../services/model/backup-destinations.ts'
 import { Ago } from '../../parts/time.tsx'
-import { FailOverNow, FailoverPolicyAction } from '../backups/failover.tsx'
+import { FailOverNow, FailoverPolicyAction, FailoverProblem } from '../backups/failover.tsx'
 import { isNodeLost, mayRestore, Restore } from '../backups/restore.tsx'
 import { AgeBadge, Outcome, SHORT_SNAPSHOT, Snapshots } from '../backups/results.tsx'
-import {
-  BackUpNow,
-  CancelBackup,
-  destinationText,
-  RemoveSchedule,
-  ScheduleBackups,
-} from '../backups/schedule.tsx'
+import { destinationText, ScheduleBackups } from '../backups/schedule.tsx'
 import { scheduleSummary, shortDuration } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
 import { Warnings } from '../backups/warnings.tsx'
@@ -34,6 +31,14 @@ import {
   VolumeSize,
   VolumeUsedBy,
 } from './volume-parts.tsx'
+import {
+  BackUpNow,
+  CancelBackup,
+  type DestinationProps,
+  RemoveDestination,
+  RemoveSchedule,
+} from '../backups/destination-actions.tsx'
+import { destinationFlag } from '../backups/schedule-form.ts'
 
 const ABOVE = [['Volumes', '#/volumes']] as const
 
@@ -62,11 +67,17 @@ function ExistingVolume({ volume }: VolumeProps) {
   const details = useVolumeDetails()
   const targets = useTargets().data ?? []
   const { backup, copies, move, lastMove, spec, meta } = volume
+  const backups = backupsOf(volume)
+  const hasSeveral = backups.length > 1
+  const canAdd = backups.some(({ everyMs }) => everyMs > 0) && backups.length < MAX_DESTINATIONS
   const actions = (
     <>
-      <BackUpNow volume={volume} isPrimary />
-      {copies.length > 0 && (
+      {!hasSeveral && <BackUpNow volume={volume} isPrimary />}
+      {copies.length > 0 && !hasSeveral && (
         <ScheduleBackups volume={volume} targets={targets} isPrimary={!backup} />
+      )}
+      {copies.length > 0 && canAdd && (
+        <ScheduleBackups volume={volume} backup={null} targets={targets} />
       )}
       <MoveVolume volume={volume} />
       {isUnused(volume, details) && !move && (
@@ -102,25 +113,45 @@ function ExistingVolume({ volume }: VolumeProps) {
           ]}
         />
       </Section>
-      <BackupSettings volume={volume} />
-      {backup && mayChange(volume) && backup.succeededAtMs > 0 && (
-        <AvailableBackups volume={volume} />
-      )}
+      {!backup && <BackupSettings volume={volume} backup={null} targets={targets} />}
+      {backups.map(each => (
+        <Fragment key={each.repository}>
+          <BackupSettings volume={volume} backup={each} targets={targets} />
+          {mayChange(volume) && each.succeededAtMs > 0 && (
+            <AvailableBackups volume={volume} backup={each} />
+          )}
+        </Fragment>
+      ))}
       {backup && <Failover volume={volume} />}
     </Page>
   )
 }
 
-function BackupSettings({ volume }: VolumeProps) {
-  const { backup } = volume
+function BackupSettings({
+  volume,
+  backup,
+  targets,
+}: VolumeProps & {
+  readonly backup: VolumeBackup | null
+  readonly targets: readonly BackupTarget[]
+}) {
+  const destination = destinationFlag(volume, backup)
   const actions = backup && mayChange(volume) && (
     <>
-      {backup.runId !== '' && <CancelBackup volume={volume} />}
-      {backup.everyMs > 0 && <RemoveSchedule volume={volume} />}
+      {backup.runId !== '' && <CancelBackup volume={volume} backup={backup} />}
+      {destination === '' ? (
+        backup.everyMs > 0 && <RemoveSchedule volume={volume} backup={backup} />
+      ) : (
+        <>
+          <BackUpNow volume={volume} backup={backup} />
+          <ScheduleBackups volume={volume} backup={backup} targets={targets} />
+          <RemoveDestination volume={volume} backup={backup} />
+        </>
+      )}
     </>
   )
   return (
-    <Section title="Backups" actions={actions}>
+    <Section title={destination ? `Backups to ${destination}` : 'Backups'} actions={actions}>
       <Facts
         facts={[
           ['Last backup', <AgeBadge key="age" backup={backup} />],
@@ -145,17 +176,20 @@ function BackupSettings({ volume }: VolumeProps) {
   )
 }
 
-function AvailableBackups({ volume }: VolumeProps) {
+function AvailableBackups({ volume, backup }: DestinationProps) {
+  const repository = destinationFlag(volume, backup)
   const query = useQuery(
-    () => control.listVolumeBackups({ id: volume.id }),
-    [volume.backup?.snapshot],
+    () => control.listVolumeBackups({ id: volume.id, repository }),
+    [backup.snapshot],
   )
   return (
-    <Section title="Available backups">
+    <Section title={repository ? `Available backups in ${repository}` : 'Available backups'}>
       <Snapshots
         query={query}
         action={
-          mayRestore(volume) ? ({ id }) => <Restore volume={volume} snapshot={id} /> : undefined
+          mayRestore(volume, backup)
+            ? ({ id }) => <Restore volume={volume} backup={backup} snapshot={id} />
+            : undefined
         }
       />
     </Section>
@@ -170,6 +204,7 @@ function Failover({ volume }: VolumeProps) {
       <FailoverPolicyAction volume={volume} />
     </>
   )
+  const state = failoverState(volume)
   const policy = failover
     ? `After the node has been down for ${shortDuration(failover.afterMs)}, restore a backup that is at most ${shortDuration(failover.maxAgeMs)} old on another node`
     : 'Off. If the node is lost, the volume’s tasks wait until you fail over or restore it.'
@@ -178,6 +213,14 @@ function Failover({ volume }: VolumeProps) {
       <Facts
         facts={[
           ['Policy', policy],
+          [
+            'Readiness',
+            state === 'not ready' ? (
+              <FailoverProblem volume={volume} />
+            ) : (
+              state === 'ready' && 'Can fail over now'
+            ),
+          ],
           ['Blocked', failoverObstacle && <span class="error">{failoverObstacle}</span>],
           [
             'Last failover',

@@ -1,8 +1,9 @@
 import { HardDrive } from 'lucide-preact'
 import type { BackupTarget, Volume } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
 import { may } from '../../live/permissions.ts'
-import { named, nodeNameOf } from '../../live/store.ts'
+import { named, nodeNameOf, now } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { Empty } from '../../parts/empty.tsx'
@@ -10,8 +11,8 @@ import { Page } from '../../parts/page.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { mayRestore, Restore } from '../backups/restore.tsx'
 import { AgeBadge, Outcome } from '../backups/results.tsx'
-import { BackUpNow, ScheduleBackups } from '../backups/schedule.tsx'
-import { backupOutcome, needsBackups } from '../backups/status.ts'
+import { ScheduleBackups } from '../backups/schedule.tsx'
+import { backupOutcome, needsBackups, mostUrgentBackup } from '../backups/status.ts'
 import { useTargets } from '../backups/use-targets.ts'
 import { Warnings } from '../backups/warnings.tsx'
 import { CreateVolume, MoveVolume, RemoveVolume } from './volume-actions.tsx'
@@ -26,6 +27,7 @@ import {
   VolumeSize,
   VolumeUsedBy,
 } from './volume-parts.tsx'
+import { BackUpNow } from '../backups/destination-actions.tsx'
 
 function columns(
   details: VolumeDetails,
@@ -58,7 +60,7 @@ function columns(
     {
       head: 'Last backup',
       cell: volume => <LastBackup volume={volume} />,
-      sort: ({ backup }) => backup?.succeededAtMs ?? 0,
+      sort: lastSuccessMs,
       className: 'words',
     },
     {
@@ -70,7 +72,7 @@ function columns(
 }
 
 function LastBackup({ volume }: { readonly volume: Volume }) {
-  const { backup } = volume
+  const backup = mostUrgentBackup(volume, now.value)
   if (!needsBackups(volume)) return <span class="soft">–</span>
   return (
     <>
