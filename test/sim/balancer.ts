@@ -34,6 +34,8 @@ export function waysOf(table: NetworkTable, nodeId: string): Ways {
 export class Balancer {
   readonly #ways = new Map<string, readonly string[]>()
   readonly #sends: (places: readonly string[]) => void
+  /** Whether an agent has configured any network since the host was powered on. */
+  isProgrammed = false
 
   /** @param sends called with the backends that may receive connections from now on */
   constructor(sends: (places: readonly string[]) => void) {
@@ -45,6 +47,7 @@ export class Balancer {
    * same in both are not touched.
    */
   change(before: Ways, after: Ways): void {
+    this.isProgrammed = true
     for (const way of before.keys()) if (!after.has(way)) this.#ways.delete(way)
     for (const [way, places] of after) {
       const old = before.get(way)
@@ -73,6 +76,7 @@ export class Balancer {
   }
 
   powerLoss(): void {
+    this.isProgrammed = false
     this.#ways.clear()
   }
 }

@@ -16,9 +16,13 @@ export interface Edit {
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
 /** @throws Error if an edit does not match exactly once, or if the edited code does not compile */
-export async function bundle(outfile: string, edits: readonly Edit[] = []): Promise<void> {
+export async function bundle(
+  outfile: string,
+  edits: readonly Edit[] = [],
+  entry = 'test/sim/share.ts',
+): Promise<void> {
   await build({
-    entryPoints: [join(root, 'test/sim/share.ts')],
+    entryPoints: [join(root, entry)],
     outfile,
     bundle: true,
     platform: 'node',

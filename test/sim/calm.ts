@@ -14,6 +14,7 @@ import { parseConstraint } from '../../services/constraint/parse.ts'
 import { isBetweenRuns, isJob } from '../../services/model/service.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import { astray } from './promises/astray.ts'
+import { GRACE_SECONDS } from './promises/requests.ts'
 import { misreportedContainer } from './promises/status.ts'
 import { isStopped, undecided } from './canaries.ts'
 import type { World } from './cluster.ts'
@@ -28,6 +29,7 @@ import { takesTasks } from './invariants.ts'
 import { unfinished } from './jobs.ts'
 import { loseWriter } from './lost-writer.ts'
 import type { Nemesis } from './nemesis.ts'
+import { ALL_SHAPES } from './partitions.ts'
 import { unfinishedRun } from './schedules.ts'
 import { revisionOf } from './specs.ts'
 import { updateUnconfirmed } from './unconfirmed.ts'
@@ -38,6 +40,8 @@ import type { Workload } from './workload.ts'
  * many nodes.
  */
 const CONVERGE_MS = 90_000
+/** Additional time if a node is unstable, because tasks may have to wait until it is stable. */
+const UNSTABLE_MS = 60_000
 const LOOK_MS = 250
 /** The cluster is considered idle when nothing has changed for this long. */
 const REST_MS = 3_000
@@ -52,7 +56,7 @@ export async function calm(world: World, nemesis: Nemesis, workload: Workload): 
   world.trace('calm begins')
   nemesis.heal()
   if (world.chance(0.3)) await hangOn(world)
-  if (world.seed % 4 === 1) await cutOff(world)
+  if (world.seed % 4 === 1) await cutOff(world, ALL_SHAPES)
   if (world.seed % 10 === 2) await loseWriter(world)
   await settle(world)
   checkAcknowledged(world, workload)
@@ -72,23 +76,29 @@ export async function settle(world: World): Promise<void> {
   let version = world.history.version
   let problem: string | undefined = 'not looked yet'
   let followedMs = sinceMs
-  while (world.timeline.monotonic() - sinceMs < CONVERGE_MS) {
+  let limitMs = CONVERGE_MS
+  while (world.timeline.monotonic() - sinceMs < limitMs) {
     await world.run(LOOK_MS)
+    for (const { status } of world.invariants.nodes.values())
+      if (status?.unstable) limitMs = CONVERGE_MS + UNSTABLE_MS
     const nowMs = world.timeline.monotonic()
     if (world.history.version !== version) quietSinceMs = nowMs
     version = world.history.version
     const wrong = unsettled(world)
     const now = wrong ?? astray(world)
+    // Agents avoid a path that has failed twice for a few seconds, even if it has recovered.
+    const isRecovering = nowMs - world.network.healedAtMs < GRACE_SECONDS * 1_000
     if (now === wrong || world.hosts.some(host => host.isKernelStuck)) followedMs = nowMs
-    else if (nowMs - followedMs > FOLLOW_MS) throw new Error(`while all else is well: ${now}`)
+    else if (nowMs - followedMs > FOLLOW_MS && !isRecovering)
+      throw new Error(`while all else is well: ${now}`)
     if (now !== problem) world.trace(now === undefined ? 'calm: all is well' : `calm: ${now}`)
     problem = now
     if (problem === undefined && nowMs - quietSinceMs >= REST_MS) break
     if (problem !== undefined) quietSinceMs = nowMs
   }
-  if (problem === undefined && world.timeline.monotonic() - sinceMs >= CONVERGE_MS)
+  if (problem === undefined && world.timeline.monotonic() - sinceMs >= limitMs)
     problem = 'it does not come to rest: the store keeps changing'
-  if (problem !== undefined) throw new Error(`${CONVERGE_MS / 1000} s after the storm: ${problem}`)
+  if (problem !== undefined) throw new Error(`${limitMs / 1000} s after the storm: ${problem}`)
   world.promises.settled()
   for (const { host, manager } of world.running()) {
     if (!manager) continue
@@ -108,7 +118,8 @@ export function unsettled(world: World): string | undefined {
   if (new Set(versions).size > 1) return `the managers are at versions ${versions.join(', ')}`
   if (!world.leader()) return 'no manager leads'
   for (const node of invariants.nodes.values())
-    if (node.status?.state !== 1) return `node ${node.id}: ${node.status?.message}`
+    if (node.status?.state !== 1 || node.status.unstable)
+      return `node ${node.id}: ${node.status?.message}`
   for (const service of invariants.services.values()) {
     const wrong = unserved(world, service)
     if (wrong) return `service ${service.spec?.annotations?.name} (${service.id}): ${wrong}`

@@ -5,7 +5,6 @@
 // SIM_SEEDS=n runs n seeds.
 import { join } from 'node:path'
 import t from 'tap'
-import { describeKnownFailures } from '../chaos/production/known-failures.ts'
 import { bundle } from './bundle.ts'
 import { runSeeds, seedRange } from './pool.ts'
 
@@ -39,7 +38,6 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
   const { totals, failures } = await runSeeds(program, runs, options)
   for (const { seed, text } of failures)
     t.fail(`${text}\nreplay it with: npm run sim -- --storm ${STORM_MS} --seed ${seed}`)
-  t.comment(describeKnownFailures())
   t.comment(JSON.stringify(totals))
   t.equal(totals['seeds'], count)
   if (count < 50) return
@@ -62,6 +60,7 @@ t.test(`${count} seeds from ${first}`, { timeout: LIMIT_MS }, async t => {
     'power loss',
     'partition',
     'one-way cuts',
+    'leader link cut',
     'stall',
     'restart',
     'unknown',

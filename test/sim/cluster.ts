@@ -50,8 +50,6 @@ export interface WorldOptions {
   readonly trace?: (line: string) => void
   /** Number of log entries between snapshots. The default is derived from the seed. */
   readonly snapshotEntries?: number
-  /** If true, known failures also fail the run. */
-  readonly strict?: boolean
 }
 
 export class World {
@@ -91,7 +89,7 @@ export class World {
     })
     const fail = (what: string): void => this.fail(what)
     this.invariants = new Invariants({ nowMs: () => timeline.now(), fail })
-    this.promises = new Promises(this, options.strict ?? false)
+    this.promises = new Promises(this)
     this.secondRuns = new SecondRuns(this.invariants, fail)
     const { tasks, networks } = this.invariants
     const works = (nodeId: string): boolean => this.invariants.works(nodeId)
@@ -105,6 +103,7 @@ export class World {
         this.told.changed(change, version)
         if (change.kind === 'task') this.traffic.task(change.before, change.after, this.hosts)
         if (change.kind === 'task') this.secondRuns.task(change.after)
+        if (change.kind === 'node') this.traffic.node()
         if (change.kind === 'node') this.secondRuns.node(change.before, change.after)
         if (change.kind === 'service') {
           const { before, after } = change
@@ -129,6 +128,7 @@ export class World {
       random,
       network: this.network,
       log,
+      hosts: () => this.hosts,
       managerAddresses,
       raft,
       opened: (host, manager) => this.history.follow(host.id, manager.store),
@@ -227,13 +227,13 @@ export class World {
   /** Returns the ID of the host's session with the leader, or '' if it has no working session. */
   sessionOf(host: Host): string {
     const leader = this.leader()
-    const isCut =
-      !leader ||
-      !this.network.passes(host.id, leader.id) ||
-      !this.network.passes(leader.id, host.id)
     const status = host.daemon?.agent.status()
     // An agent does not notice immediately that the previous leader has stopped.
-    return isCut || status?.address !== leader.address ? '' : status.sessionId
+    if (!leader || !status || (status.relayedTo ?? status.address) !== leader.address) return ''
+    const via = this.hosts.find(({ address }) => address === status.address)
+    const isLinked = (a: Host, b: Host): boolean =>
+      this.network.passes(a.id, b.id) && this.network.passes(b.id, a.id)
+    return via?.life && isLinked(host, via) && isLinked(via, leader) ? status.sessionId : ''
   }
 
   /** Returns a hash of the run. Two runs with the same seed must produce the same hash. */

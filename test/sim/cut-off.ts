@@ -6,6 +6,7 @@ import { FENCED_AFTER_MS } from '../../services/model/fencing.ts'
 import { isDesired, observedState, taskName } from '../../services/model/task.ts'
 import type { World } from './cluster.ts'
 import { Feasibility } from './feasibility.ts'
+import { partitionHost, type PartitionShape } from './partitions.ts'
 
 /**
  * Duration of the partition. It exceeds the eviction pause, the lease duration and the task restart
@@ -17,11 +18,10 @@ const CUT_MS = FENCED_AFTER_MS + 60_000
 const SETTLE_MS = 10_000
 
 /**
- * Disconnects a host from the cluster. This uses a separate random generator, so that the rest of
- * the simulation is unaffected.
+ * Partitions a host that runs a task with an exclusive volume, if there is one.
  * @throws Error if a task is still waiting for the lost host
  */
-export async function cutOff(world: World): Promise<void> {
+export async function cutOff(world: World, shapes: readonly PartitionShape[]): Promise<void> {
   const dice = seededRandom(world.seed)
   const { volumes, tasks } = world.invariants
   await world.run(SETTLE_MS)
@@ -35,7 +35,7 @@ export async function cutOff(world: World): Promise<void> {
   if (!host) return
   volumes.cutOff += 1
   world.trace(`calm: ${host.id} is cut off`)
-  world.isolate(host)
+  partitionHost(world, host, world.pick(shapes))
   // A restarted daemon cannot tell how long it has been disconnected.
   if (dice.next() < 0.5)
     world.timeline.after(dice.next() * FENCED_AFTER_MS, () => {

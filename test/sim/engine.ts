@@ -57,7 +57,7 @@ export function mortalExecutor(
           engine.preparedTasks.set(task.id, task)
           return controller.prepare(signal)
         }),
-        start: mortal(() => controller.start()),
+        start: mortal(again => controller.start(again)),
         stop: mortal(graceMs => {
           stops(task.id)
           return controller.stop(graceMs)
@@ -81,6 +81,7 @@ export function mortalExecutor(
     watch: listener => engine.watch(taskId => life.run(() => listener(taskId))),
     cleanUp: mortal(() => engine.cleanUp()),
     checkResponsive: mortal(() => engine.checkResponsive()),
+    isGone: mortal(container => engine.isGone(container)),
     describe: mortal(() => engine.describe()),
     logs: (task, query, signal) => engine.logs(task, query, signal),
   }

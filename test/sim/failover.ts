@@ -2,7 +2,7 @@
 // changes, the destination node fails, or the lost host returns. volumes.ts checks that there are
 // never two writers, and promises/data.ts checks that each writer has the correct data.
 import { make } from '../../proto/codec.ts'
-import { MountType, v1, type Volume } from '../../proto/index.ts'
+import { MountType, NodeState, v1, type Volume } from '../../proto/index.ts'
 import { FENCED_AFTER_MS } from '../../services/model/fencing.ts'
 import { Client } from './client.ts'
 import type { World } from './cluster.ts'
@@ -10,6 +10,7 @@ import { finished, runningTask, serviceOf } from './episode.ts'
 import type { Host } from './host.ts'
 import { takesTasks } from './invariants.ts'
 import type { Nemesis } from './nemesis.ts'
+import { ISOLATING_SHAPES, partitionHost, type PartitionShape } from './partitions.ts'
 
 const FAILOVER_SERVICE = 'ledger'
 const FAILOVER_VOLUMES = ['ledger-data', 'ledger-log']
@@ -26,16 +27,31 @@ const RESTART_MS = 2_000
  */
 const MAX_AGE_MS = 100 * 365 * 86_400_000
 
-const FAULTS = ['cut', 'cut', 'cut and restart', 'power', 'daemon'] as const
+const FAULTS = [
+  'cut',
+  'cut',
+  'cut and restart',
+  'power',
+  'daemon',
+  'engine',
+  'engine and containers',
+] as const
 const TROUBLES = ['none', 'leader', 'return', 'target'] as const
 
 /** The way in which the host that stores the volumes fails. */
 export interface Loss {
-  readonly fault: (typeof FAULTS)[number]
+  readonly fault:
+    | (typeof FAULTS)[number]
+    | 'shutdown'
+    | 'stop'
+    | 'cut and stop'
+    | 'cut and crash loop'
   /** An additional fault or event to trigger while the volume is being restored. */
   readonly trouble: (typeof TROUBLES)[number]
   /** Whether the partition heals at a random time, usually before the failover. */
   readonly isBrief?: boolean
+  /** Default: a complete partition. */
+  readonly shape?: PartitionShape
 }
 
 export function drawLosses(world: World): readonly Loss[] {
@@ -43,6 +59,7 @@ export function drawLosses(world: World): readonly Loss[] {
     fault: world.pick(FAULTS),
     trouble: world.pick(TROUBLES),
     isBrief: world.chance(0.2),
+    shape: world.pick(ISOLATING_SHAPES),
   }))
 }
 
@@ -52,11 +69,12 @@ export async function failOver(
   losses: readonly Loss[],
 ): Promise<void> {
   world.trace('calm: volumes fail over')
-  if (!(await deploy(world))) return
+  if (!(await deployFailoverService(world))) return
   for (const loss of losses) {
     await until(world, 'is not protected', () => isProtected(world))
     const home = writerOf(world)
     if (home) await loseHome(world, home, loss)
+    if (loss.fault.startsWith('engine')) home?.engine.setUp(true)
     nemesis.heal()
     await until(world, 'does not run after all hosts have returned', () => {
       const isQuiet = volumesOf(world).every(
@@ -68,7 +86,7 @@ export async function failOver(
 }
 
 /** @returns false if the earlier faults have left no node that can run the service */
-async function deploy(world: World): Promise<boolean> {
+export async function deployFailoverService(world: World): Promise<boolean> {
   const mounts = FAILOVER_VOLUMES.map(source => ({
     type: MountType.VOLUME,
     source,
@@ -100,17 +118,24 @@ async function deploy(world: World): Promise<boolean> {
 async function loseHome(
   world: World,
   home: Host,
-  { fault, trouble, isBrief }: Loss,
+  { fault, trouble, isBrief, shape = 'complete' }: Loss,
 ): Promise<void> {
   world.trace(`failover: ${fault} on ${home.id}; during the restore: ${trouble}`)
-  if (fault === 'daemon') {
-    // Kill only the daemon. The host's containers keep running, so a failover would create a second
-    // writer.
-    home.kill()
+  if (fault === 'daemon' || fault === 'stop' || fault === 'engine') {
+    // The host's containers keep running, so a failover would create a second writer.
+    if (fault === 'daemon') home.kill()
+    else if (fault === 'stop') await world.finished(home.stop())
+    else home.engine.setUp(false)
     return world.run(FENCED_AFTER_MS + 30_000)
   }
   if (fault === 'power') home.cutPower()
-  else world.isolate(home)
+  else if (fault === 'shutdown') await world.finished(home.shutDown())
+  else if (fault === 'engine and containers') {
+    home.engine.setUp(false)
+    home.engine.powerLoss()
+  } else partitionHost(world, home, shape)
+  if (fault === 'cut and stop') await world.finished(home.stop())
+  if (fault === 'cut and crash loop') return crashLoop(world, home)
   if (fault !== 'power' && isBrief) return world.run(world.below(FENCED_AFTER_MS + 15_000))
   await world.run(world.below(FENCED_AFTER_MS / 2))
   if (fault === 'cut and restart') await restart(world, home)
@@ -131,6 +156,14 @@ async function loseHome(
   )
 }
 
+/** Each daemon process lives for less time than an unconfirmed lease lasts. */
+async function crashLoop(world: World, host: Host): Promise<void> {
+  for (let crash = 0; crash < 15; crash++) {
+    await restart(world, host)
+    await world.run(5_000)
+  }
+}
+
 async function restart(world: World, host: Host | undefined): Promise<void> {
   if (!host?.life) return
   host.kill()
@@ -142,14 +175,15 @@ function leaderBeside(world: World, home: Host): Host | undefined {
   return world.hosts.find(host => host !== home && host.daemon?.manager?.isLeader())
 }
 
-/** Returns true if every volume has a backup and the volumes' node has confirmed its leases. */
+/** Whether every volume has a backup, and their node is ready and has confirmed its leases. */
 function isProtected(world: World): boolean {
   const node = world.invariants.nodes.get(writerOf(world)?.id ?? '')
-  const confirmed = node?.volumeLeases.filter(({ id }) =>
+  if (node?.status?.state !== NodeState.NODE_READY) return false
+  const confirmed = node.volumeLeases.filter(({ id }) =>
     node.description?.volumeLeaseIds.includes(id),
   )
   const hasBackups = volumesOf(world).every(({ backup }) => backup?.snapshot)
-  return hasBackups && confirmed?.length === FAILOVER_VOLUMES.length
+  return hasBackups && confirmed.length === FAILOVER_VOLUMES.length
 }
 
 function writerOf(world: World): Host | undefined {

@@ -184,9 +184,25 @@ function sameChanges(a: readonly StoreChange[], b: readonly StoreChange[]): bool
       return (
         other?.kind === kind &&
         (other.after ?? other.before)?.id === (after ?? before)?.id &&
-        same(other.after, after)
+        sameOutcome(other, change)
       )
     })
+  )
+}
+
+/**
+ * Whether two changes produce the same object. The previous versions have already been compared, so
+ * fields that neither change replaced are skipped.
+ */
+function sameOutcome(a: StoreChange, b: StoreChange): boolean {
+  const [wasA, isA, wasB, isB] = [a.before, a.after, b.before, b.after] as (Parts | undefined)[]
+  if (!wasA || !isA || !wasB || !isB) return same(isA, isB)
+  const names = Object.keys(isA)
+  return (
+    names.length === Object.keys(isB).length &&
+    names.every(
+      name => (isA[name] === wasA[name] && isB[name] === wasB[name]) || same(isA[name], isB[name]),
+    )
   )
 }
 

@@ -21,6 +21,7 @@ import type { Disks } from './disks.ts'
 import { mortalExecutor, SimEngine } from './engine.ts'
 import type { Network, Party, Service } from './network.ts'
 import { SimNetworks } from './networks.ts'
+import { SimProber } from './prober.ts'
 import { SimProxy, SimProxyDriver } from './proxy.ts'
 import { Life, ticking, type Timeline } from './time.ts'
 
@@ -45,6 +46,7 @@ export interface HostDeps {
   readonly random: Random
   readonly network: Network
   readonly log: Log
+  hosts(): readonly Host[]
   readonly managerAddresses: readonly string[]
   readonly raft: { readonly snapshotEntries: number; readonly maxDiskMs: number }
   /** Called when a manager's store has been opened, before the store is used. */
@@ -95,6 +97,8 @@ export class Host {
   /** While true, attempts to program the kernel's network rules are blocked. */
   isKernelStuck = false
   powerCuts = 0
+  /** True while a user is powering the host off. */
+  isShuttingDown = false
 
   constructor(number: number, isManager: boolean, deps: HostDeps) {
     const { timeline, random, raft } = deps
@@ -165,6 +169,13 @@ export class Host {
               fs: this.raftDisk.mount(),
               bootstrap,
               dial: address => network.dial(party, address, 'Raft.messages'),
+              dialLeader: (method, address, caller) =>
+                network.dial(
+                  party,
+                  address,
+                  method === 'session' ? 'Dispatcher.session' : 'Dispatcher.stream',
+                  caller,
+                ),
               onFatal: error => this.#deps.fail(`${this.id}: raft gave up: ${error.message}`),
               snapshotEntries: this.#deps.raft.snapshotEntries,
               segmentBytes: SEGMENT_BYTES,
@@ -188,10 +199,7 @@ export class Host {
           )
     if (manager) this.#deps.opened(this, manager)
     const handlers = manager?.handlers()
-    if (handlers)
-      network.listen(this.address, party, (service, stream, from) =>
-        serve(handlers, service, stream, from),
-      )
+    if (handlers) network.listen(this.address, party, (...call) => serve(handlers, ...call))
     const networks = new SimNetworks({
       clock,
       random,
@@ -211,6 +219,13 @@ export class Host {
       metrics: new AgentMetrics(registry),
       executor: mortalExecutor(this.engine, life, networks, id => this.#deps.stops(this, id)),
       networks,
+      prober: new SimProber({
+        clock,
+        network,
+        hostId: this.id,
+        hosts: () => this.#deps.hosts(),
+        state: () => networks.state,
+      }),
       nodeId: this.id,
       stateDir: 'agent',
       managers: this.#deps.managerAddresses,
@@ -263,6 +278,17 @@ export class Host {
     if (this.life === daemon.life) this.kill()
   }
 
+  /** Simulates `poweroff`. */
+  async shutDown(): Promise<void> {
+    this.isShuttingDown = true
+    await this.daemon?.agent.releaseLease()
+    await this.stop()
+    // The other hosts see the daemon's connections close before the host disappears.
+    await new Promise<void>(resolve => this.#deps.timeline.after(1_000, resolve))
+    this.cutPower()
+    this.isShuttingDown = false
+  }
+
   #agentFs(life: Life): Fs {
     const { timeline, random } = this.#deps
     const disk = this.agentDisk
@@ -285,8 +311,11 @@ function serve(
   service: Service,
   stream: Duplex<never, never>,
   from: string,
+  relayed?: Caller,
 ): void {
-  const caller: Caller = { nodeId: from, role: 'manager', address: `10.0.0.${from.slice(1)}:40000` }
+  const caller: Caller = relayed
+    ? { ...relayed, forwardedFrom: from }
+    : { nodeId: from, role: 'manager', address: `10.0.0.${from.slice(1)}:40000` }
   const any = stream as Duplex<never, unknown>
   if (service === 'Raft.messages') handlers.Raft.messages(any as never, caller)
   else if (service === 'Dispatcher.session') handlers.Dispatcher.session(any as never, caller)

@@ -22,7 +22,9 @@ export function brokenJob(service: Service, tasks: Iterable<Task>): string | und
     return `${loose.length} tasks may run at a time, not ${maxConcurrent}`
   const outside = own.find(task => task.slot < 1 || task.slot > totalCompletions)
   if (outside && outside.jobIteration === iteration) return `a task in slot ${outside.slot}`
-  const slots = new Set(own.filter(isRunnable).map(task => `${task.jobIteration}/${task.slot}`))
-  if (slots.size < own.filter(isRunnable).length) return 'two tasks of one slot are wanted'
+  // A slot may also have one standby, for a task whose node is down.
+  const live = own.filter(isRunnable)
+  const slots = new Set(live.map(task => `${task.jobIteration}/${task.slot}/${task.desiredState}`))
+  if (slots.size < live.length) return 'two tasks of one slot are wanted'
   return undefined
 }

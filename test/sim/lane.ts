@@ -83,6 +83,9 @@ export class Lane {
       if (next === undefined || next.dueMs > timeline.monotonic()) break
       // Delivery over a partitioned link resumes when the link heals.
       if (!this.#network.passes(this.#from, this.#to)) return
+      if (next.item.kind === 'open' && !this.#network.opens(this.#from, this.#to)) return
+      // A close is queued behind data that cannot be acknowledged.
+      if (next.item.kind === 'end' && !this.#network.passes(this.#to, this.#from)) return
       this.#queue.shift()
       this.#network.delivered += 1
       const { item } = next

@@ -6,6 +6,7 @@ import { MountType, v1 } from '../../proto/index.ts'
 import { Client } from './client.ts'
 import type { World } from './cluster.ts'
 import { finished, runningTask, serviceOf } from './episode.ts'
+import { ISOLATING_SHAPES, partitionHost } from './partitions.ts'
 
 const NAME = 'writer'
 /** Longer than it takes for a node to be marked as down. */
@@ -36,7 +37,7 @@ export async function loseWriter(world: World): Promise<void> {
   const host = world.hosts.find(({ id }) => id === task?.nodeId)
   if (!host) return
   host.engine.setTimes({ stopMs: STOP_MS })
-  world.isolate(host)
+  partitionHost(world, host, world.pick(ISOLATING_SHAPES))
   await world.run(LOST_MS)
   if (await finished(world, remove(), () => !exists())) await finished(world, create(), exists)
   world.network.heal()

@@ -1,12 +1,11 @@
-// npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS] [--strict]
+// npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS]
 // [--room cluster|raft [--without FAULT,...]]
-// npm run sim -- --scenario NAME [--seeds N] [--from S] [--jobs N] [--seed S] [--strict]
+// npm run sim -- --scenario NAME [--seeds N] [--from S] [--jobs N] [--seed S]
 // npm run sim -- --year [--seed S]
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { main as raft } from '../../packages/raft-ts/test/sim/main.ts'
-import { describeKnownFailures, KNOWN_FAILURES } from '../chaos/production/known-failures.ts'
 import { withBundle } from './bundle.ts'
 import { runSeeds, runYearIn, seedRange } from './pool.ts'
 import { type Report, type RunOptions, STORM_MS, runSeed } from './run.ts'
@@ -29,7 +28,6 @@ const { values } = parseArgs({
     scenario: { type: 'string' },
     room: { type: 'string', default: 'cluster' },
     year: { type: 'boolean', default: false },
-    strict: { type: 'boolean', default: false },
     without: { type: 'string' },
   },
 })
@@ -44,18 +42,15 @@ async function main(): Promise<number> {
     return 2
   }
   if (values.room === 'raft') return raft(values)
-  say(describeKnownFailures())
   if (values.year) return year(Number(values.seed ?? values.from))
   const scenario = values.scenario as ScenarioName | undefined
-  const options = { stormMs: Number(values.storm), scenario, strict: values.strict }
+  const options = { stormMs: Number(values.storm), scenario }
   if (values.seed !== undefined) return replay(Number(values.seed), options)
   return search(Number(values.from), Number(values.seeds), options)
 }
 
 function usageError(): string | undefined {
   if (values.room !== 'cluster' && values.room !== 'raft') return '--room must be cluster or raft'
-  if (values.strict && (values.year || values.room === 'raft'))
-    return '--strict is not available with --year or --room raft'
   if (values.year && values.room === 'raft') return '--year is not available with --room raft'
   if (values.scenario !== undefined && (values.year || values.room === 'raft'))
     return '--scenario is not available with --year or --room raft'
@@ -72,8 +67,7 @@ function usageError(): string | undefined {
 
 async function search(from: number, count: number, options: RunOptions): Promise<number> {
   const storm = options.stormMs === STORM_MS ? '' : ` --storm ${options.stormMs}`
-  const kind = options.scenario ? ` --scenario ${options.scenario}` : storm
-  const flags = options.strict ? `${kind} --strict` : kind
+  const flags = options.scenario ? ` --scenario ${options.scenario}` : storm
   say(`seeds ${from} to ${from + count - 1}`)
   say(`repeat with: npm run sim -- --from ${from} --seeds ${count}${flags}`)
   const startMs = performance.now()
@@ -93,8 +87,6 @@ async function search(from: number, count: number, options: RunOptions): Promise
   say(
     `${count} seeds from ${from}: ${totals['seeds']} passed, ${failures.length} failed; ${minutes} virtual minutes in ${elapsed()}`,
   )
-  for (const { id } of KNOWN_FAILURES)
-    if (totals[id]) say(`known failure ${id}: in ${totals[id]} of the seeds that passed`)
   if (failures.length === 0) return 0
   say(`failed seeds: ${failures.map(({ seed }) => seed).join(' ')}`)
   say(`replay one with a trace: npm run sim -- --seed ${failures[0]?.seed}${flags}`)

@@ -15,6 +15,7 @@ const FAULTS: readonly (readonly [weight: number, fault: Fault])[] = [
   [2, n => n.restart()],
   [3, n => n.partition()],
   [2, n => n.oneWay()],
+  [2, n => n.cutLeaderLink()],
   [2, n => n.isolateLeader()],
   [2, n => n.crashLeader()],
   [2, n => n.slowDisk()],
@@ -132,6 +133,21 @@ export class Nemesis {
         }
     this.#note('one-way cuts', cut.join(' '))
     this.#healLater()
+  }
+
+  /**
+   * Cuts only the link between one host and the leader, in one or both directions. It lasts long
+   * enough for other faults to hit the relayed session.
+   */
+  cutLeaderLink(): void {
+    const world = this.#world
+    const [leader, host] = [world.leader(), this.#anyHost()]
+    if (!leader || leader === host) return
+    const direction = world.pick(['>', '<', '<>'])
+    this.#note('leader link cut', `${host.id}${direction}${leader.id}`)
+    if (direction !== '<') world.network.cut(host.id, leader.id)
+    if (direction !== '>') world.network.cut(leader.id, host.id)
+    this.#healLater(3_000)
   }
 
   isolateLeader(): void {
@@ -263,9 +279,9 @@ export class Nemesis {
    * Schedules all network partitions to heal at the same time. If another partition is added first,
    * the existing ones last until that one heals.
    */
-  #healLater(): void {
+  #healLater(atLeastMs = 300): void {
     const cuts = ++this.#cuts
-    this.#later(300 + this.#world.below(this.#world.pick([1_500, 7_000])), () => {
+    this.#later(atLeastMs + this.#world.below(this.#world.pick([1_500, 7_000])), () => {
       if (this.#cuts === cuts) this.#world.network.heal()
     })
   }

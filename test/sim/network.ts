@@ -1,5 +1,6 @@
 // Simulates TCP streams between hosts in virtual time. Messages arrive delayed but in order, unless
 // the stream breaks. A partitioned link buffers data until it heals or both ends time out.
+import type { Caller } from '../../proto/service.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import type { Random } from '../../runtime/random.ts'
 import { Pipe } from './pipe.ts'
@@ -13,8 +14,13 @@ export interface Party {
   readonly life: Life
 }
 
-/** Accepts a stream that was opened by the host `from`. */
-export type Accept = (service: Service, stream: Duplex<never, never>, from: string) => void
+/** Accepts a stream that the host `from` opened, possibly on behalf of `caller`. */
+export type Accept = (
+  service: Service,
+  stream: Duplex<never, never>,
+  from: string,
+  caller?: Caller,
+) => void
 
 export interface Weather {
   readonly minDelayMs: number
@@ -31,6 +37,8 @@ export class Network {
   readonly random: Random
   readonly weather: Weather
   delivered = 0
+  /** When a partition last ended or a host was last powered on. */
+  healedAtMs = -Infinity
   readonly #servers = new Map<string, Party & { readonly accept: Accept }>()
   /** The time at which each link was cut, keyed by "from to". */
   readonly #cuts = new Map<string, number>()
@@ -58,9 +66,9 @@ export class Network {
   }
 
   /** Opens a stream to `address`. A failure to connect is reported by closing the stream. */
-  dial<In, Out>(from: Party, address: string, service: Service): Duplex<In, Out> {
+  dial<In, Out>(from: Party, address: string, service: Service, caller?: Caller): Duplex<In, Out> {
     const to = this.#servers.get(address)?.host ?? address
-    const pipe = new Pipe(this, service, from, to, address)
+    const pipe = new Pipe(this, service, from, to, address, caller)
     this.#pipes.add(pipe)
     return pipe.near as unknown as Duplex<In, Out>
   }
@@ -78,13 +86,24 @@ export class Network {
   }
 
   heal(): void {
+    if (this.#cuts.size > 0) this.healedAtMs = this.timeline.monotonic()
     this.#cuts.clear()
     for (const pipe of this.#pipes) pipe.pump()
   }
 
   /** Whether traffic can currently flow from one host to the other. */
   passes(from: string, to: string): boolean {
+    if (this.#cuts.size === 0 && this.#down.size === 0) return true
     return !this.#cuts.has(`${from} ${to}`) && !this.#down.has(from) && !this.#down.has(to)
+  }
+
+  /**
+   * Whether a new stream can reach host `to`. A handshake needs both directions, but until its
+   * keepalive fails, an existing connection can carry new streams in one direction.
+   */
+  opens(from: string, to: string): boolean {
+    const cutAtMs = this.#cuts.get(`${to} ${from}`) ?? Infinity
+    return this.timeline.monotonic() - cutAtMs < KEEPALIVE_MAX_MS
   }
 
   /**
@@ -111,7 +130,7 @@ export class Network {
   }
 
   hostUp(host: string): void {
-    this.#down.delete(host)
+    if (this.#down.delete(host)) this.healedAtMs = this.timeline.monotonic()
     for (const pipe of this.#pipes) pipe.pump()
   }
 

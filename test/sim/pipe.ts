@@ -1,4 +1,5 @@
 // One simulated TCP connection.
+import type { Caller } from '../../proto/service.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { End } from './end.ts'
@@ -7,6 +8,8 @@ import type { Network, Party, Service } from './network.ts'
 import type { Life } from './time.ts'
 
 const CONNECT_MS = 2_000
+/** A server is much slower than its client to give up on a peer whose packets still arrive. */
+const SERVER_TIMEOUT_MS = 20_000
 
 /** A TCP connection that carries one stream. */
 export class Pipe {
@@ -14,11 +17,20 @@ export class Pipe {
   readonly #network: Network
   readonly #address: string
   readonly #service: Service
+  readonly #caller: Caller | undefined
   readonly #far: End
   readonly #up: Lane
   readonly #down: Lane
 
-  constructor(network: Network, service: Service, from: Party, to: string, address: string) {
+  constructor(
+    network: Network,
+    service: Service,
+    from: Party,
+    to: string,
+    address: string,
+    caller?: Caller,
+  ) {
+    this.#caller = caller
     this.#network = network
     this.#address = address
     this.#service = service
@@ -56,8 +68,14 @@ export class Pipe {
    */
   doubt(): void {
     for (const end of [this.near, this.#far]) {
-      this.#network.timeline.after(this.#network.keepaliveMs(), () => {
+      const expire = (): void => {
         if (!this.#whole()) end.finish(unavailable('keepalive watchdog timeout'))
+      }
+      this.#network.timeline.after(this.#network.keepaliveMs(), () => {
+        if (this.#whole()) return
+        if (end === this.#far && this.#network.passes(this.near.host, end.host))
+          this.#network.timeline.after(SERVER_TIMEOUT_MS, expire)
+        else expire()
       })
     }
   }
@@ -110,7 +128,12 @@ export class Pipe {
     }
     this.#far.life = server.life
     server.life.run(() =>
-      server.accept(this.#service, this.#far as unknown as Duplex<never, never>, this.near.host),
+      server.accept(
+        this.#service,
+        this.#far as unknown as Duplex<never, never>,
+        this.near.host,
+        this.#caller,
+      ),
     )
   }
 

@@ -45,7 +45,8 @@ const MALLOC = {
 const SEEDS_PER_WORKER = 100
 /** A seed normally takes seconds. The timeout allows for a busy machine. */
 const SEED_TIMEOUT_MS = 600_000
-const YEAR_TIMEOUT_MS = 1_800_000
+/** The year runs on idle CPU time, so it may take almost as long as the whole slow tier. */
+const YEAR_TIMEOUT_MS = 2_900_000
 
 export function* seedRange(
   first: number,

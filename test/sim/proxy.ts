@@ -20,6 +20,8 @@ export class SimProxy {
   state: ProxyState | undefined
   /** How long a change takes. */
   applyMs = APPLY_MS
+  /** Whether the current daemon has a route table, without which it cannot change the proxy. */
+  isManaged = false
   /** Set by tests to the request counters that the proxy reports. */
   counters: ProxyAnswer['counters'] = []
   readonly #sends: (addresses: readonly string[]) => void
@@ -68,10 +70,12 @@ export class SimProxyDriver implements NodeProxy {
 
   constructor(deps: SimProxyDriverDeps) {
     this.#deps = deps
+    deps.proxy.isManaged = false
   }
 
   update(state: ProxyState): void {
     this.#wanted = state
+    this.#deps.proxy.isManaged = true
     if (state.table.frame.serves || this.#deps.proxy.state) this.#applyNext()
     else if (!this.#cancel) this.#applied = state.revision
   }

@@ -21,18 +21,16 @@ export interface Report {
 export interface RunOptions {
   readonly trace?: (line: string) => void
   readonly stormMs?: number
-  /** If true, known failures also fail the run. */
-  readonly strict?: boolean
   /** A scenario to run instead of random faults. */
   readonly scenario?: ScenarioName | undefined
 }
 
 /** @throws Error if an invariant is violated or the cluster does not converge */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<Report> {
-  const { trace, stormMs = STORM_MS, strict = false } = options
+  const { trace, stormMs = STORM_MS } = options
   const scenario: Scenario | undefined = options.scenario && SCENARIOS[options.scenario]
   const traits = scenario && { clocksTick: false, isHeavy: false, ...scenario.traits }
-  const world = new World({ seed, strict, ...(trace && { trace }), ...(traits && { traits }) })
+  const world = new World({ seed, ...(trace && { trace }), ...(traits && { traits }) })
   return supervised(world, async () => {
     const startMs = world.timeline.monotonic()
     await world.boot()

@@ -1,10 +1,20 @@
 import { NETWORKS } from './scenarios/networks.ts'
+import { PARTITIONS } from './scenarios/partitions.ts'
 import { ROUTES } from './scenarios/routes.ts'
+import { SESSIONS } from './scenarios/sessions.ts'
 import { SICK_NODES } from './scenarios/sick-nodes.ts'
 import { VOLUMES } from './scenarios/volumes.ts'
 import { WORKLOADS } from './scenarios/workloads.ts'
 
 /** All scripted scenarios, keyed by name. */
-export const SCENARIOS = { ...WORKLOADS, ...NETWORKS, ...ROUTES, ...VOLUMES, ...SICK_NODES }
+export const SCENARIOS = {
+  ...WORKLOADS,
+  ...NETWORKS,
+  ...ROUTES,
+  ...VOLUMES,
+  ...SICK_NODES,
+  ...SESSIONS,
+  ...PARTITIONS,
+}
 
 export type ScenarioName = keyof typeof SCENARIOS

@@ -8,8 +8,6 @@ import { runYear } from './year/year.ts'
 export interface SeedRun {
   readonly seed: number
   readonly stormMs?: number
-  /** If true, known failures also fail the run. */
-  readonly strict?: boolean
   /** Run this scenario instead of random faults. */
   readonly scenario?: ScenarioName | undefined
   /** Run the seed a second time and compare the fingerprints. */

@@ -141,6 +141,10 @@ export class Life {
     return this.#ended
   }
 
+  get isPaused(): boolean {
+    return this.#timeline.monotonic() < this.#stalledUntilMs
+  }
+
   end(): void {
     this.#ended = true
   }

@@ -12,7 +12,7 @@ export const ASSIGNMENTS: readonly Mistake[] = [
     name: 'a partitioned node keeps using its exclusive volumes',
     scenario: 'cut-off-writer',
     reports: /is written by task/,
-    edits: [edit('agent/worker.ts', '    manager.fence()\n', '')],
+    edits: [edit('agent/fencer.ts', '    manager.fence()\n', '')],
   },
   {
     name: 'an exclusive volume is reassigned while its old node can still write to it',

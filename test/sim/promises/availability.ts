@@ -94,6 +94,8 @@ function tooManyAtOnce(
   const taken = new Set<number>()
   for (const { before, after } of changes) {
     if (before || !after || after.specVersion !== service.meta?.specVersion) continue
+    // A task that follows its volume to another node is not part of an update.
+    if (after.awaitsMove !== '') continue
     // The update advanced past this slot when the slot's first new task exited. Any later task in
     // the slot is a retry under the restart policy.
     const isRetry = (other: Task): boolean =>

@@ -2,21 +2,21 @@
 // its replacement has taken over, or a fence requires it. availability.ts limits how many tasks a
 // user's change may stop, and requests.ts detects containers that are cut off from traffic.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
-import {
-  NodeAvailability,
-  NodeState,
-  type Service,
-  type Task,
-  TaskState,
-} from '../../../proto/index.ts'
+import { NodeAvailability, type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
-import { isDesired, isRunnable } from '../../../services/model/task.ts'
+import { isRunnable } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import { same } from '../history.ts'
 import { isMigration } from '../hooks.ts'
 import { localSources } from './data.ts'
 import { describeReplica, type Replica, type ReportViolation, runningReplicas } from './observer.ts'
+
+/**
+ * A lease can still expire after a session has opened, until the assignments arrive. This includes
+ * the second between two samples.
+ */
+const RENEWAL_MS = 1_500
 
 export class HealthyWorkIsLeftAlone {
   readonly stats = { stops: 0 }
@@ -24,11 +24,11 @@ export class HealthyWorkIsLeftAlone {
   readonly #report: ReportViolation
   /** Tasks that may be stopped. A stop cannot be revoked, even if its reason no longer holds. */
   readonly #released = new Set<string>()
-  /** Tasks whose node was marked as down while they were meant to run. */
-  readonly #absent = new Set<string>()
   /** The creation order of the newest task that has started, keyed by service and slot. */
   readonly #newest = new Map<string, number>()
   readonly #order = new Map<string, number>()
+  /** When each host was last seen without a session. */
+  readonly #disconnectedAtMs = new Map<string, number>()
 
   constructor(world: World, report: ReportViolation) {
     this.#world = world
@@ -52,6 +52,13 @@ export class HealthyWorkIsLeftAlone {
     }
   }
 
+  sample(): void {
+    const world = this.#world
+    for (const host of world.hosts)
+      if (world.sessionOf(host) === '')
+        this.#disconnectedAtMs.set(host.id, world.timeline.monotonic())
+  }
+
   started({ task }: Replica): void {
     const slot = slotOf(task)
     this.#newest.set(slot, Math.max(this.#newest.get(slot) ?? 0, this.#order.get(task.id) ?? 0))
@@ -63,23 +70,16 @@ export class HealthyWorkIsLeftAlone {
     if (this.mayStop(replica)) return void this.#released.add(replica.task.id)
     this.#report(
       `${describeReplica(replica)} is stopped, although no user asked for it and nothing has replaced it`,
-      this.wasAbsent(replica) ? 'restart-after-absence' : undefined,
     )
   }
 
   mayStop(replica: Replica): boolean {
     const { task } = replica
-    return this.#released.has(task.id) || this.#isReplaced(task) || this.#isFenced(replica)
-  }
-
-  wasAbsent({ task }: Replica): boolean {
-    return this.#absent.has(task.id)
+    return this.#released.has(task.id) || this.isReplaced(task) || this.#isFenced(replica)
   }
 
   #review(task: Task): void {
     if (this.#released.has(task.id)) return
-    const node = this.#world.invariants.nodes.get(task.nodeId)
-    if (node?.status?.state === NodeState.DOWN && isDesired(task)) this.#absent.add(task.id)
     if (this.#isRequested(task)) this.#released.add(task.id)
   }
 
@@ -101,7 +101,7 @@ export class HealthyWorkIsLeftAlone {
     return localSources(task).some(name => volumes.named(name)?.move?.fromNodeId === task.nodeId)
   }
 
-  #isReplaced(task: Task): boolean {
+  isReplaced(task: Task): boolean {
     const slot = slotOf(task)
     if ((this.#newest.get(slot) ?? 0) > (this.#order.get(task.id) ?? 0)) return true
     const others = runningReplicas(this.#world).filter(other => other.task.id !== task.id)
@@ -112,7 +112,10 @@ export class HealthyWorkIsLeftAlone {
     const { volumes } = this.#world.invariants
     const hasLease =
       hasExclusiveVolume(task) || localSources(task).some(name => volumes.named(name)?.failover)
-    return hasLease && this.#world.sessionOf(host) === ''
+    const connectedMs =
+      this.#world.timeline.monotonic() - (this.#disconnectedAtMs.get(host.id) ?? -Infinity)
+    const isCutOff = this.#world.sessionOf(host) === '' || connectedMs < RENEWAL_MS
+    return hasLease && (isCutOff || host.isShuttingDown)
   }
 }
 

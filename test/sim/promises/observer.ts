@@ -1,12 +1,11 @@
 // What the promise checkers observe: running containers, working links and lasting conditions.
 import type { Task } from '../../../proto/index.ts'
 import { taskName } from '../../../services/model/task.ts'
-import type { KnownFailureId } from '../../chaos/production/known-failures.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 
-/** Reports a broken promise, with the known failure that explains it, if there is one. */
-export type ReportViolation = (evidence: string, known?: KnownFailureId) => void
+/** Reports a broken promise. */
+export type ReportViolation = (evidence: string) => void
 
 /** A running container, with the task from which its agent created it. */
 export interface Replica {

@@ -1,15 +1,16 @@
-// Goal: verify that every check of the five promises can fail, and that a known failure does not
-// hide a violation that has another cause.
+// Goal: verify that every check of the five promises can fail, and that none fails when a node is
+// sick.
 // Method: deploy a database on a simulated cluster, tamper with a disk, an engine, a balancer or
-// the status, and compare the reported failure. Then run the scenarios for the known failures.
+// the status, and compare the reported failure. Then run the scenarios with sick nodes.
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
-import { KNOWN_FAILURES, type KnownFailureId } from '../../chaos/production/known-failures.ts'
+import { withBundle } from '../bundle.ts'
 import { World } from '../cluster.ts'
-import { runSeed, supervised } from '../run.ts'
+import { runSeeds } from '../pool.ts'
+import { supervised } from '../run.ts'
 import type { ScenarioName } from '../scenarios.ts'
-import { deployDatabase } from '../scenarios/sick-nodes.ts'
+import { deployDatabase, SICK_NODES } from '../scenarios/sick-nodes.ts'
 import { replicated, Stage } from '../scenarios/stage.ts'
 import { BIND_SERVICE } from '../volumes.ts'
 import type { Replica } from './observer.ts'
@@ -97,25 +98,15 @@ detects('a port that leads to another service', /belongs to another/, async (sta
   host.balancer.change(new Map(), new Map([['8001/tcp', host.balancer.placesOf(PORT) ?? []]]))
 })
 
-const KNOWN: readonly (readonly [ScenarioName, readonly KnownFailureId[]])[] = [
-  ['network-pause', ['restart-after-absence']],
-  ['stopped-daemon', ['restart-after-absence', 'down-node-cut-off']],
-  ['cut-between-workers', ['unreachable-backend']],
-  ['dead-engine', ['dead-engine-shown-running']],
-]
-
-for (const [scenario, expected] of KNOWN)
-  t.test(`counts the known failures of ${scenario}`, LIMIT, async t => {
-    const { counts } = await runSeed(1, { scenario })
-    t.strictSame(
-      KNOWN_FAILURES.map(({ id }) => id)
-        .filter(id => counts[id])
-        .toSorted(),
-      expected.toSorted(),
-    )
-  })
-
-t.test('fails a strict run on a known failure', LIMIT, async t => {
-  const run = runSeed(1, { scenario: 'network-pause', strict: true })
-  await t.rejects(run, /known: restart-after-absence/)
+t.test('the promises hold when a node is sick', LIMIT, async t => {
+  const scenarios = [
+    ...Object.keys(SICK_NODES),
+    'failover-without-engine',
+    'failover-after-exit',
+  ] as ScenarioName[]
+  const runs = scenarios.map(scenario => ({ seed: 1, scenario }))
+  for (const seed of [1, 2, 3]) runs.push({ seed, scenario: 'partitions' })
+  const { totals, failures } = await withBundle(program => runSeeds(program, runs, { jobs: 1 }))
+  t.strictSame(failures, [])
+  t.equal(totals['seeds'], runs.length)
 })

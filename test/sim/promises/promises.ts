@@ -1,7 +1,6 @@
-// Passes the events of a simulated cluster to the checkers of the five promises, and counts the
-// violations that are known failures.
+// Passes the events of a simulated cluster to the checkers of the five promises.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
-import type { KnownFailureId, PromiseName } from '../../chaos/production/known-failures.ts'
+import type { PromiseName } from '../../chaos/production/known-failures.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 import { DataIsKept } from './data.ts'
@@ -16,18 +15,14 @@ const SECOND_MS = 1_000
 
 export class Promises {
   readonly #world: World
-  readonly #isStrict: boolean
-  readonly #known = new Set<KnownFailureId>()
   readonly #data: DataIsKept
   readonly #work: HealthyWorkIsLeftAlone
   readonly #requests: RequestsAreServed
   readonly #status: StatusIsTrue
   readonly #isolation: StacksAreIsolated
 
-  /** @param isStrict whether known failures also fail the run */
-  constructor(world: World, isStrict: boolean) {
+  constructor(world: World) {
     this.#world = world
-    this.#isStrict = isStrict
     this.#data = new DataIsKept(world, this.#reporter('data is kept'))
     this.#work = new HealthyWorkIsLeftAlone(world, this.#reporter('healthy work is left alone'))
     this.#requests = new RequestsAreServed(world, this.#work, this.#reporter('requests are served'))
@@ -36,34 +31,26 @@ export class Promises {
     world.timeline.after(SECOND_MS, () => this.#sample())
   }
 
-  /** Counts of what was checked, and 1 for each known failure that occurred, keyed by its ID. */
+  /** Counts of what was checked. */
   get stats(): Readonly<Record<string, number>> {
-    const known = Object.fromEntries([...this.#known].map(id => [id, 1]))
-    return { ...this.#data.stats, ...this.#work.stats, ...this.#requests.stats, ...known }
+    return { ...this.#data.stats, ...this.#work.stats, ...this.#requests.stats }
   }
 
   #reporter(promise: PromiseName): ReportViolation {
-    return (evidence, known) => {
-      const text = `broken promise "${promise}": ${evidence}${known ? ` (known: ${known})` : ''}`
-      if (known === undefined || this.#isStrict) return this.#world.fail(text)
-      if (!this.#known.has(known)) this.#world.trace(text)
-      this.#known.add(known)
-    }
+    return evidence => this.#world.fail(`broken promise "${promise}": ${evidence}`)
   }
 
   changed(change: StoreChange): void {
     this.#work.changed(change)
     if (change.kind !== 'service' || !change.after) return
     this.#isolation.servicesChanged()
-    this.#status.serviceChanged(change.after)
   }
 
   /** Called when an engine reports that a container has started or exited. */
   containerChanged(host: Host, taskId: string): void {
     const replica = replicaOf(host, taskId)
     if (!replica) return
-    for (const checker of [this.#data, this.#work, this.#requests, this.#isolation])
-      checker.started(replica)
+    for (const checker of [this.#data, this.#work, this.#isolation]) checker.started(replica)
   }
 
   /** Called when an agent is about to stop or remove a container. */
@@ -87,6 +74,7 @@ export class Promises {
 
   #sample(): void {
     const [entrances, replicas] = [entrancesOf(this.#world), runningReplicas(this.#world)]
+    this.#work.sample()
     this.#isolation.sample(entrances, replicas)
     this.#requests.sample(entrances, replicas)
     this.#status.sample(replicas)

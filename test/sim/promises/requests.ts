@@ -1,7 +1,7 @@
 // Requests are served. Once a second, this follows every virtual IP, published port and route of
 // every host to the containers behind it. traffic.ts checks that planned changes fail no requests,
 // and astray.ts checks that new replicas receive requests.
-import { placeOf } from '../balancer.ts'
+import { isDesired } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 import { backendOf, backendsAt, type Entrance } from './entrances.ts'
@@ -15,7 +15,7 @@ import {
 } from './observer.ts'
 
 /** The "first seconds after a fault", during which requests may fail. */
-const GRACE_SECONDS = 5
+export const GRACE_SECONDS = 5
 
 export class RequestsAreServed {
   readonly stats = { requests: 0, 'routed requests': 0 }
@@ -25,11 +25,6 @@ export class RequestsAreServed {
   readonly #durations = new Durations()
   /** The replicas that were in service in the last sample, keyed by host and entrance. */
   #serving = new Map<string, readonly Replica[]>()
-  /** The host on which each backend was last seen running. */
-  readonly #locations = new Map<string, Host>()
-  /** The last sample in which each host was unable to report changes or to receive them. */
-  readonly #impairedAt = new Map<Host, number>()
-  #second = 0
 
   constructor(world: World, work: HealthyWorkIsLeftAlone, report: ReportViolation) {
     this.#world = world
@@ -37,18 +32,9 @@ export class RequestsAreServed {
     this.#report = report
   }
 
-  started({ host, task }: Replica): void {
-    for (const { networkId, address } of task.networks)
-      this.#locations.set(placeOf(networkId, address), host)
-  }
-
   sample(entrances: readonly Entrance[], replicas: readonly Replica[]): void {
     const world = this.#world
-    this.#second += 1
     this.#durations.advance()
-    for (const host of world.hosts)
-      if (world.sessionOf(host) === '' || !host.engine.isResponsive || host.diskFactor > 1)
-        this.#impairedAt.set(host, this.#second)
     const before = this.#serving
     this.#serving = new Map()
     for (const entrance of entrances) {
@@ -62,15 +48,21 @@ export class RequestsAreServed {
         const serving = own.filter(
           replica =>
             backends.includes(backendOf(replica, entrance)) ||
-            before.get(key)?.some(({ task }) => task.id === replica.task.id),
+            (before.get(key)?.some(({ task }) => task.id === replica.task.id) &&
+              !this.#isRetired(replica)),
         )
         this.#serving.set(key, serving)
         const reachable = serving.filter(replica => reaches(world, host, replica.host))
-        // No program can redirect traffic while the kernel is rejecting changes.
-        if (reachable.length > 0 && !host.isKernelStuck)
+        if (reachable.length > 0 && canRedirect(host, entrance))
           this.#request(host, entrance, backends, reachable)
       }
     }
+  }
+
+  /** A task that was replaced and told to stop is no longer a replica, even if it still runs. */
+  #isRetired({ task }: Replica): boolean {
+    const stored = this.#world.invariants.tasks.get(task.id)
+    return !(stored && isDesired(stored)) && this.#work.isReplaced(task)
   }
 
   #request(
@@ -82,28 +74,25 @@ export class RequestsAreServed {
     this.stats[entrance.kind === 'route' ? 'routed requests' : 'requests'] += 1
     for (const backend of backends) {
       if (reachable.some(replica => backendOf(replica, entrance) === backend)) continue
-      const there = this.#locations.get(backend) ?? host
-      const isUninformed =
-        this.#isImpaired(host) || this.#isImpaired(there) || !reaches(this.#world, host, there)
       this.#observe(
         `${host.id} sends requests for ${entrance.name} to ${backend}, where no replica responds`,
-        isUninformed ? 'unreachable-backend' : undefined,
       )
     }
     for (const replica of reachable) {
       if (backends.includes(backendOf(replica, entrance)) || this.#work.mayStop(replica)) continue
       this.#observe(
         `${host.id} sends no requests for ${entrance.name} to healthy ${describeReplica(replica)}`,
-        this.#work.wasAbsent(replica) ? 'down-node-cut-off' : undefined,
       )
     }
   }
 
-  #isImpaired(host: Host): boolean {
-    return this.#second - (this.#impairedAt.get(host) ?? -Infinity) <= GRACE_SECONDS
+  #observe(evidence: string): void {
+    if (this.#durations.observe(evidence) >= GRACE_SECONDS) this.#report(evidence)
   }
+}
 
-  #observe(...[evidence, known]: Parameters<ReportViolation>): void {
-    if (this.#durations.observe(evidence) >= GRACE_SECONDS) this.#report(evidence, known)
-  }
+/** Only a running agent redirects traffic, and only if the kernel or the proxy accepts changes. */
+function canRedirect(host: Host, { kind }: Entrance): boolean {
+  if (host.daemon === undefined || host.daemon.life.isPaused) return false
+  return kind === 'route' ? host.proxy.isManaged : !host.isKernelStuck
 }

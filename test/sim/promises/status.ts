@@ -1,9 +1,9 @@
 // Status is true. Compares the store, from which all status is derived, with the hosts' engines.
-import { NodeState, type Service, type Task, TaskState, UpdateState } from '../../../proto/index.ts'
+import { NodeState, type Task, TaskState, UpdateState } from '../../../proto/index.ts'
+import { isUnresponsiveNode } from '../../../services/model/node.ts'
 import { isDesired, observedState, taskName } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import { same } from '../history.ts'
-import { takesTasks } from '../invariants.ts'
 import {
   describeReplica,
   Durations,
@@ -25,20 +25,10 @@ export class StatusIsTrue {
   readonly #world: World
   readonly #report: ReportViolation
   readonly #durations = new Durations()
-  /** Global tasks whose node was not accepting tasks when their service changed. */
-  readonly #skipped = new Set<string>()
 
   constructor(world: World, report: ReportViolation) {
     this.#world = world
     this.#report = report
-  }
-
-  serviceChanged({ id }: Service): void {
-    const { invariants } = this.#world
-    for (const task of invariants.tasks.values()) {
-      const node = task.serviceId === id && task.slot === 0 && invariants.nodes.get(task.nodeId)
-      if (node && !(takesTasks(node) && invariants.works(node.id))) this.#skipped.add(task.id)
-    }
   }
 
   sample(replicas: readonly Replica[]): void {
@@ -65,10 +55,10 @@ export class StatusIsTrue {
       const service = this.#world.invariants.services.get(replica.task.serviceId)
       if (!service || UNFINISHED.includes(service.updateStatus?.state)) continue
       const [runs, shown] = [replica.task.spec?.container, service.spec?.task?.container]
-      if (!same(runs, shown))
+      const skipped = /unavailable nodes.*: (.*)/.exec(service.updateStatus?.message ?? '')?.[1]
+      if (!same(runs, shown) && !skipped?.split(', ').includes(replica.host.id))
         this.#report(
           `${describeReplica(replica)} runs ${runs?.image} ${runs?.env[0]}, but its service shows ${shown?.image} ${shown?.env[0]}`,
-          this.#skipped.has(replica.task.id) ? 'global-update-skips-node' : undefined,
         )
     }
   }
@@ -77,20 +67,19 @@ export class StatusIsTrue {
     const { nodes, services } = this.#world.invariants
     const name = `task ${taskName(task)} (${task.id})`
     const state = observedState(task)
-    const nodeState = nodes.get(task.nodeId)?.status?.state
-    // Replica counts omit the tasks of a node that is down.
-    if (state === TaskState.RUNNING && nodeState !== NodeState.DOWN)
-      this.#observe(
-        `${name} is shown as running, but its container is not running`,
-        nodeState === NodeState.UNABLE ? 'dead-engine-shown-running' : undefined,
-      )
+    const node = nodes.get(task.nodeId)
+    const isCounted = node === undefined || !isUnresponsiveNode(node)
+    // Replica counts omit the tasks of an unresponsive node. A job that waits for its exit code
+    // reports that as an error.
+    if (state === TaskState.RUNNING && isCounted && !task.status?.error)
+      this.#observe(`${name} is shown as running, but its container is not running`)
     const cause = task.status?.error || task.explanation || services.get(task.serviceId)?.blockedBy
     if (state < TaskState.ASSIGNED && !cause)
       this.#observe(`${name} is waiting for a node, and its status gives no cause`)
   }
 
-  #observe(...[evidence, known]: Parameters<ReportViolation>): void {
-    if (this.#durations.observe(evidence) >= LIMIT_SECONDS) this.#report(evidence, known)
+  #observe(evidence: string): void {
+    if (this.#durations.observe(evidence) >= LIMIT_SECONDS) this.#report(evidence)
   }
 }
 

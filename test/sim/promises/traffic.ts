@@ -1,7 +1,8 @@
 // Checks the task shutdown sequence from the point of view of connections. A stopping task must
 // keep running until no load balancer sends it new connections, and no load balancer may send it
 // connections afterwards. The only exceptions are nodes that did not acknowledge the task's removal
-// from load balancing within the guaranteed timeout.
+// from load balancing within the guaranteed timeout, and a task whose node failed before it was
+// stopped or replaced.
 import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
 import { type Network, type Task, TaskState } from '../../../proto/index.ts'
 import {
@@ -47,6 +48,8 @@ export class Traffic {
   readonly #left = new Map<string, Left>()
   /** For each stopping task, the agent sessions that existed when the task was asked to stop. */
   readonly #sessions = new Map<string, ReadonlyMap<string, string>>()
+  /** IDs of the tasks that were not replaced yet when their node failed. */
+  readonly #fallbacks = new Set<string>()
   /** Number of tasks that were removed from every load balancer before they stopped. */
   withdrawn = 0
 
@@ -60,6 +63,7 @@ export class Traffic {
     if (isRunning(after) && !isRunning(before))
       for (const place of placesOf(after)) this.#left.delete(place)
     const { leaving } = after
+    this.#noteFallback(after)
     const isStopped = isRunning(before) && isDesired(before) && !isDesired(after)
     // Migrations and standalone containers are not load balanced, so they are stopped immediately.
     const isBalanced = !isMigration(after) && !isStandalone(after)
@@ -70,6 +74,16 @@ export class Traffic {
       this.#sessions.set(after.id, this.#sessionsOf(hosts))
     const isLetGo = before.leaving?.withdrawnAtMs === 0 && (leaving?.withdrawnAtMs ?? 0) > 0
     if (isLetGo && this.#deps.works(after.nodeId)) this.#letGo(after, hosts)
+  }
+
+  /** Called when a node has changed in the store. */
+  node(): void {
+    for (const task of this.#deps.tasks.values()) this.#noteFallback(task)
+  }
+
+  #noteFallback(task: Task): void {
+    if (task.leaving?.fallback && isRunning(task) && !this.#deps.works(task.nodeId))
+      this.#fallbacks.add(task.id)
   }
 
   /** Called when an agent is about to stop a container. */
@@ -135,6 +149,7 @@ export class Traffic {
   #judge(host: Host, place: string): void {
     const left = this.#left.get(place)
     if (!left || left.excused.has(host.id) || !this.#isAsked(host, place)) return
+    if (this.#fallbacks.has(left.task.id)) return
     this.#deps.fail(
       `${host.id} sends new connections to task ${nameOf(left.task)} at ${place}, which has left`,
     )

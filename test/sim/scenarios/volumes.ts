@@ -2,6 +2,7 @@
 import { cutOff } from '../cut-off.ts'
 import { failOver } from '../failover.ts'
 import { loseWriter } from '../lost-writer.ts'
+import { ISOLATING_SHAPES } from '../partitions.ts'
 import { BIND_SERVICE, EXCLUSIVE_SERVICE, LOCAL_SERVICE, mountsOf } from '../volumes.ts'
 import { replicated, type Scenario, type Stage } from './stage.ts'
 
@@ -38,7 +39,7 @@ export const VOLUMES = {
   'cut-off-writer': {
     async play(stage) {
       await write(stage, EXCLUSIVE_SERVICE)
-      await cutOff(stage.world)
+      await cutOff(stage.world, ISOLATING_SHAPES)
     },
   },
   'failover-after-cut': {
@@ -46,5 +47,21 @@ export const VOLUMES = {
   },
   'failover-without-agent': {
     play: ({ world, nemesis }) => failOver(world, nemesis, [{ fault: 'daemon', trouble: 'none' }]),
+  },
+  'failover-after-exit': {
+    play: ({ world, nemesis }) =>
+      failOver(world, nemesis, [
+        { fault: 'stop', trouble: 'none' },
+        { fault: 'shutdown', trouble: 'none' },
+        { fault: 'cut and stop', trouble: 'none' },
+        { fault: 'cut and crash loop', trouble: 'none' },
+      ]),
+  },
+  'failover-without-engine': {
+    play: ({ world, nemesis }) =>
+      failOver(world, nemesis, [
+        { fault: 'engine', trouble: 'none' },
+        { fault: 'engine and containers', trouble: 'none' },
+      ]),
   },
 } satisfies Record<string, Scenario>
