@@ -32,11 +32,12 @@ export function dockerSwarm(): System {
         await host.docker('swarm', 'join', '--token', token, ...own(host), at(manager()))
     },
 
-    async create(service, replicas, network) {
+    async create(service, replicas, { network, constraints = [] } = {}) {
       await engineCall(manager(), 'POST', '/services/create', {
         Name: service,
         TaskTemplate: {
           ContainerSpec: { Image: IMAGE, Command: COMMAND, StopGracePeriod: 0 },
+          Placement: { Constraints: constraints },
           RestartPolicy: { Condition: 'any' },
           Networks: network === undefined ? [] : [{ Target: network }],
         },
@@ -83,6 +84,12 @@ export function dockerSwarm(): System {
       const host = hosts.find(host => host.name === name)
       if (!host) throw new Error('the swarm has no leader')
       return host
+    },
+
+    async isReady({ name }) {
+      return (
+        (await manager().docker('node', 'inspect', '-f', '{{.Status.State}}', name)) === 'ready'
+      )
     },
 
     killManager: host => host.stopEngine('SIGKILL'),

@@ -14,11 +14,13 @@ export async function countRunning(
   hosts: readonly Host[],
   ...label: readonly string[]
 ): Promise<number> {
+  return (await Promise.all(hosts.map(host => runningIds(host, ...label)))).flat().length
+}
+
+export async function runningIds(host: Host, ...label: readonly string[]): Promise<string[]> {
   const filters = encodeURIComponent(JSON.stringify({ label, status: ['running'] }))
-  const lists = await Promise.all(
-    hosts.map(host => engineCall(host, 'GET', `/containers/json?filters=${filters}`)),
-  )
-  return lists.reduce<number>((sum, list) => sum + (list as unknown[]).length, 0)
+  const list = await engineCall(host, 'GET', `/containers/json?filters=${filters}`)
+  return (list as { Id: string }[]).map(({ Id }) => Id)
 }
 
 /**

@@ -10,6 +10,7 @@ import { checked } from './targets.ts'
 
 const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   api: async () => (await import('./api.ts')).apiBenchmark,
+  backup: async () => (await import('./backup.ts')).backupBenchmark,
   console: async () => (await import('./console.ts')).consoleBenchmark,
   endpoints: async () => (await import('./endpoints.ts')).endpointsBenchmark,
   fleet: async () => (await import('./fleet.ts')).fleetBenchmark,

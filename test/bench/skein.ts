@@ -2,6 +2,7 @@ import * as grpc from '@grpc/grpc-js'
 import { unary } from '../../proto/call.ts'
 import { clientFor, type GrpcClient } from '../../proto/grpc.ts'
 import { v1 } from '../../proto/index.ts'
+import { isReady } from '../../services/model/node.ts'
 import type { Host, Lab } from '../lab/lab.ts'
 import { Cluster } from '../support/cluster.ts'
 import { COMMAND, IMAGE, type System, VERSION_LABEL } from './system.ts'
@@ -40,12 +41,12 @@ export function skein(): System & { cluster(): Cluster; control(host: Host): Con
       await unary(first(), first().listNodes, {})
     },
 
-    async create(service, replicas, network) {
+    async create(service, replicas, { network, constraints = [] } = {}) {
       const networks = network === undefined ? [] : [{ target: network }]
       const container = { image: IMAGE, command: COMMAND, stopGraceMs: 0 }
       const spec = {
         annotations: { name: service },
-        task: { container, networks },
+        task: { container, networks, placement: { constraints } },
         replicated: { replicas },
       }
       await unary(first(), first().createService, { spec })
@@ -76,6 +77,11 @@ export function skein(): System & { cluster(): Cluster; control(host: Host): Con
       const { nodes } = await unary(first(), first().listNodes, {})
       const name = nodes.find(node => node.manager?.leader)?.description?.hostname
       return up().lab.host(name ?? 'none')
+    },
+
+    async isReady({ name }) {
+      const { nodes } = await unary(first(), first().listNodes, {})
+      return isReady(nodes.find(node => node.description?.hostname === name))
     },
 
     killManager: host => up().stopDaemon(host, 'SIGKILL'),

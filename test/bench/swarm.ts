@@ -11,17 +11,24 @@ import {
   startWithoutManagers,
   untilQuiet,
 } from './engine.ts'
+import { restartsByPauses } from './pauses.ts'
 import type { Benchmark, Row } from './report.ts'
 import { skein } from './skein.ts'
 import { COMMAND, IMAGE, onLab, type System } from './system.ts'
-import { MARGIN, costVsPeer, vsElectionTimeout, vsReference } from './targets.ts'
+import { atMost, MARGIN, costVsPeer, vsElectionTimeout, vsReference } from './targets.ts'
 
 const SIZES = [6, 30, 100]
 
-/** `--only starts` skips the failure and memory measurements. */
+const PAUSES = 'containers restarted by ten network pauses'
+
+/** The values of `--only`. */
+const PARTS = ['starts', 'failures', 'pauses']
+
 export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
-  if (only !== undefined && only !== 'starts') throw new Error(`--only ${only}: there is "starts"`)
+  if (only !== undefined && !PARTS.includes(only))
+    throw new Error(`--only ${only}: expected one of ${PARTS.join(', ')}`)
   const isWhole = only === undefined
+  const parts = isWhole ? PARTS : [only]
   const measured = {
     Skein: new Map<string, number[]>(),
     'Docker Swarm': new Map<string, number[]>(),
@@ -31,8 +38,8 @@ export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
     for (const system of [dockerSwarm(), skein()]) {
       log(`round ${round} of ${rounds}: ${system.name}`)
       const figures = await onLab(async lab => {
-        if (system.name === 'Skein') await measurePlain(lab, plain, log)
-        return measure(system, lab, { isWhole, log })
+        if (system.name === 'Skein' && parts.includes('starts')) await measurePlain(lab, plain, log)
+        return measure(system, lab, parts, log)
       }, log)
       const into = measured[system.name as keyof typeof measured]
       for (const [what, value] of figures) into.set(what, [...(into.get(what) ?? []), value])
@@ -59,9 +66,7 @@ export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
       target: costVsPeer(size === 6 ? 1.37 : 1.15),
     })),
   ]
-  if (!isWhole) return starts
-  return [
-    ...starts,
+  const failures: readonly Row[] = [
     {
       ...of('leader SIGKILLed, next write accepted'),
       unit: 's',
@@ -73,6 +78,13 @@ export const swarmBenchmark: Benchmark = async ({ rounds, only, log }) => {
       unit: 's',
       target: costVsPeer(0.17),
     },
+  ]
+  const pauses: readonly Row[] = [{ ...of(PAUSES), unit: 'times', target: atMost(0) }]
+  if (!isWhole) return { starts, failures, pauses }[only] ?? []
+  return [
+    ...starts,
+    ...failures,
+    ...pauses,
     {
       ...of('daemon as manager, resident'),
       unit: 'MB',
@@ -106,7 +118,8 @@ async function measurePlain(
 async function measure(
   system: System,
   lab: Lab,
-  { isWhole, log }: { isWhole: boolean; log: (line: string) => void },
+  parts: readonly string[],
+  log: (line: string) => void,
 ): Promise<ReadonlyMap<string, number>> {
   const figures = new Map<string, number>()
   const note = (what: string, value: number): void => {
@@ -114,7 +127,7 @@ async function measure(
     log(`  ${what}: ${value.toFixed(2)}`)
   }
   await system.up(lab)
-  for (const size of SIZES) {
+  for (const size of parts.includes('starts') ? SIZES : []) {
     const name = `bench-${size}`
     const wanted = { count: size, label: system.label(name), limitS: 300 }
     await untilQuiet(lab.hosts)
@@ -123,8 +136,10 @@ async function measure(
     if (size === 30) noteMemory(system, note)
     await system.remove(name)
   }
+  if (parts.includes('pauses')) note(PAUSES, await restartsByPauses(system, lab))
+  if (!parts.includes('failures')) return figures
   await untilQuiet(lab.hosts)
-  if (isWhole) await failover(system, lab, note)
+  await failover(system, lab, note)
   return figures
 }
 

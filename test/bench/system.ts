@@ -9,11 +9,8 @@ export interface System {
   readonly name: string
   /** Forms a cluster of all hosts. */
   up(lab: Lab): Promise<void>
-  /**
-   * Creates a service from the test image, optionally attached to a network. Resolves when the
-   * cluster has accepted the service.
-   */
-  create(service: string, replicas: number, network?: string): Promise<void>
+  /** Creates a service from the test image. Resolves when the cluster has accepted the service. */
+  create(service: string, replicas: number, options?: ServiceOptions): Promise<void>
   /**
    * Changes the VERSION_LABEL container label, so that all tasks are replaced using the given
    * update order.
@@ -23,12 +20,19 @@ export interface System {
   /** Returns the `label=value` filter that selects a service's containers. */
   label(service: string): string
   leader(): Promise<Host>
+  /** Whether the managers consider the host's node ready. */
+  isReady(host: Host): Promise<boolean>
   /**
    * Sends SIGKILL to the host's manager process, which is the process that participates in Raft.
    */
   killManager(host: Host): Promise<void>
   /** Requests one small durable write through the manager on the host `via`. */
   write(via: Host, name: string): Promise<void>
+}
+
+export interface ServiceOptions {
+  readonly network?: string | undefined
+  readonly constraints?: readonly string[]
 }
 
 /** The image that all benchmark services use. */

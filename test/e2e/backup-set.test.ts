@@ -65,7 +65,14 @@ t.test('captures two volumes at the same instant without restarting their task',
     '--health-cmd',
     '[ ! -e /sick ]',
   ]
-  await skein(`service create --name db ${mounts}`, ...health, IMAGE, 'sh', '-c', WRITER)
+  await skein(
+    `service create --name db --stop-grace-period 1s ${mounts}`,
+    ...health,
+    IMAGE,
+    'sh',
+    '-c',
+    WRITER,
+  )
   const before = await container()
   const to = `--to ${host.dir}/backups --pause`
   await skein(`volume backup va ${to} --detach --before`, 'touch /a/dump')

@@ -17,7 +17,7 @@ const [h1, h2, h3, h4] = lab.hosts
 if (!h1 || !h2 || !h3 || !h4) throw new Error('the lab has too few hosts')
 const cluster = new Cluster(lab)
 const managers = [h1, h2, h3]
-for (const host of lab.hosts) await cluster.startDaemon(host)
+await Promise.all(lab.hosts.map(host => cluster.startDaemon(host)))
 await cluster.run(h1, 'swarm', 'init', '--advertise-addr', h1.address)
 for (const host of [h2, h3]) await cluster.join(host, 'manager')
 const file = join(h4.dir, 'cluster.bak')

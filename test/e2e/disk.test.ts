@@ -9,12 +9,15 @@ import type { Host } from '../lab/lab.ts'
 import { buildImages, loadImages } from '../lab/images.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
+import { ensurePackages } from '../lab/install.ts'
 
 const MIB = 1024 * 1024
 const DISK_MIB = 160
 const IMAGE_MIB = 5
-/** Together, the images are larger than the disk. */
-const DEPLOYS = 36
+/** Space on h1 that is in use from the start. h2 needs none, because it stores each image twice. */
+const USED_MIB = 70
+/** Together, the images are larger than the free space. */
+const DEPLOYS = 20
 const REVISIONS = 3
 
 const lab = await labFor(t, 'disk', 2, { engine: ['28', '29'] })
@@ -85,6 +88,7 @@ const untilUpdate = (pattern: RegExp): Promise<boolean> =>
 const built: string[] = []
 
 t.test(`${DEPLOYS} deploys do not fill the disks`, async t => {
+  await fill(h1, DISK_MIB - USED_MIB)
   for (let round = 0; round < DEPLOYS; round++) {
     // Some pipelines reuse one tag, and others give each build its own.
     const name = round % 2 === 0 ? `${APP}:latest` : `${APP}:${round}`
@@ -112,7 +116,7 @@ t.test(`${DEPLOYS} deploys do not fill the disks`, async t => {
   const present = await imageIds(h1)
   const left = built.filter(id => present.includes(id))
   t.same(left, built.slice(-left.length), 'removes the oldest builds first')
-  t.ok(left.length > 10, 'stops at the low watermark')
+  t.ok(left.length > REVISIONS + 1, `stops at the low watermark, with ${left.length} builds`)
 })
 
 t.test('a full node recovers after a restart', async t => {
@@ -127,6 +131,74 @@ t.test('a full node recovers after a restart', async t => {
     () => 'h2 did not reach the low watermark',
   )
   t.ok(await untilRunning('pinned', 1))
+})
+
+t.test('a database restarts on a nearly full disk, and moves off a full one', async t => {
+  await ensurePackages(['restic', 'rsync'])
+  const untilStatus = (pattern: RegExp): Promise<boolean> =>
+    until(
+      async () => pattern.test(await skein('node', 'ls')),
+      30_000,
+      () => skein('node', 'ls'),
+    )
+  const container = (): Promise<string> => h2.docker('ps', '-q', '--filter', 'name=db.1')
+  const options = '--name db --stop-signal KILL --restart-delay 0s --mount src=data,dst=/data'
+  const onH2 = 'node.hostname==h2'
+  await skein(
+    'service',
+    'create',
+    '-d',
+    ...options.split(' '),
+    '--constraint',
+    onH2,
+    `${APP}:${DEPLOYS - 1}`,
+    '/wait',
+  )
+  await untilRunning('db', 1)
+  await skein('service', 'update', '-d', '--constraint-rm', onH2, 'db')
+  await sh(h2, `echo kept > ${dataOf(h2)}/volumes/data/_data/row`)
+  // Leave nothing that the node could remove to end its disk pressure.
+  await sh(h2, 'docker container prune -f; docker image prune -af')
+  const fillUntil = (leftMib: number, status: RegExp): Promise<boolean> =>
+    until(
+      async () => {
+        if ((await freeMib(h2)) > leftMib + 0.01) await fill(h2, leftMib).catch(() => '')
+        return status.test(await skein('node', 'ls'))
+      },
+      40_000,
+      () => skein('node', 'ls'),
+    )
+  await fillUntil(4, /h2 +Ready \(disk pressure\)/)
+  const crash = (id: string) => h2.docker('kill', id)
+  const backUp = () => skein('volume', 'backup', 'data', '--stop', '--to', join(h2.dir, 'backups'))
+  for (const stop of [crash, backUp]) {
+    const stopped = await container()
+    await stop(stopped)
+    await until(
+      async () => ![stopped, ''].includes(await container()),
+      20_000,
+      () => skein('service', 'ps', '--no-trunc', 'db'),
+    )
+  }
+  t.match(await skein('node', 'ls'), /h2 +Ready \(disk pressure\)/)
+
+  await fillUntil(0, /h2 +Unable/)
+  t.match((await cluster.skein(h1, 'volume', 'failover', 'data')).stderr, /skein volume move data/)
+  t.match(
+    (await cluster.skein(h1, 'node', 'drain', '--plan', '--move-data', 'h2')).stdout,
+    /data.*h1/,
+  )
+  await skein('volume', 'move', 'data', '--to', 'h1')
+  t.equal(await sh(h1, `cat ${dataOf(h1)}/volumes/data/_data/row`), 'kept')
+  await untilRunning('db', 1)
+  await skein('service', 'rm', 'db')
+  await until(
+    async () => (await h1.docker('ps', '-aq', '--filter', 'name=db.1')) === '',
+    20_000,
+    () => 'the container of db was not removed',
+  )
+  await sh(h2, `rm ${dataOf(h2)}/filler.*`)
+  await untilStatus(/h2 +Ready +Active/)
 })
 
 t.test('a node that stays full gets no tasks', async t => {

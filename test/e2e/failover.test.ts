@@ -1,7 +1,7 @@
 // Goal: when its host loses power, PostgreSQL automatically resumes accepting writes on another
 // node, with everything that was committed before its last backup. A node that cannot reach the
 // managers stops the containers that use a volume with a failover policy. A user can force a
-// failover that the managers consider unsafe.
+// failover that the managers consider unsafe, and override the fence.
 // Method: runs one round of `npm run chaos -- --scenario failover`, and runs commands on two
 // hosts of a second lab.
 import t from 'tap'
@@ -45,11 +45,24 @@ t.test('a container is fenced, and moves on a forced failover', { timeout: LIMIT
   await skein('volume backup data')
   t.equal(await running(h2), first, 'setting the policy does not restart the container')
 
+  const ledger = (): Promise<string> => h2.docker('ps', '-q', '-f', 'name=ledger')
+  await skein('network create --driver overlay inner')
+  await skein(
+    'service create --name ledger --init --network inner --constraint node.hostname==h2 --mount source=ledger,target=/data,volume-exclusive=true skein/tools:1 sleep 100000',
+  )
+  const original = await ledger()
+  const unfence = () => cluster.skein(h2, 'node', 'unfence', '--yes')
+  t.match(await unfence(), { code: 1, stderr: /connected to the leader/ })
+
   await cluster.stopDaemon(h1, 'SIGKILL')
   await waitFor('the container is fenced', async () => (await running(h2)) === '')
+  await waitFor('the service is fenced', async () => (await ledger()) === '')
+  t.match(await unfence(), { code: 1, stdout: /box is not running.*ledger.1 is running/s })
   await cluster.startDaemon(h1)
   await waitFor('the container is recreated', async () => (await running(h2)) !== '')
   await skein('volume backup data')
+
+  t.equal(await ledger(), original, 'the unfenced task keeps running when the managers return')
 
   await cluster.stopDaemon(h2)
   await waitFor('h2 is down', async () => /h2 +Down/.test(await skein('node ls')))

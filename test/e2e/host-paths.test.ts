@@ -77,22 +77,16 @@ function docker(host: Host, ...args: string[]): ReturnType<Host['exec']> {
   return host.exec(['docker', '-H', 'unix:///run/skein/skein.sock', ...args])
 }
 
-await t.test('project files reach every node, and a rollback restores them', async t => {
+await t.test('project files reach every node', async t => {
   for (let page = 0; page < 120; page++) outside.disk.write(`/home/ann/docs/site/p${page}`, 'one\n')
   const mounts = ['./site:/site:ro', '/etc/passwd:/site/nested/users:ro']
-  const rollout = '{ parallelism: 0, monitor: 1s }'
-  const everywhere = `deploy: { mode: global, update_config: ${rollout}, rollback_config: ${rollout} }`
-  const text = service('web', 'true', mounts, everywhere)
+  const text = service('web', 'true', mounts, 'deploy: { mode: global }')
   t.match(
     await deploy(outside, '/home/ann/docs', text),
     /\+ path +\.\/site +project files \(120 files/,
   )
   t.same(await nodesOf('docs_web'), ['h1', 'h2', 'h3'])
   await deploy(outside, '/home/ann/docs', text, '--dry-run', '--exit-code')
-  outside.disk.write('/home/ann/docs/site/p7', 'two\n')
-  await deploy(outside, '/home/ann/docs', text)
-  t.equal(await inside('docs_web', '/site/p7'), 'two')
-  await cluster.run(h1, 'stack', 'rollback', 'docs')
   t.equal(await inside('docs_web', '/site/p7'), 'one')
   await cluster.run(h1, 'stack', 'rm', 'docs')
 })

@@ -155,6 +155,18 @@ await t.test('an application that empties its directory restarts normally', asyn
   }
 })
 
+await t.test('a fresh checkout on a node does not stand in for its data', async t => {
+  const { id } = await blog.container('web')
+  await blog.run('mv', 'data', 'data.old')
+  blog.write({ 'data/sample': 'from Git' })
+  await t.rejects(blog.deploy(), /data was replaced by another directory/)
+  await untilWaiting(blog, 'web')
+  blog.remove('data')
+  await blog.run('mv', 'data.old', 'data')
+  await blog.deploy()
+  t.equal((await blog.container('web')).id, id)
+})
+
 await t.test('tasks and backups do not use a pruned volume until it is accepted', async t => {
   const volume = 'shop_path-data'
   await shop.inside('db', 'echo rows > /data/rows')

@@ -30,7 +30,7 @@ const IMAGE = 'skein/redis:7'
 
 const lab = await labFor(t, 'manual')
 const cluster = new Cluster(lab)
-for (const host of lab.hosts) await cluster.startDaemon(host)
+await Promise.all(lab.hosts.map(host => cluster.startDaemon(host)))
 const directory = t.testdir()
 
 for (const page of PAGES) {

@@ -8,7 +8,7 @@ const lab = await labFor(t, 'member', 4)
 const [h1, h2, h3, h4] = lab.hosts
 if (!h1 || !h2 || !h3 || !h4) throw new Error('the lab has too few hosts')
 const cluster = new Cluster(lab)
-for (const host of lab.hosts) await cluster.startDaemon(host)
+await Promise.all(lab.hosts.map(host => cluster.startDaemon(host)))
 
 /** The manager that the test queries. This is h1 until h1 is demoted. */
 let via = h1

@@ -13,9 +13,6 @@ import { runPrinted } from '../support/printed.ts'
 const cluster = await clusterFor(t, 'operators')
 const [h1, h2, h3] = cluster.lab.hosts
 if (!h1 || !h2 || !h3) throw new Error('the lab has too few hosts')
-const LARGE = 5
-/** An environment variable is limited to 128 KiB (see execve(2)). */
-const PADDING = ['A', 'B', 'C', 'D'].flatMap(name => ['--env', `${name}=${'x'.repeat(100_000)}`])
 const IMAGE = 'skein/tools:1'
 
 const statusOf = async (name: string): Promise<readonly string[]> =>
@@ -30,14 +27,6 @@ const untilStatus = (name: string, status: string, limitMs: number): Promise<unk
   )
 const setAvailability = (host: Host, availability: string): Promise<string> =>
   cluster.run(h1, 'node', 'update', '--availability', availability, host.name)
-/** Runs the Docker CLI on a host against the cluster's socket. */
-const docker = async (host: Host, ...args: string[]): Promise<string> => {
-  const argv = ['docker', '-H', 'unix:///run/skein/skein.sock', ...args]
-  const { code, stdout, stderr } = await host.exec(argv, { timeoutMs: 60_000 })
-  if (code !== 0) throw new Error(`${argv.join(' ')}: ${stderr}`)
-  return stdout
-}
-
 /** Replaces an interface's address, and keeps the default route. */
 const changeAddress = (from: string, to: string): string => `
   set -- $(ip -o -4 addr show to ${from})
@@ -46,45 +35,22 @@ const changeAddress = (from: string, to: string): string => `
   ip addr add "${to}/\${4#*/}" dev "$2"
   [ -z "$route" ] || ip route replace $route`
 
-t.test(
-  'services whose specs fill a transaction are rescheduled from a lost host, without blocking others',
-  async t => {
-    for (const host of [h1, h3]) await setAvailability(host, 'pause')
-    const names = Array.from({ length: LARGE }, (_, n) => `large${n}`)
-    for (const name of names)
-      await cluster.run(
-        h1,
-        'service',
-        'create',
-        ...PADDING,
-        '--name',
-        name,
-        IMAGE,
-        'sleep',
-        '100000',
-      )
-    t.same(
-      (await Promise.all(names.map(name => cluster.running(h1, name))))
-        .flat()
-        .map(task => task.node),
-      names.map(() => 'h2'),
-    )
-    await h2.kill()
-    await untilStatus('h2', 'Down', 60_000)
-    await runPrinted(cluster, h1, await cluster.run(h1, 'why', 'large0'), 'skein node update')
-    for (const host of [h1, h3]) await setAvailability(host, 'active')
-    await until(
-      async () => {
-        const tasks = (await Promise.all(names.map(name => cluster.running(h1, name)))).flat()
-        return tasks.length === LARGE && tasks.every(({ node }) => node !== 'h2')
-      },
-      30_000,
-      () => cluster.run(h1, 'ps'),
-    )
-    await cluster.run(h1, 'service', 'create', '--name', 'small', IMAGE, 'sleep', '100000')
-    await cluster.run(h1, 'service', 'rm', ...names)
-  },
-)
+t.test('the suggested command lets the task of a lost host run on a paused node', async t => {
+  for (const host of [h1, h3]) await setAvailability(host, 'pause')
+  await cluster.run(h1, 'service', 'create', '--name', 'web', IMAGE, 'sleep', '100000')
+  t.match(await cluster.running(h1, 'web'), [{ node: 'h2' }])
+  await h2.kill()
+  await untilStatus('h2', 'Down', 60_000)
+  const why = (): Promise<string> => cluster.run(h1, 'why', 'web')
+  await until(async () => (await why()).includes('skein node update'), 30_000, why)
+  await runPrinted(cluster, h1, await why(), 'skein node update')
+  await until(
+    async () => (await cluster.running(h1, 'web')).some(({ node }) => node !== 'h2'),
+    30_000,
+    why,
+  )
+  for (const host of [h1, h3]) await setAvailability(host, 'active')
+})
 
 t.test('a manager that lost its disk rejoins, and its old Raft member can be removed', async t => {
   await h2.start()
@@ -109,29 +75,6 @@ t.test('a manager that lost its disk rejoins, and its old Raft member can be rem
   )
   t.match(await cluster.run(h1, 'manager', 'status'), /tolerates the loss of 1 manager: 3 of 3/)
 })
-
-t.test(
-  'a node with a hung engine is assigned no tasks, and list commands still show the other nodes',
-  async t => {
-    const pid = h3.enginePid()
-    if (pid === undefined) throw new Error('the engine on h3 is not running')
-    process.kill(pid, 'SIGSTOP')
-    try {
-      await untilStatus('h3', 'Unable', 40_000)
-      t.match(await cluster.run(h1, 'node', 'inspect', 'h3'), /engine: /)
-      const create = ['service', 'create', '--name', 'spread', '--replicas', '4']
-      await cluster.run(h1, ...create, IMAGE, 'sleep', '100000')
-      const nodes = (await cluster.running(h1, 'spread')).map(({ node }) => node)
-      t.same(nodes.toSorted(), ['h1', 'h1', 'h2', 'h2'])
-      t.match(await docker(h1, 'ps'), /spread/)
-      t.match(await docker(h1, 'container', 'prune', '-f'), /incomplete: .*h3/)
-      t.match(await docker(h1, 'system', 'prune', '-f'), /Total reclaimed space/)
-    } finally {
-      process.kill(pid, 'SIGCONT')
-    }
-    await untilStatus('h3', 'Ready', 30_000)
-  },
-)
 
 t.test('a manager that was removed by mistake can rejoin with the suggested commands', async t => {
   const remove = (): ReturnType<typeof cluster.skein> =>
@@ -178,21 +121,4 @@ t.test('a second daemon on a host fails to start and does not affect the first',
   t.not(code, 0)
   t.match(stderr + stdout, /a host can only belong to one cluster/)
   t.same(await statusOf('h1'), ['Ready'])
-})
-
-t.test('output of a failing container cannot control the terminal', async t => {
-  const script = String.raw`printf '\033]0;owned\007\033[2J\342\200\256gone' >&2; exit 3`
-  const create = ['service', 'create', '--detach', '--name', 'hostile', '--restart-max-attempts']
-  await cluster.run(h1, ...create, '1', IMAGE, 'sh', '-c', script)
-  const shown = await until(
-    async () => {
-      const text = await cluster.run(h1, 'service', 'ps', '--no-trunc', 'hostile')
-      return text.includes('Failed') && text
-    },
-    30_000,
-    () => cluster.run(h1, 'service', 'ps', 'hostile'),
-  )
-  const why = await cluster.run(h1, 'why', 'hostile')
-  t.match(why, /gone|exit/)
-  for (const sign of ['\u0007', '\u001b', '\u202e']) t.notOk((shown + why).includes(sign))
 })

@@ -86,7 +86,12 @@ t.test(
     const bound = `published=7010,target=80,mode=host,host_ip=${h2.address}`
     const words = ['--constraint', 'node.hostname==h2', '--publish', bound, IMAGE, 'web', '80']
     await cluster.run(h1, 'service', 'create', '--name', 'bound', ...words)
-    t.equal((await client.exec(['curl', '-s', `http://${h2.address}:7010/`])).code, 0)
+    await until(
+      async () =>
+        (await client.exec(['curl', '-sm', '5', `http://${h2.address}:7010/`])).code === 0,
+      20_000,
+      () => 'the host port is not reachable',
+    )
     t.equal((await h2.exec(['curl', '-s', 'http://127.0.0.1:7010/'])).code, 7)
     const taken = ['service', 'create', '--name', 'late', '--publish', '7003:80', IMAGE, 'web']
     t.match(

@@ -43,7 +43,8 @@ t.test('scaling up and down keeps the remaining tasks spread across hosts', asyn
 })
 
 t.test('an update replaces the tasks, and rm removes all containers', async t => {
-  await cluster.run(h1, 'service', 'update', '--env-add', 'A=1', '--update-parallelism', '3', 'web')
+  const quick = ['--update-parallelism', '3', '--update-monitor', '200ms']
+  await cluster.run(h1, 'service', 'update', '--env-add', 'A=1', ...quick, 'web')
   const ids = await h1.docker('ps', '-q', '--filter', 'label=io.skein.service.name=web')
   const env = await h1.docker('inspect', '--format', '{{.Config.Env}}', ids.split('\n')[0] ?? '')
   t.match(env, /A=1/)
@@ -245,33 +246,6 @@ t.test('every kind of failure reports its reason', { jobs: 5 }, async t => {
       () => 'the task did not start after the label was added',
     )
     await cluster.run(h1, 'service', 'rm', 'nowhere')
-  })
-
-  t.test('reports the network when its subnet has too few addresses', async t => {
-    await cluster.run(
-      h1,
-      'network',
-      'create',
-      '--driver',
-      'overlay',
-      '--subnet',
-      '10.200.0.0/29',
-      'tiny',
-    )
-    const { code, stderr } = await create(
-      'crowd',
-      '--replicas',
-      '8',
-      '--network',
-      'tiny',
-      IMAGE,
-      ...SLEEP,
-    )
-    t.equal(code, 6, stderr)
-    t.match(stderr, /tiny/)
-    t.match(await errorsOf('crowd'), /tiny.*address/)
-    await cluster.run(h1, 'service', 'rm', 'crowd')
-    await cluster.run(h1, 'network', 'rm', 'tiny')
   })
 })
 

@@ -11,7 +11,6 @@ const cluster = await clusterFor(t, 'trust', { hosts: 2, managers: 1 })
 const [h1, h2] = cluster.lab.hosts
 if (!h1 || !h2) throw new Error('the lab has too few hosts')
 const CALLER = join(import.meta.dirname, '../support/raw-caller.ts')
-const ROOT = join(import.meta.dirname, '../..')
 
 interface RawCallResult {
   readonly code: string
@@ -20,9 +19,8 @@ interface RawCallResult {
 
 /** Makes one gRPC call from the external client, in a separate process. */
 const call = async (request: Record<string, unknown>): Promise<RawCallResult> => {
-  const tsx = join(ROOT, 'node_modules/.bin/tsx')
   const { stdout, stderr } = await cluster.lab.client.exec(
-    [tsx, '--conditions=development', CALLER],
+    [process.execPath, '--import=tsx', '--conditions=development', CALLER],
     {
       input: JSON.stringify({ address: `${h1.address}:2377`, ...request }),
     },

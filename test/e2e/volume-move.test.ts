@@ -52,6 +52,8 @@ t.test('a volume moves with its task, and no line is lost', async t => {
   await read(
     'cd /data; mkdir -m 2750 d; echo x > d/f; chown 12:34 d/f; ln d/f hard; ln -s d/f soft; mkfifo pipe',
   )
+  // Larger than the full disk in a later test.
+  await read('head -c 3000000 /dev/urandom > /data/large')
   const from = await home()
   const to = from === h1 ? h2 : h1
   const before = Number(await read('wc -l < /data/log'))
@@ -79,88 +81,11 @@ t.test('a volume moves with its task, and no line is lost', async t => {
   )
 })
 
-t.test(
-  'a backup can be restored into a new volume, and the next backup contains only the changes',
-  async t => {
-    const at = await home()
-    const place = `${at.dir}/backups`
-    await read('head -c 3000000 /dev/urandom > /data/large')
-    const options = [
-      '--to',
-      place,
-      '--keep',
-      '1',
-      '--pause',
-      '--before',
-      'echo dumped > /data/dump',
-    ]
-    const first = await cluster.run(h1, 'volume', 'backup', 'db-data', ...options)
-    t.match(first, /verified$/)
-    const second = await cluster.run(h1, 'volume', 'backup', 'db-data')
-    t.match(second, /\(\d+(\.\d+)?[Kk]i?B new\); verified$/, 'the second backup adds little data')
-    const kept = await cluster.run(h1, 'volume', 'backups', '-q', 'db-data')
-    t.equal(kept, second.slice(0, kept.length), 'only the latest backup is retained')
-    const before = await cluster.running(h1, 'db')
-    await cluster.run(h1, 'volume', 'backup', 'db-data', '--to', place, '--stop')
-    await until(
-      async () => (await cluster.running(h1, 'db')).length === 1,
-      20_000,
-      () => 'db is not running after the backup',
-    )
-    t.equal(before.length, 1)
-    const sum = await read('sha256sum < /data/large')
-    await cluster.run(h1, 'volume', 'restore', 'db-data', '--as', 'test-copy')
-    const mount = 'type=volume,source=test-copy,target=/data'
-    const check =
-      'sha256sum < /data/large; cat /data/dump; stat -c "%a %u %g" /data/d/f; sleep 100000'
-    await cluster.run(
-      h1,
-      'service',
-      'create',
-      '--name',
-      'copy',
-      '--stop-signal',
-      'SIGKILL',
-      '--mount',
-      mount,
-      'skein/tools:1',
-      'sh',
-      '-c',
-      check,
-    )
-    await until(
-      async () =>
-        (await cluster.run(h1, 'service', 'logs', '--raw', 'copy')).includes(
-          `${sum}\ndumped\n644 12 34`,
-        ),
-      20_000,
-      async () => cluster.run(h1, 'service', 'logs', 'copy'),
-    )
-    const failed = await cluster.skein(
-      h1,
-      'volume',
-      'restore',
-      'db-data',
-      '--as',
-      'other',
-      '--snapshot',
-      'abc',
-    )
-    t.equal(failed.code, 1)
-    t.match(failed.stderr, /failed to restore volume other/)
-    const refused = await cluster.skein(
-      h1,
-      'volume',
-      'backup',
-      'db-data',
-      '--to',
-      place,
-      '--before',
-      'echo no room; exit 3',
-    )
-    t.match(refused.stderr, /"echo no room; exit 3" exited with code 3: no room/)
-  },
-)
+t.test('a backup reports the output of a failed command', async t => {
+  const options = ['--to', `${(await home()).dir}/backups`, '--before', 'echo no room; exit 3']
+  const { stderr } = await cluster.skein(h1, 'volume', 'backup', 'db-data', ...options)
+  t.match(stderr, /"echo no room; exit 3" exited with code 3: no room/)
+})
 
 t.test("a drain with --move-data moves volumes, and keeps a task's volumes together", async t => {
   const from = await home()

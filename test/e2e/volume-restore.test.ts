@@ -57,8 +57,9 @@ t.test('an in-place restore replaces the data, and a failed restore changes noth
     stderr: /its data is unchanged/,
   })
   t.equal(await h2.docker('ps', '-q'), before)
-  const { code, stderr } = await skein('volume restore data')
+  const { code, stderr } = await skein('volume restore data --at 0s')
   t.equal(code, 0, stderr)
+  t.not((await h2.docker('ps', '-q', ...DB)).trim(), '', 'the command has waited for the task')
   t.equal(await contentOf(h2, asideIn(stderr)), 'damaged')
   t.equal(await inDb(h2, 'cat /data/file; stat -c %u /data'), 'saved\n70')
   const read = async (): Promise<string> => (await docker('exec reader cat /data/file')).stdout

@@ -43,6 +43,12 @@ const IMAGES: readonly ImageConfig[] = [
   },
 ]
 
+/**
+ * The start of a Dockerfile for an image that has only busybox. It is less than a tenth of the size
+ * of the test images, and so is cheap to push and to copy between hosts.
+ */
+export const FROM_BUSYBOX = 'FROM scratch\nCOPY --from=skein/tools:1 /bin /bin'
+
 const ARCHIVE_AGE_MS = 10 * 60_000
 const CREATED = '2026-01-01T00:00:00Z'
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' }

@@ -65,7 +65,8 @@ function sessionFor(address: string): ClientHttp2Session {
 /** Of every ten requests, one opens a new connection and the others alternate between protocols. */
 async function send(): Promise<void> {
   const number = sent++
-  const address = addresses[number % addresses.length] ?? ''
+  // Each address gets two requests in turn, so that it is tested with both protocols.
+  const address = addresses[Math.floor(number / 2) % addresses.length] ?? ''
   const method = number % 7 < 2 ? 'POST' : 'GET'
   const how = number % 10 === 0 ? 'fresh' : number % 2 === 0 ? 'kept' : 'HTTP/2'
   try {

@@ -10,6 +10,7 @@ import {
 } from '../../services/compose/x-skein/volume-policy.ts'
 import { RESTRICTED_VALUES } from './compose-values.ts'
 import { cell, table } from './table.ts'
+import { BACKUP_KEEP } from '../../services/compose/x-skein/retention.ts'
 
 /** Tables of Compose keys, indexed by the path at which the keys appear in a Compose file. */
 export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
@@ -62,6 +63,7 @@ export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
   'volumes.NAME': tables.VOLUME,
   'volumes.NAME.x-skein': VOLUME_EXTENSION,
   'volumes.NAME.x-skein.backup': VOLUME_BACKUP,
+  'volumes.NAME.x-skein.backup.keep': BACKUP_KEEP,
   'volumes.NAME.x-skein.failover': VOLUME_FAILOVER,
   'configs.NAME': tables.CONFIG,
   'secrets.NAME': tables.SECRET,

@@ -197,6 +197,7 @@ async function fill(store: Store): Promise<void> {
         spec: { annotations: annotations('v') },
         backup: {},
         failover: {},
+        failoverProblem: '',
         lastMove: { id: 'm' },
         lastFailover: { moveId: 'm' },
       }),

@@ -1,6 +1,6 @@
-// Goal: when several test files share a process, an uncaught error fails only the running test, and
-// tap does not track promises.
-// Method: bundle and run two small test files.
+// Goal: an uncaught error fails only the running test, and tap does not track promises.
+// Method: bundle and run small test files, together and alone.
+import { existsSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import t from 'tap'
 import { bundleJobs } from './bundle.ts'
@@ -21,16 +21,34 @@ t.test('untracked', async t => {
   t.equal(executionAsyncId(), 0)
 })`
 
-t.test('uncaught errors fail the running test', async t => {
-  const dir = t.testdir({ 'a.ts': FAILING, 'b.ts': UNTRACKED })
-  const files = ['a.ts', 'b.ts'].map(name => relative(ROOT, join(dir, name)))
+const BROKEN_SETUP = `import { writeFileSync } from 'node:fs'
+import t from 'tap'
+t.teardown(() => writeFileSync(import.meta.dirname + '/released', ''))
+await Promise.reject(new Error('no cluster'))`
+
+/** Runs the files as one job, and returns the number of passes and the failures of each. */
+async function run(dir: string, ...names: string[]) {
+  const files = names.map(name => relative(ROOT, join(dir, name)))
   const job = { files, weight: 1, timeoutMs: 120_000 }
   const args = (await bundleJobs([job], join(dir, 'out'))).get(job) ?? []
   const results: FileResult[] = []
   const { signal } = new AbortController()
   await runJob(job, { args, logDir: dir, signal, onResult: result => results.push(result) })
-  t.strictSame(
-    results.map(({ passed, failures }) => [passed, ...failures.map(({ path }) => path.join(': '))]),
-    [[1, 'throws: in a timer', 'rejects: unhandled'], [1]],
-  )
+  return results.map(({ passed, failures }) => [
+    passed,
+    ...failures.map(({ path }) => path.join(': ')),
+  ])
+}
+
+t.test('uncaught errors fail the running test', async t => {
+  const dir = t.testdir({ 'a.ts': FAILING, 'b.ts': UNTRACKED })
+  const failing = [1, 'throws: in a timer', 'rejects: unhandled']
+  t.strictSame(await run(dir, 'a.ts', 'b.ts'), [failing, [1]])
+  t.match(await run(dir, 'a.ts'), [failing])
+})
+
+t.test('a file whose setup fails is reported and torn down', async t => {
+  const dir = t.testdir({ 'a.ts': BROKEN_SETUP })
+  t.strictSame(await run(dir, 'a.ts'), [[0, 'no cluster']])
+  t.ok(existsSync(join(dir, 'released')))
 })

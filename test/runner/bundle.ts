@@ -30,10 +30,7 @@ export async function bundleJobs(
     absWorkingDir: ROOT,
     entryPoints: [
       { in: PRELOAD, out: 'preload' },
-      ...jobs.map(({ files }, at) => ({
-        in: files.length > 1 ? `job:${at}` : resolve(ROOT, files[0] ?? ''),
-        out: String(at),
-      })),
+      ...jobs.map((_, at) => ({ in: `job:${at}`, out: String(at) })),
     ],
     outdir: dir,
     outExtension: { '.js': '.mjs' },
@@ -47,7 +44,7 @@ export async function bundleJobs(
     // sources from disk.
     sourcesContent: false,
     conditions: ['development'],
-    plugins: [filesAsSubtests(jobs), sourceLocations, externalPackages],
+    plugins: [jobEntryPoints(jobs), sourceLocations, externalPackages],
     logLevel: 'warning',
   })
   const flags = [...NODE_FLAGS, `--import=${join(dir, 'preload.mjs')}`]
@@ -60,14 +57,14 @@ export async function bundleJobs(
 }
 
 /**
- * Generates the entry point for a job that runs several test files. Each file is loaded inside its
+ * Generates the entry point for each job. If it runs several test files, each is loaded inside its
  * own subtest, and that subtest replaces the `t` that the file imports from tap.
  */
-function filesAsSubtests(jobs: readonly Job[]): Plugin {
+function jobEntryPoints(jobs: readonly Job[]): Plugin {
   const grouped = jobs.flatMap(({ files }) => (files.length > 1 ? files : []))
   const importers = new Set(grouped.map(file => resolve(ROOT, file)))
   return {
-    name: 'files as subtests',
+    name: 'job entry points',
     setup(plugin) {
       plugin.onResolve({ filter: /^job:/ }, ({ path }) => ({
         path: path.slice('job:'.length),
@@ -75,17 +72,18 @@ function filesAsSubtests(jobs: readonly Job[]): Plugin {
       }))
       plugin.onLoad({ filter: /./, namespace: 'job' }, ({ path }) => {
         const { files, timeoutMs } = jobs[Number(path)] as Job
+        const load = (file: string): string =>
+          `await import(${JSON.stringify(resolve(ROOT, file))})`
         const subtests = files.map(
           file => `root.test(${JSON.stringify(file)}, { timeout: ${timeoutMs} }, async t => {
             globalThis.testOfFile = t
-            await import(${JSON.stringify(resolve(ROOT, file))})
+            ${load(file)}
           })`,
         )
         const contents = [
           "import { loadTap } from './test/runner/load-tap.ts'",
           'const root = await loadTap()',
-          'root.setTimeout(0)',
-          ...subtests,
+          ...(files.length > 1 ? ['root.setTimeout(0)', ...subtests] : files.map(load)),
         ].join('\n')
         return { contents, loader: 'js', resolveDir: ROOT }
       })

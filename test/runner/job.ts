@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { environmentFor } from './environment.ts'
 import { nodeFor } from './node.ts'
 import type { Job } from './plan.ts'
 import { type Failure, parseTap, type TapReport } from './tap-report.ts'
@@ -37,14 +38,20 @@ const DRAIN_MS = 5_000
 const TAIL_LINES = 30
 
 export async function runJob(job: Job, options: JobOptions): Promise<void> {
-  const { program: binary, path } = nodeFor(job.files[0] ?? '')
+  const [file = ''] = job.files
+  const { program: binary, path } = nodeFor(file)
   const node = [binary, ...options.args]
   const [program = '', ...args] = job.weight === 0 ? ['sh', '-c', IDLE, 'sh', ...node] : node
   const child = spawn(program, args, {
     cwd: ROOT,
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, PATH: path, TAP: '1', TAP_TIMEOUT: String(job.timeoutMs / 1000) },
+    env: {
+      ...environmentFor(file),
+      PATH: path,
+      TAP: '1',
+      TAP_TIMEOUT: String(job.timeoutMs / 1000),
+    },
   })
   const output = new JobOutput(job.files, options)
   // tap enforces timeoutMs itself. This longer limit catches a process that is blocked or does not

@@ -1,7 +1,7 @@
-// Loads tap for a unit test process, with tap's async resource tracking disabled. tap normally
+// Loads tap for a test process, with tap's async resource tracking disabled. tap normally
 // records every promise so that it can find the test that caused an uncaught error. In tests that
-// use virtual time, this tracking takes a third of the CPU time. Tests run one at a time, so an
-// uncaught error is simply attributed to the running test.
+// use virtual time, this tracking takes a third of the CPU time. Instead, an uncaught error is
+// attributed to the running test, or to the first of several.
 import asyncHooks, { type AsyncHook } from 'node:async_hooks'
 import { syncBuiltinESMExports } from 'node:module'
 import type { TAP, Test } from 'tap'

@@ -13,6 +13,7 @@ import { findTestFiles, ROOT, selectFiles, type Tier } from './tiers.ts'
 
 const BUILD_DIR = join(ROOT, '.build')
 const SLOWEST_SHOWN = 8
+const RECAP_CHARACTERS = 600
 
 const print = (line: string): void => console.log(line)
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
@@ -66,6 +67,8 @@ async function runJobs(
   mkdirSync(BUILD_DIR, { recursive: true })
   // Each run has its own bundles, so that several runs can share a checkout.
   const dir = mkdtempSync(join(BUILD_DIR, 'run-'))
+  // Saves a third of the CPU time of every `skein` command. Node 20 ignores it.
+  process.env['NODE_COMPILE_CACHE'] ??= join(dir, 'compiled')
   const abort = new AbortController()
   const { signal } = abort
   setMaxListeners(0, signal)
@@ -108,11 +111,21 @@ function summarize(results: readonly FileResult[], error: string | undefined): v
       print(['', `FAILED ${[file, ...path].join(' > ')}`, ...details].join('\n'))
     if (failures.length > 0) print(`  log: ${relative(ROOT, log)}`)
   }
+  recap(results)
   if (error !== undefined) print(`\nFAILED ${error}`)
   const passed = results.reduce((sum, result) => sum + result.passed, 0)
   const failed = results.flatMap(result => result.failures).length + (error === undefined ? 0 : 1)
   print(`\n${passed} passed, ${failed} failed`)
   process.exitCode = failed === 0 ? 0 : 1
+}
+
+/** Repeats the first failure of each file briefly, for readers who see only the end of a log. */
+function recap(results: readonly FileResult[]): void {
+  const lines = results.flatMap(({ file, failures: [first] }) =>
+    first ? [file, ...first.path, first.details.join(' ')].join(' > ').replace(/\s+/g, ' ') : [],
+  )
+  if (lines.length > 0) announce('failed files')
+  for (const line of lines) print(line.slice(0, RECAP_CHARACTERS))
 }
 
 const results: FileResult[] = []

@@ -1,8 +1,9 @@
 // Chooses the Node.js binary for a test file. End-to-end tests run on the binary that the packages
-// contain, and so do the daemons and commands that they start.
+// contain, and so do the daemons and commands that they start. Simulations use it because it is
+// faster than the oldest supported version.
 import { delimiter, dirname } from 'node:path'
 import { nodeProgram } from '../../deploy/package/tree.ts'
-import { isE2e } from './tiers.ts'
+import { isE2e, isSimulation } from './tiers.ts'
 
 /**
  * These tests install the packages, which bring their own Node.js. They use this machine's Node.js
@@ -22,7 +23,7 @@ export interface TestNode {
  */
 export function nodeFor(file: string, choice = process.env['SKEIN_TEST_NODE']): TestNode {
   const path = process.env['PATH'] ?? ''
-  if (choice === 'own' || !isE2e(file) || INSTALLS_PACKAGES.test(file))
+  if (choice === 'own' || !(isE2e(file) || isSimulation(file)) || INSTALLS_PACKAGES.test(file))
     return { program: process.execPath, path }
   const program = nodeProgram(choice || undefined)
   return { program, path: [dirname(program), path].join(delimiter) }

@@ -35,9 +35,17 @@ const WAITING_UNITS = /^test\/(daemon|cli)\//
  * Test files that must run alone. They inject faults and expect the cluster to recover within its
  * default timeouts, except for `hosts`, whose two emulated machines use a core each.
  */
-const RUN_ALONE = ['production', 'chaos', 'failure', 'load', 'https', 'hosts']
-/** Test files that run only two at a time, because each keeps one core busy. */
+const RUN_ALONE = ['production', 'upgrade', 'failure', 'hosts']
+/**
+ * Test files that run only two at a time, because each keeps one core busy. Those that count failed
+ * requests come first, so that they do not run alongside the heavier ones.
+ */
 const RUN_PAIRED = [
+  'replays',
+  'https',
+  'load',
+  'chaos',
+  'sick-node',
   'soak',
   'docker/containers',
   'docker/compose',
@@ -75,7 +83,6 @@ const RUN_EARLY = [
   'how-to/deliver',
   'executor',
   'image',
-  'upgrade',
   'failover',
   'ports',
 ]

@@ -32,19 +32,20 @@ const PACKAGES: Readonly<Record<string, readonly Package[]>> = {
   'test/deploy/monitoring.': ['prometheus'],
   'test/manager/certificates/acme/pebble.': ['curl'],
   'test/manager/state/etcd/': ['etcd-server'],
-  'test/manual/site/site.': ['chromium'],
+  'test/manual/site/site.': ['chromium-headless-shell'],
   'test/e2e/': [...LAB_PACKAGES, 'restic', 'rsync'],
+  'test/e2e/examples/wordpress.': ['chromium', 'libnss3-tools'],
   'test/e2e/how-to/deliver.': ['prometheus'],
   'test/e2e/production.': ['e2fsprogs', 'git', 'postgresql'],
+  'test/e2e/replays.': ['e2fsprogs', 'git', 'postgresql'],
   'test/e2e/total-loss.': ['postgresql'],
 }
 /** Additional packages for the end-to-end tests that `npm test` does not run. */
 const SLOW_PACKAGES: readonly Package[] = [
-  'chromium',
+  'chromium-headless-shell',
   'docker-registry',
   'etcd-server',
   'faketime',
-  'libnss3-tools',
   'openssh-client',
   'openssh-server',
   'prometheus-alertmanager',
@@ -55,7 +56,7 @@ const USES_STAND_INS = /^test\/e2e\/(examples\/|tutorial\.)/
 const USES_VIRTUAL_MACHINES = /^test\/e2e\/hosts\./
 const USES_HAPROXY = /^test\/((agent|daemon)\/proxy\/|e2e\/(https|console-work))/
 const USES_PEBBLE = /^test\/(manager\/certificates\/acme\/pebble|e2e\/(https|tutorial))/
-const USES_S3 = /^test\/e2e\/total-loss\./
+const USES_S3 = /^test\/(e2e\/total-loss|agent\/volumes\/restic\/s3)\./
 
 /** Runs a package.json script with its output on this terminal. @throws if the script fails */
 export function runScript(name: string): void {
@@ -93,7 +94,7 @@ export async function installFor(
     files.some(file => file.startsWith(start)) ? names : [],
   )
   if (e2e.some(file => tierOf(file) !== 'main')) packages.push(...SLOW_PACKAGES)
-  if (files.some(file => USES_BROWSER.test(file))) packages.push('chromium')
+  if (files.some(file => USES_BROWSER.test(file))) packages.push('chromium-headless-shell')
   await ensurePackages([...new Set(packages)], log)
   if (files.some(file => file.startsWith('test/agent/volumes/restic/')))
     await resticDirectories(log)
@@ -102,8 +103,9 @@ export async function installFor(
   if (files.some(file => USES_HAPROXY.test(file)))
     for (const version of HAPROXY_VERSIONS) await haproxyBinary(version, log)
   if (files.includes('test/manual/site/site.slow.test.ts')) installGenerator(log)
+  for (const file of files) nodeFor(file)
+  if (files.some(file => USES_S3.test(file))) await rcloneWithS3(log)
   if (e2e.length === 0) return
-  for (const file of e2e) nodeFor(file)
   // Some test files use a mix of engine versions, regardless of the version under test.
   await engineBuilds([...testedEngines(), '20', '28'], log)
   await clientBuild(log)
@@ -112,7 +114,6 @@ export async function installFor(
   if (e2e.some(file => INSTALLS_PACKAGES.test(file))) await builtPackages()
   if (e2e.some(file => USES_STAND_INS.test(file))) await preloadStandIns(testedEngines(), log)
   if (e2e.some(file => USES_VIRTUAL_MACHINES.test(file))) await guestImage(log)
-  if (e2e.some(file => USES_S3.test(file))) await rcloneWithS3(log)
   if (e2e.includes('test/e2e/firewall.test.ts')) await firewallFiles(log)
   await buildImages(log)
 }

@@ -11,8 +11,6 @@ export type Tier = 'unit' | 'main' | 'slow' | 'release'
  * in RELEASE_SCENARIOS are in the slow tier.
  */
 export const MAIN_SCENARIOS: readonly string[] = [
-  'test/e2e/backup.test.ts',
-  'test/e2e/docker/cli.test.ts',
   'test/e2e/failure.test.ts',
   'test/e2e/lab.test.ts',
   'test/e2e/membership.test.ts',
@@ -27,6 +25,8 @@ export const MAIN_SCENARIOS: readonly string[] = [
  */
 export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/examples/tomcat.test.ts',
+  'test/e2e/examples/wordpress-local.test.ts',
+  'test/e2e/examples/wordpress.test.ts',
   'test/e2e/hosts.test.ts',
   'test/e2e/install.test.ts',
 ]

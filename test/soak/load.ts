@@ -78,17 +78,19 @@ export class Load {
   /**
    * Runs until `isOver` returns true, then waits for pending calls and the current scenario to
    * finish.
+   * @param plannedMs no more drills are due after this time. On a slow machine, they would
+   * otherwise starve the scenarios that the phase is waiting for.
    */
-  async run(isOver: () => boolean): Promise<void> {
+  async run(isOver: () => boolean, plannedMs = Infinity): Promise<void> {
     const startMs = performance.now()
-    const loadedMs = (): number => this.#loadedMs + performance.now() - startMs
+    const loadedMs = (): number => this.#loadedMs + Math.min(performance.now() - startMs, plannedMs)
     let isStopped = false
     const scenarios = this.#runScenarios(isOver, loadedMs).finally(() => (isStopped = true))
     const client = async (): Promise<void> => {
       while (!isStopped) {
         const dueMs = loadedMs()
         const due = this.#mostOverdue(dueMs - (dueMs % BURST_MS))
-        await (due ? this.#runDrill(due) : sleep(BURST_MS - (dueMs % BURST_MS)))
+        await (due ? this.#runDrill(due) : sleep(BURST_MS - (performance.now() % BURST_MS)))
       }
     }
     await Promise.all([scenarios, ...Array.from({ length: CLIENTS }, client)])

@@ -139,7 +139,7 @@ async function runPhases(run: Run): Promise<readonly Check[]> {
 
   progress.enter('warm-up')
   await load.visitAll()
-  await load.run(() => load.rounds >= 1 && isPast(plan.warmUpMs))
+  await load.run(() => load.rounds >= 1 && isPast(plan.warmUpMs), plan.warmUpMs)
 
   progress.enter('baseline')
   disconnectAll(world.clients)
@@ -150,9 +150,11 @@ async function runPhases(run: Run): Promise<readonly Check[]> {
   progress.enter('load')
   const streams = await openLongStreams(world)
   const idleAtMs = plan.warmUpMs + plan.loadMs
-  await load.run(() => isPast((idleAtMs + plan.shortLoadMs) / 2))
+  // Even after a slow warm-up, the heaps need some load before they stop growing.
+  const earliestMs = performance.now() - startMs + plan.loadMs / 2
+  await load.run(() => isPast(Math.max(earliestMs, (idleAtMs + plan.shortLoadMs) / 2)))
   const halfway = await readHeaps(world)
-  await load.run(() => load.rounds >= 2 && isPast(idleAtMs))
+  await load.run(() => load.rounds >= 2 && isPast(idleAtMs), plan.loadMs / 2)
 
   progress.enter('idle')
   disconnectAll(world.clients)

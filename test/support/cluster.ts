@@ -289,8 +289,9 @@ function accepts(path: string): Promise<boolean> {
 const TIMEOUT_FACTOR = 4
 
 /**
- * Calls `poll` every 200 ms until it returns something other than undefined or false. Errors are
- * ignored while polling, because a daemon may still be starting.
+ * Calls `poll` until it returns something other than undefined or false. The pause between calls
+ * grows from 200 ms to one second during a long wait. Errors are ignored while polling, because a
+ * daemon may still be starting.
  * @param idleTimeoutMs timeout on an idle machine; the actual timeout is four times as long
  * @throws an error with the message from `why` when the timeout expires
  */
@@ -300,13 +301,15 @@ export async function until<T>(
   why: () => string | Promise<string>,
 ): Promise<T> {
   const limitMs = idleTimeoutMs * TIMEOUT_FACTOR
-  const endMs = performance.now() + limitMs
+  const startMs = performance.now()
   let failure: unknown
   for (;;) {
     const result = await poll().catch((error: unknown) => void (failure = error))
     if (result !== undefined && result !== false) return result
-    if (performance.now() > endMs)
+    const waitedMs = performance.now() - startMs
+    if (waitedMs > limitMs)
       throw new Error(`${await why()} (waited ${limitMs} ms)`, { cause: failure })
-    await new Promise(resume => setTimeout(resume, 200))
+    const pauseMs = Math.min(1_000, Math.max(200, waitedMs / 20))
+    await new Promise(resume => setTimeout(resume, pauseMs))
   }
 }

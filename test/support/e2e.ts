@@ -24,6 +24,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   maintain: '10.80.223',
   chaos: '10.80.11',
   production: '10.80.230',
+  replays: '10.80.229',
   docker: '10.80.12',
   load: '10.80.14',
   containers: '10.80.15',
@@ -57,7 +58,6 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'limited-role': '10.80.173',
   clients: '10.80.58',
   isolation: '10.80.146',
-  schedule: '10.80.44',
   streams: '10.80.73',
   paths: '10.80.74',
   'total-loss': '10.80.165',
@@ -66,6 +66,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   seed: '10.80.91',
   'kept-data': '10.80.92',
   wordpress: '10.80.81',
+  'wp-local': '10.80.83',
   tutorial: '10.80.220',
   firewall: '10.80.190',
   hosts: '10.80.200',
@@ -74,6 +75,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   routes: '10.80.210',
   https: '10.80.211',
   floating: '10.80.212',
+  'sick-node': '10.80.231',
 }
 
 /** Returns the subnet prefix of a test file's lab. */

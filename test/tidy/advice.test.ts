@@ -20,7 +20,7 @@ t.test('commands in messages exist, with their flags and arguments', async t => 
 
 /** Read-only commands. For these, it is enough to check that they exist. */
 const READS =
-  /\b(history|inspect|ls|ps|why|status|logs|info|version|doctor|completion|join-token|unlock-key|daemon)$/
+  /\b(backups|history|inspect|ls|ps|why|status|logs|info|version|doctor|completion|join-token|unlock-key|daemon)$/
 
 /**
  * Maps each remaining suggested command to the test that runs it exactly as printed, or to the
@@ -38,6 +38,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'network update': 'test/cli/advice.test.ts',
   'node demote': 'test/e2e/operators.test.ts',
   'node promote': 'test/cli/advice.test.ts',
+  'node unfence': 'test/e2e/commands/cluster.ts',
   'node update': 'test/e2e/operators.test.ts',
   'service promote': 'test/e2e/commands/services.ts',
   'service revert': 'test/e2e/commands/services.ts',
@@ -81,6 +82,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   'token create': 'users choose the permissions',
   upgrade: 'it needs another release; test/e2e/upgrade.test.ts has one',
   'volume prune': 'it repeats the command with --force',
+  'volume rm': 'its mount must be removed first; test/e2e/seed.test.ts removes such a volume',
   'user update': 'with --password it prompts on a terminal',
 }
 

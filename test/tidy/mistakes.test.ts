@@ -4,10 +4,12 @@
 import t from 'tap'
 import { editedFiles } from '../sim/bundle.ts'
 import { MISTAKES } from '../sim/mistakes.ts'
+import { BACKUP_MISTAKES } from '../sim/mistakes/backups.ts'
 import { LEAKS } from '../sim/mistakes/leaks.ts'
 
 t.test('the edits of all planted mistakes match the source', async t => {
-  for (const { name, edits } of MISTAKES) await t.resolves(editedFiles(edits), name)
+  for (const { name, edits } of [...MISTAKES, ...BACKUP_MISTAKES])
+    await t.resolves(editedFiles(edits), name)
   for (const { name, edit } of LEAKS) await t.resolves(editedFiles([edit]), name)
 })
 

@@ -22,6 +22,7 @@ const EXCEPTIONS = {
     'agent/executor/docker/create.ts',
     'agent/executor/docker/engine.ts',
     'agent/executor/docker/failure.ts',
+    'agent/executor/docker/health.ts',
     'agent/network/engine-network.ts',
     'cli/registry-auth.ts',
     'daemon/api/docker/system/info.ts',

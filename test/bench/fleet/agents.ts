@@ -158,6 +158,8 @@ async function start(
     stateDir: 'agent',
     managers,
     connect: address => link.carry(dialer.session(address)),
+    // The end of a probe must not count as the end of the node's session.
+    connectProbe: address => dialer.probe(address),
     keepConnected: addresses => dialer.keepConnected(addresses),
     openStream: address => dialer.stream(address),
     engineCall: async (call, stream) =>

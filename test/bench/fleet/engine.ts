@@ -76,6 +76,10 @@ export class InstantEngine implements Executor {
 
   async cleanUp(): Promise<void> {}
 
+  async isGone(): Promise<boolean> {
+    return false
+  }
+
   async checkResponsive(): Promise<void> {}
 
   async describe(): Promise<NodeDescription> {

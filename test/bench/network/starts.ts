@@ -15,7 +15,7 @@ const NAME = 'starting'
 /** @returns seconds until all tasks are running */
 export async function startTasks(lab: Lab, system: System, network: string): Promise<number> {
   const took = await untilRunning(lab, system.label(NAME), () =>
-    system.create(NAME, CONTAINERS, network),
+    system.create(NAME, CONTAINERS, { network }),
   )
   await system.remove(NAME)
   await untilGone(lab, system.label(NAME))

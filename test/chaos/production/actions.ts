@@ -2,7 +2,7 @@
 // the user asked for, because the promises have exceptions for that.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Episode } from './oracle/episode.ts'
-import type { Oracle } from './oracle/oracle.ts'
+import type { Backup, Oracle } from './oracle/oracle.ts'
 import { type Action, type App, canScaleOut, NODES, serviceOf } from './plan.ts'
 import { greetingOf } from './project.ts'
 import type { Site } from './site.ts'
@@ -84,7 +84,7 @@ const HANDLERS: {
     const { spec, meta } = JSON.parse(read.stdout).service
     spec.task.forceUpdate += 1
     const old = oracle.containers.running(app.id)
-    const request = { id, spec, specVersion: meta.specVersion }
+    const request = { id, spec, specVersion: meta.specVersion, refreshImage: false }
     if ((await team.console('/api/call/Control/updateService', request)).code !== 0) return false
     return oracle.containers.untilStopped(old)
   },
@@ -146,17 +146,24 @@ const HANDLERS: {
   'back-up': backUp,
 
   async restore(context, { snapshot }) {
-    const { team, episode, oracle, app } = context
+    const { oracle, app } = context
     if (!(await backUp(context))) return false
     const volume = await volumeOf(context)
     const backup = (await oracle.checkBackups(app, volume)).at(snapshot === 'newest' ? 0 : -1)
-    if (!backup) return false
-    episode.changed.add(app.id)
-    episode.moved.add(app.id)
-    const { code, stderr } = await team.skein(`volume restore ${volume} --snapshot ${backup.id}`)
-    if (code === 0) episode.restored.set(app.id, { fromMs: backup.atMs, toMs: Date.now() })
-    else oracle.report({ check: 'restore-failed', app, evidence: stderr.trim() })
-    return code === 0
+    return backup !== undefined && restore(context, backup, `--snapshot ${backup.id}`)
+  },
+
+  'add-destination': addDestination,
+
+  async 'restore-at'(context, { from }) {
+    const { team, oracle, app } = context
+    if (!(await (from === 'offsite' ? addDestination : backUp)(context))) return false
+    const volume = await volumeOf(context)
+    if ((await team.skein(`volume backup ${volume} --to ${from}`)).code !== 0) return false
+    const [newer, wanted] = await oracle.checkBackups(app, `${volume} --from ${from}`)
+    if (!newer || !wanted) return false
+    const at = new Date((wanted.atMs + newer.atMs) / 2).toISOString()
+    return restore(context, wanted, `--from ${from} --at ${at}`)
   },
 }
 
@@ -179,6 +186,37 @@ async function backUp(context: StepContext): Promise<boolean> {
   if ((await team.skein(`volume backup ${volume}${settings}`)).code !== 0) return false
   await oracle.checkBackups(app, volume)
   return true
+}
+
+/** Adds nightly backups to a share on the outside host, besides a schedule in the cluster. */
+async function addDestination(context: StepContext): Promise<boolean> {
+  const { site, team, oracle, app } = context
+  const volume = await volumeOf(context)
+  const share = `${site.cluster.lab.client.dir}/offsite`
+  if (!(await site.query('backup-target ls'))?.length)
+    await site.run(site.manager, `skein backup-target create offsite --to ${share} --stack '*'`)
+  const first = app.protection === 'none' ? ['cluster --every 1h --pause --keep 100'] : []
+  for (const schedule of [...first, 'offsite --every 24h --keep-within 7d'])
+    if ((await team.skein(`volume backup ${volume} --to ${schedule}`)).code !== 0) return false
+  const format = '{{range .Backups}}{{.Destination}}={{.Every}} {{end}}'
+  const schedules = await site.run(site.manager, `skein volume inspect -f '${format}' ${volume}`)
+  if (!/^cluster=\d\w+ offsite=24h/.test(schedules))
+    oracle.report({ check: 'schedule-lost', app, evidence: `the schedules are: ${schedules}` })
+  await oracle.checkBackups(app, volume)
+  await oracle.checkBackups(app, `${volume} --from offsite`)
+  return true
+}
+
+/** Restores in place, with flags that must select `backup`. */
+async function restore(context: StepContext, backup: Backup, flags: string): Promise<boolean> {
+  const { team, episode, oracle, app } = context
+  episode.changed.add(app.id)
+  episode.moved.add(app.id)
+  const { code, stderr } = await team.skein(`volume restore ${await volumeOf(context)} ${flags}`)
+  if (code === 0) episode.restored.set(app.id, { fromMs: backup.atMs, toMs: Date.now() })
+  if (code !== 0 || !stderr.includes(`snapshot ${backup.id.slice(0, 8)}`))
+    oracle.report({ check: 'restore-failed', app, evidence: `${backup.id}: ${stderr.trim()}` })
+  return code === 0
 }
 
 /** Finds the application's data in `skein volume ls`. */

@@ -1,5 +1,5 @@
 // The options of `npm run chaos -- --scenario production`.
-import { ACTIONS, drawPlan } from './draw.ts'
+import { ACTIONS, BACKUP_ACTIONS, drawPlan } from './draw.ts'
 import { FAULTS, type Plan, type Step } from './plan.ts'
 import { readPlan } from './plan-file.ts'
 
@@ -21,7 +21,11 @@ interface Flags {
 export function planOf(seed: number, { steps, only, replay }: Flags): Plan {
   if (replay !== undefined) return readPlan(replay)
   if (!/^[1-9]\d{0,3}$/.test(steps)) throw new Error('--steps must be a number from 1 to 9999')
-  const groups: Record<string, readonly Step['do'][]> = { actions: ACTIONS, faults: FAULTS }
+  const groups: Record<string, readonly Step['do'][]> = {
+    actions: ACTIONS,
+    backups: BACKUP_ACTIONS,
+    faults: FAULTS,
+  }
   const kinds = only?.split(',').flatMap(name => groups[name] ?? requireKind(name))
   return drawPlan({ seed, steps: Number(steps), only: kinds })
 }

@@ -54,8 +54,11 @@ const PARAMETERS: {
   move: app => hasVolume(app) && {},
   'back-up': app => hasVolume(app) && {},
   restore: (app, choose) => hasVolume(app) && { snapshot: choose('oldest', 'newest') },
+  'add-destination': app => hasVolume(app) && {},
+  'restore-at': (app, choose) => hasVolume(app) && { from: choose('cluster', 'offsite') },
 }
 export const ACTIONS = Object.keys(PARAMETERS) as readonly Action['do'][]
+export const BACKUP_ACTIONS = ['back-up', 'restore', 'add-destination', 'restore-at'] as const
 
 /** Every kind of step is drawn once before any is repeated. */
 export function drawPlan({ seed, steps: count, only }: DrawOptions): Plan {

@@ -44,6 +44,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   move: {},
   'back-up': {},
   restore: { snapshot: ['oldest', 'newest'] },
+  'add-destination': {},
+  'restore-at': { from: ['cluster', 'offsite'] },
 }
 
 /** @throws an error that names the invalid field and its valid values */

@@ -17,6 +17,16 @@ t.test('a seed determines the plan, which includes every action and fault', asyn
   t.strictSame(plan.steps.map(step => step.do).toSorted(), [...ACTIONS, ...FAULTS].toSorted())
 })
 
+t.test('--only backups draws every backup action', async t => {
+  const { steps } = planOf(3, { steps: '4', only: 'backups' })
+  t.strictSame(steps.map(step => step.do).toSorted(), [
+    'add-destination',
+    'back-up',
+    'restore',
+    'restore-at',
+  ])
+})
+
 t.test('reads a saved plan, and names what is wrong with an invalid one', async t => {
   const plan = drawPlan({ seed: 1, steps: 30 })
   const dir = t.testdir({

@@ -52,6 +52,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'move' }
   | { readonly do: 'back-up' }
   | { readonly do: 'restore'; readonly snapshot: 'oldest' | 'newest' }
+  | { readonly do: 'add-destination' }
+  | { readonly do: 'restore-at'; readonly from: 'cluster' | 'offsite' }
 )
 
 export const FAULTS = [

@@ -4,6 +4,7 @@ import { nodeFs, readLog, segmentName } from 'raft-ts/storage'
 import { quoted } from '../../../cli/remote/shell.ts'
 import type { Host } from '../../lab/lab.ts'
 import { type Calls, type CommandScenario, scenario } from './scenario.ts'
+import { until } from '../../support/cluster.ts'
 
 const dataDir = (host: Host): string => join(host.dir, 'skein')
 
@@ -108,10 +109,21 @@ export const DISSOLVING: readonly CommandScenario[] = [
     await c.fails('--ssh false root@h3', /exit code 1/)
     await c.skein('swarm leave', c.h3)
   }),
-  scenario('cluster recover', async c => {
-    await c.fails('--yes', /leader/)
+  scenario('node unfence', async c => {
+    await c.fails('', /no terminal is attached/)
+    const recovery = await c.cluster.skein(c.h1, 'cluster', 'recover', '--yes')
+    c.t.match(recovery, { code: 1, stderr: /leader/ }, 'a cluster with a quorum is not recovered')
     await c.cluster.stopDaemon(c.h2)
     await c.until('manager status', /There is no quorum/)
+    // The agent's session outlasts the quorum by a moment.
+    await until(
+      async () => (await c.cluster.skein(c.h1, 'node', 'unfence', '--yes')).code === 0,
+      20_000,
+      () => 'h1 is still connected to a leader',
+    )
+    await c.ok('--yes', /Fencing is off on this node/)
+  }),
+  scenario('cluster recover', async c => {
     await c.ok('--yes', /is now the only manager/)
   }),
   scenario('manager repair', async c => {

@@ -3,11 +3,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { FROM_BUSYBOX } from '../../lab/images.ts'
 import type { Host } from '../../lab/lab.ts'
 import type { Cluster } from '../../support/cluster.ts'
 
 const IMAGE = 'skein/tools:1'
-const QUICK = '--stop-signal SIGKILL --update-monitor 200ms --update-parallelism 0'
 
 /**
  * Runs a script on a host, with the newest docker CLI pointed at the cluster socket.
@@ -27,62 +27,19 @@ async function typed(host: Host, script: string): Promise<string> {
   return stdout.trimEnd()
 }
 
-/**
- * Builds an image, runs it on every node, rebuilds it under the same name and updates the service.
- * Also covers Compose, build secrets and the build cache.
- */
+/** Covers build secrets, the build cache, the classic builder and `skein deploy --build`. */
 export async function buildsRunEverywhere(t: Test, cluster: Cluster): Promise<void> {
-  const { hosts } = cluster.lab
-  const [h1, h2] = hosts
+  const [h1, h2] = cluster.lab.hosts
   if (!h1 || !h2) throw new Error('the lab has too few hosts')
   const dir = join(h2.dir, 'project')
   mkdirSync(dir, { recursive: true })
   const write = (name: string, text: string): void => writeFileSync(join(dir, name), text)
-  /** Returns the content of /text in each container whose name begins with `name`. */
-  const texts = async (name: string): Promise<string> => {
-    const told = hosts.map(async host => {
-      const ids = await host.docker('ps', '-q', '--filter', `name=^/${name}`)
-      const each = ids.split('\n').filter(Boolean)
-      return Promise.all(each.map(id => host.docker('exec', id, 'cat', '/text')))
-    })
-    return (await Promise.all(told)).flat().join()
-  }
-  const all = (text: string): string => hosts.map(() => text).join()
-  write('Dockerfile', `FROM ${IMAGE}\nCOPY text ignored* /\n`)
-  write('.dockerignore', 'ignored\n')
-  write('ignored', 'x')
-
-  await t.test(
-    'a built image runs on every node, and so does a rebuild with the same name',
-    async t => {
-      write('text', 'one')
-      await typed(h2, `docker build -t built:1 ${dir}`)
-      const spread = `--replicas ${hosts.length} --replicas-max-per-node 1`
-      await typed(h2, `docker service create --name built ${spread} ${QUICK} built:1 sleep 1000`)
-      t.equal(await texts('built\\.'), all('one'))
-      write('text', 'two')
-      await typed(h1, `docker build -t built:1 ${dir}`)
-      await typed(h2, 'docker service update --force built')
-      t.equal(await texts('built\\.'), all('two'))
-      const ids = await typed(
-        h2,
-        `docker images -q --no-trunc built:1; docker image inspect -f '{{.Id}}' built:1
-      docker inspect -f '{{.Image}}' $(docker ps -q --filter name=built)`,
-      )
-      t.equal(new Set(ids.split('\n')).size, 1, `every command shows the same image ID: ${ids}`)
-      t.equal(
-        await typed(h2, 'docker run --rm built:1 ls /ignored 2> /dev/null || echo none'),
-        'none',
-      )
-      await typed(h2, 'docker service rm built')
-    },
-  )
 
   await t.test(
     'build secrets are not stored in the image, and all managers share the build cache',
     async t => {
       const log = 'RUN --mount=type=secret,id=word wc -c < /run/secrets/word > /text'
-      write('secret.Dockerfile', `FROM ${IMAGE}\n${log}\n`)
+      write('secret.Dockerfile', `${FROM_BUSYBOX}\n${log}\n`)
       write('word', 'sesame')
       const build = `docker build -f ${dir}/secret.Dockerfile --secret id=word,src=${dir}/word -t secret:1 ${dir} 2>&1`
       const cached = /\] RUN .*\n#\d+ CACHED/
@@ -104,21 +61,11 @@ export async function buildsRunEverywhere(t: Test, cluster: Cluster): Promise<vo
     t.match(said, / 0% packet loss/)
   })
 
-  await t.test('docker compose up --build uses the current files', async t => {
-    write('compose.yml', 'services: { web: { build: ., command: sleep 1000, init: true } }\n')
-    for (const text of ['three', 'four']) {
-      write('text', text)
-      await typed(h2, `docker compose -f ${dir}/compose.yml up --build -d`)
-      t.equal(await texts('project-web-1'), text)
-    }
-    await typed(h2, `docker compose -f ${dir}/compose.yml down -t 0 --rmi local`)
-  })
-
   await deploysBuilds(t, cluster, dir)
 }
 
 /** Tests `skein deploy` with a Compose file that was written for a single host. */
-export async function deploysBuilds(t: Test, cluster: Cluster, dir: string): Promise<void> {
+async function deploysBuilds(t: Test, cluster: Cluster, dir: string): Promise<void> {
   const { hosts } = cluster.lab
   const [h1] = hosts
   if (!h1) throw new Error('the lab has too few hosts')
@@ -127,7 +74,9 @@ export async function deploysBuilds(t: Test, cluster: Cluster, dir: string): Pro
   const deploy = `${cluster.command('--progress', 'plain', 'deploy').join(' ')}`
 
   await t.test('a Compose file with build: and local directories runs on every node', async t => {
-    write('Dockerfile', `FROM ${IMAGE}\nCOPY text /\nENTRYPOINT ["false"]\n`)
+    write('Dockerfile', `${FROM_BUSYBOX}\nCOPY text ignored* /\nENTRYPOINT ["false"]\n`)
+    write('.dockerignore', 'ignored\n')
+    write('ignored', 'x')
     write('text', 'five')
     write('conf/greeting', 'hello')
     write('conf/empty', '')
@@ -161,8 +110,15 @@ services:
     await typed(h1, `${deploy} --build ${dir}/stack.yml`)
     for (const host of hosts) {
       const id = await host.docker('ps', '-q', '--filter', 'name=^/shop_web')
-      t.equal(await host.docker('exec', id, 'cat', '/text'), 'six')
+      t.equal(await host.docker('exec', id, 'sh', '-c', 'cat /text /ignored || true'), 'six')
     }
+    const ids = await typed(
+      h1,
+      `docker images -q --no-trunc shop-web; docker image inspect -f '{{.Id}}' shop-web
+docker inspect -f '{{.Image}}' $(docker ps -q --filter name=shop_web)`,
+    )
+    t.equal(new Set(ids.split('\n')).size, 1, `every command shows the same image ID: ${ids}`)
+    t.match(await typed(h1, `${deploy} --build ${dir}/stack.yml 2>&1`), /0 services changed/)
     await typed(h1, `${cluster.command('stack', 'rm', 'shop').join(' ')}`)
   })
 }

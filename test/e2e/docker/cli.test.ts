@@ -114,10 +114,10 @@ t.test('log lines are prefixed with their task name', async t => {
   const logs = await until(
     async () => {
       const answer = await docker('service logs -t say')
-      return answer.stdout.split('hello').length === 3 ? answer : undefined
+      return `${answer.stdout}${answer.stderr}`.match(/hello|oops/g)?.length === 4 && answer
     },
     20_000,
-    () => 'expected both tasks to log "hello"',
+    () => 'expected both tasks to log both lines',
   )
   t.match(logs.stdout, /^\d{4}-\S+Z say\.\d\.\S+@h[12] +\| hello$/m)
   t.match(logs.stderr, /oops/)
@@ -206,7 +206,9 @@ t.test("serves Portainer's requests for lists, details, logs, a console and an u
   ])
   t.ok(((await get('/networks')) as { Name: string }[]).some(({ Name }) => Name === 'edge'))
   await get(`/events?since=${now - 60}&until=${now}`)
-  const containers = (await get('/containers/json?all=1')) as { Id: string; Labels: object }[]
+  const listed = (await get('/containers/json?all=1')) as { Id: string; Names: string[] }[]
+  // The containers of earlier tests may still be disappearing.
+  const containers = listed.filter(({ Names }) => Names.join().includes('/site.'))
   for (const { Id } of containers) await get(`/containers/${Id}/json`)
   const [site] = (await filtered('/services', { name: ['site'] })) as {
     ID: string

@@ -31,7 +31,7 @@ services:
     networks: [back]
     healthcheck: { test: [CMD, redis-cli, ping], interval: 5s, start_interval: 300ms, start_period: 20s }
     restart: unless-stopped
-    stop_grace_period: 2s
+    stop_grace_period: 20s
   tool:
     image: skein/tools:1
     profiles: [tools]
@@ -94,8 +94,8 @@ export const COMPOSE_LINES: readonly ComparedCommand[] = [
   ["docker compose volumes --format '{{.Name}} {{.Driver}}'"],
   ['docker compose port web 80'],
   ['docker compose port web 82 2> /dev/null'],
-  // Filter out health check processes, because they vary between runs.
-  ["docker compose top | grep -v 'redis-cli ping\\|curl\\|\\[sh\\|runc init'"],
+  // Health checks add processes, and make httpd fork, so only the main processes are compared.
+  ["docker compose top | grep 'CMD\\|redis-server\\|web 80'"],
   ["docker compose stats --no-stream --format '{{.Name}} {{.PIDs}}'"],
   ['docker compose stats --no-stream web'],
   ['docker compose logs web'],
@@ -156,9 +156,9 @@ docker compose kill store 2> /dev/null; wait; grep -m 1 told $seen; rm $seen`,
   // An engine retains only its last 256 events, and health check events quickly push out older
   // ones. `--until 0s` means the start of the current second.
   [
-    `docker compose restart -t 1 web 2> /dev/null
+    `since=$(date +%s.%N); docker compose restart -t 1 web 2> /dev/null
 sleep 1
-docker compose events --since 10s --until 0s web | grep -oE 'container (die|kill|restart|start|stop)' | sort -u`,
+docker compose events --since $since --until 0s web | grep -oE 'container (die|kill|restart|start|stop)' | sort -u`,
   ],
   // Removal.
   ['docker compose stop'],

@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { FROM_BUSYBOX } from '../../lab/images.ts'
 import type { Host } from '../../lab/lab.ts'
 import type { RunResult } from '../../lab/run.ts'
 import { until } from '../../support/cluster.ts'
@@ -164,8 +165,8 @@ t.test('in parallel', { jobs: 3 }, async t => {
             `docker service create -q --name delta --mount source=delta,target=/data ${IMAGE} sh -c "cp /data/f /data/seen; sleep 1000"`,
           ),
       }
-      const read = (name: string, file: string): Promise<string> =>
-        run(`docker run --rm -v ${name}:/data ${IMAGE} cat /data/${file}`)
+      const read = (name: string, files: readonly string[]): Promise<string> =>
+        run(`docker run --rm -v ${name}:/data -w /data ${IMAGE} cat ${files.join(' ')}`)
       const names = Object.keys(stacks)
       const fill = (name: string): Promise<string> =>
         run(
@@ -184,14 +185,14 @@ t.test('in parallel', { jobs: 3 }, async t => {
         t.equal(code, 0, `${name}: ${stderr}`)
       }
       for (const name of names) {
+        const files = name === 'delta' ? ['seen'] : ['seen', 'too']
         const seen = await until(
-          () => read(name, 'seen').catch(() => undefined),
+          () => read(name, files),
           30_000,
           () => run('docker volume ls; docker service ls; docker ps -a'),
         )
-        t.equal(seen, name)
+        t.equal(seen, files.map(() => name).join('\n'))
       }
-      for (const name of ['alpha', 'beta', 'gamma']) t.equal(await read(name, 'too'), name)
       const missing = await shell('docker stack deploy -c /tmp/nosuch.yml nosuch')
       t.match(missing.stderr, /external volume nosuch not found/)
       t.match(
@@ -251,7 +252,7 @@ t.test('in parallel', { jobs: 3 }, async t => {
   t.test('an image built on one node runs on every node', { buffered: true }, async t => {
     const build = (text: string): Promise<string> =>
       run(
-        `printf 'FROM ${IMAGE}\\nRUN echo ${text} > /text\\nEXPOSE 80 81/udp\\n' | DOCKER_BUILDKIT=0 docker build -q -t app:1 -`,
+        `printf '${FROM_BUSYBOX}\\nRUN echo ${text} > /text\\nEXPOSE 80 81/udp\\n' | DOCKER_BUILDKIT=0 docker build -q -t app:1 -`,
       )
     const read = (host: string) => run(`docker run --rm ${on(host)} app:1 cat /text`)
     await build('one')
@@ -331,8 +332,9 @@ t.test(
     }
     t.not(back, '', 'one of the nine containers runs on h3')
     const keys = Array.from({ length: 12 }, (_, i) => `key${i}`)
+    // Without the timeout, a redirect to the lost master blocks for the kernel's two minutes.
     const each = (command: string) =>
-      `docker exec ${left} sh -c 'for k in ${keys.join(' ')}; do redis-cli -c ${command}; done'`
+      `docker exec ${left} sh -c 'for k in ${keys.join(' ')}; do timeout 10 redis-cli -c ${command} || exit; done'`
     await run(each('set $k of-$k'))
     await h3.kill()
     const wanted = keys.map(key => `of-${key}`).join('\n')

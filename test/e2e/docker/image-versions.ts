@@ -3,12 +3,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { FROM_BUSYBOX } from '../../lab/images.ts'
 import type { Host } from '../../lab/lab.ts'
 import { ensurePackages } from '../../lab/install.ts'
 import { type Cluster, until } from '../../support/cluster.ts'
 import { Registry } from './registry.ts'
 
-const BASE = 'skein/tools:1'
 const QUICK = '--stop-signal SIGKILL --update-monitor 200ms --rollback-monitor 200ms'
 const AT_ONCE = '--update-parallelism 0 --rollback-parallelism 0 --restart-delay 1s'
 
@@ -50,7 +50,7 @@ export async function revisionsRunOneVersion(t: Test, cluster: Cluster): Promise
     const [version, image] = [index + 1, `${repository}:v${index + 1}`]
     await shell(
       host,
-      `printf 'FROM ${BASE}\\nRUN echo ${version} > /version\\n' | docker build -q -t ${image} -
+      `printf '${FROM_BUSYBOX}\\nRUN echo ${version} > /version\\n' | docker build -q -t ${image} -
       docker push -q ${image}`,
     )
   }
@@ -135,44 +135,12 @@ services:
     await skein('stack rm shop')
   })
 
-  await t.test('deploy --build builds a chain of images from its base', async t => {
-    const file = join(dir, 'chain.yml')
-    const name = (service: string): string => `${registry.at}/${service}`
-    writeFileSync(
-      file,
-      `name: chain
-x-run: &run { command: sleep 1000, stop_signal: SIGKILL, deploy: { update_config: { monitor: 200ms } } }
-services:
-  top:
-    <<: *run
-    image: ${name('top')}
-    build: { dockerfile_inline: "FROM ${BASE}\\nCOPY --from=${name('middle')} /version /" }
-  middle:
-    image: ${name('middle')}
-    build: { dockerfile_inline: "ARG BASE\\nFROM $$BASE", args: { BASE: "${name('base')}" } }
-    deploy: { replicas: 0 }
-  base:
-    image: ${name('base')}
-    build: { dockerfile_inline: "FROM ${BASE}\\nCOPY version /" }
-    deploy: { replicas: 0 }
-`,
-    )
-    for (const version of ['5', '6']) {
-      writeFileSync(join(dir, 'version'), `${version}\n`)
-      t.notMatch(await skein(`deploy --dry-run --build ${file}`), /unchanged/)
-      await skein(`deploy --build ${file}`)
-      t.equal(await versions('chain_top'), version)
-    }
-    t.match(await skein(`deploy --build ${file}`), /0 services changed, 3 unchanged/)
-    await skein('stack rm chain')
-  })
-
   await t.test('an image of another platform is neither copied nor started', async t => {
     const platform = process.arch === 'x64' ? 'linux/arm64' : 'linux/amd64'
     const image = `${repository}:foreign`
     await shell(h2, `tar -cC /etc hosts | docker import --platform ${platform} - ${image}`)
     await skein(`service create -d --name foreign --replicas 3 ${image} /hosts`)
-    const tasks = (): Promise<string> => skein('service ps --no-trunc foreign')
+    const tasks = (): Promise<string> => cluster.run(h2, 'service', 'ps', '--no-trunc', 'foreign')
     const reason = new RegExp(`Pending.*image requires ${platform}`, 'g')
     await until(async () => (await tasks()).match(reason)?.length === 3, 20_000, tasks)
     t.equal(await h1.docker('images', '-q', image), '')
@@ -182,7 +150,7 @@ services:
   await t.test('a digest and a rate limit', async t => {
     const docker = 'docker -H unix:///run/skein/skein.sock'
     await shell(h2, `docker login -u ${registry.user} -p ${registry.password} ${registry.at}`)
-    const build = `printf 'FROM ${BASE}\\nRUN echo 7 > /version\\n' | docker build -q -t ${repository}:v7 -`
+    const build = `printf '${FROM_BUSYBOX}\\nRUN echo 7 > /version\\n' | docker build -q -t ${repository}:v7 -`
     const pushed = await shell(h1, `${build}; docker push ${repository}:v7`)
     const image = `${repository}@${/digest: (\S+)/.exec(pushed)?.[1]}`
     await registry.stop()
@@ -191,7 +159,7 @@ services:
     t.equal(await shell(h2, run), '7\n')
     // Each kind of image store reports the limit in its own words, so every node gets a task.
     await skein(`service create -d --name limited --mode global ${repository}:unknown`)
-    const errors = (): Promise<string> => skein('service ps --no-trunc limited')
+    const errors = (): Promise<string> => cluster.run(h2, 'service', 'ps', '--no-trunc', 'limited')
     const pauseEnds = async (): Promise<string[] | false> => {
       const ends = [...(await errors()).matchAll(/Preparing.*is rate-limited until (\S+Z)/g)]
       return ends.length === hosts.length && ends.map(([, end = '']) => end)

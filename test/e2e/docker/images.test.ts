@@ -140,7 +140,10 @@ t.test('a new password is used for later pulls without replacing any task', asyn
 
 t.test('passwords are never shown', async t => {
   const answers = await Promise.all([
-    run('docker inspect $(docker ps -q) one two st_three changing $(docker service ps -q one)'),
+    // The containers of removed services may disappear between the listing and the inspection.
+    run(
+      'docker inspect $(docker ps -q -f name=^one -f name=^two -f name=^st_three -f name=^changing) one two st_three changing $(docker service ps -q one)',
+    ),
     run(`for s in one two changing; do ${skein('service inspect --format json $s')}; done`),
     run(
       `docker events --since 1h --until 0s --format json; ${skein('service ps one --format json')}`,

@@ -3,6 +3,7 @@
 import type { ComparedCommand } from './side-by-side.ts'
 
 const IMAGE = 'skein/tools:1'
+const CURL_WHEN_UP = 'curl -s --retry 20 --retry-delay 1 --retry-all-errors'
 const NAMES = "--format '{{.Names}}'"
 const api = (path: string): string =>
   `curl -s --unix-socket \${DOCKER_HOST#unix://} http://x/${path}`
@@ -83,7 +84,7 @@ export const USER_LINES: Readonly<Record<string, readonly ComparedCommand[]>> = 
       "docker top look -o pid,comm | tr -d '0-9 '; docker stats --no-stream --format '{{.Name}}' look; docker port look",
     ],
     ['docker logs --tail 20 --since 10m look | cut -d " " -f 1-5; docker logs --until 10m look'],
-    ['timeout 2 docker logs -f -t look | wc -l'],
+    ['read -r line < <(timeout 60 docker logs -f -t look); kill $!; echo $line | wc -w'],
     [
       "docker network inspect -f '{{(index .IPAM.Config 0).Subnet}} {{range .Containers}}{{.Name}}{{end}}' bridge",
     ],
@@ -102,7 +103,7 @@ export const USER_LINES: Readonly<Record<string, readonly ComparedCommand[]>> = 
     ],
     [`script -qec "docker run -it --rm ${IMAGE} sh -c 'test -t 0 && exit 5'" /dev/null`],
     [
-      `docker run -d --name ports -p 127.0.0.1:3401:80 -p 127.0.0.1::81 -p 3402:82 -p 83 -p 3403:84/udp ${IMAGE} web > /dev/null; docker port ports | sed 's/3[0-9]\\{4\\}$/open/'; curl -s localhost:3401/index.html | wc -l; docker rm -f ports`,
+      `docker run -d --name ports -p 127.0.0.1:3401:80 -p 127.0.0.1::81 -p 3402:82 -p 83 -p 3403:84/udp ${IMAGE} web > /dev/null; docker port ports | sed 's/3[0-9]\\{4\\}$/open/'; ${CURL_WHEN_UP} localhost:3401/index.html | wc -l; docker rm -f ports`,
     ],
     [
       `docker run --rm -e C=three --env-file env --hostname me --add-host db:10.9.8.7 --dns 10.9.9.9 --user 7:8 --workdir /tmp --label x=y --init --read-only --tmpfs /t --shm-size 32m --ulimit nofile=99:99 --sysctl net.core.somaxconn=77 --cap-drop ALL --security-opt no-new-privileges --pids-limit 50 -m 64m --memory-swap 64m --cpus 0.5 --ipc private ${IMAGE} sh -c 'echo $A $B $C; hostname; pwd; id -u; id -g; grep -c db /etc/hosts; ulimit -n; cat /proc/sys/net/core/somaxconn; df -m /dev/shm | tail -1 | cut -c 1-60; grep CapEff /proc/self/status'`,

@@ -64,7 +64,9 @@ export async function healing(t: Test, ground: NetworkFixture): Promise<void> {
     healed(t, h1, `bridge fdb del ${macOf(across(h1))} dev ${vxlan} self`, () =>
       reaches(h1, 'web', across(h1)),
     ),
-    healed(t, h2, 'nft delete table bridge skein && ip rule del pref 4790', () => answers(h1)),
+    // This must not overlap the deletion of h1's device. h2 would rewrite the chain to avoid h1,
+    // which does not count as a repair.
+    healed(t, h2, `nft flush chain ip skein ${chain}`, () => drawsAll(h2)),
     healed(
       t,
       h3,
@@ -74,7 +76,7 @@ export async function healing(t: Test, ground: NetworkFixture): Promise<void> {
   ])
   await Promise.all([
     healed(t, h1, `ip link del ${vxlan}`, () => reaches(h1, 'web', across(h1))),
-    healed(t, h2, `nft flush chain ip skein ${chain}`, () => drawsAll(h2)),
+    healed(t, h2, 'nft delete table bridge skein && ip rule del pref 4790', () => answers(h1)),
     healed(t, h3, 'nft flush chain ip skein prerouting', () => answers(h3)),
   ])
 }

@@ -17,7 +17,7 @@ export interface Check {
  */
 const POOLED: readonly (readonly [RegExp, number])[] = [
   [/^sh$/, 4],
-  [/^(ip|bridge) .*-batch -$|^nft (-s )?-i$/, 1],
+  [/^(ip|bridge) .*-batch -$|^nft (-[sy] )?-i$/, 1],
 ]
 /** Each child process uses three sockets: for standard input, output and error. */
 const SOCKETS_PER_CHILD = 3

@@ -14,7 +14,7 @@ const KERNEL = {
   routes: 'ip route show table all; ip rule',
   neighbours: 'ip neighbour show nud permanent',
   'forwarding entries': 'bridge fdb show | sed -n "/permanent\\|static/p"',
-  'nft rules': 'nft --stateless list ruleset',
+  'nft rules': 'nft --stateless list ruleset | sed "/^table ip skein_paths/,/^}/d"',
 }
 const SEPARATOR = '-- next --'
 
@@ -23,8 +23,8 @@ const SEPARATOR = '-- next --'
  * changes, and the audit log is rotated.
  */
 const ROTATING = /^(manager\/raft\/(wal|snap)\/[^/]+\.(wal|spare|snap)|audit\/audit\.1\.jsonl)$/
-/** The backups of a removed volume are kept for a week. */
-const HELD_BACKUP = /^held-backups\/[^.]/
+/** The backups of a removed volume, and their cache, are kept for about a week. */
+const HELD_BACKUP = /^(held-backups\/[^.]|agent\/backup-cache(?!.*\/staging))/
 
 /**
  * The agent creates these directories on first use and never removes them. Only their contents are

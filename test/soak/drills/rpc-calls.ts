@@ -155,6 +155,7 @@ export const RPC_CALLS: readonly Drill[] = [
 
   rejected('Control.acceptData', 'NotFound', unknown),
   rejected('Control.settleVolume', 'NotFound', unknown),
+  rejected('Control.removeBackupDestination', 'NotFound', unknown),
   rejected('Control.cancelVolumeBackup', 'NotFound', unknown),
   rejected('Control.cancelVolumeMove', 'NotFound', unknown),
   rejected('Control.decideRollout', 'FailedPrecondition', base),
@@ -171,6 +172,7 @@ export const RPC_CALLS: readonly Drill[] = [
 
   // If the caller were authorized, these calls would change the cluster membership or replace an
   // agent's session.
+  rejected('Local.unfence', 'PermissionDenied', {}, remote),
   rejected('Local.recover', 'PermissionDenied', {}, remote),
   rejected('Control.leaveCluster', 'PermissionDenied', {}, remote),
   rejected('Raft.join', 'Unauthenticated', {}, joiner),

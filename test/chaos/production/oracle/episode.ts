@@ -75,9 +75,11 @@ export const CHECKS = {
   'records-lost': 'data is kept',
   'second-writer': 'data is kept',
   'backup-lost': 'data is kept',
+  'schedule-lost': 'data is kept',
   'restore-failed': 'data is kept',
   'container-stopped': 'healthy work is left alone',
   'request-failed': 'requests are served',
+  'request-failed-without-daemon': 'requests are served',
   'not-recovered': 'requests are served',
   'wrong-version': 'status is true',
   'no-revision': 'status is true',
@@ -103,4 +105,9 @@ export const timeOf = (ms: number): string => new Date(ms).toISOString().slice(1
 export function isPoweredOff({ kind, node }: InjectedFault, name: string): boolean {
   if (kind === 'quorum-lost') return name !== node
   return (kind === 'reboot' || kind === 'power-cut') && name === node
+}
+
+/** Whether the user changed, restarted or moved the application in this step. */
+export function isChanged({ id }: App, { changed, moved }: Episode): boolean {
+  return changed.has(id) || moved.has(id)
 }

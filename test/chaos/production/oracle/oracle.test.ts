@@ -96,6 +96,17 @@ t.test('requests are served', async t => {
   t.ok(fails(WEB, episode('overlay-blocked'), failure(120), container('h3'), container('h2')))
   t.ok(fails(WEB, episode('quorum-lost'), failure(120, { node: 'h3' }), container('h3')))
 
+  const restart = episode('daemon-killed')
+  t.ok(fails(DB, restart, failure(99), container('h3')), 'before the fault')
+  restart.changed.add('db')
+  t.notOk(fails(DB, restart, failure(99), container('h3')), 'a sole replica was being stopped')
+  t.ok(fails(WEB, restart, failure(99), container('h3')))
+  const failures = [failure(120), failure(120, { node: 'h3' })]
+  t.strictSame(checksOf(checkRequests(DB, restart, failures, [container('h3')])), [
+    'request-failed',
+    'request-failed-without-daemon',
+  ])
+
   const update = [container('h1', 0, 119), container('h1', 127)]
   t.ok(fails(WEB, episode(), failure(120), ...update), 'a planned change')
   t.notOk(fails(DB, episode(), failure(120), ...update), 'a sole replica without a route')
@@ -104,9 +115,17 @@ t.test('requests are served', async t => {
 })
 
 t.test('status is true', async t => {
-  const reported = async (running: Container, times: number[], Replicas: string, Part: string) => {
+  const reported = async (
+    running: Container,
+    times: number[],
+    Replicas: string,
+    Part: string,
+    BrokenPaths: object[] = [],
+  ) => {
     const row = { Name: 'shop_db', Replicas, Status: 'Ready' }
-    const query = async () => [{ ...row, Slots: [], Routes: [{ Problems: [{ Part }] }] }]
+    const query = async () => [
+      { ...row, Service: { BrokenPaths }, Slots: [], Routes: [{ Problems: [{ Part }] }] },
+    ]
     const observed = { containers: [running], requests: times.map(at => failure(at)) }
     return checksOf(await checkReports(DB, observed, query as Query, () => 140_000))
   }
@@ -116,6 +135,7 @@ t.test('status is true', async t => {
   const times = [105, 115, 125, 135]
   t.strictSame(await reported(container('h3'), times, '1/1', 'dns'), ['unreported-failure'])
   t.strictSame(await reported(container('h3'), times, '1/1', 'tasks'), [])
+  t.strictSame(await reported(container('h3'), times, '1/1', 'dns', [{ To: 'h3' }]), [])
   t.strictSame(await reported(container('h3'), times.slice(1), '1/1', 'dns'), [])
 })
 

@@ -55,16 +55,26 @@ export class Oracle {
 
   /** Checks that the backups listed earlier are still listed. @returns them all, newest first */
   async checkBackups(app: App, volume: string): Promise<readonly Backup[]> {
-    const rows = (await this.#query(`volume backups ${volume}`)) ?? []
-    const listed = rows.map(row => ({
-      id: row['ID'] ?? '',
-      atMs: Date.parse(row['CreatedAt'] ?? ''),
-    }))
+    let listed: readonly Backup[] = []
     // The same backup has a different ID on each node that stores it.
-    for (const { atMs } of this.#backups.get(volume) ?? []) {
+    const missing = (): readonly Backup[] =>
+      (this.#backups.get(volume) ?? []).filter(old => !listed.some(({ atMs }) => atMs === old.atMs))
+    // A node that has just returned needs time to hand over its backups.
+    await waitFor(
+      async () => {
+        const rows = (await this.#query(`volume backups ${volume}`)) ?? []
+        listed = rows.map(row => ({
+          id: row['ID'] ?? '',
+          atMs: Date.parse(row['CreatedAt'] ?? ''),
+        }))
+        return missing().length === 0
+      },
+      SETTLE_TIMEOUT_MS,
+      5_000,
+    )
+    for (const { atMs } of missing()) {
       const evidence = `skein volume backups ${volume} lacks the backup from ${timeOf(atMs)}`
-      if (!listed.some(each => each.atMs === atMs))
-        this.report({ check: 'backup-lost', app, evidence })
+      this.report({ check: 'backup-lost', app, evidence })
     }
     this.#backups.set(volume, listed)
     return listed

@@ -6,6 +6,7 @@ import {
   covers,
   type Episode,
   type InjectedFault,
+  isChanged,
   isPoweredOff,
   overlaps,
   type Request,
@@ -28,13 +29,24 @@ export function checkRequests(
 ): readonly Violation[] {
   if (episode.stopped.has(app.id) || episode.removed.has(app.id)) return []
   const failed = requests.filter(each => each.error && !isExcused(each, app, episode, containers))
-  if (failed.length === 0) return []
+  const checkOf = (request: Request): Violation['check'] =>
+    entersWithoutDaemon(request, episode) ? 'request-failed-without-daemon' : 'request-failed'
+  return [...new Set(failed.map(checkOf))].map(check => {
+    const own = failed.filter(request => checkOf(request) === check)
+    return { check, app, evidence: describeFailures(own, requests.length) }
+  })
+}
+
+function entersWithoutDaemon({ node, fromMs, toMs }: Request, { fault }: Episode): boolean {
+  return fault?.node === node && fault.kind.startsWith('daemon-') && overlaps(fault, fromMs, toMs)
+}
+
+function describeFailures(failed: readonly Request[], total: number): string {
   const examples = [...new Set([...failed.slice(0, 3), ...failed.slice(-1)])].map(
     ({ fromMs, toMs, node, via, error }) =>
       `${timeOf(fromMs)} ${via} on ${node}, after ${toMs - fromMs} ms: ${error}`,
   )
-  const evidence = [`${failed.length} of ${requests.length} requests failed`, ...examples]
-  return [{ check: 'request-failed', app, evidence: evidence.join('\n') }]
+  return [`${failed.length} of ${total} requests failed`, ...examples].join('\n')
 }
 
 function isExcused(
@@ -50,7 +62,10 @@ function isExcused(
   const couldServe = (container: Container): boolean =>
     (!active || canReach(active, node, container.node)) &&
     container.healthy.some(period => covers(period, fromMs - TRANSITION_MS, toMs + TRANSITION_MS))
-  if (containers.some(couldServe)) return false
+  // A replica that the user was stopping stays healthy if the fault strikes during its drain.
+  const isInterrupted =
+    !fault && isChanged(app, episode) && (episode.fault?.fromMs ?? Infinity) < toMs + TRANSITION_MS
+  if (!isInterrupted && containers.some(couldServe)) return false
   if (fault) return true
   return isSole(app, episode) && (via === 'port' || toMs - fromMs >= HELD_MS)
 }
@@ -73,7 +88,7 @@ export function canReach(fault: InjectedFault, entry: string, target: string): b
 }
 
 /** Replicas that share one copy of their data count as one while that data is moved. */
-function isSole(app: App, { before, moved, drained }: Episode): boolean {
+export function isSole(app: App, { before, moved, drained }: Episode): boolean {
   const hasData = app.storage !== 'none' || app.config === 'writable'
   if (hasData && (moved.has(app.id) || drained !== undefined)) return true
   return app.replicas === 1 || before.find(({ id }) => id === app.id)?.replicas === 1

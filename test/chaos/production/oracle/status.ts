@@ -13,6 +13,7 @@ export type Query = <T = Record<string, string>>(command: string) => Promise<T[]
 
 /** The parts of `skein why` that can give a cause. */
 interface Why {
+  readonly Service: { readonly BrokenPaths: readonly object[] } | null
   readonly Slots: readonly {
     readonly Task: { readonly State: string } | null
     readonly EarlierFailure: object | null
@@ -66,8 +67,9 @@ export async function checkReports(
   return [{ check: 'unreported-failure', app, evidence }]
 }
 
-function givesCause({ Slots, Routes }: Why): boolean {
+function givesCause({ Service, Slots, Routes }: Why): boolean {
   return (
+    (Service?.BrokenPaths.length ?? 0) > 0 ||
     Slots.some(({ Task, EarlierFailure }) => EarlierFailure || Task?.State !== 'running') ||
     // The lab has no DNS records for the routes.
     Routes.some(({ Problems }) => Problems.some(({ Part }) => Part !== 'dns'))
