@@ -75,6 +75,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   routes: '10.80.210',
   https: '10.80.211',
   floating: '10.80.212',
+  stacks: '10.80.232',
   'sick-node': '10.80.231',
 }
 

@@ -1,0 +1,11 @@
+// Goal: a role that is limited to one stack cannot affect other stacks, the hosts or the managers.
+// Method: runs the cases in isolation/ on one cluster of three hosts. Each case removes what it
+// created. ISOLATION_CASE selects the cases whose title contains it.
+import t, { type Test } from 'tap'
+import { type World, worldFor } from './isolation/world.ts'
+
+const CASES: Readonly<Record<string, (t: Test, world: World) => Promise<void>>> = {}
+
+const world = await worldFor(t)
+for (const [title, run] of Object.entries(CASES))
+  if (title.includes(process.env['ISOLATION_CASE'] ?? '')) t.test(title, t => run(t, world))
