@@ -168,10 +168,11 @@ t.test('a database restarts on a nearly full disk, and moves off a full one', as
       40_000,
       () => skein('node', 'ls'),
     )
-  await fillUntil(4, /h2 +Ready \(disk pressure\)/)
   const crash = (id: string) => h2.docker('kill', id)
   const backUp = () => skein('volume', 'backup', 'data', '--stop', '--to', join(h2.dir, 'backups'))
   for (const stop of [crash, backUp]) {
+    // The engine releases the space of removed images in the background, so refill the disk.
+    await fillUntil(4, /h2 +Ready \(disk pressure\)/)
     const stopped = await container()
     await stop(stopped)
     await until(
@@ -180,7 +181,6 @@ t.test('a database restarts on a nearly full disk, and moves off a full one', as
       () => skein('service', 'ps', '--no-trunc', 'db'),
     )
   }
-  t.match(await skein('node', 'ls'), /h2 +Ready \(disk pressure\)/)
 
   await fillUntil(0, /h2 +Unable/)
   t.match((await cluster.skein(h1, 'volume', 'failover', 'data')).stderr, /skein volume move data/)
