@@ -47,7 +47,7 @@ export interface PortBackend {
 
 /** Returns a network's virtual IPs, sorted by address. */
 export function virtualServices(table: NetworkTable, nodeId: string): VirtualService[] {
-  const ready = readyByService(table)
+  const ready = readyByService(table, nodeId)
   return table.services
     .filter(({ virtualIp }) => tryIpToNumber(virtualIp) !== undefined)
     .map(({ serviceId, virtualIp }) => ({
@@ -69,7 +69,7 @@ export function meshPorts(
   nodeId: string,
   own: readonly string[] = [],
 ): MeshPort[] {
-  const ready = readyByService(table)
+  const ready = readyByService(table, nodeId)
   const ports = new Map<string, MeshPort>()
   for (const service of table.services)
     for (const port of service.ports) {
@@ -97,7 +97,7 @@ export type RelayedPort = Pick<MeshPort, 'published' | 'hostIp' | 'backends'>
 export function relayedPorts(table: NetworkTable, nodeId: string): RelayedPort[] {
   const services = table.services.filter(({ ports }) => ports.some(isRelayed))
   if (services.length === 0) return []
-  const ready = readyByService(table)
+  const ready = readyByService(table, nodeId)
   return services.flatMap(service =>
     service.ports.filter(isRelayed).flatMap(port => {
       const mesh = meshPort(ready, service, port, nodeId)
@@ -147,12 +147,20 @@ function meshPort(
 /** READY tasks by service. */
 type ReadyTasks = ReadonlyMap<string, readonly EndpointEntry[]>
 
-function readyByService({ endpoints }: NetworkTable): ReadyTasks {
+/**
+ * If a service has no READY task, this node's UNREPLACED task is used rather than refusing
+ * connections. Should the agent exit before it stops that task, nothing could add it back.
+ */
+function readyByService({ endpoints }: NetworkTable, nodeId: string): ReadyTasks {
   const ready = new Map<string, EndpointEntry[]>()
+  const unreplaced: EndpointEntry[] = []
   for (const entry of endpoints) {
-    if (entry.state !== EndpointState.ENDPOINT_READY) continue
-    addTo(ready, entry.serviceId, entry)
+    if (entry.state === EndpointState.ENDPOINT_READY) addTo(ready, entry.serviceId, entry)
+    if (entry.state === EndpointState.ENDPOINT_UNREPLACED && entry.nodeId === nodeId)
+      unreplaced.push(entry)
   }
+  for (const entry of unreplaced.filter(({ serviceId }) => !ready.has(serviceId)))
+    addTo(ready, entry.serviceId, entry)
   return ready
 }
 

@@ -65,6 +65,19 @@ const ingressTable = aTable(7, ['h1', 'h2', 'h3'], {
   ],
 })
 
+t.test('a node uses its own unreplaced task instead of refusing connections', t => {
+  const unreplaced = { ...web, state: EndpointState.ENDPOINT_UNREPLACED }
+  const own = aTask('a', '10.5.0.2', 'h1', unreplaced)
+  const backends = (other: typeof own) => {
+    const services = [{ serviceId: 'web', virtualIp: '10.5.0.200' }]
+    const table = aTable(5, ['h1', 'h2'], { services, endpoints: [own, other] })
+    return plan(table).networks[0]?.virtual[0]?.backends
+  }
+  t.strictSame(backends(aTask('b', '10.5.0.3', 'h2', unreplaced)), ['10.5.0.2'])
+  t.strictSame(backends(aTask('b', '10.5.0.3', 'h2', web)), ['10.5.0.3'])
+  t.end()
+})
+
 t.test('the backends of a virtual IP are the READY tasks of its service', t => {
   const [network] = plan(vipTable).networks
   t.equal(network?.balanced, true)

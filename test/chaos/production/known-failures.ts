@@ -1,7 +1,6 @@
 // The combinations in which Skein is known to break a promise. The production scenario reports
 // these violations without failing, unless it runs with --strict.
-import { type Episode, isChanged, type Violation } from './oracle/episode.ts'
-import { isSole } from './oracle/requests.ts'
+import type { Episode, Violation } from './oracle/episode.ts'
 
 export const PROMISES = [
   'data is kept',
@@ -33,14 +32,6 @@ const KNOWN_FAILURES: readonly KnownFailure[] = [
     summary: 'a new task without a health check gets requests before it listens',
     explains: ({ check, app }, { started }) =>
       check === 'request-failed' && !app.hasHealthCheck && started.has(app.id),
-  },
-  {
-    id: 'daemon-exits-mid-stop',
-    promise: 'requests are served',
-    summary:
-      'a node whose daemon exits while a sole replica is stopping does not return to that replica',
-    explains: ({ check, app }, episode) =>
-      check === 'request-failed-without-daemon' && isChanged(app, episode) && isSole(app, episode),
   },
   {
     id: 'closed-port-shown-serving',

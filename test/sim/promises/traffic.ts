@@ -50,6 +50,8 @@ export class Traffic {
   readonly #sessions = new Map<string, ReadonlyMap<string, string>>()
   /** IDs of the tasks that were not replaced yet when their node failed. */
   readonly #fallbacks = new Set<string>()
+  /** IDs of the tasks that were asked to stop before they had a replacement. */
+  readonly #unreplaced = new Set<string>()
   /** Number of tasks that were removed from every load balancer before they stopped. */
   withdrawn = 0
 
@@ -64,6 +66,7 @@ export class Traffic {
       for (const place of placesOf(after)) this.#left.delete(place)
     const { leaving } = after
     this.#noteFallback(after)
+    if (leaving?.fallback) this.#unreplaced.add(after.id)
     const isStopped = isRunning(before) && isDesired(before) && !isDesired(after)
     // Migrations and standalone containers are not load balanced, so they are stopped immediately.
     const isBalanced = !isMigration(after) && !isStandalone(after)
@@ -149,10 +152,15 @@ export class Traffic {
   #judge(host: Host, place: string): void {
     const left = this.#left.get(place)
     if (!left || left.excused.has(host.id) || !this.#isAsked(host, place)) return
-    if (this.#fallbacks.has(left.task.id)) return
+    if (this.#fallbacks.has(left.task.id) || this.#isLastResort(host, left.task, place)) return
     this.#deps.fail(
       `${host.id} sends new connections to task ${nameOf(left.task)} at ${place}, which has left`,
     )
+  }
+
+  /** A node may use its own unreplaced task in place of refusing connections. */
+  #isLastResort(host: Host, task: Task, place: string): boolean {
+    return task.nodeId === host.id && host.balancer.leadsTo(place) && this.#unreplaced.has(task.id)
   }
 
   /** Whether another task in the same slot now has the address. */

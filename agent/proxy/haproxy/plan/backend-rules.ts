@@ -2,7 +2,7 @@
 // the responses which they generate are counted for the route.
 import { HTTPS_PORT } from '../../../../services/routes/settings.ts'
 import { HOST } from './frontend-rules.ts'
-import { ROUTES_MAP } from './names.ts'
+import { LAST_RESORTS_MAP, ROUTES_MAP } from './names.ts'
 import { pageReply } from './pages.ts'
 
 /** `use-server` is not allowed in a defaults section, so every backend repeats this rule. */
@@ -38,6 +38,7 @@ export function backendRules(dir: string, httpsPort: number): string {
   ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%[req.fhdr(host),regsub('^[^:]*',)]%[pathq]" if is_redirect
 
   http-request lua.wait_for_server if has_no_server
+  http-request set-var(txn.server) be_name,map(${dir}/${LAST_RESORTS_MAP}) if has_no_server
   # While the request was waiting, its backend may have been assigned to another route.
   http-request set-var(req.backend) ${field(1)} if { var(txn.waited) -m found }
   http-request return ${pageReply(dir, 'no-task')} if { var(req.backend) -m found } !{ var(txn.key),map_beg(${dir}/${ROUTES_MAP}),field(1,:),strcmp(req.backend) eq 0 }

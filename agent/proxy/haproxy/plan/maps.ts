@@ -1,11 +1,12 @@
 // Builds the map and ACL files, which hold everything that changes without a reload.
 import { type EndpointEntry, EndpointState, type ProxyFrame } from '../../../../proto/index.ts'
-import type { HaproxyMap } from '../types.ts'
+import type { HaproxyMap, HaproxyPlan } from '../types.ts'
 import { addressRange } from './addresses.ts'
 import {
   AUTH_SERVERS_MAP,
   CHALLENGES_MAP,
   CONDITIONS_ACL,
+  LAST_RESORTS_MAP,
   POLICIES_MAP,
   ROUTES_MAP,
   TRUSTED_PROXIES_ACL,
@@ -13,7 +14,7 @@ import {
 import { authServersKey } from './policy.ts'
 import { reuseMap } from './reuse.ts'
 import type { CompiledRoute } from './routes.ts'
-import { isPort } from './servers.ts'
+import { isPort, lastResortsOf } from './servers.ts'
 
 /** Keeps the list of an authentication service's servers within one socket command. */
 const MAX_AUTH_SERVERS = 64
@@ -24,13 +25,14 @@ interface MapSources {
   readonly frame: ProxyFrame
   readonly routes: readonly CompiledRoute[]
   readonly routing: Entries
+  readonly backends: HaproxyPlan['backends']
   /** By owner ID. */
   readonly endpoints: ReadonlyMap<string, readonly EndpointEntry[]>
 }
 
 /** The routing map comes last, so that everything a route refers to exists before the route does. */
 export function planMaps(
-  { frame, routes, routing, endpoints }: MapSources,
+  { frame, routes, routing, endpoints, backends }: MapSources,
   previous: ReadonlyMap<string, HaproxyMap> | undefined,
 ): ReadonlyMap<string, HaproxyMap> {
   const file = (name: string, kind: HaproxyMap['kind'], next: Entries): [string, HaproxyMap] => {
@@ -44,6 +46,7 @@ export function planMaps(
     file(TRUSTED_PROXIES_ACL, 'acl', new Map(trusted.map(cidr => [cidr, '']))),
     file(CHALLENGES_MAP, 'map', challengeEntries(frame)),
     file(AUTH_SERVERS_MAP, 'map', authServerEntries(routes, endpoints)),
+    file(LAST_RESORTS_MAP, 'map', lastResortsOf(backends)),
     file(POLICIES_MAP, 'map', new Map(routes.flatMap(({ policy }) => policy.chunks))),
     file(ROUTES_MAP, 'map', routing),
   ])

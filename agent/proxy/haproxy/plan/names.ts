@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 export const ROUTES_MAP = 'routes.map'
 export const POLICIES_MAP = 'policies.map'
 export const AUTH_SERVERS_MAP = 'auth-servers.map'
+export const LAST_RESORTS_MAP = 'last-resorts.map'
 export const CHALLENGES_MAP = 'challenges.map'
 export const TRUSTED_PROXIES_ACL = 'trusted-proxies.acl'
 /** Contains the key "draining" while the node is being drained. */

@@ -45,7 +45,7 @@ export function planProxy(
   return {
     config: configOf(frame, host, backends.size),
     staticFiles: reuseMap(staticFiles, previous?.staticFiles),
-    maps: planMaps({ frame, routes, routing, endpoints }, previous?.maps),
+    maps: planMaps({ frame, routes, routing, endpoints, backends }, previous?.maps),
     backends,
     certificates,
   }

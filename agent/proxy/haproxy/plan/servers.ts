@@ -2,7 +2,7 @@
 import { isIPv4 } from 'node:net'
 import { type EndpointEntry, EndpointState, type WebRoute } from '../../../../proto/index.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
-import type { HaproxyServer } from '../types.ts'
+import type { HaproxyBackend, HaproxyServer } from '../types.ts'
 import { digestOf } from './names.ts'
 import { memoized } from './reuse.ts'
 
@@ -10,6 +10,8 @@ import { memoized } from './reuse.ts'
 const HTTP1_OPTIONS = 'pool-max-conn -1 pool-purge-delay 2s'
 /** Few servers accept WebSockets over HTTP/2, so those use HTTP/1.1. */
 const H2C_OPTIONS = `${HTTP1_OPTIONS} proto h2 ws h1`
+/** HAProxy neither counts nor balances to such a server. Only `use-server` selects it. */
+const LAST_RESORT_OPTIONS = ' weight 0'
 
 type NamedServer = readonly [name: string, server: HaproxyServer]
 
@@ -48,7 +50,39 @@ export function serversOf(
     known.set(key, named)
     servers.set(...named)
   }
-  return servers
+  return withLastResort(servers, endpoints)
+}
+
+/**
+ * Adds a server for requests that were held in vain, if the route has no ready task but one that is
+ * stopping and has not been replaced. That task keeps running if its agent exits first.
+ */
+function withLastResort(
+  servers: ReadonlyMap<string, HaproxyServer>,
+  endpoints: readonly EndpointEntry[],
+): ReadonlyMap<string, HaproxyServer> {
+  const task = endpoints.find(({ state }) => state === EndpointState.ENDPOINT_UNREPLACED)
+  if (!task || [...servers.values()].some(({ isReady }) => isReady)) return servers
+  const [name, server] = [...servers].find(([, { taskId }]) => taskId === task.taskId) ?? []
+  if (!server) return servers
+  // A separate name keeps clients with a sticky cookie for the task from skipping the wait.
+  const options = server.options + LAST_RESORT_OPTIONS
+  return new Map(servers).set(`s${digestOf(`${name} ${options}`)}`, {
+    ...server,
+    options,
+    isReady: true,
+  })
+}
+
+/** Returns the name of each backend's server of last resort, by backend. */
+export function lastResortsOf(
+  backends: ReadonlyMap<string, HaproxyBackend>,
+): ReadonlyMap<string, string> {
+  const names = new Map<string, string>()
+  for (const [backend, { servers }] of backends)
+    for (const [name, { options }] of servers)
+      if (options.endsWith(LAST_RESORT_OPTIONS)) names.set(backend, name)
+  return names
 }
 
 /** The name is the value of sticky cookies, so it is opaque and the same on every node. */

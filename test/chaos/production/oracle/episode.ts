@@ -79,7 +79,6 @@ export const CHECKS = {
   'restore-failed': 'data is kept',
   'container-stopped': 'healthy work is left alone',
   'request-failed': 'requests are served',
-  'request-failed-without-daemon': 'requests are served',
   'not-recovered': 'requests are served',
   'wrong-version': 'status is true',
   'no-revision': 'status is true',

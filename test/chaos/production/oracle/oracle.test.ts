@@ -101,11 +101,7 @@ t.test('requests are served', async t => {
   restart.changed.add('db')
   t.notOk(fails(DB, restart, failure(99), container('h3')), 'a sole replica was being stopped')
   t.ok(fails(WEB, restart, failure(99), container('h3')))
-  const failures = [failure(120), failure(120, { node: 'h3' })]
-  t.strictSame(checksOf(checkRequests(DB, restart, failures, [container('h3')])), [
-    'request-failed',
-    'request-failed-without-daemon',
-  ])
+  t.ok(fails(DB, restart, failure(120, { node: 'h3' }), container('h3')), 'without a daemon')
 
   const update = [container('h1', 0, 119), container('h1', 127)]
   t.ok(fails(WEB, episode(), failure(120), ...update), 'a planned change')

@@ -29,16 +29,8 @@ export function checkRequests(
 ): readonly Violation[] {
   if (episode.stopped.has(app.id) || episode.removed.has(app.id)) return []
   const failed = requests.filter(each => each.error && !isExcused(each, app, episode, containers))
-  const checkOf = (request: Request): Violation['check'] =>
-    entersWithoutDaemon(request, episode) ? 'request-failed-without-daemon' : 'request-failed'
-  return [...new Set(failed.map(checkOf))].map(check => {
-    const own = failed.filter(request => checkOf(request) === check)
-    return { check, app, evidence: describeFailures(own, requests.length) }
-  })
-}
-
-function entersWithoutDaemon({ node, fromMs, toMs }: Request, { fault }: Episode): boolean {
-  return fault?.node === node && fault.kind.startsWith('daemon-') && overlaps(fault, fromMs, toMs)
+  if (failed.length === 0) return []
+  return [{ check: 'request-failed', app, evidence: describeFailures(failed, requests.length) }]
 }
 
 function describeFailures(failed: readonly Request[], total: number): string {
@@ -88,7 +80,7 @@ export function canReach(fault: InjectedFault, entry: string, target: string): b
 }
 
 /** Replicas that share one copy of their data count as one while that data is moved. */
-export function isSole(app: App, { before, moved, drained }: Episode): boolean {
+function isSole(app: App, { before, moved, drained }: Episode): boolean {
   const hasData = app.storage !== 'none' || app.config === 'writable'
   if (hasData && (moved.has(app.id) || drained !== undefined)) return true
   return app.replicas === 1 || before.find(({ id }) => id === app.id)?.replicas === 1

@@ -195,6 +195,25 @@ testEachVersion(t, 'balances, retries and keeps clients on their task', async (t
   )
 })
 
+testEachVersion(t, 'uses an unreplaced task only if no other appears', async (t, version) => {
+  const [old, next] = [await echoApp(t, 'old'), await echoApp(t, 'new')]
+  const apps = ['replaced', 'stalled']
+  const proxy = await startProxy(t, version, {
+    routes: apps.map(app => routeEntry(app, { host: `${app}.test`, ...PLAIN })),
+    endpoints: apps.map(app =>
+      endpointEntry(app, old, { state: EndpointState.ENDPOINT_UNREPLACED }),
+    ),
+  })
+  const responses = Promise.all(apps.map(app => proxy.reach(`http://${app}.test`)))
+  await until(
+    async () => (await proxy.command('show sess')).includes(' be=route0 '),
+    5000,
+    () => 'no request is held',
+  )
+  await proxy.command(`add server route0/new 127.0.0.1:${next}; set server route0/new state ready`)
+  t.strictSame(await responses, ['new', 'old'])
+})
+
 testEachVersion(t, 'holds requests briefly and limits only idle time', async (t, version) => {
   const port = await echoApp(t, 'web')
   const proxy = await startProxy(t, version, {
