@@ -79,6 +79,9 @@ export function isMoving(task: Task): boolean {
 export function shutdownDelayText(task: Task): string {
   const { leaving } = task
   if (leaving === null) return ''
+  const { unacknowledged: node } = leaving
+  if (isStopHeld(task) && node !== '' && !isTerminal(observedState(task)))
+    return `leaving: the daemon on ${node} is not running, and its host still sends requests to this task; start the daemon, or run: skein node update --availability pause ${node}`
   const why =
     leaving.stopFirst === '' ? [] : [`stops before its replacement starts: ${leaving.stopFirst}`]
   if (leaving.unacknowledged !== '')

@@ -97,7 +97,8 @@ export function completeWithdrawal(
   const { leaving } = task
   if (leaving === null || leaving.withdrawnAtMs !== 0) return undefined
   if (isLost && nowMs < lostDrainEndMs(task)) return undefined
-  if (isLost) return { ...task, leaving: { ...leaving, withdrawnAtMs: nowMs, waitMs: 0 } }
+  if (isLost)
+    return { ...task, leaving: { ...leaving, withdrawnAtMs: nowMs, waitMs: 0, unacknowledged: '' } }
   if (senders.length > 0 && nowMs < ackDeadlineMs(task, senders)) return undefined
   const unacknowledged = senders.map(({ name }) => name).join(', ')
   return { ...task, leaving: { ...leaving, withdrawnAtMs: nowMs, unacknowledged } }

@@ -12,11 +12,13 @@ import { UsedNetworks } from './used-networks.ts'
 
 const PROBE_INTERVAL_MS = 5_000
 
+export type StaleSenderFinder = (task: Task) => Node | undefined
+
 /**
  * Returns a function that finds a stale host that may send requests to a task. It ignores paused
  * and drained nodes, so that an operator can choose to continue without them.
  */
-export function staleSenderFinder(tx: ReadTx): (task: Task) => Node | undefined {
+export function staleSenderFinder(tx: ReadTx): StaleSenderFinder {
   const used = new UsedNetworks()
   let hosts: readonly Node[] | undefined
   return task => {

@@ -12,14 +12,19 @@ import {
   lostDrainEndMs,
 } from '../../../services/model/task-withdrawal.ts'
 import { isLostNode } from '../../../services/model/node.ts'
+import { nodeName } from '../../../services/model/object-names.ts'
+import { isDirty } from '../../../services/model/outdated.ts'
+import { isDesired, isJobTask, isServing } from '../../../services/model/task.ts'
+import { type StaleSenderFinder, staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import type { EndpointTableAcks } from './orchestrator.ts'
 
 const DEBOUNCE_MS = 2
+const RECHECK_MS = 2_000
 
 /**
  * Allows a stopping task to terminate once every node has removed it from its endpoint table, or
- * after a timeout. This depends only on the store and on the nodes' acknowledgements, so a new
- * leader can continue the process.
+ * after a timeout. A surplus task also waits for hosts that serve without their daemon. This depends
+ * only on the store and on the nodes' acknowledgements, so a new leader can continue the process.
  */
 export function withdrawal(deps: LoopDeps, tables: EndpointTableAcks): LeaderLoop {
   const { clock, registry, log } = deps
@@ -39,9 +44,13 @@ export function withdrawal(deps: LoopDeps, tables: EndpointTableAcks): LeaderLoo
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
     let dueMs = Infinity
+    let stale: { readonly tx: Tx; readonly find: StaleSenderFinder } | undefined
     const work: WriteWork<string, Release> = {
       subject: id => ({ kind: 'task', id }),
-      change: (tx, id) => release(tx, id, tables, clock.now()),
+      change: (tx, id) => {
+        if (stale?.tx !== tx) stale = { tx, find: staleSenderFinder(tx) }
+        return release(tx, id, tables, stale.find, clock.now())
+      },
     }
     for await (const done of writer.write([...held], work))
       for (const { value } of done) {
@@ -90,7 +99,13 @@ interface Release {
   readonly dueMs?: number | undefined
 }
 
-function release(tx: Tx, id: string, tables: EndpointTableAcks, nowMs: number): Release {
+function release(
+  tx: Tx,
+  id: string,
+  tables: EndpointTableAcks,
+  findStaleSender: StaleSenderFinder,
+  nowMs: number,
+): Release {
   const task = tx.get('task', id)
   if (!task || !isWaiting(task)) return {}
   const isLost = isLostNode(tx.get('node', task.nodeId))
@@ -100,6 +115,27 @@ function release(tx: Tx, id: string, tables: EndpointTableAcks, nowMs: number): 
   const senders = isLost ? [] : tables.sendersTo(task, isOver)
   const after = completeWithdrawal(task, senders, isLost, nowMs)
   if (!after) return { dueMs: isLost ? lostDrainEndMs(task) : ackDeadlineMs(task, senders) }
+  const staleHost = isLost ? undefined : findStaleSender(task)
+  if (staleHost && task.leaving && isSurplus(tx, task)) {
+    const unacknowledged = nodeName(staleHost)
+    if (task.leaving.unacknowledged !== unacknowledged)
+      tx.update('task', { ...task, leaving: { ...task.leaving, unacknowledged } })
+    return { dueMs: nowMs + RECHECK_MS }
+  }
   tx.update('task', after)
   return { released: after }
+}
+
+/**
+ * Whether it is harmless to keep the task running: it has the current spec, the service is still
+ * serving, and no other task is waiting for it to stop.
+ */
+function isSurplus(tx: Tx, task: Task): boolean {
+  const service = tx.get('service', task.serviceId)
+  if (!service || task.leaving?.stopFirst !== '' || isJobTask(task)) return false
+  if (isDirty(task, service, tx.get('node', task.nodeId))) return false
+  const desired = tx.tasksOfService(service.id).filter(isDesired)
+  const isInSlot = ({ slot, nodeId }: Task): boolean =>
+    slot === task.slot && (slot > 0 || nodeId === task.nodeId)
+  return desired.some(isServing) && desired.filter(isInSlot).every(isServing)
 }

@@ -138,7 +138,7 @@ function emitTaskEvents(
  */
 function unacknowledgedBy(before: Task | undefined, { leaving }: Task): string {
   const wasHeld = before?.leaving?.withdrawnAtMs === 0
-  return wasHeld && leaving ? leaving.unacknowledged : ''
+  return wasHeld && leaving?.withdrawnAtMs ? leaving.unacknowledged : ''
 }
 
 function emitServiceEvents(

@@ -1,4 +1,4 @@
-// Goal: an update or a volume move does not take away the tasks that a host without a daemon still
+// Goal: a planned change does not take away the tasks that a host without a daemon still
 // sends requests to, and a host that is off delays nothing.
 // Method: run the leader's loops in virtual time, and end one agent while its host answers probes.
 import t, { type Test } from 'tap'
@@ -11,6 +11,8 @@ import {
   UpdateOrder,
   UpdateState,
 } from '../../../../proto/index.ts'
+import { shutdownDelayText } from '../../../../services/model/task-shutdown.ts'
+import { isDesired, isServing } from '../../../../services/model/task.ts'
 import { aNode, aService, aTaskSpec, aWorld, SECOND, type SpecInit, tablesAt } from '../../world.ts'
 
 const HOST = '127.0.0.1:2377'
@@ -114,4 +116,42 @@ t.test("the host's own replaced task stays on the network until the host is off"
   r.w.answering.clear()
   await r.w.run(10 * SECOND)
   t.strictSame(listed(), [])
+})
+
+const scaleTo = ({ w, id }: Rig, replicas: number) =>
+  w.update(id, () => ({ replicated: { replicas } }))
+const alive = ({ w }: Rig) => w.store.view(tx => tx.list('task')).filter(isServing)
+
+const REDUCTIONS: Record<string, (r: Rig) => unknown> = {
+  'scaling down': r => scaleTo(r, 1),
+  'a drain': ({ w, node }) => {
+    const spec = { ...node('n1').spec, availability: NodeAvailability.DRAIN } as Node['spec']
+    return w.store.update(tx => tx.update('node', { ...node('n1'), spec }))
+  },
+}
+
+for (const [name, reduce] of Object.entries(REDUCTIONS))
+  t.test(`${name} keeps the surplus task until the daemon returns`, async t => {
+    const r = await rig(t, { endpoint, replicated: { replicas: 2 } })
+    const delays = () => alive(r).map(shutdownDelayText).filter(Boolean)
+    await r.killDaemon()
+    await reduce(r)
+    await r.w.run(60 * SECOND)
+    t.match(delays(), [/the daemon on n3 is not running/])
+    r.w.connect('n3')
+    await r.w.run(10 * SECOND)
+    t.strictSame(delays(), [])
+  })
+
+t.test('a kept task delays neither a new task in its slot nor scaling to zero', async t => {
+  const r = await rig(t, { endpoint, replicated: { replicas: 2 } })
+  await r.killDaemon()
+  await scaleTo(r, 1)
+  await r.w.run(20 * SECOND)
+  await scaleTo(r, 2)
+  await r.w.run(15 * SECOND)
+  t.strictSame(alive(r).map(isDesired), [true, true])
+  await scaleTo(r, 0)
+  await r.w.run(15 * SECOND)
+  t.strictSame(alive(r), [])
 })
