@@ -91,7 +91,12 @@ export function drawPlan({ seed, steps: count, only }: DrawOptions): Plan {
     })
     if (candidates.length > 0) steps.push(choose(...candidates))
   }
-  return { apps, stacks, steps }
+  // The shop's web application always reaches its database.
+  const withNetwork = (each: App): App => ({
+    ...each,
+    network: each.id === 'shop-web' ? 'both' : choose('default', 'backend', 'both'),
+  })
+  return { apps: apps.map(withNetwork), stacks, steps }
 }
 
 const POSTGRES = {

@@ -24,7 +24,7 @@ const KNOWN_FAILURES: readonly KnownFailure[] = [
     id: 'open-ingress-network',
     promise: 'stacks are isolated',
     summary: 'tasks with a route or a published port can connect to each other on any port',
-    explains: ({ check }) => check === 'stack-reached',
+    explains: ({ check }) => check === 'undeclared-connection',
   },
   {
     id: 'traffic-before-listening',

@@ -23,6 +23,7 @@ const APP: Rules<Omit<App, 'flaw'>> = {
   hasRoute: 'boolean',
   port: 'number',
   protection: ['none', 'backups', 'failover'],
+  network: ['default', 'backend', 'both'],
   code: [1],
   settings: [1],
   environment: [1],
@@ -54,7 +55,7 @@ export function readPlan(file: string): Plan {
     const plan = JSON.parse(readFileSync(file, 'utf8').trim()) as Plan
     requireFields('plan', plan, { apps: 'object', stacks: 'object', steps: 'object' })
     for (const [at, app] of plan.apps.entries()) {
-      requireFields(`application ${at + 1}`, app, APP)
+      requireFields(`application ${at + 1}`, { network: 'default', ...app }, APP)
       requireFields(`stack ${app.stack}`, plan.stacks[app.stack], { from, isGit: 'boolean' })
     }
     const apps = plan.apps.map(({ id }) => id)

@@ -23,6 +23,8 @@ export interface App {
   /** The published port, or 0. */
   readonly port: number
   readonly protection: 'none' | 'backups' | 'failover'
+  /** The networks of its stack that the application joins. @default 'default' */
+  readonly network?: 'default' | 'backend' | 'both'
   /** The versions of the image, the configuration file and the environment. */
   readonly code: number
   readonly settings: number
@@ -94,6 +96,8 @@ export const hostNameOf = ({ stack, name }: App): string => `${name}.${stack}.te
 export const containerPortOf = ({ program }: App): number => (program === 'web' ? 8080 : 5432)
 export const dataDirOf = ({ program }: App): string =>
   program === 'web' ? '/data' : '/var/lib/postgresql/data'
+export const networksOf = ({ network = 'default' }: App): readonly string[] =>
+  network === 'both' ? ['default', 'backend'] : [network]
 export const hasProjectFiles = ({ config }: App): boolean =>
   config === 'read-only' || config === 'site'
 

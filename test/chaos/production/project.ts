@@ -1,6 +1,6 @@
 // The files of a stack's project directory, as a team would write them.
 import { stringify } from 'yaml'
-import { type App, containerPortOf, dataDirOf, hostNameOf } from './plan.ts'
+import { type App, containerPortOf, dataDirOf, hostNameOf, networksOf } from './plan.ts'
 
 const BACKUP = { to: 'cluster', every: '5m', mode: 'pause', keep: 100 }
 const POLICIES = {
@@ -17,13 +17,19 @@ export const greetingOf = ({ id, environment }: App): string => `${id}-hello-${e
 
 export const absolutePathOf = ({ id }: App): string => `/opt/${id}`
 
+const usesBackend = (app: App): boolean => networksOf(app).includes('backend')
+
 /** @returns the content of each file by its relative path */
 export function projectFiles(apps: readonly App[], registry: string): Map<string, string> {
   const services = Object.fromEntries(apps.map(app => [app.name, serviceSection(app, registry)]))
   const volumes = apps
     .filter(app => app.storage === 'volume')
     .map(app => [app.id, POLICIES[app.protection]])
-  const compose = { services, ...(volumes.length > 0 && { volumes: Object.fromEntries(volumes) }) }
+  const compose = {
+    services,
+    ...(apps.some(usesBackend) && { networks: { backend: null } }),
+    ...(volumes.length > 0 && { volumes: Object.fromEntries(volumes) }),
+  }
   return new Map([
     ['compose.yaml', stringify(compose, { nullStr: '', aliasDuplicateObjects: false })],
     ['.gitignore', '*-data/*\n!.gitkeep\n'],
@@ -83,6 +89,7 @@ function serviceSection(app: App, registry: string): object {
     },
     ...(app.port > 0 && { ports: [`${app.port}:${containerPortOf(app)}`] }),
     ...(volumes.length > 0 && { volumes }),
+    ...(usesBackend(app) && { networks: networksOf(app) }),
     ...(app.hasHealthCheck && { healthcheck: { test, interval: '3s', retries: 8 } }),
     ...(app.replicas !== 1 && { deploy: { replicas: app.replicas } }),
     ...(app.hasRoute && { 'x-skein': { routes: [hostNameOf(app)] } }),

@@ -79,12 +79,13 @@ export const CHECKS = {
   'restore-failed': 'data is kept',
   'container-stopped': 'healthy work is left alone',
   'request-failed': 'requests are served',
+  'peer-unreachable': 'requests are served',
   'not-recovered': 'requests are served',
   'wrong-version': 'status is true',
   'no-revision': 'status is true',
   'false-replicas': 'status is true',
   'unreported-failure': 'status is true',
-  'stack-reached': 'stacks are isolated',
+  'undeclared-connection': 'stacks are isolated',
 } as const
 
 export interface Violation {

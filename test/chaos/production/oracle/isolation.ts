@@ -1,15 +1,19 @@
-// Stacks are isolated: the two stacks share no network, so no container can connect directly to a
-// container of the other stack.
+// Stacks are isolated: a container can connect directly to exactly those containers with which its
+// compose file gives it a common network. The two stacks share none.
 import { run } from '../../../lab/run.ts'
-import type { App } from '../plan.ts'
+import { waitFor } from '../../../lab/wait.ts'
+import { type App, networksOf } from '../plan.ts'
+import { isHealthy } from './containers.ts'
 import type { Container, Violation } from './episode.ts'
 
 /** Both ports respond with the container's host name. 9000 is neither published nor routed. */
 const PORTS = [8080, 9000]
+/** A probe gives up after a second, which a busy machine can exceed. */
+const RETRY_MS = 15_000
 
 export interface Reachability {
   readonly violations: readonly Violation[]
-  /** The number of connections within a stack that worked, which shows that the probe works. */
+  /** The number of declared connections that worked, which shows that the probe works. */
   readonly allowed: number
 }
 
@@ -18,20 +22,40 @@ export async function checkIsolation(
   apps: readonly App[],
   containers: readonly Container[],
 ): Promise<Reachability> {
-  const appOf = (container: Container): App | undefined => apps.find(a => a.id === container.app)
-  const violations = new Map<App, Violation>()
+  const violations = new Map<string, Violation>()
   let allowed = 0
-  const probe = async (source: Container): Promise<void> => {
-    const app = appOf(source)
-    const others = containers.filter(other => other !== source)
-    for (const target of await reachedFrom(source, others)) {
-      const evidence = `${source.name} on ${source.node} connected directly to ${target.name} on ${target.node} (${target.addresses.join(', ')})`
-      if (appOf(target)?.stack === app?.stack) allowed += 1
-      else if (app) violations.set(app, { check: 'stack-reached', app, evidence })
+  const probe = async (app: App, source: Container): Promise<void> => {
+    const report = (check: Violation['check'], outcome: string, target: Container): void => {
+      const evidence = `${source.name} on ${source.node} ${outcome} ${target.name} on ${target.node} (${target.addresses.join(', ')})`
+      violations.set(`${check} ${app.id}`, { check, app, evidence })
     }
+    const others = containers.filter(other => other !== source)
+    const declared = others.filter(other =>
+      apps.some(peer => peer.id === other.app && shareNetwork(app, peer)),
+    )
+    const reached = new Set<Container>()
+    const missing = (): readonly Container[] =>
+      declared.filter(target => !reached.has(target) && [source, target].every(isHealthy))
+    const isComplete = async (): Promise<boolean> => {
+      for (const target of await reachedFrom(source, others)) reached.add(target)
+      return missing().length === 0
+    }
+    await waitFor(isComplete, RETRY_MS, 500)
+    for (const target of missing()) report('peer-unreachable', 'cannot connect to', target)
+    for (const target of reached)
+      if (declared.includes(target)) allowed += 1
+      else report('undeclared-connection', 'connected directly to', target)
   }
-  await Promise.all(containers.map(probe))
+  await Promise.all(
+    apps.flatMap(app =>
+      containers.filter(each => each.app === app.id).map(each => probe(app, each)),
+    ),
+  )
   return { violations: [...violations.values()], allowed }
+}
+
+function shareNetwork(a: App, b: App): boolean {
+  return a.stack === b.stack && networksOf(a).some(name => networksOf(b).includes(name))
 }
 
 async function reachedFrom(
