@@ -148,7 +148,6 @@ step('a limited role can change its own stack, and nothing else', async t => {
   await admin.press('Create user')
   await admin.dialog.getByLabel('Name').fill('bob')
   await admin.dialog.getByLabel('Password').fill('correct horse')
-  await admin.dialog.getByRole('checkbox', { name: 'viewer' }).uncheck()
   await admin.dialog.getByRole('checkbox', { name: 'shop' }).check()
   await admin.confirm('Create')
 

@@ -16,7 +16,7 @@ export function CreateUser({
   isPrimary = false,
 }: RoleDialogProps & { readonly isPrimary?: boolean }) {
   const [text, setText] = useState('')
-  const [chosen, setChosen] = useState<readonly string[]>(['viewer'])
+  const [chosen, setChosen] = useState<readonly string[]>([])
   const [password, setPassword] = useState('')
   const name = text.trim()
   return (
@@ -28,8 +28,10 @@ export function CreateUser({
       isPrimary={isPrimary}
       command={`skein user create${repeatedFlag('--role', chosen)} --password ${shellQuote(name || 'NAME')}`}
       run={async () => {
+        if (chosen.length === 0) throw new Error('select at least one role')
         await access.createUser({ spec: { annotations: { name }, roles: chosen }, password })
         setText('')
+        setChosen([])
         setPassword('')
         done()
         return `${name}: created`

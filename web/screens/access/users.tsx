@@ -88,7 +88,7 @@ function UserTable({ users, ...props }: RoleDialogProps & { readonly users: read
           icon={Users}
           right="people"
           actions={<CreateUser {...props} />}
-          command="skein user create --role viewer --password NAME"
+          command="skein user create --role ROLE --password NAME"
         >
           Users log in to the console with a name and password. Currently only administrators of the
           manager hosts have access.
