@@ -222,3 +222,16 @@ export interface ConsoleErrorResponse {
   readonly code: Code
   readonly message: string
 }
+
+/** The response to a successful login. */
+export interface ConsoleLogin {
+  /** The session token. */
+  readonly session: string
+}
+
+/** Sends the browser to the identity provider. */
+export interface OidcRedirect {
+  readonly url: string
+  /** The login's secrets, which the console stores and returns with the provider's response. */
+  readonly attempt: string
+}

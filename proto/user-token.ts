@@ -1,6 +1,6 @@
 // Format of the token that a user presents to a manager: SKNUSR-1-<digest of the root
 // certificate>-<id>-<secret>. As in a join token, the digest lets the CLI verify the cluster.
-// Browser cookies and login codes contain only the ID and the secret.
+// Session tokens and login codes contain only the ID and the secret.
 import { createHash, timingSafeEqual } from 'node:crypto'
 
 const PREFIX = 'SKNUSR-1'
@@ -9,7 +9,7 @@ export interface UserToken {
   /** ID of the credential. */
   readonly id: string
   readonly secret: string
-  /** The rootDigest() of the cluster's root certificate. Empty in cookies and login codes. */
+  /** The rootDigest() of the cluster's root certificate. Empty in sessions and login codes. */
   readonly digest: string
 }
 

@@ -48,6 +48,7 @@ const UNFORWARDED_HEADERS = new Set([
   'host',
   'keep-alive',
   'proxy-connection',
+  'skein-session',
   'te',
   'trailer',
   'transfer-encoding',

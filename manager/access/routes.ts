@@ -34,7 +34,7 @@ export function requireRoutableHosts(
       permissionDenied(user, 'deploy', what, ALL_STACKS, why)
     if (consoleHost && matchingHosts(consoleHost).includes(host))
       throw denied(
-        `it would receive the console's cookies for ${consoleHost}, so a role with domains is not sufficient`,
+        `it matches the console's host name ${consoleHost}, so a role with domains is not sufficient`,
       )
     if (domains.some(domain => isInDomain(host, domain))) continue
     if (!user.rights.allowsAnyDomain(by.owner)) throw outsideDomains(user, what, domains)

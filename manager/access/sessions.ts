@@ -41,7 +41,7 @@ export async function openSession(
     if (!user || !isCorrect) throw invalidLogin()
   }
   const [id, secret] = [newId(random), newSecret(random)]
-  const cookie = formatUserToken({ id, secret, digest: '' })
+  const token = formatUserToken({ id, secret, digest: '' })
   const credential = await store.update(tx => {
     removeExpired(tx, nowMs)
     const owner: Partial<CredentialSpec> =
@@ -62,7 +62,7 @@ export async function openSession(
     tx.create('credential', created)
     return created
   })
-  return { credential: redact('credential', credential), secret: cookie }
+  return { credential: redact('credential', credential), secret: token }
 }
 
 function ownerOf(tx: Tx, userId: string): Partial<CredentialSpec> {

@@ -112,16 +112,17 @@ t.test('a viewer who logs in with a password sees no actions that would be denie
   await other.getByRole('link', { name: 'demo_clock' }).first().click()
   await other.getByRole('link', { name: 'Logs', exact: true }).last().waitFor()
   t.equal(await other.getByRole('button', { name: /…$/ }).count(), 0)
-  const answer = await other.evaluate(async () => {
+  const session = await other.evaluate<string>("localStorage.getItem('skein.session')")
+  const answer = await other.evaluate(async session => {
     const request = {
       method: 'POST',
-      headers: { 'content-type': 'application/json' },
+      headers: { 'content-type': 'application/json', 'skein-session': session },
       body: '{"id":"demo_clock"}',
     }
     return (await fetch('/api/call/Control/removeService', request)).json() as Promise<{
       message: string
     }>
-  })
+  }, session)
   t.match(answer.message, 'requires the "deploy" permission')
   await other.close()
   const follow = cluster.command('audit', '--refused', '--follow').join(' ')
@@ -139,7 +140,6 @@ t.test('a deployer can change their own stack and cannot see other stacks', asyn
   await go('/people')
   await page.getByRole('button', { name: 'Create user' }).first().click()
   await page.getByLabel('Name').fill('bob')
-  await page.getByRole('checkbox', { name: 'viewer' }).uncheck()
   await page.getByRole('checkbox', { name: 'crew' }).check()
   await page.getByLabel('Password').fill('correct horse')
   await press('Create')

@@ -16,8 +16,12 @@ const TIMEOUT_MS = 60_000
  * is closed when the test ends.
  * @param lab if set, the browser runs on the lab's client host instead of this machine
  */
-export async function browserFor(t: Test, lab?: Lab): Promise<Browser> {
-  const browser = await openBrowser(line => t.comment(line), lab, 'chromium-headless-shell')
+export async function browserFor(
+  t: Test,
+  lab?: Lab,
+  flags: readonly string[] = [],
+): Promise<Browser> {
+  const browser = await openBrowser(line => t.comment(line), lab, 'chromium-headless-shell', flags)
   t.teardown(() => browser.close())
   return browser
 }
@@ -30,12 +34,13 @@ export async function openBrowser(
   log: (line: string) => void,
   lab?: Lab,
   program: 'chromium' | 'chromium-headless-shell' = 'chromium',
+  flags: readonly string[] = [],
 ): Promise<Browser> {
   await ensurePackages([program], log)
   const executablePath = lab ? onClient(lab.client, [program]) : (programPath(program) ?? '')
   // In a lab, the console's service worker contacts other managers, so the browser must accept
   // their certificates.
-  const args = ['--no-sandbox', ...(lab ? ['--ignore-certificate-errors'] : [])]
+  const args = ['--no-sandbox', ...flags, ...(lab ? ['--ignore-certificate-errors'] : [])]
   return chromium.launch({ executablePath, args })
 }
 

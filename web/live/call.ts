@@ -9,7 +9,9 @@ import type {
 } from '../../proto/console.ts'
 import type { DeployStackResponse, WhoAmIResponse } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { SESSION_HEADER } from '../../services/model/console-session.ts'
 import type { NetworkFinding } from '../../services/model/network-doctor.ts'
+import { sessionToken } from './session-token.ts'
 
 /** The control API. Byte fields in responses are base64 strings; see bytesOf(). */
 export const control = service('Control')
@@ -53,7 +55,9 @@ export async function apiRequest<T>(method: string, path: string, body?: unknown
 
 /** Like apiRequest(), for callers that need the headers or a stream. @throws StatusError */
 export async function apiResponse(path: string, init: RequestInit = {}): Promise<Response> {
-  const response = await fetch(path, init).catch(() => {
+  const headers = new Headers(init.headers)
+  headers.set(SESSION_HEADER, sessionToken())
+  const response = await fetch(path, { ...init, headers }).catch(() => {
     throw new StatusError('Unavailable', 'the manager is not responding; try again')
   })
   // The Docker API returns 304 if a container is already in the requested state.

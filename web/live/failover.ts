@@ -16,8 +16,8 @@ const RENEW_MS = 5 * 60_000
 const DRAFT_MAX = 100_000
 
 /**
- * A code that logs the current user in on any manager. It is needed because the session cookie is
- * valid for only one host.
+ * A code that logs the current user in on any manager. It is needed because the session token is
+ * stored for only one origin.
  */
 let pass = ''
 

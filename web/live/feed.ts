@@ -2,6 +2,7 @@
 // disconnect.
 import type { ConsoleErrorResponse, ConsoleUpdate } from '../../proto/console.ts'
 import { messageOf } from '../../runtime/errors.ts'
+import { SESSION_HEADER } from '../../services/model/console-session.ts'
 
 /**
  * The connection state. `closed` means that the manager denied access, so the client does not
@@ -23,6 +24,7 @@ export interface FeedListener {
   line(line: ConnectionState): void
   /** The version up to which the page has received all changes. */
   version(): number
+  sessionToken(): string
 }
 
 export async function follow(listener: FeedListener): Promise<void> {
@@ -63,6 +65,7 @@ async function read(listener: FeedListener, opened: () => void): Promise<void> {
   resetIdleTimer()
   try {
     const response = await fetch(`/api/stream?since=${listener.version()}`, {
+      headers: { [SESSION_HEADER]: listener.sessionToken() },
       signal: silence.signal,
     })
     if (!response.ok || !response.body) throw await responseError(response)

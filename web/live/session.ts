@@ -1,27 +1,59 @@
 import { signal } from '@preact/signals'
+import type { ConsoleLogin } from '../../proto/console.ts'
 import type { WhoAmIResponse } from '../../proto/index.ts'
-import { hasCode } from '../../runtime/errors.ts'
+import { hasCode, messageOf } from '../../runtime/errors.ts'
+import { SSO_FRAGMENT } from '../../services/model/console-session.ts'
 import { apiRequest, get } from './call.ts'
+import { sessionToken, setSessionToken } from './session-token.ts'
+import { singleSignOn } from './single-sign-on.ts'
 
 /** The current user. Undefined until the manager responds, and null if not logged in. */
 export const currentUser = signal<WhoAmIResponse | null | undefined>(undefined)
 
-/** Logs in with the code in the URL, if there is one, and loads the current user. */
+/** The reason why a single sign-on login failed. */
+export const ssoError = signal('')
+
+type CodeLogin = Partial<ConsoleLogin & WhoAmIResponse>
+
+/** Continues the login in the URL, if there is one, and loads the current user. */
 export async function initSession(): Promise<void> {
+  if (location.hash.startsWith(SSO_FRAGMENT)) {
+    const query = location.hash.slice(SSO_FRAGMENT.length)
+    history.replaceState(null, '', '#/')
+    try {
+      if ((await singleSignOn(query)) === 'leaving') return
+    } catch (error) {
+      ssoError.value = messageOf(error)
+      currentUser.value = null
+      return
+    }
+  }
   if (location.hash.startsWith('#code=')) {
     const given = new URLSearchParams(location.hash.slice(1))
     history.replaceState(null, '', `#${given.get('to') ?? '/'}`)
     draft.text = given.get('draft') ?? ''
     const entered = await retryWhileUnavailable(() =>
-      apiRequest<Partial<WhoAmIResponse>>('POST', '/api/session', { code: given.get('code') }),
-    ).catch((): Partial<WhoAmIResponse> => ({}))
+      apiRequest<CodeLogin>('POST', '/api/session', { code: given.get('code') }),
+    ).catch((): CodeLogin => ({}))
+    if (entered.session) setSessionToken(entered.session)
     // If the user logged in with a failover login code, the response already identifies the user.
     if (entered.name !== undefined) {
       currentUser.value = entered as WhoAmIResponse
       return
     }
   }
-  currentUser.value = await retryWhileUnavailable(() => get('/api/session')).catch(() => null)
+  currentUser.value = await retryWhileUnavailable(loadUser).catch(() => null)
+}
+
+async function loadUser(): Promise<WhoAmIResponse> {
+  const token = sessionToken()
+  try {
+    return await get('/api/session')
+  } catch (error) {
+    // Discard an expired token, unless another tab has just replaced it.
+    if (hasCode(error, 'Unauthenticated') && token === sessionToken()) setSessionToken('')
+    throw error
+  }
 }
 
 const PAUSE_MS = 300
@@ -56,7 +88,8 @@ export const identityOf = ({ name, userId }: WhoAmIResponse): string => `${name}
  * @throws StatusError
  */
 export async function logIn(name: string, password: string, resume: () => void): Promise<void> {
-  await apiRequest('POST', '/api/session', { name, password })
+  const { session } = await apiRequest<ConsoleLogin>('POST', '/api/session', { name, password })
+  setSessionToken(session)
   if (keptEdits.size > 0 && currentUser.value) {
     const user = await get('/api/session')
     if (identityOf(user) === identityOf(currentUser.value)) {
@@ -71,6 +104,7 @@ export async function logIn(name: string, password: string, resume: () => void):
 export async function logOut(): Promise<void> {
   if (unsaved.confirm && !(await unsaved.confirm())) return
   await apiRequest('DELETE', '/api/session')
+  setSessionToken('')
   unsaved.confirm = undefined
   location.reload()
 }

@@ -16,6 +16,7 @@ import { control } from './call.ts'
 import { follow, type ConnectionState } from './feed.ts'
 import { ManagerFailover } from './failover.ts'
 import { KINDS, ClusterMirror } from './replica.ts'
+import { sessionToken } from './session-token.ts'
 import type { FromWorker, ToWorker } from './worker.ts'
 
 const replica = new ClusterMirror()
@@ -176,7 +177,12 @@ export function openFeed(identity: string): void {
   }
   if (!('SharedWorker' in globalThis)) {
     subscribe = () =>
-      void follow({ update: apply, line: setConnection, version: () => replica.version })
+      void follow({
+        update: apply,
+        line: setConnection,
+        version: () => replica.version,
+        sessionToken,
+      })
     return subscribe()
   }
   const worker = new SharedWorker(new URL('./worker.ts', import.meta.url), {
@@ -188,7 +194,12 @@ export function openFeed(identity: string): void {
     if ('update' in data) apply(data.update)
     else setConnection(data.line)
   }
-  subscribe = () => post('open')
+  const postToken = (): void => post({ token: sessionToken() })
+  addEventListener('storage', postToken)
+  subscribe = () => {
+    postToken()
+    post('open')
+  }
   subscribe()
   addEventListener('pagehide', () => post('bye'))
   // Reload a page that is restored from the back/forward cache.

@@ -5,13 +5,17 @@ import { ClusterMirror } from './replica.ts'
 
 /** A message from the worker to a tab. */
 export type FromWorker = { readonly update: ConsoleUpdate } | { readonly line: ConnectionState }
-/** A message from a tab to the worker: the tab has logged in, or is closing. */
-export type ToWorker = 'open' | 'bye'
+/**
+ * A message from a tab to the worker: the tab has logged in, is closing, or passes on the session
+ * token, because a worker cannot read local storage.
+ */
+export type ToWorker = 'open' | 'bye' | { readonly token: string }
 
 const replica = new ClusterMirror()
 const pages = new Set<MessagePort>()
 let line: ConnectionState = { state: 'opening' }
 let isFollowing = false
+let token = ''
 
 const broadcast = (message: FromWorker): void => {
   for (const page of pages) page.postMessage(message)
@@ -22,6 +26,7 @@ function open(): void {
   isFollowing = true
   void follow({
     version: () => replica.version,
+    sessionToken: () => token,
     update(update) {
       replica.apply(update)
       broadcast({ update })
@@ -38,10 +43,10 @@ addEventListener('connect', event => {
   if (!port) return
   port.onmessage = ({ data }: MessageEvent<ToWorker>) => {
     if (data === 'bye') pages.delete(port)
-    else open()
+    else if (data === 'open') open()
+    else token = data.token
   }
   pages.add(port)
   if (replica.version > 0) port.postMessage({ update: replica.whole() } satisfies FromWorker)
   port.postMessage({ line } satisfies FromWorker)
-  open()
 })

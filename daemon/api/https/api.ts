@@ -61,7 +61,7 @@ export function createHttpsApi(deps: HttpsApiDeps): {
     docker,
     http,
     sessions,
-    oidc: new Oidc({ config: deps.config, log, audit, sessions, nowMs: () => clock.now() }),
+    oidc: new Oidc({ config: deps.config, log, audit, sessions, clock }),
     rootPem: () => store().view(tx => tx.cluster().rootCa?.certificatePem ?? ''),
     site,
   })

@@ -1,4 +1,4 @@
-// Authenticates the user who sent a request, by client certificate, token or session cookie.
+// Authenticates the user who sent a request, by client certificate, token or session.
 import type { IncomingMessage } from 'node:http'
 import { TLSSocket } from 'node:tls'
 import { type Principal, principalOf } from '../../../manager/access/principal.ts'
@@ -10,19 +10,15 @@ import type { Caller, UserClaim } from '../../../proto/service.ts'
 import { joinAddress, peerAddress, splitAddress } from '../../../runtime/address.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { SESSION_HEADER, SESSION_PROTOCOL } from '../../../services/model/console-session.ts'
 import { isFrom, originsOf } from '../../../services/net/origin.ts'
 import type { AnyCall } from '../rpc/peer.ts'
+import { loginCookieOf } from './login-cookie.ts'
 import type { SessionTickets } from './session-tickets.ts'
 import { type CredentialProof, type ProofOrigin, proves } from './proof.ts'
 import type { RejectedCredentials } from './rejected-credentials.ts'
 
 const BEARER = /^Bearer +(\S+)$/i
-
-/**
- * The `__Host-` prefix makes browsers reject the cookie if it is set over plain HTTP or by another
- * host.
- */
-export const COOKIE = '__Host-skein'
 
 export interface IdentifyDeps {
   readonly store: () => Store
@@ -36,8 +32,7 @@ export interface IdentifyDeps {
 
 /**
  * Authenticates an HTTP request. Returns undefined if the request has no usable credential.
- * @param via the kind of client. A session cookie is accepted only for the console, because another
- * site can make a browser send the cookie.
+ * @param via the kind of client. A session is accepted only for the console.
  * @throws StatusError Unauthenticated if the credential is invalid, has expired, or is used from a
  * network that it does not allow
  */
@@ -125,23 +120,26 @@ function tokenOf(
 ): CredentialProof | undefined {
   const [, bearer] = BEARER.exec(request.headers.authorization ?? '') ?? []
   if (bearer !== undefined) return proofOf(bearer, CredentialKind.TOKEN)
-  const cookie = via === 'console' ? cookieOf(request, COOKIE) : undefined
-  if (cookie === undefined) return undefined
-  const id = tickets.sessionOf('cookie', cookie)
-  if (id === undefined) return proofOf(cookie, CredentialKind.SESSION)
-  return { id, kind: CredentialKind.SESSION, isVerified: true }
+  if (via !== 'console') return undefined
+  const kind = CredentialKind.SESSION
+  const session = sessionTokenOf(request)
+  const id = session
+    ? tickets.sessionOf('session', session)
+    : tickets.sessionOf('login', loginCookieOf(request) ?? '')
+  if (id !== undefined) return { id, kind, isVerified: true }
+  return session ? proofOf(session, kind) : undefined
 }
 
-/** Parses a token or a session cookie issued by another manager. Both contain the credential ID. */
+function sessionTokenOf({ headers }: IncomingMessage): string | undefined {
+  const [protocol, token] = (headers['sec-websocket-protocol'] ?? '').split(',')
+  return protocol === SESSION_PROTOCOL ? token?.trim() : headers[SESSION_HEADER]?.toString()
+}
+
+/** Parses a token or a session ticket. Both contain the credential ID. */
 function proofOf(text: string, kind: CredentialKind): CredentialProof {
   const [sessionId = ''] = /^[0-9a-z]{25}(?=\.)/.exec(text) ?? []
   const { id = sessionId, secret = '' } = parseUserToken(text) ?? {}
   return { id, kind, secret, isVerified: false }
-}
-
-export function cookieOf({ headers }: IncomingMessage, wanted: string): string | undefined {
-  const cookies = (headers.cookie ?? '').split(';').map(each => each.trim().split('='))
-  return cookies.find(([name]) => name === wanted)?.[1]
 }
 
 /**

@@ -1,22 +1,22 @@
 // Login through an identity provider, using the OpenID Connect authorization code flow with PKCE.
-// The user's groups are mapped to roles. The state of a pending login is stored in a browser
-// cookie, so any manager can finish a login that another manager started.
-import type { IncomingMessage } from 'node:http'
+// The user's groups are mapped to roles. The state of a pending login is stored by the console's
+// page, so any manager can finish a login that another manager started.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { ConsoleLogin, OidcRedirect } from '../../../proto/console.ts'
+import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
+import { SSO_FRAGMENT } from '../../../services/model/console-session.ts'
 import type { Audit } from '../audit/audit.ts'
 import type { DaemonConfig } from '../../options.ts'
 import { type HttpResponse, UNCACHED } from '../http/response.ts'
-import { cookieOf } from './identify.ts'
 import { type OidcLoginResult, OidcClient, isScopeRejected, reasonOf } from './oidc-client.ts'
 import { type OidcClaims, type RoleRule, roleRules, rolesOf, valuesOf } from './oidc-roles.ts'
-import { type Sessions, sessionHeaders } from './session.ts'
+import { type Sessions, readLogin, stringOf } from './session.ts'
 
 const LOGIN = '/api/oidc/login'
 const CALLBACK = '/api/oidc/callback'
-const COOKIE = '__Host-skein-oidc'
-const LOGIN_S = 600
-/** Cookie marker for a login that requested the additional `groups` scope. */
+/** Marker for a login that requested the additional `groups` scope. */
 const WITH_GROUPS = 'groups'
 
 export interface OidcDeps {
@@ -24,7 +24,7 @@ export interface OidcDeps {
   readonly log: Log
   readonly audit: Audit
   readonly sessions: Sessions
-  readonly nowMs: () => number
+  readonly clock: Clock
 }
 
 interface Account {
@@ -51,6 +51,17 @@ export class Oidc {
     return { status: 200, json: { login }, headers: UNCACHED }
   }
 
+  /**
+   * Redirects a navigation to the console, which continues with a POST request to the same path.
+   * The query string of the callback is the provider's response.
+   */
+  async openConsole(request: IncomingMessage): Promise<HttpResponse> {
+    this.#requireProvider()
+    const { pathname, search } = localUrl(request, request.url ?? '')
+    const query = pathname === CALLBACK ? search || '?' : ''
+    return { status: 303, headers: { ...UNCACHED, Location: `/${SSO_FRAGMENT}${query}` } }
+  }
+
   async begin(request: IncomingMessage): Promise<HttpResponse> {
     this.#requireProvider()
     return this.#redirect(request, await this.#client.offersGroups())
@@ -75,17 +86,22 @@ export class Oidc {
       state,
       nonce,
     })
-    // The cookie is SameSite=Lax, because the browser must send it when the provider redirects back
-    // here.
-    const value = [verifier, state, nonce, withGroups ? WITH_GROUPS : ''].join('.')
-    const cookie = `${COOKIE}=${value}; Path=/; Max-Age=${LOGIN_S}; HttpOnly; Secure; SameSite=Lax`
-    return { status: 303, headers: { ...UNCACHED, Location: url.href, 'Set-Cookie': cookie } }
+    const attempt = [verifier, state, nonce, withGroups ? WITH_GROUPS : ''].join('.')
+    return {
+      status: 200,
+      json: { url: url.href, attempt } satisfies OidcRedirect,
+      headers: UNCACHED,
+    }
   }
 
-  async finish(request: IncomingMessage): Promise<HttpResponse> {
+  /** Responds with a session, or with another redirect to the provider. */
+  async finish(request: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
     this.#requireProvider()
-    const { audit, sessions, nowMs } = this.#deps
-    const [verifier, state, nonce, mark] = cookieOf(request, COOKIE)?.split('.') ?? []
+    const { audit, sessions, clock } = this.#deps
+    const { attempt, query } = await readLogin(clock, request, response)
+    const callback = localUrl(request, CALLBACK)
+    callback.search = stringOf(query)
+    const [verifier, state, nonce, mark] = stringOf(attempt).split('.')
     if (!verifier || !state || !nonce)
       throw new StatusError(
         'Unauthenticated',
@@ -93,7 +109,7 @@ export class Oidc {
       )
     let confirmed: OidcLoginResult
     try {
-      confirmed = await this.#client.confirm(localUrl(request, request.url ?? ''), {
+      confirmed = await this.#client.confirm(callback, {
         pkceCodeVerifier: verifier,
         expectedState: state,
         expectedNonce: nonce,
@@ -115,11 +131,11 @@ export class Oidc {
       const message = [`no entry in oidc-roles matches ${name}`, ...notes].join('; ')
       throw new StatusError('PermissionDenied', message)
     })
-    // Browsers do not send a SameSite=Strict cookie after a cross-site redirect, so navigate from a
-    // page on this host instead.
-    const content =
-      '<!doctype html><meta http-equiv="refresh" content="0;url=/"><title>Skein</title>\n'
-    return { status: 200, type: 'text/html', content, headers: sessionHeaders(opened, nowMs()) }
+    return {
+      status: 200,
+      json: { session: opened.secret } satisfies ConsoleLogin,
+      headers: UNCACHED,
+    }
   }
 
   async #accountOf({ idToken, userInfo }: OidcLoginResult): Promise<Account> {

@@ -2,7 +2,7 @@ import type { Credential, CredentialKind } from '../../../proto/index.ts'
 import { isSecretOf } from '../../../proto/user-token.ts'
 import type { UserClaim } from '../../../proto/service.ts'
 
-/** The certificate, token or cookie that a request presents. */
+/** The certificate, token or session that a request presents. */
 export interface CredentialProof {
   /** The credential ID, or an empty string if the token is malformed. */
   readonly id: string

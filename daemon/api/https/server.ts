@@ -17,6 +17,7 @@ import {
 import { Router, splitTarget } from '../http/router.ts'
 import type { RemoteDockerApi } from './docker.ts'
 import { requireSameOrigin } from './identify.ts'
+import { cookieRemoval } from './login-cookie.ts'
 import type { Oidc } from './oidc.ts'
 import type { Sessions } from './session.ts'
 import type { ConsoleSite } from './site.ts'
@@ -48,8 +49,10 @@ export const LOGIN_ROUTES: Readonly<Record<string, LoginHandler>> = {
   'DELETE /api/session': (deps, request) => deps.sessions.logOut(requireLogin(deps, request)),
   'GET /api/root': async ({ rootPem }) => ok({ root: rootPem() }),
   'GET /api/oidc': ({ oidc }) => oidc.describe(),
-  'GET /api/oidc/login': ({ oidc }, request) => oidc.begin(request),
-  'GET /api/oidc/callback': ({ oidc }, request) => oidc.finish(request),
+  'GET /api/oidc/login': ({ oidc }, request) => oidc.openConsole(request),
+  'POST /api/oidc/login': ({ oidc }, request) => oidc.begin(request),
+  'GET /api/oidc/callback': ({ oidc }, request) => oidc.openConsole(request),
+  'POST /api/oidc/callback': ({ oidc }, request, response) => oidc.finish(request, response),
 }
 
 export class HttpsDispatcher {
@@ -115,6 +118,8 @@ export class HttpsDispatcher {
     if (!caller) throw unauthenticated()
     if (group === 'docker') return http.request(docker.routerOf(caller), request, response)
     if (!site) throw notFound()
+    const removal = path === '/' && cookieRemoval(request)
+    if (removal) response.setHeader('Set-Cookie', removal)
     site.request(request, response, caller)
   }
 }

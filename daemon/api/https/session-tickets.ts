@@ -5,10 +5,11 @@ import type { Clock } from '../../../runtime/clock.ts'
 const VALID_MS = 10 * 60_000
 
 /**
- * The purpose of a ticket. A `pass` is a code for logging in to another manager. A `cookie` is the
- * session cookie that the other manager issues in exchange for that code.
+ * The purpose of a ticket. A `pass` is a code for logging in to another manager. A `session` is the
+ * session token that the other manager issues in exchange for that code. A `login` is the cookie of
+ * `skein login`.
  */
-type Purpose = 'cookie' | 'pass'
+type Purpose = 'login' | 'pass' | 'session'
 
 /**
  * Issues and verifies signed tickets, which prove to other managers that a login session is active.
@@ -24,15 +25,15 @@ export class SessionTickets {
     this.#clock = clock
   }
 
-  /** Issues a login code that is valid for ten minutes. */
-  issue(sessionId: string): string {
-    return this.#ticket('pass', sessionId, this.#clock.now() + VALID_MS)
+  /** Issues a ticket that is valid for ten minutes. */
+  issue(purpose: 'login' | 'pass', sessionId: string): string {
+    return this.#ticket(purpose, sessionId, this.#clock.now() + VALID_MS)
   }
 
-  /** Issues a session cookie that expires together with the session. */
-  cookie(sessionId: string): string {
+  /** Issues a session token that expires together with the session. */
+  sessionToken(sessionId: string): string {
     const credential = this.#store().view(tx => tx.get('credential', sessionId))
-    return this.#ticket('cookie', sessionId, credential?.spec?.expiresAtMs ?? 0)
+    return this.#ticket('session', sessionId, credential?.spec?.expiresAtMs ?? 0)
   }
 
   /**

@@ -3,7 +3,7 @@
 // minutes. The console uses it to switch to another manager if the current one fails.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { waitUntil } from '../../../runtime/deadline.ts'
-import { tryParseJson } from '../../../runtime/json.ts'
+import { type JsonObject, isObject, tryParseJson } from '../../../runtime/json.ts'
 import { PASSWORD_ATTEMPTS, requireAttempt } from '../../../manager/access/password.ts'
 import { type Principal, principalOf } from '../../../manager/access/principal.ts'
 import { RateLimit } from '../../../runtime/rate-limit.ts'
@@ -14,9 +14,9 @@ import type { Caller, HandlersOf } from '../../../proto/service.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import type { Audit } from '../audit/audit.ts'
-import { type HttpResponse, type ResponseHeaders, UNCACHED } from '../http/response.ts'
-import { type BodySender, readInTime } from '../http/request-body.ts'
-import { COOKIE } from './identify.ts'
+import { type HttpResponse, UNCACHED } from '../http/response.ts'
+import { readInTime } from '../http/request-body.ts'
+import { loginCookieHeaders } from './login-cookie.ts'
 import type { SessionTickets } from './session-tickets.ts'
 
 const MAX_BODY_BYTES = 16 * 1024
@@ -31,12 +31,6 @@ export interface LoginSessionDeps {
   readonly store: () => Store
   readonly audit: Audit
   readonly passes: SessionTickets
-}
-
-interface Login {
-  readonly name?: unknown
-  readonly password?: unknown
-  readonly code?: unknown
 }
 
 type OpenedSession = { readonly credential: Credential; readonly secret: string }
@@ -57,13 +51,14 @@ export class Sessions {
   async logOut(caller: Caller): Promise<HttpResponse> {
     const id = caller.person?.credentialId ?? ''
     await this.#deps.access().removeCredential({ id }, this.#self(caller.address))
-    return { status: 200, json: {}, headers: cookieHeaders('', 0) }
+    return { status: 200, json: {}, headers: UNCACHED }
   }
 
-  async describe(caller: Caller, headers: ResponseHeaders = UNCACHED): Promise<HttpResponse> {
+  /** @param session the session token, if the caller has just logged in */
+  async describe(caller: Caller, session?: string): Promise<HttpResponse> {
     const me = await this.#deps.access().whoAmI({}, caller)
-    const pass = caller.person && this.#deps.passes.issue(caller.person.credentialId)
-    return { status: 200, json: { ...me, pass }, headers }
+    const pass = caller.person && this.#deps.passes.issue('pass', caller.person.credentialId)
+    return { status: 200, json: { ...me, pass, session }, headers: UNCACHED }
   }
 
   /** Opens a session for a user who was authenticated by an identity provider. */
@@ -72,8 +67,7 @@ export class Sessions {
   }
 
   async logIn(request: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
-    const sender = { clock: this.#deps.clock, disconnect: () => void response.destroy() }
-    const { name, password, code } = await readLogin(sender, request)
+    const { name, password, code } = await readLogin(this.#deps.clock, request, response)
     const host = request.socket.remoteAddress ?? ''
     requireAttempt(this.#failures, host, 'failed logins')
     try {
@@ -85,7 +79,9 @@ export class Sessions {
         { who, from: host, via: 'console', action: 'log in', object: '' },
         () => this.#open(login, host),
       )
-      return { status: 200, json: {}, headers: sessionHeaders(opened, this.#deps.clock.now()) }
+      const ticket = this.#deps.passes.issue('login', opened.credential.id)
+      const headers = { ...UNCACHED, ...(login.code === '' && loginCookieHeaders(request, ticket)) }
+      return { status: 200, json: { session: opened.secret }, headers }
     } catch (error) {
       if (hasCode(error, 'Unauthenticated')) this.#failures.count(host)
       throw error
@@ -96,15 +92,11 @@ export class Sessions {
   async #resume(sessionId: string, from: string): Promise<HttpResponse> {
     const { passes: tickets, store, clock, audit } = this.#deps
     const nowMs = clock.now()
-    const { name, credential } = store().view(
-      tx => principalOf(tx, sessionId, nowMs) as never,
-    ) as Principal
+    const { name } = store().view(tx => principalOf(tx, sessionId, nowMs) as never) as Principal
     const call = { who: name, from, via: 'console', action: 'go on here', object: '' } as const
-    const headers = await audit.around(call, async () =>
-      sessionHeaders({ credential, secret: tickets.cookie(sessionId) }, nowMs),
-    )
+    const session = await audit.around(call, async () => tickets.sessionToken(sessionId))
     const principal = { credentialId: sessionId, name, via: 'console' } as const
-    return this.describe({ ...this.#self(from), role: 'person', person: principal }, headers)
+    return this.describe({ ...this.#self(from), role: 'person', person: principal }, session)
   }
 
   async #open(login: OpenSessionRequestInit, address: string): Promise<OpenedSession> {
@@ -130,29 +122,20 @@ export class Sessions {
   }
 }
 
-/** Returns the response headers that set the session cookie. */
-export function sessionHeaders(
-  { credential, secret }: OpenedSession,
-  nowMs: number,
-): ResponseHeaders {
-  const leftMs = (credential.spec?.expiresAtMs ?? nowMs) - nowMs
-  return cookieHeaders(secret, Math.floor(leftMs / 1_000))
-}
-
-function cookieHeaders(value: string, maxAge: number): ResponseHeaders {
-  const cookie = `${COOKIE}=${value}; Path=/; Max-Age=${maxAge}; HttpOnly; Secure; SameSite=Strict`
-  return { ...UNCACHED, 'Set-Cookie': cookie }
-}
-
 /**
  * Reads the login request. An oversized body is reported as InvalidArgument, because clients would
  * interpret HTTP 429 as too many failed logins.
  */
-async function readLogin(sender: BodySender, request: IncomingMessage): Promise<Login> {
+export async function readLogin(
+  clock: Clock,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<JsonObject> {
+  const sender = { clock, disconnect: () => void response.destroy() }
   const bytes = await readInTime(sender, request, MAX_BODY_BYTES).catch(() => undefined)
   const json = bytes && tryParseJson(bytes.toString('utf8'))
-  if (typeof json === 'object' && json !== null) return json
+  if (isObject(json)) return json
   throw new StatusError('InvalidArgument', 'the body must be a JSON object of at most 16 KiB')
 }
 
-const stringOf = (value: unknown): string => (typeof value === 'string' ? value : '')
+export const stringOf = (value: unknown): string => (typeof value === 'string' ? value : '')

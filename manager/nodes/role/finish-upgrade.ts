@@ -1,8 +1,11 @@
-import { type Node, NodeRole } from '../../../proto/index.ts'
+import { CredentialKind, type Node, NodeRole } from '../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
-import type { ReadTx, Store } from '../../state/store/types.ts'
+import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
+
+/** Releases before this format stored console sessions in cookies, which other ports received. */
+const COOKIELESS_FORMAT = 6
 
 /**
  * Previews `skein upgrade --finish`. Returns the log's current format version and the newest
@@ -40,10 +43,16 @@ export function finishUpgrade(store: Store, author: string): Promise<{ readonly 
       const logRelease = tx.get('node', author)?.description?.skeinVersion ?? ''
       if (cluster.logFormat < LOG_FORMAT)
         tx.update('cluster', { ...cluster, logFormat: LOG_FORMAT, logRelease })
+      if (cluster.logFormat < COOKIELESS_FORMAT) closeSessions(tx)
       return { before: cluster.logFormat }
     },
     { author },
   )
+}
+
+function closeSessions(tx: Tx): void {
+  for (const { id, spec } of tx.list('credential'))
+    if (spec?.kind === CredentialKind.SESSION) tx.delete('credential', id)
 }
 
 const isManager = ({ manager, spec }: Node): boolean =>

@@ -43,7 +43,7 @@ function docker(method: string, action: string, status: number): Drill {
 export async function logInAndOut(browser: HttpClient, body: object): Promise<void> {
   const path = '/api/session'
   const login = await browser.send({ method: 'POST', path, body }, 200)
-  const headers = { cookie: login.headers['set-cookie']?.[0]?.split(';')[0] ?? '' }
+  const headers = { 'skein-session': (JSON.parse(login.text) as { session: string }).session }
   await browser.send({ method: 'GET', path, headers }, 200)
   await browser.send({ method: 'DELETE', path, headers }, 200)
 }
@@ -65,6 +65,8 @@ export const CONSOLE_DRILLS: readonly Drill[] = [
   page('GET /api/oidc'),
   page('GET /api/oidc/login', { status: 404 }),
   page('GET /api/oidc/callback', { status: 404 }),
+  page('POST /api/oidc/login', { status: 404 }),
+  page('POST /api/oidc/callback', { status: 404 }),
   docker('GET', '/json', 200),
   docker('POST', '/restart', 204),
   docker('DELETE', '', 204),

@@ -3,13 +3,13 @@ import { messageOf } from '../../../runtime/errors.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { get } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
-import { keptEdits, logIn } from '../../live/session.ts'
+import { keptEdits, logIn, ssoError } from '../../live/session.ts'
 import { resumeFeed } from '../../live/store.ts'
 import { Command } from '../../parts/command.tsx'
 import './login.css'
 
 export function Login() {
-  const [error, setError] = useState('')
+  const [error, setError] = useState(capitalize(ssoError.value))
   const [isBusy, setBusy] = useState(false)
   const [hasEdit, setHasEdit] = useState(false)
   const provider = useQuery(() => get('/api/oidc'), []).data?.login ?? ''

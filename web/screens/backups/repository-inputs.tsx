@@ -5,6 +5,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { bytes, control } from '../../live/call.ts'
 import { named } from '../../live/store.ts'
 import { Button } from '../../parts/button.tsx'
+import { saveFile } from '../../parts/save-file.ts'
 import { CheckInput, LinesInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { showToast } from '../../parts/toast.tsx'
 import {
@@ -203,11 +204,7 @@ function Credentials({
 function download(form: RepositoryForm, secretName: string): void {
   try {
     const text = `# Backups in ${locationText(form)}\n${credentialsFile(form)}`
-    const link = document.createElement('a')
-    link.href = URL.createObjectURL(new Blob([text], { type: 'application/octet-stream' }))
-    link.download = `${secretName}.env`
-    link.click()
-    URL.revokeObjectURL(link.href)
+    saveFile(`${secretName}.env`, new Blob([text], { type: 'application/octet-stream' }))
   } catch (error) {
     showToast(`Failed to download the credentials: ${messageOf(error)}`)
   }

@@ -15,6 +15,7 @@ import { cluster } from '../../live/store.ts'
 import { Action } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
 import { Button } from '../../parts/button.tsx'
+import { saveFile } from '../../parts/save-file.ts'
 import { Facts } from '../../parts/facts.tsx'
 import { Section } from '../../parts/section.tsx'
 import { TextField } from '../../parts/text-field.tsx'
@@ -58,7 +59,12 @@ export function AutomaticCertificates() {
         <Section
           title="Cluster authority"
           actions={
-            <Button icon={Download} onClick={() => download('skein.crt', rootPem)}>
+            <Button
+              icon={Download}
+              onClick={() =>
+                saveFile('skein.crt', new Blob([rootPem], { type: 'application/x-pem-file' }))
+              }
+            >
               Download root certificate
             </Button>
           }
@@ -73,14 +79,6 @@ export function AutomaticCertificates() {
       )}
     </>
   )
-}
-
-function download(name: string, text: string): void {
-  const link = document.createElement('a')
-  link.href = URL.createObjectURL(new Blob([text], { type: 'application/x-pem-file' }))
-  link.download = name
-  link.click()
-  URL.revokeObjectURL(link.href)
 }
 
 async function setAcme({ meta, spec }: Cluster, acme: Partial<AcmeSettings> | null): Promise<void> {

@@ -1,15 +1,20 @@
 // Streams the logs of several services, tasks and containers, merged and filtered on the manager.
 import { Download, ScrollText } from 'lucide-preact'
 import { useEffect, useState } from 'preact/hooks'
+import { messageOf } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { apiResponse } from '../../live/call.ts'
 import { containers } from '../../live/containers.ts'
 import { services } from '../../live/store.ts'
 import { logsPath, momentOf } from '../../model/moment.ts'
 import { clock } from '../../model/time.ts'
+import { Button } from '../../parts/button.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Empty, NoServices } from '../../parts/empty.tsx'
 import { LogStream, targetName } from './log-stream.tsx'
 import { Page } from '../../parts/page.tsx'
+import { saveFile } from '../../parts/save-file.ts'
+import { showToast } from '../../parts/toast.tsx'
 
 const TYPING_MS = 400
 /**
@@ -51,14 +56,7 @@ export function Logs({ of = '', at = '' }: LogsProps) {
       title="Logs"
       lead="The output of services and containers, merged by time"
       isWide
-      actions={
-        targets.length > 0 && (
-          <a class="button" href={`/api/logs?${query}`} download>
-            <Download />
-            Download
-          </a>
-        )
-      }
+      actions={targets.length > 0 && <DownloadLogs query={query} />}
     >
       <div class="tools">
         {targets.map(target => (
@@ -179,4 +177,24 @@ function queryOf(
   if (sinceMs === 0) query.set('tail', '500')
   else query.set('since', String(Date.now() - sinceMs - (Date.now() % 60_000)))
   return query.toString()
+}
+
+/** Fetches the file, because a link cannot send the session token. */
+function DownloadLogs({ query }: { readonly query: string }) {
+  const [isBusy, setBusy] = useState(false)
+  const download = async (): Promise<void> => {
+    setBusy(true)
+    try {
+      const response = await apiResponse(`/api/logs?${query}`)
+      saveFile('skein.log', await response.blob())
+    } catch (error) {
+      showToast(`Failed to download the logs: ${messageOf(error)}`)
+    }
+    setBusy(false)
+  }
+  return (
+    <Button icon={Download} disabled={isBusy} onClick={() => void download()}>
+      {isBusy ? 'Downloading…' : 'Download'}
+    </Button>
+  )
 }

@@ -120,6 +120,13 @@ function providerOf(issuer: string, redirectUri: string, profile: Profile): Prov
   return provider
 }
 
+/** The parts that a real browser needs. */
+interface WebConsole {
+  readonly site: Parameters<typeof startHttpsApi>[2]
+  /** Returns a port that serves the manager's port over TLS. */
+  readonly serveTls: (port: number) => Promise<number>
+}
+
 /**
  * Starts a provider and a manager.
  * @param flags returns the manager's flags, given the provider's issuer
@@ -128,6 +135,7 @@ export async function managerWithProvider(
   t: Test,
   profile: Profile,
   flags: (issuer: string) => Readonly<Record<string, string>>,
+  web?: WebConsole,
 ) {
   const server = createServer()
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
@@ -139,12 +147,13 @@ export async function managerWithProvider(
   const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`
   const directory = t.testdir({ secret: `${SECRET}\n`, wrong: 'wrong' })
   const secretFile = join(directory, flags(issuer)['oidcClientSecretFile'] ?? 'secret')
-  const { port, noted } = await startHttpsApi(t, undefined, undefined, {
+  const { port, noted, ask } = await startHttpsApi(t, undefined, web?.site, {
     oidcIssuer: issuer,
     ...flags(issuer),
     ...(accepted !== 'none' && { oidcClientSecretFile: secretFile }),
   })
-  const redirectUri = `https://127.0.0.1:${port}/api/oidc/callback`
+  const host = `127.0.0.1:${(await web?.serveTls(port)) ?? port}`
+  const redirectUri = `https://${host}/api/oidc/callback`
   const handle = providerOf(issuer, redirectUri, profile).callback()
   server.on('request', (request, response) => {
     const { url = '' } = request
@@ -157,19 +166,27 @@ export async function managerWithProvider(
    * @param isSameBrowser if false, a different browser receives the callback
    */
   const logIn = async (isSameBrowser = true): Promise<Record<string, unknown>> => {
-    const [here, there] = [browser(), browser()]
+    const visit = browser()
     const forms = [{ prompt: 'login', login: 'u1', password: 'x' }, { prompt: 'consent' }]
-    let page = await here(`http://127.0.0.1:${port}/api/oidc/login`)
-    if (page.status === 303) t.match(page.location, /code_challenge_method=S256/)
-    for (let hops = 0; hops < 20 && page.location !== ''; hops++) {
-      const url = new URL(page.location, issuer).href
-      const isCallback = url.startsWith(redirectUri)
-      const visit = isCallback ? (isSameBrowser ? here : browser()) : there
-      page = await visit(url.replace('https:', 'http:'))
-      if (!isCallback && page.status === 200) page = await there(url, forms.shift())
+    const post = async (path: string, body?: object): Promise<Record<string, string>> =>
+      JSON.parse((await ask(`POST /api/oidc/${path}`, { body, headers: { host } })).text)
+    let next = await post('login')
+    let location = next['url']
+    if (location) t.match(location, /code_challenge_method=S256/)
+    for (let hops = 0; hops < 20 && location; hops++) {
+      const { href, search: query } = new URL(location, issuer)
+      if (href.startsWith(redirectUri)) {
+        const { attempt } = isSameBrowser ? next : await post('login')
+        next = await post('callback', { attempt, query })
+        location = next['url']
+      } else {
+        const page = await visit(href)
+        location = (page.status === 200 ? await visit(href, forms.shift()) : page).location
+      }
     }
-    if (page.status === 200) page = await here(`http://127.0.0.1:${port}/api/session`)
-    return JSON.parse(page.text) as Record<string, unknown>
+    if (!next['session']) return next
+    const headers = { 'skein-session': next['session'] }
+    return JSON.parse((await ask('GET /api/session', { headers })).text)
   }
-  return { logIn, noted }
+  return { logIn, noted, host, issuer }
 }

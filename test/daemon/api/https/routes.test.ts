@@ -72,7 +72,7 @@ t.test('a role with domains', async t => {
     tx.update('cluster', { ...cluster, spec: cluster.spec && { ...cluster.spec, proxy } })
   })
   for (const host of ['console.shop.example', '*.shop.example'])
-    await t.rejects(route(shop, 'shop', host), /console's cookies/, host)
+    await t.rejects(route(shop, 'shop', host), /console's host name/, host)
   await t.resolves(route(admin, 'shop', 'console.shop.example'))
 })
 
