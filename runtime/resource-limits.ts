@@ -106,6 +106,12 @@ export const RESOURCE_LIMITS = {
     per: 'manager',
     whenFull: 'rejected',
   },
+  console_documents: {
+    limit: 128,
+    what: 'queued or running deploys, exports and histories in the console',
+    per: 'manager (a quarter for each user)',
+    whenFull: 'rejected',
+  },
   // Parsing a request body takes several times the body's size in memory. The limit allows four
   // bodies of the maximum size.
   console_request_bytes: {

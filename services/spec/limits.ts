@@ -33,6 +33,8 @@ export const LIMITS = {
   /** HAProxy receives them in one command, which must fit in its buffer. */
   certificateBytes: { most: 14 * KIB, what: "a site's certificate chain and key, in PEM" },
   requestBytes: { most: 4096 * KIB, what: 'one request to a manager' },
+  /** The time that parsing takes depends on the number of values more than on their size. */
+  requestValues: { most: 200_000, what: 'values in the JSON or form body of one request' },
   /**
    * The largest replica count that has been benchmarked. A higher count is probably a typo and
    * would exhaust the managers' memory.

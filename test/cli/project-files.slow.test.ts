@@ -6,7 +6,6 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { controlOf } from '../../daemon/api/console/bridge.ts'
 import { exportStack } from '../../daemon/api/console/export.ts'
 import { deployText } from '../../daemon/api/console/stack.ts'
 import type { UserCalls } from '../../daemon/api/https/site.ts'
@@ -17,6 +16,7 @@ import { isChange } from '../../services/model/stack-steps.ts'
 import { caller } from '../manager/api/fixture.ts'
 import { contentWorld } from '../manager/nodes/content/content-world.ts'
 import { commandLine } from '../support/command-line.ts'
+import { documentContext } from '../support/documents.ts'
 import { serveControl } from './real-control.ts'
 
 const FILES = 20_000
@@ -89,8 +89,12 @@ t.test('a large site is uploaded once', { timeout: LIMIT_MS }, async t => {
     unary: (_service: string, method: string, request: unknown) =>
       handlers[method]?.(request, caller),
   } as unknown as UserCalls
-  for (const text of [COMPOSE, (await exportStack(controlOf(calls, caller), 'shop')).text]) {
-    const { steps } = await deployText(calls, { name: 'shop', text, prune: true }, caller)
+  for (const text of [COMPOSE, (await exportStack(documentContext(calls, caller), 'shop')).text]) {
+    const { steps } = await deployText(documentContext(calls, caller), {
+      name: 'shop',
+      text,
+      prune: true,
+    })
     t.same(steps.filter(isChange), [], 'the console keeps the files')
   }
 })

@@ -2,7 +2,6 @@
 // console can deploy what is stored without changing anything. Otherwise it stores the reason.
 // Method: run the CLI and the console's handlers against the real control API.
 import t, { type Test } from 'tap'
-import { controlOf } from '../../daemon/api/console/bridge.ts'
 import { exportStack } from '../../daemon/api/console/export.ts'
 import { deployText } from '../../daemon/api/console/stack.ts'
 import type { UserCalls } from '../../daemon/api/https/site.ts'
@@ -12,6 +11,7 @@ import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
 import { isChange } from '../../services/model/stack-steps.ts'
 import { caller } from '../manager/api/fixture.ts'
+import { documentContext } from '../support/documents.ts'
 import { realControl } from './real-control.ts'
 
 const WEB = '# The shop\nname: shop\nservices:\n  web:\n    image: web:${TAG:-1} # pinned\n'
@@ -30,11 +30,11 @@ async function deployed(t: Test, given: Record<string, string>, ...flags: string
   const deploy = async (): Promise<void> =>
     void t.match(await skein('deploy', '-d', '/app/compose.yml', ...flags), { code: 0 })
   await deploy()
-  const offered = () => exportStack(controlOf(calls, caller), 'shop')
+  const offered = () => exportStack(documentContext(calls, caller), 'shop')
   /** Returns what deploying the stored file from the console would change. */
   const changes = async () => {
     const body = { ...(await offered()).written, name: 'shop', prune: true }
-    return (await deployText(calls, body, caller)).steps.filter(isChange)
+    return (await deployText(documentContext(calls, caller), body)).steps.filter(isChange)
   }
   return { files, deploy, offered, changes }
 }

@@ -13,6 +13,7 @@ import { locate } from '../../services/compose/request/locate.ts'
 import { deployRequest } from '../../services/compose/request/request.ts'
 import type { ComposeOptions, Stack } from '../../services/compose/stack.ts'
 import { startHttpsApi, ROOT } from '../daemon/api/https/fixture.ts'
+import { documents } from '../support/documents.ts'
 import { leakedValues } from './leaked-values.ts'
 
 export const ROLES = ['admin', 'deployer'] as const
@@ -30,6 +31,7 @@ export async function stackConsole(t: Pick<Test, 'teardown'>) {
     undefined,
     calls => {
       const site = consoleSite({
+        documents,
         calls,
         registry: new Registry(),
         clock: systemClock,

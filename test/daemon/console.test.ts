@@ -22,6 +22,7 @@ import { systemClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { MemoryLog } from '../../runtime/log.ts'
 import { aSpec, aTask, bench } from '../manager/api/fixture.ts'
+import { documents } from '../support/documents.ts'
 
 const ANNA: Caller = { nodeId: 'm1', role: 'local', address: 'anna' }
 
@@ -30,6 +31,7 @@ async function site(t: Test, more: Partial<UserCalls> = {}) {
   const control = made.control as unknown as Record<string, (...args: readonly unknown[]) => never>
   const asked: string[] = []
   const calls: UserCalls = {
+    precheck: () => undefined,
     unary: async (service, method, request, caller) => {
       asked.push(`${caller.address} ${service}.${method}`)
       if (method === 'listSecrets')
@@ -47,7 +49,7 @@ async function site(t: Test, more: Partial<UserCalls> = {}) {
     ...more,
   }
   const log = new MemoryLog()
-  const made2 = consoleSite({ registry: new Registry(), calls, clock: systemClock, log })
+  const made2 = consoleSite({ documents, registry: new Registry(), calls, clock: systemClock, log })
   const server = createServer((request, response) => made2.request(request, response, ANNA))
   server.on('upgrade', (request, socket, head) => made2.upgrade(request, socket, head, ANNA))
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))

@@ -2,11 +2,12 @@
 // Method: runs the cases in isolation/ on one cluster of three hosts. Each case removes what it
 // created. ISOLATION_CASE selects the cases whose title contains it.
 import t, { type Test } from 'tap'
-import { consoleSession } from './isolation/console.ts'
+import { consoleDocuments, consoleSession } from './isolation/console.ts'
 import { type World, worldFor } from './isolation/world.ts'
 
 const CASES: Readonly<Record<string, (t: Test, world: World) => Promise<void>>> = {
   "an application on the console's host name cannot read or replace a session": consoleSession,
+  'the console authorizes a compose file, and then parses it outside the daemon': consoleDocuments,
 }
 
 const world = await worldFor(t)

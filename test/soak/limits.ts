@@ -25,6 +25,7 @@ export const COUNTS: Readonly<Record<ResourceName, 'calls' | 'no request' | 'wor
   forwarded_calls: 'calls',
   https_connections: 'calls',
   console_sockets: 'calls',
+  console_documents: 'calls',
   docker_connections: 'calls',
   engine_calls: 'calls',
   agent_streams: 'calls',

@@ -19,6 +19,7 @@ import { systemClock } from '../../runtime/clock.ts'
 import { MemoryLog } from '../../runtime/log.ts'
 import { ALL_PERMISSIONS } from '../../services/model/permissions.ts'
 import { World, aDescription } from '../manager/world.ts'
+import { documentContext, documents } from '../support/documents.ts'
 import {
   EMPTY_INTERNET,
   RUNNING_PROXY,
@@ -181,6 +182,7 @@ export class Harbour {
       random,
     }) as unknown as typeof control
     this.calls = {
+      precheck: () => undefined,
       unary: async (service, method, request, caller) => {
         if (method === 'listAudit') return make(v1.ListAuditResponse, { entries: AUDIT })
         return (service === 'Access' ? access : answers)[method]?.(request, caller)
@@ -200,6 +202,7 @@ export class Harbour {
       },
     }
     this.site = consoleSite({
+      documents,
       registry: new Registry(),
       calls: this.calls,
       clock: systemClock,
@@ -267,7 +270,7 @@ export class Harbour {
   }
 
   deploy(text: string): Promise<unknown> {
-    return deployText(this.calls, { text, dryRun: false }, ANNA)
+    return deployText(documentContext(this.calls, ANNA), { text, dryRun: false })
   }
 
   async stop(): Promise<void> {

@@ -49,6 +49,7 @@ export class LargeCluster {
       random: this.#random,
     }) as unknown as typeof control
     const calls: UserCalls = {
+      precheck: () => undefined,
       unary: async (service, method, request, caller) =>
         method === 'listAudit'
           ? make(v1.ListAuditResponse, {})

@@ -73,6 +73,12 @@ export function callOf(
   }
 }
 
+/** Like callOf(), for a method path such as `/skein.v1.Control/GetNode`. */
+export function callAt(path: string, request: unknown, caller: Caller): AuditCall {
+  const [, service = '', first = '', rest = ''] = /(\w+)\/(\w)(\w*)$/.exec(path) ?? []
+  return callOf(service as ServiceName, first.toLowerCase() + rest, request, caller)
+}
+
 /**
  * Starts a stream. If the stream is rejected, either immediately or later, the rejection is
  * recorded in the audit log.

@@ -3,7 +3,7 @@ import { BoundedMap } from '../../../runtime/collections.ts'
 import { EXEC_CREATE } from '../../../services/fields/docker-container.ts'
 import { canonical } from '../../../services/fields/docker-field.ts'
 import type { HttpResponse } from '../http/response.ts'
-import type { DockerApiCall } from '../docker/call.ts'
+import { type DockerApiCall, parseRequestJson } from '../docker/call.ts'
 import type { DockerRoute } from '../docker/router.ts'
 import { routeRuleOf } from '../rpc/rules.ts'
 import type { Audit, AuditCall } from './audit.ts'
@@ -84,7 +84,7 @@ async function* copied(
  */
 function commandOf(body: Buffer): readonly string[] {
   try {
-    const exec = canonical(EXEC_CREATE, JSON.parse(body.toString('utf8')))
+    const exec = canonical(EXEC_CREATE, parseRequestJson(body.toString('utf8')))
     const { Cmd: command } = exec as { readonly Cmd?: unknown }
     return [command ?? []].flat().map(String)
   } catch {

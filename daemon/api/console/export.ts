@@ -1,16 +1,20 @@
 import type { StackFiles } from '../../../proto/console.ts'
+import type { Config, Secret, Service } from '../../../proto/index.ts'
 import { StatusError, ignoreCodes } from '../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { composeText } from '../../../services/compose/write/compose-text.ts'
 import { HIDDEN } from '../../../services/fields/field.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { Control } from '../docker/backend.ts'
+import type { DocumentContext } from './documents/queue.ts'
 
 /**
  * Returns the stack's compose file as it was written, and a file generated from its services.
  * @throws StatusError NotFound if the stack has no services
  */
-export async function exportStack(control: Control, stack: string): Promise<StackFiles> {
+export async function exportStack(
+  { control, run }: DocumentContext,
+  stack: string,
+): Promise<StackFiles> {
   const [{ services }, { networks }, { secrets }, { configs }, { stacks }, { volumes }] =
     await Promise.all([
       control.listServices({}),
@@ -20,12 +24,23 @@ export async function exportStack(control: Control, stack: string): Promise<Stac
       control.listStacks({}),
       control.listVolumes({}),
     ])
-  const own = services.filter(({ spec }) => spec?.annotations?.labels[STACK_LABEL] === stack)
+  const isOwn = ({ spec }: Config | Secret | Service): boolean =>
+    spec?.annotations?.labels[STACK_LABEL] === stack
+  const own = services.filter(isOwn)
   if (own.length === 0) throw new StatusError('NotFound', `stack ${stack} has no services`)
   const record = stacks.find(each => nameOf(each.stack) === stack)?.stack
   const leaving = new Set(record?.leaving.map(({ id }) => id))
   const atomic = record?.atomic === true
-  const text = composeText(stack, own, { networks, secrets, configs, volumes, leaving, atomic })
+  const text = await run('composeText', {
+    stack,
+    services: own,
+    networks,
+    secrets: secrets.filter(isOwn),
+    configs: configs.filter(isOwn),
+    volumes: volumes.filter(({ policyStack }) => policyStack === stack),
+    leaving,
+    atomic,
+  })
   return { text, ...(await writtenFile(control, stack)) }
 }
 

@@ -5,6 +5,7 @@ import type { Registry } from 'prom-client'
 import type { Caller } from '../../../proto/service.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
+import { asObject } from '../../../runtime/json.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
 import { ByteSemaphore } from '../byte-semaphore.ts'
@@ -16,7 +17,7 @@ import {
   rawRejection,
   respond,
 } from '../http/response.ts'
-import { DockerApiCall, parseJson } from '../docker/call.ts'
+import { DockerApiCall, parseRequestJson } from '../docker/call.ts'
 import { closeSocket } from '../docker/wire/socket-end.ts'
 import { MAX_VERSION, splitVersion } from '../docker/wire/versions.ts'
 import { withBodyReader } from '../http/request-body.ts'
@@ -25,6 +26,8 @@ import type { UserCalls, ConsoleSite } from '../https/site.ts'
 import { bytesFromJson, bytesToJson, callMethod, controlOf } from './bridge.ts'
 import { streamChanges } from './changes.ts'
 import { ServiceActivityReader } from './day-reader.ts'
+import { DocumentProcess } from './documents/process.ts'
+import { type DocumentContext, DocumentQueue } from './documents/queue.ts'
 import { exportStack } from './export.ts'
 import { listHistory } from './history.ts'
 import { logFile, showLogs } from './logs.ts'
@@ -43,6 +46,13 @@ export interface ConsoleDeps {
    * The directory that contains the built web console. Defaults to the build that ships with Skein.
    */
   readonly directory?: string
+  /** A queue that the caller owns and closes. By default, the site has its own. */
+  readonly documents?: DocumentQueue
+}
+
+interface RouteDeps extends Omit<ConsoleDeps, 'registry'> {
+  readonly documents: DocumentQueue
+  readonly days?: ServiceActivityReader
 }
 
 /** WebSocket handlers by path. */
@@ -60,13 +70,14 @@ type Handle = (
 
 /**
  * Creates the web console's site, which serves `/`, `/assets/…` and `/api/…`. Call `close` to stop
- * its timers.
+ * its timers and its document process.
  */
 export function consoleSite(deps: ConsoleDeps): ConsoleSite & { close(): void } {
   const { clock, log, registry } = deps
   const days = new ServiceActivityReader(deps.calls, clock)
   days.start()
-  const router = Router.of(routesOf({ ...deps, days }))
+  const documents = deps.documents ?? new DocumentQueue(new DocumentProcess(clock), registry)
+  const router = Router.of(routesOf({ ...deps, days, documents }))
   const sockets = new ConsoleSocketServer(clock, new ResourcePool(registry, 'console_sockets'))
   const bodies = new ByteSemaphore(new ResourcePool(registry, 'console_request_bytes'))
   return {
@@ -95,7 +106,10 @@ export function consoleSite(deps: ConsoleDeps): ConsoleSite & { close(): void } 
       if (!serve) return closeSocket(socket, clock, rawRejection(404, 'page not found'))
       sockets.accept(request, socket, head, client => serve(deps.calls, client, query, caller))
     },
-    close: () => days.close(),
+    close() {
+      days.close()
+      if (!deps.documents) documents.close()
+    },
   }
 }
 
@@ -103,12 +117,15 @@ export function consoleSite(deps: ConsoleDeps): ConsoleSite & { close(): void } 
 export function routesOf({
   calls,
   clock,
+  documents,
   directory = pagesDirectory(),
   days = new ServiceActivityReader(calls, clock),
-}: Omit<ConsoleDeps, 'registry'> & { readonly days?: ServiceActivityReader }): Readonly<
-  Record<string, Handle>
-> {
+}: RouteDeps): Readonly<Record<string, Handle>> {
   const control = (caller: Caller): Control => controlOf(calls, caller)
+  const context = ({ signal }: DockerApiCall, caller: Caller): DocumentContext => ({
+    control: control(caller),
+    run: documents.runnerFor(caller.person?.name ?? '', signal),
+  })
   return {
     'GET /': call => pageOf(call, directory),
     'GET /assets/{file}': call => assetOf(call, directory),
@@ -126,12 +143,20 @@ export function routesOf({
       stream: logFile(calls, query, signal, caller),
     }),
     'GET /api/day': json((_call, caller) => days.activityFor(caller)),
-    'GET /api/history/{kind}/{name}': json(({ params }, caller) =>
-      listHistory(control(caller), params),
+    'GET /api/history/{kind}/{name}': json((call, caller) =>
+      listHistory(context(call, caller), call.params),
     ),
     'GET /api/networks/check': json((_call, caller) => checkNetworks(control(caller))),
-    'GET /api/stack/{name}': json(({ id }, caller) => exportStack(control(caller), id)),
-    'POST /api/stack': json(async (call, caller) => deployText(calls, await jsonOf(call), caller)),
+    'GET /api/stack/{name}': json((call, caller) => exportStack(context(call, caller), call.id)),
+    'POST /api/stack': json(async (call, caller) => {
+      const body = asObject(await jsonOf(call))
+      calls.precheck(
+        '/skein.v1.Control/DeployStack',
+        caller,
+        typeof body['name'] === 'string' ? body['name'] : '',
+      )
+      return deployText(context(call, caller), body)
+    }),
     // Image and disk usage information is available only through the Docker API.
     'GET /api/docker/{path+}': forwardToDocker,
     'POST /api/docker/{path+}': forwardToDocker,
@@ -164,5 +189,5 @@ async function jsonOf(call: DockerApiCall, reviver?: typeof bytesFromJson): Prom
       'InvalidArgument',
       'the Content-Type of the request must be application/json',
     )
-  return parseJson(await call.bodyText(), reviver)
+  return parseRequestJson(await call.bodyText(), reviver)
 }

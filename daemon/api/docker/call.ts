@@ -4,6 +4,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { readBody } from '../../../runtime/read-body.ts'
 import { type DockerFilters, parseFilters } from '../../../services/docker/filters.ts'
 import { type BodyReader, MAX_BODY_BYTES } from '../http/request-body.ts'
+import { requireBoundedJson } from '../http/request-values.ts'
 import { splitTarget } from '../http/router.ts'
 
 interface DockerApiCallInit {
@@ -204,7 +205,7 @@ export class DockerApiCall {
         `unsupported Content-Type header (${type.slice(0, 80)}): must be 'application/json'`,
       )
     }
-    return this.parsed ? this.parsed.body : parseJson(text)
+    return this.parsed ? this.parsed.body : parseRequestJson(text)
   }
 
   /**
@@ -300,6 +301,15 @@ export function parseJson(text: string, reviver?: Parameters<typeof JSON.parse>[
   } catch (cause) {
     throw new StatusError('InvalidArgument', 'invalid JSON: the body cannot be parsed', { cause })
   }
+}
+
+/** @throws StatusError InvalidArgument, or ResourceExhausted if the body has too many values */
+export function parseRequestJson(
+  text: string,
+  reviver?: Parameters<typeof JSON.parse>[1],
+): unknown {
+  requireBoundedJson(text)
+  return parseJson(text, reviver)
 }
 
 const quoted = (text: string): string => JSON.stringify(text.slice(0, 40))

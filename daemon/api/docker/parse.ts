@@ -4,7 +4,8 @@ import { isObject } from '../../../runtime/json.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { canonical } from '../../../services/fields/docker-field.ts'
 import { DOCKER_REQUESTS, type DockerRequest } from '../../../services/fields/docker-requests.ts'
-import { type DockerApiCall, isTrue, parseJson } from './call.ts'
+import { parseForm } from '../http/request-values.ts'
+import { type DockerApiCall, isTrue, parseRequestJson } from './call.ts'
 import type { DockerRoute } from './router.ts'
 
 /**
@@ -54,12 +55,12 @@ async function withParsedBody(
     return retyped('application/x-tar').with({ parsed: { body: undefined } })
   if (typeof field === 'object') {
     const text = call.hasBody ? await call.bodyText() : ''
-    const body = text.trim() === '' ? undefined : canonical(field, parseJson(text))
+    const body = text.trim() === '' ? undefined : canonical(field, parseRequestJson(text))
     return retyped('application/json').withJson(body)
   }
   if (!FORM.test(type) || call.method !== 'POST')
     return call.withJson(undefined).with({ body: discardedBody(call) })
-  const form = new URLSearchParams(await call.bodyText())
+  const form = parseForm(await call.bodyText())
   return call.withJson(undefined).with({ query: new URLSearchParams([...form, ...call.query]) })
 }
 

@@ -11,6 +11,7 @@ import { RemoteDockerApi } from './docker.ts'
 import { remoteCliServer, type RemoteServiceName } from './remote-cli.ts'
 import { identify, identifyCall } from './identify.ts'
 import { Oidc } from './oidc.ts'
+import { createPrecheck } from './precheck.ts'
 import { HttpsDispatcher } from './server.ts'
 import { SessionTickets } from './session-tickets.ts'
 import { RejectedCredentials } from './rejected-credentials.ts'
@@ -44,7 +45,13 @@ export function createHttpsApi(deps: HttpsApiDeps): {
   const { clock, log, registry, nodeId, store, hasLeader, audit } = deps
   const access = (): HandlersOf<'Access'> => deps.handlers('Access') as HandlersOf<'Access'>
   const docker = new RemoteDockerApi({ backend: deps.backend, store, hasLeader, clock, audit })
-  const calls = userCalls(service => deps.handlers(service as RemoteServiceName), docker, audit)
+  const precheck = createPrecheck(deps)
+  const calls = userCalls(
+    service => deps.handlers(service as RemoteServiceName),
+    docker,
+    audit,
+    precheck,
+  )
   const uses = new CredentialUsageReporter(clock, async used =>
     access().noteUse(used, { nodeId: nodeId(), role: 'manager', address: 'local' }),
   )
@@ -65,7 +72,11 @@ export function createHttpsApi(deps: HttpsApiDeps): {
     rootPem: () => store().view(tx => tx.cluster().rootCa?.certificatePem ?? ''),
     site,
   })
-  const commands = remoteCliServer({ ...deps, identify: call => identifyCall(call, identifying) })
+  const commands = remoteCliServer({
+    ...deps,
+    precheck,
+    identify: call => identifyCall(call, identifying),
+  })
   const close = (): void => {
     site?.close?.()
     commands.close()

@@ -7,6 +7,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { type Audit, auditStream, callOf } from '../audit/audit.ts'
 import { authorize } from '../rpc/authorize.ts'
 import type { RemoteDockerApi } from './docker.ts'
+import type { Precheck } from './precheck.ts'
 import type { UserCalls } from './site.ts'
 
 type Unary = (request: unknown, caller: Caller) => Promise<unknown>
@@ -21,6 +22,7 @@ export function userCalls(
   handlers: (service: ServiceName) => object,
   docker: RemoteDockerApi,
   audit: Audit,
+  precheck: Precheck,
 ): UserCalls {
   const authorizedHandler = (
     service: ServiceName,
@@ -41,6 +43,7 @@ export function userCalls(
     return { method, handler }
   }
   return {
+    precheck,
     async unary(service, name, request, caller) {
       const invoke = async (): Promise<unknown> => {
         const { method, handler } = authorizedHandler(service, name, false, caller)

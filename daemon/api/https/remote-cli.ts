@@ -1,10 +1,11 @@
 import type { Duplex } from 'node:stream'
 import { ServerCredentials } from '@grpc/grpc-js'
 import type { HandlersOf } from '../../../proto/service.ts'
-import { auditRejection, auditedHandlers, callOf } from '../audit/audit.ts'
+import { auditRejection, auditedHandlers, callAt } from '../audit/audit.ts'
 import type { ListenerDeps } from '../deps.ts'
 import { delegate } from '../rpc/delegate.ts'
 import { addService, createRpcServer, type RpcOptions } from '../rpc/server.ts'
+import type { Precheck } from './precheck.ts'
 
 /** The gRPC services that users may call, subject to the authorization rules in rpc/rules.ts. */
 const SERVICES = ['Access', 'Control', 'Health', 'Local', 'Logs'] as const
@@ -12,6 +13,7 @@ export type RemoteServiceName = (typeof SERVICES)[number]
 
 export interface RemoteCliDeps extends Omit<ListenerDeps, 'random'> {
   readonly identify: RpcOptions['identify']
+  readonly precheck: Precheck
   readonly handlers: (service: RemoteServiceName) => object
 }
 
@@ -36,11 +38,8 @@ export function remoteCliServer(deps: RemoteCliDeps): RemoteCliServer {
 
 function startServer(deps: RemoteCliDeps): RemoteCliServer {
   const server = createRpcServer(deps.clock, deps.registry)
-  const onDenied: RpcOptions['onDenied'] = (path, caller, error) => {
-    const [, service = '', first = '', rest = ''] = /(\w+)\/(\w)(\w*)$/.exec(path) ?? []
-    const call = callOf(service as RemoteServiceName, first.toLowerCase() + rest, undefined, caller)
-    auditRejection(deps.audit, call, error)
-  }
+  const onDenied: RpcOptions['onDenied'] = (path, caller, error) =>
+    auditRejection(deps.audit, callAt(path, undefined, caller), error)
   const add = <K extends RemoteServiceName>(name: K): void => {
     const handlers = delegate(name, () => deps.handlers(name) as HandlersOf<K>)
     addService(server, name, auditedHandlers(name, handlers, deps.audit), { ...deps, onDenied })

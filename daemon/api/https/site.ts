@@ -6,6 +6,7 @@ import type { ServiceName } from '../../../proto/handlers.ts'
 import type { Caller, ResponseStream } from '../../../proto/service.ts'
 import type { HttpResponse } from '../http/response.ts'
 import type { DockerApiCall } from '../docker/call.ts'
+import type { Precheck } from './precheck.ts'
 
 /**
  * Handles requests from callers that the listener has authenticated. Only `/` and `/assets/` are
@@ -27,6 +28,7 @@ export interface ConsoleSite {
  * see.
  */
 export interface UserCalls {
+  readonly precheck: Precheck
   /**
    * Calls a unary skein.v1 method, for example the 'listServices' method of the 'Control' service.
    */

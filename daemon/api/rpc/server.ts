@@ -17,6 +17,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
 import { LIMITS } from '../../../services/spec/limits.ts'
+import { SMALL_BYTES } from '../byte-semaphore.ts'
 import { authorize } from './authorize.ts'
 import { encodeLongList, skipIfEncoded } from './long-list.ts'
 import { serverMetrics, type MethodMetrics } from './metrics.ts'
@@ -49,6 +50,8 @@ export interface RpcOptions {
    * Returns the leader's address if it is another manager. Error responses include it as a trailer.
    */
   readonly leaderAddress?: () => string | undefined
+  /** Called before a large request is decoded. It throws to reject the request. */
+  readonly precheck?: (path: string, caller: Caller) => void
   /** Called when an identified caller's role is not allowed to call the method. */
   readonly onDenied?: (path: string, caller: Caller, error: unknown) => void
 }
@@ -105,7 +108,7 @@ export function addService<K extends ServiceName>(
     implementation[method] = wrap(info, handler, metrics, options)
     tolerant[method] = {
       ...info,
-      requestDeserialize: bytes => decode(info, bytes),
+      requestDeserialize: bytes => (info.requestStream ? decode(info, bytes) : bytes),
       responseSerialize: skipIfEncoded(info.responseSerialize),
     }
   }
@@ -171,6 +174,14 @@ interface MethodContext {
   readonly admit: (call: AnyCall) => Caller
 }
 
+/** Decodes a request after its caller has been admitted, because decoding can be expensive. */
+function requestOf({ info, options }: MethodContext, bytes: Buffer, caller: Caller): unknown {
+  if (bytes.length > SMALL_BYTES) options.precheck?.(info.path, caller)
+  const request = decode(info, bytes)
+  if (request instanceof Malformed) throw request.error
+  return request
+}
+
 function unaryCall(
   run: MethodContext,
   handler: UnaryHandler,
@@ -180,9 +191,9 @@ function unaryCall(
     let trace: CallTrace | undefined
     const handle = async (): Promise<unknown> => {
       const caller: Caller = { ...run.admit(call), takesEncoded: true }
-      if (call.request instanceof Malformed) throw call.request.error
+      const request = requestOf(run, call.request as Buffer, caller)
       trace = traceFor(info, caller)
-      const response = await withTrace(trace, () => handler(call.request, caller))
+      const response = await withTrace(trace, () => handler(request, caller))
       return encodeLongList(info.responseSerialize, response, options.clock)
     }
     const startedMs = options.clock.monotonic()
@@ -213,8 +224,7 @@ function outletCall(
     // sending half of that stream.
     const half = call as unknown as grpc.ServerDuplexStream<unknown, unknown>
     open(run, call, half, (stream, caller) => {
-      if (call.request instanceof Malformed) throw call.request.error
-      handler(call.request, stream, caller)
+      handler(requestOf(run, call.request as Buffer, caller), stream, caller)
     })
   }
 }

@@ -6,6 +6,7 @@ import { callMethod } from '../../../daemon/api/console/bridge.ts'
 import { deployText } from '../../../daemon/api/console/stack.ts'
 import type { UserCalls } from '../../../daemon/api/https/site.ts'
 import { caller } from '../../manager/api/fixture.ts'
+import { documentContext } from '../../support/documents.ts'
 import { IMAGE, imageCluster } from './fake-images.ts'
 
 const SERVICE = 'shop_web'
@@ -28,7 +29,9 @@ for (const origin of ['build', 'push'])
     const deploy = async (mode: string): Promise<readonly string[]> => {
       clock.advance(1_000)
       const text = `services: { web: { image: "${IMAGE}", environment: [MODE=${mode}] } }`
-      return (await deployText(calls, { name: 'shop', text, dryRun: false }, caller)).warnings
+      return (
+        await deployText(documentContext(calls, caller), { name: 'shop', text, dryRun: false })
+      ).warnings
     }
     for (const label of ['good', 'bad']) {
       publish(label)

@@ -59,3 +59,25 @@ export async function consoleSession(t: Test, { cluster, shop, admin }: World): 
   const [download] = await Promise.all([tab.waitForEvent('download'), inTab.press('Download')])
   t.match(await text(await download.createReadStream()), 'listening on port 80')
 }
+
+export async function consoleDocuments(t: Test, { cluster, shop, admin }: World): Promise<void> {
+  const manager = cluster.firstHost()
+  const viewer = await admin('token', 'create', '--role', 'viewer', 'reader')
+  t.teardown(() => admin('token', 'rm', 'reader'))
+  const plan = async (token: string, file: string): Promise<string> => {
+    const headers = ['-H', `Authorization: Bearer ${token}`, '-H', 'Content-Type: application/json']
+    const url = `https://${manager.address}:2443/api/stack`
+    const argv = ['curl', '-sSk', '--noproxy', '*', ...headers, '--data-binary', '@-', url]
+    const input = JSON.stringify({ name: 'shop', text: file })
+    return (await cluster.lab.client.exec(argv, { input, timeoutMs: 120_000 })).stdout
+  }
+  const lines = Array.from({ length: 33_000 }, (_, at) => `  key${at}: value\n`)
+  const large = `services: { app: { image: "skein/tools:1" } }\nx-data:\n${lines.join('')}`
+  t.match(await plan(viewer, `${large}[`), 'PermissionDenied', "a viewer's file is not parsed")
+  t.match(await plan(shop.token, large), '"name":"shop_app"')
+  t.match(
+    await manager.exec(['pgrep', '-f', 'daemon/documents[.]js$']),
+    { code: 0 },
+    'the file was parsed in a separate process',
+  )
+}

@@ -11,16 +11,20 @@ export interface Check {
   readonly problems: readonly string[]
 }
 
+/** A manager's document process, which starts on demand and stops when it is idle. */
+const DOCUMENTS = /\/daemon\/documents\.js$/
 /**
  * The agent keeps a pool of tool processes that fills on demand (agent/tools): up to four shells,
  * and one process for each batch command.
  */
 const POOLED: readonly (readonly [RegExp, number])[] = [
   [/^sh$/, 4],
+  [DOCUMENTS, 1],
   [/^(ip|bridge) .*-batch -$|^nft (-[sy] )?-i$/, 1],
 ]
-/** Each child process uses three sockets: for standard input, output and error. */
-const SOCKETS_PER_CHILD = 3
+/** A tool has sockets for its three standard streams, the document process for errors and IPC. */
+const socketsOf = (command: string): readonly string[] =>
+  Array.from({ length: DOCUMENTS.test(command) ? 2 : 3 }, () => 'socket')
 
 export function baselineChecks(before: Sample, after: Sample): readonly Check[] {
   const kinds = Object.keys(before.objects).map(kind =>
@@ -50,7 +54,7 @@ function descriptors(before: Sample, after: Sample): Check {
   // Log segment file names contain a sequence number.
   const own = ({ fds, children }: Sample): readonly string[] =>
     missingFrom(
-      Array.from({ length: children.length * SOCKETS_PER_CHILD }, () => 'socket'),
+      children.flatMap(socketsOf),
       fds.map(fd => fd.replace(/\d+\.wal$/, 'N.wal')),
     )
   return {

@@ -9,6 +9,7 @@ import { type Service, v1 } from '../../../../proto/index.ts'
 import { systemClock } from '../../../../runtime/clock.ts'
 import { silentLog } from '../../../../runtime/log.ts'
 import { aSpec } from '../../../manager/api/fixture.ts'
+import { documents } from '../../../support/documents.ts'
 import { startHttpsApi, ROOT } from './fixture.ts'
 
 const FILE = 'name: shop\nservices:\n  db:\n    image: db:1\n'
@@ -17,6 +18,7 @@ const withPassword = (value: string): string => `${FILE}    environment: { PASSW
 async function withConsole(t: Test) {
   const at = await startHttpsApi(t, undefined, calls => {
     const site = consoleSite({
+      documents,
       calls,
       clock: systemClock,
       log: silentLog,
@@ -92,4 +94,29 @@ t.test('the DNS hook and the job that runs it require the "cluster" permission',
   await t.rejects(call(deployer, 'Control', 'updateService', { id: 'dns', spec }), denied)
   await t.rejects(call(deployer, 'Control', 'removeService', { id: 'dns' }), denied)
   await t.resolves(call(admin, 'Control', 'updateService', { id: 'dns', spec }))
+})
+
+t.test('a deploy is authorized before its file is parsed', async t => {
+  const { ask, tokenOf, roleOf, noted } = await withConsole(t)
+  await roleOf('shop', ['view', 'deploy'], ['shop'])
+  const [viewer, shop] = [await tokenOf('v', 'viewer'), await tokenOf('s', 'shop')]
+  const deploy = (token: string, name: string) =>
+    ask('POST /api/stack', { token, body: { name, text: 'services: [' } })
+  t.match(await deploy(viewer, ''), { status: 403 })
+  t.match(await deploy(shop, 'blog'), { status: 403, text: 'stack blog requires' })
+  t.match(noted.at(-1), { who: 's', action: 'Control.deployStack', object: 'blog' })
+  t.match(await deploy(shop, 'shop'), { status: 400, text: 'compose.yaml:1' })
+})
+
+t.test('a body with too many values is rejected before it is parsed', async t => {
+  const { ask, admin: token } = await withConsole(t)
+  const body = { first: '\\', list: Array.from({ length: 100_001 }, () => ({})) }
+  const list = 'POST /api/call/Control/listNodes'
+  for (const line of [list, 'POST /api/stack', 'POST /services/create', 'POST /containers/create'])
+    t.match(await ask(line, { token, body }), { text: 'too many values' }, line)
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' }
+  t.match(await ask('POST /containers/x/stop', { token, headers, body: 'a&'.repeat(200_001) }), {
+    text: 'too many values',
+  })
+  t.match(await ask(list, { token, body: { text: '",{['.repeat(200_000) } }), { status: 200 })
 })

@@ -96,7 +96,11 @@ export async function startHttpsApi(
     },
   }
   let calls: UserCalls | undefined
-  const { dispatcher: people } = createHttpsApi({
+  const {
+    dispatcher: people,
+    command,
+    close,
+  } = createHttpsApi({
     config: resolveConfig(flags, {}, undefined),
     clock: gate.clock,
     log: silentLog,
@@ -220,6 +224,8 @@ export async function startHttpsApi(
     openStream,
     tokenOf,
     roleOf,
+    command,
+    close,
     port,
   }
 }

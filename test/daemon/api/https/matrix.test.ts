@@ -20,6 +20,7 @@ import { systemClock } from '../../../../runtime/clock.ts'
 import { hasCode } from '../../../../runtime/errors.ts'
 import { silentLog } from '../../../../runtime/log.ts'
 import { aTask } from '../../../manager/api/fixture.ts'
+import { documents } from '../../../support/documents.ts'
 import {
   CONSOLE_ACCESS,
   METHOD_ACCESS,
@@ -49,7 +50,7 @@ async function managerFor(t: Test) {
     t,
     line => (line.startsWith('GET /exec/') ? { ContainerID: ID } : undefined),
     calls => {
-      const site = consoleSite({ registry: new Registry(), calls, ...deps })
+      const site = consoleSite({ documents, registry: new Registry(), calls, ...deps })
       t.teardown(() => site.close())
       return site
     },
@@ -184,7 +185,7 @@ t.test('Docker API routes enforce their permissions for plain and upgrade reques
 
 t.test('console routes enforce their permissions over HTTP and WebSocket', async t => {
   const { usersFor, port, ask } = await managerFor(t)
-  const routes = Object.keys(routesOf({ calls: {} as UserCalls, ...deps }))
+  const routes = Object.keys(routesOf({ documents, calls: {} as UserCalls, ...deps }))
   const sockets = Object.keys(SOCKETS)
   t.strictSame([...routes, ...sockets].toSorted(), [...CONSOLE_ACCESS.keys()].toSorted())
   const examples: Readonly<Record<string, string>> = {

@@ -10,6 +10,7 @@ import type { StoreChange } from '../../../../manager/state/store/types.ts'
 import type { StackFiles } from '../../../../proto/console.ts'
 import { systemClock } from '../../../../runtime/clock.ts'
 import { silentLog } from '../../../../runtime/log.ts'
+import { documents } from '../../../support/documents.ts'
 import { startHttpsApi } from './fixture.ts'
 
 const TEXT = '# private comment\nname: shop\nservices:\n  db:\n    image: db:${TAG}\n'
@@ -18,7 +19,7 @@ const VARIABLES = '# private note\nTAG=1\nSPARE=private\n'
 async function withConsole(t: Test) {
   const at = await startHttpsApi(t, undefined, calls => {
     const registry = new Registry()
-    const site = consoleSite({ calls, clock: systemClock, log: silentLog, registry })
+    const site = consoleSite({ documents, calls, clock: systemClock, log: silentLog, registry })
     t.teardown(() => site.close())
     return site
   })

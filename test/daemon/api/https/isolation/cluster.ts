@@ -30,6 +30,7 @@ import { toStatusError } from '../../../../../runtime/errors.ts'
 import { silentLog } from '../../../../../runtime/log.ts'
 import { FakeAgent, settle, World } from '../../../../manager/world.ts'
 import { ROOT } from '../fixture.ts'
+import { documents } from '../../../../support/documents.ts'
 import { containerId, logLine, StandInEngine } from './engine.ts'
 import { bytes, HIDDEN_MARK, setUp } from './scene.ts'
 import type { Method, Untyped } from './shapes.ts'
@@ -239,7 +240,7 @@ export class TestCluster extends World {
       },
       site: calls => {
         this.#calls = calls
-        const site = consoleSite({ ...deps, calls })
+        const site = consoleSite({ documents, ...deps, calls })
         this.#close = () => site.close()
         return site
       },

@@ -1,0 +1,43 @@
+import type { PastRevision } from '../../../../proto/console.ts'
+import type { Revision, ServiceSpec } from '../../../../proto/index.ts'
+import { writerName } from '../../../../services/format/writer.ts'
+import { isUndecided, resultText } from '../../../../services/model/deploy-outcome.ts'
+import type { SpecChange } from '../../../../services/spec/diff.ts'
+import { changesBetween } from '../../../../services/spec/revision-changes.ts'
+import { summarizeSpecs } from '../../../../services/spec/summary.ts'
+
+interface HistoryInput {
+  readonly revisions: readonly Revision[]
+  /** Host names by node ID. */
+  readonly hosts: ReadonlyMap<string, string>
+}
+
+/** Describes each revision and its changes, newest first. */
+export function describeRevisions({ revisions, hosts }: HistoryInput): readonly PastRevision[] {
+  return revisions
+    .map((revision, at): PastRevision => {
+      const { number, atMs, author, message, pinned } = revision
+      return {
+        number,
+        atMs,
+        author: writerName(author, hosts),
+        message,
+        result: resultText(revision),
+        isOpen: revision.outcome !== null && isUndecided(revision.outcome),
+        isPinned: pinned,
+        changes: changesBetween(revisions[at - 1], revision, shortDiff),
+        back: changesBetween(revisions.at(-1), revision, shortDiff),
+      }
+    })
+    .toReversed()
+}
+
+const PREFIX = /^(?:task\.container\.|task\.|annotations\.)/
+
+/** Diffs two specs and shortens the paths, for example `task.container.image` to `image`. */
+function shortDiff(before: ServiceSpec, after: ServiceSpec): readonly SpecChange[] {
+  return summarizeSpecs(before, after).map(each => ({
+    ...each,
+    path: each.path.replace(PREFIX, ''),
+  }))
+}
