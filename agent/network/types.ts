@@ -21,6 +21,11 @@ export interface NetworkState {
   readonly networks: ReadonlyMap<string, NetworkTable>
   readonly peers: ReadonlyMap<string, NodePeer>
   readonly unreachable?: readonly UnreachableEndpoint[]
+  /**
+   * The ports on which this node's proxy calls forward authentication services, by workload ID.
+   * Undefined until the managers have sent the routes.
+   */
+  readonly authPorts?: ReadonlyMap<string, readonly number[]> | undefined
 }
 
 /**

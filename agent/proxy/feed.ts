@@ -1,5 +1,8 @@
 import type { Assignments, EndpointEntry } from '../../proto/index.ts'
+import { addTo } from '../../runtime/collections.ts'
+import { equal } from '../../runtime/equal.ts'
 import { NO_ROUTES, type RouteTable } from '../../services/routes/table.ts'
+import type { NetworkState } from '../network/types.ts'
 import { effectiveEndpoints } from '../reachability/effective.ts'
 import type { ReachSnapshot } from '../reachability/types.ts'
 import { type RevisionProgress, RevisionMarks } from '../tables/revision-marks.ts'
@@ -19,6 +22,7 @@ export class ProxyFeed {
   readonly #marks = new RevisionMarks()
   #state: ProxyState | undefined
   #digest = ''
+  #authPorts: NetworkState['authPorts']
 
   constructor(proxy: Pick<NodeProxy, 'update' | 'appliedRevision'>) {
     this.#proxy = proxy
@@ -34,6 +38,11 @@ export class ProxyFeed {
     return this.#state
   }
 
+  /** Keeps its identity until the ports change. */
+  get authPorts(): NetworkState['authPorts'] {
+    return this.#authPorts
+  }
+
   sessionOpened(): void {
     this.#marks.reset()
   }
@@ -42,6 +51,8 @@ export class ProxyFeed {
   apply(assignments: Assignments, tables: AgentEndpointTables, reach: ReachSnapshot): void {
     const table = applyRoutes(this.#state?.table ?? NO_ROUTES, assignments)
     if (assignments.complete || assignments.proxy) this.#digest = assignments.proxy?.digest ?? ''
+    const authPorts = table === this.#state?.table ? this.#authPorts : authPortsOf(table)
+    if (!equal(authPorts, this.#authPorts)) this.#authPorts = authPorts
     this.#update(table, tables, reach)
     this.#marks.mark(assignments.revision)
   }
@@ -64,6 +75,13 @@ export class ProxyFeed {
     this.#state = { revision: this.#marks.advance(), table, endpoints }
     this.#proxy.update(this.#state)
   }
+}
+
+function authPortsOf({ routes }: RouteTable): NetworkState['authPorts'] {
+  const ports = new Map<string, number[]>()
+  for (const { route, authOwnerId } of routes.values())
+    if (route?.forwardAuth && authOwnerId !== '') addTo(ports, authOwnerId, route.forwardAuth.port)
+  return ports
 }
 
 function areSame(a: readonly EndpointEntry[], b: readonly EndpointEntry[]): boolean {

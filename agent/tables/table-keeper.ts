@@ -132,8 +132,10 @@ export class TableKeeper {
       this.#tables = tables
       this.#program()
     }
-    this.#marks.mark(assignments.revision)
+    const authPorts = this.#feed?.authPorts
     this.#feed?.apply(assignments, tables, this.#reach)
+    if (authPorts !== this.#feed?.authPorts && hasRoutedTasks(tables)) this.#program()
+    this.#marks.mark(assignments.revision)
     return true
   }
 
@@ -192,6 +194,14 @@ export class TableKeeper {
     const effective = this.#effective.of(this.#usedTables.networks, this.#reach)
     const tables = { ...effective, networks: this.#macs.applyTo(effective.networks), peers }
     this.#addresses = this.#currentAddresses()
-    networks.update({ nodeId, ...this.#addresses, revision, ...tables })
+    const authPorts = this.#feed?.authPorts
+    networks.update({ nodeId, ...this.#addresses, revision, ...tables, authPorts })
   }
+}
+
+function hasRoutedTasks({ networks }: AgentEndpointTables): boolean {
+  return [...networks.values()].some(
+    ({ ingress, endpoints }) =>
+      ingress && endpoints.some(({ routePorts }) => routePorts.length > 0),
+  )
 }

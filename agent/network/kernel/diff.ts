@@ -1,3 +1,4 @@
+import { macOf } from '../../../services/net/ip.ts'
 import { hex } from '../nft/text.ts'
 import { BRIDGE_FILTER, bridgesToKeep } from './bridge-filter.ts'
 import {
@@ -9,7 +10,7 @@ import {
   type ManagedRoute,
 } from './kernel.ts'
 import { ENTRANCE_MARK, HOP_ADDRESS, MARK_MASK, MESH_TABLE } from '../plan/mesh.ts'
-import { devicesOf, isSkeinDevice, type NetworkPlan, type RemoteEndpoint } from '../plan/plan.ts'
+import { devicesOf, isSkeinDevice, type NetworkPlan } from '../plan/plan.ts'
 import { occupiedSubnets } from '../plan/subnets.ts'
 import { announcements, isMet, type Sysctl, desiredSysctls } from './sysctls.ts'
 import { WIREGUARD_DEVICE } from '../wireguard/config.ts'
@@ -34,7 +35,7 @@ const RULE_ARGS = `pref ${MESH_TABLE} fwmark ${MESH_MARK} lookup ${MESH_TABLE}`
 const HAIRPIN = ' hairpin on'
 /** `ip link set` arguments that make a bridge pass its frames through the packet filter. */
 const FILTERED = ' type bridge nf_call_iptables 1'
-const NO_FDB: FdbState = { self: new Map(), master: new Set() }
+const NO_FDB: FdbState = { self: new Map(), master: new Set(), sticky: new Set() }
 
 /**
  * One command in a batch, with the ID of the network that a failure is attributed to. The ID is
@@ -262,7 +263,7 @@ function entriesOf(
   const fdb = vxlanStays ? (have.fdb.get(vxlan) ?? NO_FDB) : NO_FDB
   const inBridge = bridgeStays && have.links.get(vxlan)?.master === bridge
   return {
-    fdb: inBridge ? fdb : { ...fdb, master: NO_FDB.master },
+    fdb: inBridge ? fdb : { ...NO_FDB, self: fdb.self },
     neighbours: (bridgeStays ? have.neighbours.get(bridge) : undefined) ?? new Map(),
   }
 }
@@ -284,12 +285,14 @@ export function diffPlans(before: NetworkPlan, after: NetworkPlan): Batches {
 function programmed(plan: NetworkPlan): Entries {
   const { stations } = plan
   const remote = stations.filter(({ via }) => via !== '')
+  const master = new Set(stations.map(({ mac }) => mac))
   return {
     fdb: {
       self: new Map(remote.map(({ mac, via }) => [mac, [remoteOf(plan, via)]])),
-      master: new Set(stations.map(({ mac }) => mac)),
+      master,
+      sticky: master,
     },
-    neighbours: neighboursOf(stations),
+    neighbours: neighboursOf(plan),
   }
 }
 
@@ -309,14 +312,15 @@ function diffRemoteEndpoints({ fdb, neighbours }: Entries, want: NetworkPlan, ou
       if (!isRemote(mac)) out.bridge.push(`fdb del ${mac} dev ${vxlan} dst ${node} self`)
   for (const mac of fdb.master)
     if (!viaByMac.has(mac)) out.bridge.push(`fdb del ${mac} dev ${vxlan} master`)
+  const [present, flags] = want.ingress ? [fdb.sticky, 'static sticky'] : [fdb.master, 'static']
   for (const [mac, via] of viaByMac) {
     const nodes = fdb.self.get(mac) ?? []
     const self = isRemote(mac) && (nodes.length !== 1 || nodes[0] !== via) ? ` dst ${via} self` : ''
-    const master = fdb.master.has(mac) ? '' : ' master'
+    const master = present.has(mac) ? '' : ' master'
     if (self + master !== '')
-      out.bridge.push(`fdb replace ${mac} dev ${vxlan}${self}${master} static`)
+      out.bridge.push(`fdb replace ${mac} dev ${vxlan}${self}${master} ${flags}`)
   }
-  const macByAddress = neighboursOf(stations)
+  const macByAddress = neighboursOf(want)
   for (const address of neighbours.keys())
     if (!macByAddress.has(address)) out.ip.push(`neigh del ${address} dev ${bridge}`)
   for (const [address, mac] of macByAddress)
@@ -324,9 +328,14 @@ function diffRemoteEndpoints({ fdb, neighbours }: Entries, want: NetworkPlan, ou
       out.ip.push(`neigh replace ${address} lladdr ${mac} dev ${bridge} nud permanent`)
 }
 
-/** Returns MAC addresses by IP address, for both IPv4 and IPv6. */
-function neighboursOf(stations: readonly RemoteEndpoint[]): Map<string, string> {
+/**
+ * Returns MAC addresses by IP address, for both IPv4 and IPv6. The ingress network includes local
+ * tasks, so that another stack cannot claim their addresses with ARP.
+ */
+function neighboursOf({ stations, ingress, own, renamed }: NetworkPlan): Map<string, string> {
   const macs = new Map<string, string>()
+  for (const address of ingress ? own : [])
+    if (!renamed.some(({ known }) => known === macOf(address))) macs.set(address, macOf(address))
   for (const { address, ipv6, mac } of stations) {
     macs.set(address, mac)
     if (ipv6 !== undefined) macs.set(ipv6, mac)

@@ -54,6 +54,8 @@ export interface FdbState {
   readonly self: ReadonlyMap<string, readonly string[]>
   /** MAC addresses that the bridge forwards to this device. */
   readonly master: ReadonlySet<string>
+  /** The addresses in `master` that the bridge does not move to a port that claims them. */
+  readonly sticky: ReadonlySet<string>
 }
 
 export interface KernelRoute {
@@ -162,16 +164,24 @@ export function parseAddresses(
  * @throws StatusError Internal
  */
 export function parseFdb(text: string): Map<string, FdbState> {
-  const fdb = new Map<string, { self: Map<string, string[]>; master: Set<string> }>()
+  const fdb = new Map<
+    string,
+    { self: Map<string, string[]>; master: Set<string>; sticky: Set<string> }
+  >()
   for (const row of rows(text, 'bridge fdb')) {
     const [device, mac, dst, state] = ['ifname', 'mac', 'dst', 'state'].map(key => string(row[key]))
     if (!device || !mac) continue
-    const own = fdb.get(device) ?? { self: new Map<string, string[]>(), master: new Set<string>() }
+    const own = fdb.get(device) ?? {
+      self: new Map<string, string[]>(),
+      master: new Set<string>(),
+      sticky: new Set<string>(),
+    }
     fdb.set(device, own)
     const via = string(row['viaIf'])
     if (dst && (state === 'static' || state === 'permanent'))
       own.self.set(mac, [...(own.self.get(mac) ?? []), via === '' ? dst : `${dst} via ${via}`])
     else if (!dst && row['master'] !== undefined && state === 'static') own.master.add(mac)
+    if (!dst && [row['flags']].flat().includes('sticky')) own.sticky.add(mac)
   }
   return fdb
 }

@@ -3,7 +3,8 @@ import { ClientIp } from '../../../proto/index.ts'
 import { isRelayed, type MeshPort } from '../plan/balance.ts'
 import { ENTRANCE_MARK, HOP_MAC, MARK, MARK_MASK, MASQUERADE_MARK } from '../plan/mesh.ts'
 import { chain, backendChain, hex, map, set, type NftChain, type NftObject } from './text.ts'
-import type { Ingress, NetworkPlan } from '../plan/plan.ts'
+import type { Ingress } from '../plan/ingress.ts'
+import type { NetworkPlan } from '../plan/plan.ts'
 import { subnetsOn } from '../plan/subnets.ts'
 
 // Load-balancing rules that select a task for each connection. They only see the first packet;
@@ -17,7 +18,7 @@ export const MARKED = marking(MARK)
 /** All of 127.0.0.0/8 except 127.0.0.1. */
 const OTHER_LOOPBACK = '127.0.0.2-127.255.255.255'
 /** Returns an nftables expression that matches the upper half of a conntrack mark. */
-const upper = (mark: number): string => `ct mark and ${hex(MARK_MASK)} == ${hex(mark)}`
+export const upper = (mark: number): string => `ct mark and ${hex(MARK_MASK)} == ${hex(mark)}`
 
 /**
  * The nftables sets, maps and chains used for load balancing, plus the load-balancing rules for

@@ -1,4 +1,5 @@
 import { balanceRules, MARKED, meshParts } from './balance.ts'
+import { ingressFilter, ingressFrameParts } from './ingress-filter.ts'
 import { internalParts, ISOLATION, MARK_INTERNAL } from './internal.ts'
 import { chain, map, set, type NftObject, type NftTable } from './text.ts'
 import { VXLAN_PORT, type NetworkPlan, type DataPlanePlan } from '../plan/plan.ts'
@@ -32,7 +33,7 @@ export function nftTables(plan: DataPlanePlan, hasOthers = false): NftTables {
 }
 
 function bridgeTable(networks: readonly NetworkPlan[]): NftTable | undefined {
-  const parts = [...meshParts(networks), ...arrivalParts(networks)]
+  const parts = [...meshParts(networks), ...ingressFrameParts(networks), ...arrivalParts(networks)]
   return parts.length === 0 ? undefined : { family: 'bridge', name: TABLE, parts }
 }
 
@@ -75,6 +76,8 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
   const balance = balanceRules(networks)
   const added = addedRules(networks)
   const sealed = encryptionRules(networks)
+  const filter = ingressFilter(networks)
+  const output = [...balance.dnatLocal, ...filter.output]
   const pass = [...added.pass, ...sealed.pass]
   const parts: NftObject[] = [
     set('peers', 'ipv4_addr', peers),
@@ -84,6 +87,7 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
     ...balance.parts,
     ...added.parts,
     ...sealed.parts,
+    ...filter.parts,
     ...chainIfNeeded('pass', 'filter hook forward priority mangle', pass, BEGINNING),
     chain('guard', 'type filter hook prerouting priority raw; policy accept;', [
       'ip daddr 127.0.0.0/8 iifname != "lo" drop comment "restrict route_localnet to this host"',
@@ -105,9 +109,11 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
       // route to them.
       'ct status and dnat == 0 iifname != "ovb*" oifname "ovb*" drop comment "overlay ingress only through published ports"',
       ...ISOLATION,
+      ...filter.forward,
     ]),
     chain('postrouting', 'type nat hook postrouting priority srcnat - 10; policy accept;', [
       ...balance.snat,
+      ...filter.snat,
       ...added.hide,
       ...sealed.keep,
       // Apply this SNAT rule even if the source address is already correct, so that the connection
@@ -117,7 +123,7 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
     // This priority makes the chain run before the engine's NAT rules, which have the priority
     // dstnat.
     ...chainIfNeeded('prerouting', 'nat hook prerouting priority dstnat - 10', balance.dnat),
-    ...chainIfNeeded('output', 'nat hook output priority -110', balance.dnatLocal),
+    ...chainIfNeeded('output', 'nat hook output priority -110', output),
     // This priority makes the chain run before the host's firewall.
     chain('input', 'type filter hook input priority mangle; policy accept;', [
       UNTRACKED,

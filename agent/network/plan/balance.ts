@@ -184,6 +184,6 @@ function hash(text: string): number {
   return value >>> 0
 }
 
-function isPort(port: number): boolean {
+export function isPort(port: number): boolean {
   return Number.isInteger(port) && port >= 1 && port <= 65_535
 }

@@ -39,6 +39,7 @@ export const MESH_TABLE = 4790
  * cluster.
  */
 export interface MeshEntryNode {
+  readonly address: string
   readonly mac: string
   /** Conntrack mark of connections that entered through this node. */
   readonly mark: number
@@ -47,5 +48,5 @@ export interface MeshEntryNode {
 /** @param gateway the node's address on the ingress network */
 export function entryNodeOf(gateway: string): MeshEntryNode {
   const number = ipToNumber(gateway)
-  return { mac: macOf(number), mark: (ENTRANCE_MARK | (number & 0xffff)) >>> 0 }
+  return { address: gateway, mac: macOf(number), mark: (ENTRANCE_MARK | (number & 0xffff)) >>> 0 }
 }

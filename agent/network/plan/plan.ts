@@ -14,8 +14,9 @@ import {
   parseIpv6Cidr,
 } from '../../../services/net/ipv6.ts'
 import { containerMtu, WIREGUARD_OVERHEAD_BYTES } from '../../../services/net/mtu.ts'
-import { meshPorts, virtualServices, type MeshPort, type VirtualService } from './balance.ts'
-import { entryNodeOf, HOP_ADDRESS, HOP_MAC, type MeshEntryNode } from './mesh.ts'
+import { virtualServices, type VirtualService } from './balance.ts'
+import { ingressOf, type Ingress } from './ingress.ts'
+import { HOP_ADDRESS, HOP_MAC } from './mesh.ts'
 import { planSubnets, type SubnetPlans } from './subnets.ts'
 import type { NetworkState } from '../types.ts'
 import type { TunnelPeer, TunnelPlan } from '../wireguard/config.ts'
@@ -118,18 +119,6 @@ export interface NetworkPlan extends SubnetPlans {
   readonly ingress: Ingress | undefined
   /** The network's addresses on other nodes, sorted. */
   readonly stations: readonly RemoteEndpoint[]
-}
-
-/** The cluster's published ports on this node. */
-export interface Ingress {
-  /** Published ports, sorted by port number. */
-  readonly ports: readonly MeshPort[]
-  /** The other nodes of the ingress network, sorted by address. */
-  readonly entrances: readonly MeshEntryNode[]
-  /**
-   * Whether this node has a task on the network. If so, the network must also exist in the engine.
-   */
-  readonly occupied: boolean
 }
 
 export interface DataPlanePlan {
@@ -278,7 +267,9 @@ function planNetwork(
       .map(entry => canonicalIp(entry.address))
       .sort(),
     renamed: renamedOf(table, state.nodeId),
-    ingress: table.ingress ? ingressOf(table, state.nodeId, own) : undefined,
+    ingress: table.ingress
+      ? ingressOf(table, [...holders(table.endpoints)], state, own)
+      : undefined,
     stations: remoteEndpointsOf(table, state, unknownPeers),
   }
 }
@@ -288,18 +279,6 @@ function ipv6Of({ ipv6Subnet, ipv6Gateway }: NetworkTable): Ipv6Plan | undefined
   const cidr = parseIpv6Cidr(ipv6Subnet)
   const gateway = numberToIpv6(ipv6ToNumber(ipv6Gateway))
   return { subnet: formatIpv6Cidr(cidr), prefix: cidr.prefix, gateway }
-}
-
-function ingressOf(table: NetworkTable, nodeId: string, own: readonly string[]): Ingress {
-  const others = table.gateways.filter(gateway => gateway.nodeId !== nodeId)
-  return {
-    ports: meshPorts(table, nodeId, own),
-    entrances: others
-      .map(({ address }) => ipToNumber(address))
-      .sort((a, b) => a - b)
-      .map(address => entryNodeOf(numberToIp(address))),
-    occupied: table.endpoints.some(entry => entry.nodeId === nodeId),
-  }
 }
 
 function renamedOf(table: NetworkTable, nodeId: string): MacRewrite[] {

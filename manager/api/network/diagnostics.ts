@@ -94,7 +94,9 @@ export async function explainPath(
   const { from, to, shared, unreachable } = deps.store.view(tx => {
     const task = requirePlaced(resolveTask(tx, request.from))
     const end = resolveDestination(tx, request.to)
-    const ids = task.networks.map(({ networkId }) => networkId)
+    // Tasks cannot reach each other on the ingress network.
+    const connects = (id: string): boolean => !tx.get('network', id)?.spec?.ingress
+    const ids = task.networks.map(({ networkId }) => networkId).filter(connects)
     const networks = ids
       .filter(id => end.addresses.has(id))
       .flatMap(id => tx.get('network', id) ?? [])
@@ -105,7 +107,7 @@ export async function explainPath(
       from: task,
       to: end,
       shared: networks,
-      unreachable: `no network in common: ${taskName(task)} is on ${names(ids)}, but ${end.name} is on ${names(end.addresses.keys())}`,
+      unreachable: `no network in common: ${taskName(task)} is on ${names(ids)}, but ${end.name} is on ${names([...end.addresses.keys()].filter(connects))}`,
     }
   })
   if (shared.length === 0) return make(v1.ExplainPathResponse, { unreachable })

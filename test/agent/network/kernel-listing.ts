@@ -29,7 +29,8 @@ export function listed(kernel: KernelModel, what: string, isIpv6 = false): unkno
       ),
       ...[...kernel.fdbMaster].map(key => {
         const [ifname = '', mac] = key.split(' ')
-        return { mac, ifname, flags: [], master: kernel.links.get(ifname)?.master, state: 'static' }
+        const flags = kernel.fdbSticky.has(key) ? ['sticky'] : []
+        return { mac, ifname, flags, master: kernel.links.get(ifname)?.master, state: 'static' }
       }),
       ...[...kernel.learned].map(([mac, [master, ifname]]) => ({
         mac,

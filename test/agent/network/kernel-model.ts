@@ -30,6 +30,7 @@ export class KernelModel implements Commands {
   /** Forwarding database entries: the destination nodes for each `device mac` key. */
   readonly fdbSelf = new Map<string, string[]>()
   readonly fdbMaster = new Set<string>()
+  readonly fdbSticky = new Set<string>()
   /** The neighbour table: MAC addresses, keyed by `<device> <IP address>`. */
   readonly neighbours = new Map<string, string>()
   readonly sysctls = new Map<string, string>([
@@ -332,6 +333,7 @@ export class KernelModel implements Commands {
       if (verb === 'fdb del')
         return this.fdbMaster.delete(key) ? undefined : 'No such file or directory'
       this.fdbMaster.add(key)
+      this.fdbSticky[words.includes('sticky') ? 'add' : 'delete'](key)
       if (!words.includes('self')) return undefined
     }
     const via = after('via')
