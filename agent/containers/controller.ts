@@ -59,6 +59,7 @@ export class ContainerController implements Controller {
     if (!found) return ABSENT
     const inspect = (await this.#repairAfterReboot(found)) ?? found
     this.#noticeStart(inspect)
+    await this.#deps.sharedNetworks?.observed(this.#task, inspect)
     const { crashLoop, recheckInMs } = this.#crashLoops.observe(inspect, this.#deps.clock.now())
     const lastLines = await this.#linesIfFailing(inspect, crashLoop !== null)
     const networks = await this.#connections.compare(this.#task, inspect)
@@ -178,6 +179,7 @@ export class ContainerController implements Controller {
   }
 
   async release(): Promise<void> {
+    this.#deps.sharedNetworks?.release()
     await this.#deps.localNetworks.leave(this.#task)
     await this.#deps.files.wipe(this.#task.id)
     await removeDiskRecord(this.#deps, this.#task)

@@ -2,6 +2,7 @@ import pLimit from 'p-limit'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Commands } from '../tools/commands.ts'
+import { inNamespace } from './containers/namespace.ts'
 import type { NetworkEngine } from './engine-network.ts'
 import { parseRoutes, ROUTE_PROTOCOL } from './kernel/kernel.ts'
 import type { NetworkPlan } from './plan/plan.ts'
@@ -95,7 +96,7 @@ export class ContainerRoutes {
     const own = subnetOf(network, address)?.subnet
     const pid = await engine.processOf(taskId)
     if (pid === undefined || own === undefined) return undefined
-    const inside = ['nsenter', '-t', String(pid), '-n', 'ip']
+    const inside = inNamespace(pid, 'ip')
     const read = await commands.run([...inside, '-j', '-4', 'route', 'show'], undefined, TIMEOUT_MS)
     // The container exited between the PID lookup and the `nsenter` call.
     if (read.stderr.includes('No such file or directory')) return undefined

@@ -166,7 +166,7 @@ export function engineNetworkDrift(
  * Prefix that makes a network name sort before user-defined names. Engines that do not support
  * gateway priorities use the first network for the default route.
  */
-const FIRST = '0.'
+export const INGRESS_PREFIX = '0.'
 
 /**
  * Returns the engine network's name: the overlay's name, plus part of its ID if that name is
@@ -182,7 +182,7 @@ export function engineNetworkName(
 ): string {
   // Replace characters that the engine allows in a network name but that are unsafe in a URL path.
   const own = network.name.replace(/[^\w.-]/g, '_')
-  const first = network.ingress === undefined ? own : FIRST + own
+  const first = network.ingress === undefined ? own : INGRESS_PREFIX + own
   const name = bridge === network.bridge ? first : `${first}.${subnet.split('/')[0]}`
   return taken.has(name) ? `${name}.${network.id.slice(0, 8)}` : name
 }

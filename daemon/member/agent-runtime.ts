@@ -147,6 +147,7 @@ export class AgentRuntime {
       hostPaths: systemHostPaths(config.hostRoot),
       kernelFiles: systemKernelFiles,
       commands: hostCommands,
+      networkCommands: options.commands,
       pinDirectory: systemPinDirectory,
       fs,
       tracker,
@@ -218,7 +219,11 @@ export class AgentRuntime {
     this.#resumeLoop?.stop().catch(() => undefined)
     await this.agent.stop()
     await this.#volumeOrders?.stop()
-    await Promise.all([this.#networks.stop(), this.#proxy.stop()])
+    await Promise.all([
+      this.#networks.stop(),
+      this.#proxy.stop(),
+      this.#executor.defaultBridge.stop(),
+    ])
   }
 
   /**

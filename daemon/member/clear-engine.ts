@@ -28,4 +28,5 @@ export async function clearEngine(
   )
   // A stopped container cannot start again without its networks.
   if (kept.length === 0) await removeStaleEngineNetworks(networks, await networks.list(), new Set())
+  await executor.defaultBridge.clear()
 }

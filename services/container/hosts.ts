@@ -13,7 +13,7 @@ export const hosts: ContainerFieldType<readonly string[]> = {
   docker: (fields, name) =>
     fields.list(name, (value, path) => readHosts(asText(value, path), path)).flat(),
   json: entries => entries.map(writeHost),
-  engine: entries => entries.map(extraHost),
+  engine: entries => entries.map(entry => extraHostParts(entry).join(':')),
   check: each(only(isHost, 'must have the form HOST:IP')),
 }
 
@@ -50,9 +50,9 @@ export function composeHosts(reader: ComposeReader): readonly string[] {
  * Normalizes an entry to the engine's notation. Clients and compose files also use `v6:[::1]` and
  * `db=10.0.0.1`.
  */
-function extraHost(entry: string): string {
+export function extraHostParts(entry: string): readonly [host: string, address: string] {
   const [host, address] = partsOf(entry)
-  return `${host}:${address.replace(/^\[(.*)\]$/, '$1')}`
+  return [host, address.replace(/^\[(.*)\]$/, '$1')]
 }
 
 function isHost(entry: string): boolean {

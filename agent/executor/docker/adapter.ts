@@ -115,11 +115,11 @@ export class EngineAdapter {
    * belong to the cluster
    */
   async clusterNetworkOf(id: string): Promise<string | undefined> {
-    const path = `/networks/${encodeURIComponent(id)}`
-    const found = await this.#engine.find<Dockerode.NetworkInspectInfo>(
-      get('inspect network', path),
-    )
-    return found?.Labels?.[NETWORK_ID_LABEL]
+    return (await this.inspectNetwork(id))?.Labels?.[NETWORK_ID_LABEL]
+  }
+
+  inspectNetwork(id: string): Promise<Dockerode.NetworkInspectInfo | undefined> {
+    return this.#engine.find(get('inspect network', `/networks/${encodeURIComponent(id)}`))
   }
 
   /**

@@ -2,6 +2,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
+import type { SharedNetworks } from '../../network/containers/shared-networks.ts'
 import type { NodeNetworks } from '../../network/types.ts'
 import type { TaskFiles } from '../files.ts'
 import type { ContainerCreateDeps } from './create.ts'
@@ -18,6 +19,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
   readonly tracker?: Pick<ImageTracker, 'used'> | undefined
   readonly networks: NodeNetworks
   readonly localNetworks: LocalNetworks
+  readonly sharedNetworks?: SharedNetworks
   readonly files: TaskFiles
   readonly subpaths: Subpaths
   readonly clusterId: string

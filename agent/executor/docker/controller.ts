@@ -30,6 +30,7 @@ import {
   runFailure,
 } from './failure.ts'
 import { probedHealth } from './health.ts'
+import { HOSTS, hostsFile } from './hosts-file.ts'
 import { LifecycleHooks } from './lifecycle-hooks.ts'
 import { chosenMacs } from './macs.ts'
 import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
@@ -120,6 +121,7 @@ export class DockerController implements Controller {
     const inspect = await this.#inspector.inspect()
     this.#phase = inspect ? phaseOf(inspect.State.Status) : 'absent'
     if (!inspect) return ABSENT
+    await this.#deps.sharedNetworks?.observed(this.#task, inspect)
     const phase = phaseOf(inspect.State.Status)
     const health = probedHealth(inspect, this.#wasHealthy)
     this.#wasHealthy ||= health === 'healthy'
@@ -219,7 +221,8 @@ export class DockerController implements Controller {
     if (image.id !== undefined) this.#deps.tracker?.used(image.id)
     requireRunnable(image, spec, this.#objects.node().description)
     const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
-    const allFiles = [...payloads, ...resolv]
+    const hosts = hostsFile(task, payloads)
+    const allFiles = [...payloads, ...resolv, ...(hosts ? [hosts] : [])]
     const declared = await withInheritedVolumes(adapter, task, image).catch(failAs('mount'))
     const mounts = (this.#mounts = await prepareMounts(this.#deps, task, declared, signal))
     const files = await this.#deps.files.write(task.id, allFiles, mounts, spec.usernsMode)
@@ -234,6 +237,9 @@ export class DockerController implements Controller {
       existing?.Id ??
       (await (this.#hasSubpaths ? subpaths.create(task.id, body, create) : create(body)))
     await this.#requireImage(id, image).catch(failAs('image'))
+    const named = hostsFile(task, payloads, id)
+    const hostsPath = files.find(({ target }) => target === HOSTS)?.source
+    if (named && hostsPath) await this.#deps.hostFiles.overwrite(hostsPath, named.data)
     await this.#deps.files.grant(id, files).catch(failAs('mount'))
     if (!this.#hasSubpaths) await adapter.link(id, liveLinks(allFiles))
     await connectRemaining(adapter, id, { networking, apiVersion }).catch(failAs('network'))
@@ -320,6 +326,7 @@ export class DockerController implements Controller {
   }
 
   async release(): Promise<void> {
+    this.#deps.sharedNetworks?.release()
     await this.#deps.localNetworks.leave(this.#task)
     await this.#deps.files.wipe(this.#task.id)
     await this.#deps.unpacked?.release(this.#task)

@@ -63,6 +63,8 @@ import { markDeps } from './task-mounts.ts'
 import { TASK_ID } from './labels.ts'
 import { keepDiskRecords, requireRecordedDisks } from '../../containers/disks.ts'
 import { detach } from '../../../runtime/detach.ts'
+import { DefaultBridge } from '../../network/containers/default-bridge.ts'
+import { SharedNetworks } from '../../network/containers/shared-networks.ts'
 import { KernelExits } from './kernel-exits.ts'
 
 const SYNC_TIMEOUT_MS = 600_000
@@ -79,6 +81,8 @@ export interface DockerExecutorDeps {
   readonly hostPaths: HostPaths
   readonly kernelFiles: KernelFiles
   readonly commands: Commands
+  /** Runs the tools that change the host's network. Defaults to `commands`. */
+  readonly networkCommands?: Commands
   readonly pinDirectory: PinDirectory
   /** Used to read the host's devices and TCP connection tables. */
   readonly fs: Fs
@@ -107,6 +111,8 @@ export interface DockerExecutorDeps {
 }
 
 export class DockerExecutor implements Executor {
+  readonly defaultBridge: DefaultBridge
+  readonly #networkCommands: Commands
   readonly #deps: DockerExecutorDeps
   readonly #adapter: EngineAdapter
   readonly #images: TaskImages
@@ -131,6 +137,8 @@ export class DockerExecutor implements Executor {
     const { logSettings: settings, log } = deps
     this.#logRotation = settings && new LogRotation({ adapter: this.#adapter, log, settings })
     this.#localNetworks = new LocalNetworks(engine)
+    const commands = (this.#networkCommands = deps.networkCommands ?? deps.commands)
+    this.defaultBridge = new DefaultBridge({ ...deps, commands, adapter: this.#adapter })
     this.#processes = new Processes(deps.kernelFiles, () =>
       detach(log, 'record process visibility', this.#exits.recordVisibility()),
     )
@@ -176,6 +184,8 @@ export class DockerExecutor implements Executor {
   }
 
   controller(task: Task, objects: TaskObjects): Controller {
+    const log = this.#deps.log.child({ task_id: task.id })
+    const shared = { log, commands: this.#networkCommands, bridge: this.defaultBridge }
     const deps = {
       ...this.#deps,
       outOfMemory: this.#outOfMemory,
@@ -188,7 +198,8 @@ export class DockerExecutor implements Executor {
       subpaths: this.#subpaths,
       newDirectories: this.#newDirectories,
       localNetworks: this.#localNetworks,
-      log: this.#deps.log.child({ task_id: task.id }),
+      sharedNetworks: new SharedNetworks(task, shared),
+      log,
       apiVersion: async () => (await this.#facts.version()).ApiVersion,
       changed: () => {
         for (const listener of this.#listeners) listener(task.id)
@@ -256,6 +267,7 @@ export class DockerExecutor implements Executor {
   }
 
   async cleanUp(taskIds: ReadonlySet<string>): Promise<void> {
+    this.defaultBridge.keepOnly(taskIds)
     await Promise.all([
       this.#files.keepOnly(taskIds),
       keepDiskRecords(this.#deps, taskIds),

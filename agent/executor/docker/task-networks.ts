@@ -1,11 +1,6 @@
 import type { Task } from '../../../proto/index.ts'
-import {
-  type EngineAttachment,
-  type NodeNetworks,
-  type TaskNetworking,
-  NO_NETWORKING,
-} from '../../network/types.ts'
-import type { LocalNetworks } from './local-networks.ts'
+import { type EngineAttachment, type TaskNetworking, NO_NETWORKING } from '../../network/types.ts'
+import type { ControllerDeps } from './controller-deps.ts'
 
 export const NETWORKS_TIMEOUT_MS = 30_000
 
@@ -15,11 +10,12 @@ export const NETWORKS_TIMEOUT_MS = 30_000
  */
 export async function prepareNetworks(
   task: Task,
-  deps: { readonly networks: NodeNetworks; readonly localNetworks: LocalNetworks },
+  deps: Pick<ControllerDeps, 'networks' | 'localNetworks' | 'sharedNetworks'>,
 ): Promise<TaskNetworking> {
   const [overlays, local] = await Promise.all([
     task.networks.length === 0 ? NO_NETWORKING : deps.networks.prepare(task, NETWORKS_TIMEOUT_MS),
     deps.localNetworks.join(task),
+    deps.sharedNetworks?.prepare(),
   ])
   if (local.length === 0) return overlays
   // The first attachment provides the default route. This is the network for published ports if the

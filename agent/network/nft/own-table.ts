@@ -14,10 +14,12 @@ export const TIMEOUT_MS = 10_000
 export class ManagedNftTable {
   readonly #commands: Commands
   readonly #family: NftTable['family']
+  readonly #name: string
   #loaded: AppliedNftTable | undefined
   #known = false
 
-  constructor(commands: Commands, family: NftTable['family']) {
+  constructor(commands: Commands, family: NftTable['family'], name = TABLE) {
+    this.#name = name
     this.#commands = commands
     this.#family = family
   }
@@ -70,7 +72,8 @@ export class ManagedNftTable {
   async #remove(): Promise<readonly string[]> {
     if (this.#known && this.#loaded === undefined) return []
     const present = (await this.#list()) !== undefined
-    if (present) await runOrThrow(this.#commands, ['nft', 'delete', 'table', this.#family, TABLE])
+    if (present)
+      await runOrThrow(this.#commands, ['nft', 'delete', 'table', this.#family, this.#name])
     this.#loaded = undefined
     this.#known = true
     return present ? ['table'] : []
@@ -107,13 +110,13 @@ export class ManagedNftTable {
   async #list(): Promise<NftListing | undefined> {
     const { code, stdout, stderr } = await (this.#commands.quick ?? this.#commands).run(
       ['nft', '-s', '-f', '-'],
-      `list table ${this.#family} ${TABLE}\n`,
+      `list table ${this.#family} ${this.#name}\n`,
       TIMEOUT_MS,
     )
     if (code === 0) return parseListing(stdout)
     // If the kernel does not support the address family, the table cannot exist.
     if (/No such file or directory|not supported/.test(stderr)) return undefined
-    throw new Error(`nft list table ${this.#family} ${TABLE}: ${stderr.trim().slice(0, 300)}`)
+    throw new Error(`nft list table ${this.#family} ${this.#name}: ${stderr.trim().slice(0, 300)}`)
   }
 }
 
