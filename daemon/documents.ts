@@ -1,5 +1,5 @@
-// The document process, which parses and renders users' documents for the console. The daemon starts
-// it (api/console/documents/process.ts), and it exits when the daemon disconnects.
+// The document process, which parses and renders users' documents for the console. The daemon
+// starts it (api/console/documents/process.ts), and it exits when the daemon disconnects.
 import type { ComposeQueries } from './api/console/documents/compose.ts'
 import { DOCUMENT_JOBS } from './api/console/documents/jobs.ts'
 import {

@@ -1,5 +1,5 @@
-// The session token is kept in local storage, which all tabs of the console's origin share. A cookie
-// would also be sent to applications on the host's other ports.
+// The session token is kept in local storage, which all tabs of the console's origin share.
+// A cookie would also be sent to applications on the host's other ports.
 
 const KEY = 'skein.session'
 

@@ -1,5 +1,5 @@
 // The cookie with which `skein login` exchanges a password for a token. Browsers send a cookie to
-// every port of a host, and accept it from every port, so they neither receive nor can use this one.
+// every port of a host, and accept it from every port, so they neither receive nor can use it.
 import type { IncomingMessage } from 'node:http'
 
 const NAME = '__Host-skein'

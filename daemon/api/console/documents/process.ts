@@ -19,7 +19,7 @@ import {
 const TIMEOUT_MS = 60_000
 const HEAP_MIB = 512
 const STDERR_MAX = 500
-const REMEDY = 'split the stack, or use the skein command instead of the console'
+const REMEDY = 'split the stack, or use the CLI instead of the console'
 
 interface RunningJob {
   readonly queries: ComposeQueries | undefined
