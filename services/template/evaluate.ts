@@ -1,12 +1,16 @@
 import { messageOf, StatusError } from '../../runtime/errors.ts'
 import type { TemplatePosition, Command, Operand, Pipeline, Statement, Template } from './ast.ts'
+import {
+  TEMPLATE_OUTPUT_MAX,
+  type TemplateBudget,
+  lookupSteps,
+  templateBudget,
+  valueSteps,
+} from './budget.ts'
 import { lineOf } from './error.ts'
 import { BUILTINS } from './functions.ts'
 import { type TemplateFunction, entriesOf, format, isTrue, lookUp, typeName } from './value.ts'
 
-// Execution limits. Go has none, but they are needed here because user-written templates run inside
-// agents and managers.
-const OUTPUT_MAX = 4 * 1024 * 1024
 const STEPS_MAX = 1_000_000
 const CALLS_MAX = 100
 
@@ -21,6 +25,8 @@ export interface ExecuteOptions {
    * templates do.
    */
   readonly missingKey?: 'no-value' | 'error'
+  /** Several executions can share a budget. Default: a million steps. */
+  readonly budget?: TemplateBudget
 }
 
 /**
@@ -44,8 +50,8 @@ class Execution {
   readonly #template: Template
   readonly #functions: Readonly<Record<string, TemplateFunction>>
   readonly #strict: boolean
+  readonly #budget: TemplateBudget
   #out = ''
-  #steps = 0
   #executing: string
   #calls = 0
   #variables: Variable[] = []
@@ -55,6 +61,7 @@ class Execution {
     this.#executing = template.name
     this.#functions = { ...BUILTINS, ...options.functions }
     this.#strict = options.missingKey === 'error'
+    this.#budget = options.budget ?? templateBudget(STEPS_MAX)
   }
 
   run(data: unknown): string {
@@ -74,10 +81,17 @@ class Execution {
     )
   }
 
+  #spend(steps: number, node: TemplatePosition): void {
+    this.#budget.spent += steps
+    if (this.#budget.spent > this.#budget.limit)
+      this.#fail(node, `execution exceeded the limit of ${this.#budget.limit} steps`)
+  }
+
   #write(text: string, node: TemplatePosition): void {
+    this.#spend(1 + valueSteps(text), node)
     this.#out += text
-    if (this.#out.length > OUTPUT_MAX)
-      this.#fail(node, `output exceeds the limit of ${OUTPUT_MAX} characters`)
+    if (this.#out.length > TEMPLATE_OUTPUT_MAX)
+      this.#fail(node, `output exceeds the limit of ${TEMPLATE_OUTPUT_MAX} characters`)
   }
 
   #list(statements: readonly Statement[], dot: unknown): Flow {
@@ -117,9 +131,14 @@ class Execution {
     }
   }
 
+  #isTrue(value: unknown, node: TemplatePosition): boolean {
+    if (typeof value === 'object') this.#spend(lookupSteps(value), node)
+    return isTrue(value)
+  }
+
   #branch(statement: Control, dot: unknown): Flow {
     const value = this.#pipeline(statement.pipeline, dot)
-    if (!isTrue(value)) return this.#list(statement.otherwise, dot)
+    if (!this.#isTrue(value, statement.pipeline)) return this.#list(statement.otherwise, dot)
     return this.#list(statement.body, statement.kind === 'with' ? value : dot)
   }
 
@@ -130,8 +149,7 @@ class Execution {
     const mark = this.#variables.length
     for (const [key, item] of items) {
       const values = pipeline.variables.length === 1 ? [item] : [key, item]
-      for (const [i, name] of pipeline.variables.entries())
-        this.#bind(name, values[i], pipeline.assigns)
+      for (const [i, name] of pipeline.variables.entries()) this.#bind(name, values[i], pipeline)
       const flow = this.#list(statement.body, item)
       this.#variables.length = mark
       if (flow === 'break') break
@@ -141,15 +159,17 @@ class Execution {
 
   #items(value: unknown, node: TemplatePosition): readonly (readonly [unknown, unknown])[] {
     if (value === null || value === undefined) return []
+    this.#spend(valueSteps(value), node)
     if (Array.isArray(value)) return value.map((item: unknown, i) => [i, item] as const)
     if (typeof value === 'number' && Number.isInteger(value)) {
-      if (value > STEPS_MAX) this.#fail(node, `range over ${value} is too long`)
+      this.#spend(Math.max(0, value), node)
       return Array.from({ length: Math.max(0, value) }, (_, i) => [i, i] as const)
     }
     return entriesOf(value) ?? this.#fail(node, `range can't iterate over ${format(value)}`)
   }
 
   #call(statement: Extract<Statement, { readonly kind: 'template' }>, dot: unknown): void {
+    this.#spend(1, statement)
     const body = this.#template.definitions.get(statement.name)
     if (body === undefined) this.#fail(statement, `template "${statement.name}" not defined`)
     if (++this.#calls > CALLS_MAX)
@@ -164,21 +184,25 @@ class Execution {
     this.#calls--
   }
 
-  #bind(name: string, value: unknown, assigns: boolean): void {
-    const known = assigns ? this.#variables.findLast(variable => variable.name === name) : undefined
+  #variable(name: string, node: TemplatePosition): Variable | undefined {
+    this.#spend(lookupSteps(this.#variables), node)
+    return this.#variables.findLast(variable => variable.name === name)
+  }
+
+  #bind(name: string, value: unknown, pipeline: Pipeline): void {
+    const known = pipeline.assigns ? this.#variable(name, pipeline) : undefined
     if (known === undefined) this.#variables.push({ name, value })
     else known.value = value
   }
 
   #pipeline(pipeline: Pipeline, dot: unknown): unknown {
     const value = this.#evaluate(pipeline, dot)
-    for (const name of pipeline.variables) this.#bind(name, value, pipeline.assigns)
+    for (const name of pipeline.variables) this.#bind(name, value, pipeline)
     return value
   }
 
   #evaluate(pipeline: Pipeline, dot: unknown): unknown {
-    if (++this.#steps > STEPS_MAX)
-      this.#fail(pipeline, `execution exceeded the limit of ${STEPS_MAX} steps`)
+    this.#spend(1, pipeline)
     const [first, ...rest] = pipeline.commands
     if (first === undefined) return undefined
     let value = this.#command(first, dot, [])
@@ -192,6 +216,7 @@ class Execution {
    */
   #command(command: Command, dot: unknown, last: readonly unknown[]): unknown {
     const [first, ...rest] = command.operands
+    this.#spend(command.operands.length, command)
     if (first === undefined) return undefined
     if (first.kind === 'function') return this.#function(command, first.name, rest, dot, last)
     if (first.kind === 'literal' || first.kind === 'dot' || first.kind === 'pipeline') {
@@ -222,7 +247,7 @@ class Execution {
       let value: unknown
       for (const operand of operands) {
         value = this.#operand(operand, dot)
-        if (isTrue(value) === (name === 'or')) return value
+        if (this.#isTrue(value, operand) === (name === 'or')) return value
       }
       return last.length > 0 ? last[0] : value
     }
@@ -243,11 +268,19 @@ class Execution {
     callee: TemplateFunction,
     args: readonly unknown[],
   ): unknown {
+    for (const arg of args)
+      this.#spend(
+        name === 'index' && args.length === 2 ? lookupSteps(arg) : valueSteps(arg),
+        command,
+      )
+    let result: unknown
     try {
-      return callee(...args)
+      result = callee(...args)
     } catch (error) {
       return this.#fail(command, `error calling ${name}: ${messageOf(error)}`, error)
     }
+    this.#spend(lookupSteps(result), command)
+    return result
   }
 
   /**
@@ -266,7 +299,7 @@ class Execution {
       case 'field':
         return this.#path(operand, dot, operand.path, raw)
       case 'variable': {
-        const variable = this.#variables.findLast(({ name }) => name === operand.name)
+        const variable = this.#variable(operand.name, operand)
         if (variable === undefined) this.#fail(operand, `undefined variable: ${operand.name}`)
         return this.#path(operand, variable.value, operand.path, raw)
       }
@@ -297,6 +330,7 @@ class Execution {
     if (receiver === null) this.#fail(node, `nil pointer evaluating interface {}.${key}`)
     if (entriesOf(receiver) === undefined)
       this.#fail(node, `can't evaluate field ${key} in type ${typeName(receiver)}`)
+    this.#spend(lookupSteps(receiver), node)
     const { found, value } = lookUp(receiver, key)
     if (!found && this.#strict) this.#fail(node, `map has no entry for key ${JSON.stringify(key)}`)
     return value

@@ -8,6 +8,7 @@ import type {
   TaskSpec,
 } from '../../proto/index.ts'
 import { taskName } from '../model/task.ts'
+import { type TemplateBudget, templateBudget } from './budget.ts'
 import { execute } from './evaluate.ts'
 import { type TemplateDataShape, usesOnly } from './fields.ts'
 import { isTemplate, parseTemplate } from './parser.ts'
@@ -17,6 +18,12 @@ import type { TemplateFunction } from './value.ts'
 // Expands Swarm's templates in env values, the hostname, mount sources, targets, labels and driver
 // options, and in secrets and configs that use the "golang" templating driver. A missing key is an
 // error.
+
+/**
+ * The steps that templates may take in addition to one step for each of their characters. Managers
+ * expand addresses for every slot and specs for every task, so those limits are lower.
+ */
+const EXTRA_STEPS = { address: 500, task: 20_000, payload: 300_000 } as const
 
 /** Functions available in every task template, in addition to the built-in ones. */
 const TASK_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
@@ -130,7 +137,7 @@ export function expandPayload(
     secret: (key: unknown) => found('secret', key, sources.secret(String(key))),
     config: (key: unknown) => found('config', key, sources.config(String(key))),
   }
-  return run(name, text, templateData(task, node), functions)
+  return run(name, text, templateData(task, node), functions, templateBudget(EXTRA_STEPS.payload))
 }
 
 /**
@@ -146,7 +153,13 @@ export function addressFor(
   if (slot < 1) return undefined
   const [first] = attachment.addresses
   if (first !== undefined && isTemplate(first))
-    return run('addresses', first, { Task: { Slot: slot } }, TASK_FUNCTIONS)
+    return run(
+      'addresses',
+      first,
+      { Task: { Slot: slot } },
+      TASK_FUNCTIONS,
+      templateBudget(EXTRA_STEPS.address),
+    )
   const address = attachment.addresses[slot - 1]
   return address === '' ? undefined : address
 }
@@ -172,7 +185,9 @@ function assertSpec(task: Task): asserts task is Task & { readonly spec: TaskSpe
 }
 
 function expandContainer(container: ContainerSpec, data: unknown): ContainerSpec {
-  const value = (field: string, text: string): string => run(field, text, data, TASK_FUNCTIONS)
+  const budget = templateBudget(EXTRA_STEPS.task)
+  const value = (field: string, text: string): string =>
+    run(field, text, data, TASK_FUNCTIONS, budget)
   const hostname = value('hostname', container.hostname)
   if (hostname.length > HOSTNAME_MAX)
     throw new StatusError(
@@ -212,11 +227,13 @@ function run(
   text: string,
   data: unknown,
   functions: Readonly<Record<string, TemplateFunction>>,
+  budget: TemplateBudget,
 ): string {
   if (!isTemplate(text)) return text
+  budget.limit += text.length
   try {
     const template = parseTemplate(text, { name: 'expansion', functions: Object.keys(functions) })
-    return execute(template, data, { functions, missingKey: 'error' })
+    return execute(template, data, { functions, budget, missingKey: 'error' })
   } catch (error) {
     throw new StatusError('InvalidArgument', `expanding ${field} failed: ${messageOf(error)}`, {
       cause: error,

@@ -1,3 +1,4 @@
+import { requireResultLength } from './budget.ts'
 import { sprintf } from './printf.ts'
 import { type TemplateFunction, entriesOf, format, isTrue, lookUp, typeName } from './value.ts'
 
@@ -83,8 +84,10 @@ export const BUILTIN_NAMES: readonly string[] = Object.keys(BUILTINS)
  */
 function join(...args: readonly unknown[]): string {
   const [first, ...rest] = args
-  if (Array.isArray(first)) return first.map(format).join(text('join', rest[0]))
-  return rest.map(format).join(text('join', first))
+  const items: readonly unknown[] = Array.isArray(first) ? first : rest
+  const separator = text('join', Array.isArray(first) ? rest[0] : first)
+  requireResultLength((items.length - 1) * separator.length)
+  return items.map(format).join(separator)
 }
 
 /** Like Go's Sprint, adds a space between operands if neither is a string. */

@@ -1,3 +1,4 @@
+import { requireResultLength } from './budget.ts'
 import { format, typeName } from './value.ts'
 
 // Implements Go's fmt.Sprintf for the verbs that templates use. Errors are rendered as in Go:
@@ -16,6 +17,7 @@ interface Spec {
 
 export function sprintf(pattern: string, args: readonly unknown[]): string {
   let used = 0
+  let padding = 0
   const take = (): number => {
     const value = args[used++]
     return typeof value === 'number' ? Math.min(Math.trunc(value), WIDTH_MAX) : 0
@@ -35,6 +37,8 @@ export function sprintf(pattern: string, args: readonly unknown[]): string {
         precision: hasPrecision ? exact : undefined,
         verb,
       }
+      padding += spec.width + Math.max(0, exact)
+      requireResultLength(padding)
       return verbOf(spec, args[used++])
     },
   )
