@@ -26,7 +26,16 @@ export function translateEngineEvent(
   const given = event.Actor?.Attributes ?? {}
   const attributes = event.Type === 'container' ? shownLabels(given) : given
   if (!matchesSwarmLabels(filters, attributes)) return undefined
-  const Actor = { ...event.Actor, Attributes: { 'node.name': hostname, ...attributes } }
+  return withEventAttributes(line, event, { 'node.name': hostname, ...attributes })
+}
+
+/** Serializes the event that was parsed from `line`, with other attributes. */
+export function withEventAttributes(
+  line: string,
+  event: EngineEvent,
+  attributes: ContainerLabels,
+): string {
+  const Actor = { ...event.Actor, Attributes: attributes }
   const exact = TIME_NANO.exec(line)?.[0]
   return JSON.stringify({ ...event, Actor }).replace(TIME_NANO, rounded => exact ?? rounded)
 }

@@ -1,6 +1,7 @@
 // Field declarations shared by Skein's specs and Docker API requests.
 import { stacksOfLabels } from '../model/compose-project.ts'
 import { type FieldPolicy, HIDDEN, host, list, storedValue } from './field.ts'
+import { LABEL_HASHES } from './label-hashes.ts'
 
 type Strings = Readonly<Record<string, string>>
 
@@ -18,6 +19,7 @@ const DEFAULT_CAPABILITIES: ReadonlySet<string> = new Set(
 export const LOCAL_LOG_DRIVERS: readonly string[] = ['', 'json-file', 'local', 'none', 'journald']
 
 export const LABELS: FieldPolicy<Strings> = {
+  ...LABEL_HASHES,
   references: labels => stacksOfLabels(labels).map(name => ({ kind: 'stack', name })),
 }
 

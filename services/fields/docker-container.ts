@@ -20,7 +20,7 @@ import {
 /** Agents, engines and monitoring tools identify containers and volumes by these labels. */
 const RESERVED_LABEL = /^(?:com\.docker\.swarm\.|io\.skein\.(?!exclusive$|depends_on$))/
 
-const LABELS: DockerField = {
+export const LABELS: DockerField = {
   ...like(common.LABELS, stringMap),
   hostAccess: labels =>
     Object.keys(asObject(labels))

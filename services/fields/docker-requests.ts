@@ -13,6 +13,7 @@ import {
   EXEC_START,
   VOLUME_DRIVER,
   VOLUME_OPTIONS,
+  LABELS,
 } from './docker-container.ts'
 import { HIDDEN } from './field.ts'
 import {
@@ -71,7 +72,8 @@ const connect = (network: string): DockerRequest => ({
 })
 const DISCONNECT: DockerRequest = { query: {}, body: struct({ Container: plain, Force: plain }) }
 
-export const VOLUME: DockerField = struct({ Options: VOLUME_OPTIONS })
+export const VOLUME: DockerField = struct({ Options: VOLUME_OPTIONS, Labels: LABELS })
+const LABELLED_ROWS: DockerField = each(struct({ Labels: LABELS }))
 
 /**
  * A build step in an image's history. `ENV`, `ARG` and `RUN |2 A=1 B=2 …` steps contain variable
@@ -101,6 +103,8 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
   'GET /system/df': {
     query: { type: list },
     response: struct({
+      Containers: LABELLED_ROWS,
+      Images: LABELLED_ROWS,
       Volumes: each(VOLUME),
       BuildCache: each(struct({ Description: { ...plain, hide: () => HIDDEN } })),
     }),
@@ -138,6 +142,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
       before: plain,
       trunc_cmd: flag,
     },
+    response: LABELLED_ROWS,
   },
   'POST /containers/create': { query: { name: plain, platform: plain }, body: CONTAINER_CREATE },
   'POST /containers/prune': FILTERED,
@@ -219,6 +224,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
       manifests: flag,
       only_ids: flag,
     },
+    response: LABELLED_ROWS,
   },
   'GET /images/search': { query: { term: plain, limit: plain, filters: plain } },
   'GET /images/get': { query: { names: list, platform: list } },
@@ -233,7 +239,7 @@ export const DOCKER_REQUESTS: Readonly<Record<string, DockerRequest>> = {
       Config: CONTAINER_CONFIG,
       // Before API 1.45, this is the config of the container used for the last build step or
       // commit.
-      ContainerConfig: struct({ Env: ENV, Cmd: each(BUILD_STEP) }),
+      ContainerConfig: struct({ Env: ENV, Cmd: each(BUILD_STEP), Labels: LABELS }),
     }),
   },
   'POST /images/create': {

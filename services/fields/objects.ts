@@ -26,6 +26,7 @@ import {
   TASK_SPEC,
   VOLUME_SPEC,
 } from './specs.ts'
+import { LABEL_HASHES } from './label-hashes.ts'
 
 /** A repository URL may contain a user name and password. */
 export const REPOSITORY: FieldPolicy<string> = {
@@ -112,12 +113,13 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
-  ...status('id meta specVersion serviceId slot nodeId serviceName serviceLabels desiredState'),
+  ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),
   ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage'),
   spec: TASK_SPEC,
   volumes: list(VOLUME_SPEC),
+  serviceLabels: LABEL_HASHES,
   engine: secret<P.EngineContainer>(null as never),
 })
 

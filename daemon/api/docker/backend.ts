@@ -38,8 +38,8 @@ export interface Backend extends SharedBackendDeps {
    * Returns the ID of the node on which the client runs, or an empty string for a remote client.
    */
   readonly clientNodeId: () => string
-  /** Whether the client may see a given line of an engine's event stream. */
-  readonly maySeeEvent: (line: string) => Promise<boolean>
+  /** Returns a line of an engine's event stream as the client may see it, if at all. */
+  readonly filterEvent: (line: string) => Promise<string | undefined>
   readonly knownImages: ImageIdCache
 }
 
@@ -66,7 +66,7 @@ export interface BackendDeps extends SharedBackendDeps {
    */
   readonly caller?: () => Caller
   /** Event filter. By default, all events are visible. */
-  readonly maySeeEvent?: Backend['maySeeEvent']
+  readonly filterEvent?: Backend['filterEvent']
 }
 
 /**
@@ -87,7 +87,7 @@ export function backend(deps: BackendDeps): Backend {
       deps.logs().subscribe(make(v1.LogsRequest, request), outlet, from)
     },
     clientNodeId: () => (caller().role === 'local' ? deps.nodeId() : ''),
-    maySeeEvent: deps.maySeeEvent ?? (async () => true),
+    filterEvent: deps.filterEvent ?? (async line => line),
     knownImages: new ImageIdCache(),
   }
 }

@@ -7,7 +7,10 @@ import type { Caller } from '../../../proto/service.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { TASK_ID_LABEL } from '../../../services/docker/containers/labels.ts'
+import type { PermissionSet } from '../../../services/model/permissions.ts'
 import type { Control } from '../docker/backend.ts'
+import { LABEL_HASHES } from '../../../services/fields/label-hashes.ts'
+import { withEventAttributes } from '../../../services/docker/engine-event.ts'
 
 interface EngineEvent {
   readonly Type?: string
@@ -25,20 +28,34 @@ export interface EventFilterDeps {
 }
 
 /**
- * Whether the user may see an engine event, which is given as one line of JSON. Images have no
- * owner, and neither do containers that the cluster does not manage, so their events require the
- * `view` permission on all stacks.
+ * Filters an engine event, which is given as one line of JSON. Its attributes include labels.
+ * @returns undefined if the user may not see the event
  */
-export async function maySeeEngineEvent(
-  { store, clock, control }: EventFilterDeps,
+export async function filterEngineEvent(
+  deps: EventFilterDeps,
   caller: Caller,
   line: string,
-): Promise<boolean> {
-  const { rights } = store.view(tx =>
-    principalOf(tx, caller.person?.credentialId ?? '', clock.now()),
+): Promise<string | undefined> {
+  const { rights } = deps.store.view(tx =>
+    principalOf(tx, caller.person?.credentialId ?? '', deps.clock.now()),
   )
+  const event = JSON.parse(line) as EngineEvent
+  if (!(await maySee(deps, rights, event))) return undefined
+  const given = event.Actor?.Attributes ?? {}
+  const shown = rights.allowsAllStacks('secrets') ? given : LABEL_HASHES.hide(given)
+  return shown === given ? line : withEventAttributes(line, event, shown)
+}
+
+/**
+ * Images have no owner, and neither do containers that the cluster does not manage, so their events
+ * require the `view` permission on all stacks.
+ */
+async function maySee(
+  { store, control }: EventFilterDeps,
+  rights: PermissionSet,
+  { Type: type, Actor: actor }: EngineEvent,
+): Promise<boolean> {
   if (rights.allowsAllStacks('view')) return true
-  const { Type: type, Actor: actor } = JSON.parse(line) as EngineEvent
   const { container, [TASK_ID_LABEL]: taskId } = actor?.Attributes ?? {}
   if (type === 'container') {
     if (taskId === undefined) return false

@@ -8,6 +8,7 @@ import {
   hidden,
   hostAccessOf,
   withoutEmptyUndeclared,
+  type DockerField,
 } from '../../../services/fields/docker-field.ts'
 import { type DockerRequest, SWARM_PATH } from '../../../services/fields/docker-requests.ts'
 import { PermissionSet } from '../../../services/model/permissions.ts'
@@ -20,6 +21,7 @@ import {
   requestLine,
   mapJson,
 } from './docker-targets.ts'
+import { JsonList } from '../http/json-slices.ts'
 
 /**
  * Authorizes a request: `target` checks the object that it refers to, and each field is checked
@@ -62,9 +64,19 @@ export async function authorizeFields(
     async narrow(response) {
       const narrowed = narrow ? await narrow(response) : response
       const fields = request?.response
-      return fields && !seesSecrets() ? mapJson(narrowed, json => hidden(fields, json)) : narrowed
+      return fields && !seesSecrets()
+        ? mapJson(narrowed, json => hiddenResponse(fields, json))
+        : narrowed
     },
   }
+}
+
+/** The rows of a long list are processed while they are sent. */
+function hiddenResponse(fields: DockerField, json: unknown): unknown {
+  const { each: row } = fields
+  return row && json instanceof JsonList
+    ? new JsonList([...json], item => hidden(row, item))
+    : hidden(fields, json)
 }
 
 /**

@@ -17,7 +17,7 @@ import { dockerRoutes } from '../docker/routes.ts'
 import type { HttpResponse } from '../http/response.ts'
 import { Router } from '../http/router.ts'
 import { routeRuleOf } from '../rpc/rules.ts'
-import { maySeeEngineEvent } from './docker-events.ts'
+import { filterEngineEvent } from './docker-events.ts'
 import { authorizeFields } from './docker-fields.ts'
 import { whileAuthorized } from './docker-streams.ts'
 import { ROUTE_TARGETS } from './docker-targets.ts'
@@ -62,8 +62,8 @@ export class RemoteDockerApi {
       ...deps,
       local: membersOnly(deps.local),
       caller: () => caller,
-      maySeeEvent: line =>
-        maySeeEngineEvent({ store: store(), clock, control: own.control }, caller, line),
+      filterEvent: line =>
+        filterEngineEvent({ store: store(), clock, control: own.control }, caller, line),
     })
     const authorized = dockerRoutes(own).map(route => ({
       ...route,

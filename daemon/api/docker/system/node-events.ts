@@ -105,7 +105,7 @@ export class NodeEvents {
    * Reads one event stream. Returns true if the engine closed it, and false if it was interrupted.
    */
   async *#read(): AsyncGenerator<Uint8Array, boolean, undefined> {
-    const { control, engines, clock, maySeeEvent } = this.#backend
+    const { control, engines, clock, filterEvent } = this.#backend
     const { version, filters, engineFilters, until } = this.#query
     const since = (this.#cursor.sinceMs / 1_000).toFixed(3)
     const query = new URLSearchParams({ filters: engineFilters, since, ...(until && { until }) })
@@ -117,9 +117,9 @@ export class NodeEvents {
       if (status !== 200) return status < 500
       for await (const line of textLines(output)) {
         if (this.#cursor.has(line)) continue
-        const visible = (await maySeeEvent(line)) ? line : undefined
+        const visible = await filterEvent(line)
         const named = visible?.includes('"Type":"network"')
-          ? networkEvent(line, (await control.listNetworks({})).networks, filters)
+          ? networkEvent(visible, (await control.listNetworks({})).networks, filters)
           : visible
         this.#cursor.add(line)
         const shown = named && translateEngineEvent(named, nodeName(this.#node), filters)

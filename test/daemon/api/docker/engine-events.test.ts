@@ -60,10 +60,10 @@ async function setUp(t: Test, untilMs = Infinity) {
     if (!cluster.hasLeader) throw new StatusError('Unavailable', 'no leader')
     return cluster
   }
-  const maySeeEvent = async () => true
+  const filterEvent = async (line: string) => line
   const backend = {
     clock,
-    maySeeEvent,
+    filterEvent,
     engines: { call },
     control: { listNodes },
   } as unknown as Backend
