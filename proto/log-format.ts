@@ -122,6 +122,12 @@ export const CREDENTIAL_PARENT_FORMAT = 5
 /** First log format version in which objects record their owner. */
 export const OWNERS_FORMAT = 5
 
+/** First log format version in which workloads record who owns the services that they refer to. */
+export const BOUND_NAMES_FORMAT = 6
+
+/** First log format version that records the secrets of earlier cluster backups. */
+export const BACKUP_SECRETS_FORMAT = 6
+
 /** First log format version that supports restoring volumes in place. */
 export const RESTORE_IN_PLACE_FORMAT = 5
 

@@ -11,9 +11,11 @@ import { describe, nameOf } from '../state/store/kinds.ts'
 import { mayWrite } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import { boundDirectory } from '../../services/model/bound-volume.ts'
+import { requireMountableSecrets } from './backup-password.ts'
 import { claimedOwner, requireName } from './claim.ts'
 import { requireDnsHookAccess } from './dns-hook.ts'
 import { allowsHostName } from './host-names.ts'
+import { admitNames } from './names.ts'
 import type { Principal } from './principal.ts'
 import { hostVolumes, requireReference } from './references.ts'
 import {
@@ -46,7 +48,16 @@ export function admit(
 ): StoreObject | undefined {
   const admitted = { ...write, requested: withOwner(tx, user, withHiddenValues(write)) }
   if (user) authorize(tx, user, admitted)
-  return admitted.requested
+  const { kind, stored, requested } = admitted
+  if (requested && (kind === 'service' || kind === 'container'))
+    requireMountableSecrets(tx, user, {
+      what: describe(kind, requested),
+      before: (stored as Service | undefined)?.spec?.task,
+      after: (requested as Service).spec?.task,
+      isUnchanged: () =>
+        equal(declaredAccess(kind, stored).behavior, declaredAccess(kind, requested).behavior),
+    })
+  return requested && admitNames(tx, user, kind, stored, requested)
 }
 
 /**

@@ -28,6 +28,11 @@ export function ownerOf(tx: Pick<ReadTx, 'get'>, kind: Kind, object: StoreObject
   return owner || labelledStack(spec?.annotations) || nameOf(kind, object) || object.id
 }
 
+/** Like ownerOf(), for the kinds whose owner does not depend on other objects. */
+export function storedOwner({ owner, spec }: OwnedObject): string {
+  return owner || labelledStack(spec?.annotations) || (spec?.annotations?.name ?? '')
+}
+
 /** Returns the stack specified by an object's labels. */
 export function labelledStack(annotations: Annotations | null | undefined): string | undefined {
   return stacksOfLabels(annotations?.labels ?? {})[0]

@@ -89,6 +89,7 @@ export const CLUSTER = message<P.Cluster>({
   }),
   unlockKey: secret(NO_BYTES),
   backup: BACKUP,
+  backupSecretIds: secret<readonly string[]>([]),
   backupTargets: secret<readonly P.BackupTarget[]>([]),
 })
 
@@ -108,7 +109,7 @@ export const NODE = message<P.Node>({
 
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
-  ...status('message rollout runs images keptVolumes contentProblem'),
+  ...status('message rollout runs images keptVolumes contentProblem referenceOwners'),
   ...each('spec previousSpec', SERVICE_SPEC),
 })
 
@@ -157,7 +158,7 @@ export const VOLUME = message<P.Volume>({
 })
 
 export const STANDALONE_CONTAINER = message<P.StandaloneContainer>({
-  ...status('id meta owner taskId formerIds portsTakenAtMs'),
+  ...status('id meta owner taskId formerIds portsTakenAtMs referenceOwners'),
   spec: STANDALONE_CONTAINER_SPEC,
 })
 

@@ -50,10 +50,10 @@ export const ROUTES = list(
       }),
     ),
     basicAuth: message<P.BasicAuth>({ users: USERS, ...plain('realm') }),
-    forwardAuth: message<P.ForwardAuth>({
-      service: { references: name => [{ kind: 'service', name }] },
-      ...plain('port path responseHeaders inStack'),
-    }),
+    forwardAuth: {
+      ...message<P.ForwardAuth>(plain('service port path responseHeaders inStack')),
+      references: ({ service, inStack }) => (inStack ? [] : [{ kind: 'service', name: service }]),
+    },
   }),
   routeId,
 )

@@ -123,7 +123,8 @@ function unmetText(dependency: UnmetDependency): string {
   const { service, condition, obstacle, taskState, taskError } = dependency
   const why = {
     [DependencyObstacle.OBSTACLE_TASK]: `${stateName(taskState)}${cause(taskError)}`,
-    [DependencyObstacle.OBSTACLE_NO_SERVICE]: 'there is no such service',
+    [DependencyObstacle.OBSTACLE_NO_SERVICE]:
+      'there is no such service, or another stack has taken its name',
     [DependencyObstacle.OBSTACLE_NO_TASK]: 'its latest revision has no task yet',
     [DependencyObstacle.OBSTACLE_UPDATE]: 'its update is in progress',
   }[obstacle]

@@ -13,6 +13,7 @@ export const IMAGE = 'skein/tools:1'
  * user.
  */
 export const BASE = 'base'
+export const BACKUP_SECRET = 'cluster-backups'
 export const PASSWORD = 'a password for the soak'
 /** Each container of the base service prints this line once. */
 export const GREETING = 'base is up'
@@ -61,6 +62,9 @@ export async function createWorld(bed: Testbed): Promise<World> {
     })
     await control.createNetwork({ spec: { annotations, driver: 'overlay', attachable: true } })
     await control.createSecret({ spec: { annotations, data } })
+    await control.createSecret({
+      spec: { annotations: { name: BACKUP_SECRET }, data: Buffer.from('RESTIC_PASSWORD=state\n') },
+    })
     await control.createConfig({ spec: { annotations, data } })
     await control.createVolume({ spec: { annotations } })
     await control.deployStack({ name: BASE, services: [idleService(`${BASE}_idle`)] })

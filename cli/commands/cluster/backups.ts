@@ -10,6 +10,7 @@ import {
 } from '../../backup/source.ts'
 import type { CommandContext } from '../../context.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
+import { printWarnings } from '../../backup/settings.ts'
 
 type Flags = ListFlags & SourceFlags
 
@@ -43,5 +44,7 @@ async function listScheduled(
   const { cluster } = await api.control.getCluster({})
   if (cluster?.backup && flags.quiet !== true && (flags.format ?? 'table') === 'table')
     context.stdout.write(`${scheduleText(cluster.backup, context.clock.now())}\n`)
-  return (await api.control.listClusterBackups({})).backups
+  const { backups, warnings } = await api.control.listClusterBackups({})
+  printWarnings(context, warnings)
+  return backups
 }

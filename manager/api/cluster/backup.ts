@@ -18,6 +18,7 @@ import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { requestBackup } from '../volume/backup/request.ts'
 import { diskWarnings } from '../volume/backup/warnings.ts'
+import { reserveClusterSecret, sharedPasswordWarnings } from '../../access/backup-password.ts'
 
 const PASSWORD = 'RESTIC_PASSWORD'
 
@@ -40,12 +41,20 @@ export async function backupCluster(
       requireFormat(cluster, PROJECT_DATA_FORMAT, 'scheduled backups with --with-content')
     const backupRequest = { ...run, settings, isExtra, update: request.update ?? null }
     const { backup, runId } = requestBackup(cluster, stored, backupRequest)
-    const after = { ...cluster, backup: isExtra ? backup : withContentSetting(backup, withContent) }
+    const backupSecretIds = reserveClusterSecret(tx, settings.secret)
+    const after = {
+      ...cluster,
+      backupSecretIds,
+      backup: isExtra ? backup : withContentSetting(backup, withContent),
+    }
     tx.update('cluster', after)
     const toCheck = settings.repository === stored.repository ? '' : settings.repository
     return { cluster: after, runId, toCheck }
   })
-  const warnings = await diskWarnings(deps, toCheck, [{ nodeId: deps.nodeId(), volume: '' }])
+  const warnings = [
+    ...deps.store.view(sharedPasswordWarnings),
+    ...(await diskWarnings(deps, toCheck, [{ nodeId: deps.nodeId(), volume: '' }])),
+  ]
   return { cluster: redact('cluster', cluster), runId, warnings }
 }
 
@@ -53,7 +62,7 @@ export async function backupCluster(
 export async function listClusterBackups({
   store,
   listSaved,
-}: ControlDeps): Promise<{ backups: readonly VolumeSnapshot[] }> {
+}: ControlDeps): Promise<{ backups: readonly VolumeSnapshot[]; warnings: readonly string[] }> {
   const location = store.view(tx => {
     const { backup } = tx.cluster()
     if (backup)
@@ -63,7 +72,7 @@ export async function listClusterBackups({
     )
   })
   if (!listSaved) throw new StatusError('Unimplemented', 'this manager cannot read backups')
-  return { backups: await listSaved(location) }
+  return { backups: await listSaved(location), warnings: store.view(sharedPasswordWarnings) }
 }
 
 /** Stores the field only if it is true, because log format 5 does not have it. */

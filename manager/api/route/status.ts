@@ -15,6 +15,7 @@ import type { WantedCertificate } from '../../certificates/wanted.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { type RouteBackends, backendsOf, pathProblems } from './backends.ts'
+import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
 
 /** The facts that all routes share. */
 export interface RouteSurroundings {
@@ -53,6 +54,9 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
     state: failures.find(Boolean)?.state ?? 'serving',
     problems: [
       ...failures.flatMap(each => each?.problem ?? []),
+      ...sharedMiddlewareWarnings(around.tx, around.tx.get(workload.kind, workload.id)).map(
+        reason => ({ part: 'route', reason, next: '' }),
+      ),
       ...pathProblems(around.tx, resolved, around.paths),
       ...(certificate ? certificateProblems(route, certificate, around.nowMs) : []),
     ],

@@ -23,6 +23,11 @@ import { pathAdvice } from '../../data/paths/advice.ts'
 import { splitAdvice } from '../../workloads/scheduler/data-groups/advice.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { volumeAdvice } from '../../data/volumes/advice.ts'
+import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
+import { hasExpectedOwner } from '../../state/name-binding.ts'
+import { storedOwner } from '../../state/owner.ts'
+import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 
 /**
  * Spread preferences that have no effect, because the scheduler already spreads tasks across nodes.
@@ -67,7 +72,20 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
         `port ${portText(port)} will be unreachable because no node is on a network that contains ${port.hostIp}`,
       )
   warnings.push(...volumeAdvice(tx, service), ...pathAdvice(tx, spec), ...directoryAdvice(tx, spec))
+  warnings.push(
+    ...ownerWarnings(tx, spec, storedOwner(service)),
+    ...sharedMiddlewareWarnings(tx, service),
+  )
   return [...warnings, ...splitAdvice(tx, service), ...labelWarnings(tx, spec)]
+}
+
+/** Any role can take a name that has no stack prefix, so an external object may be another team's. */
+function ownerWarnings(tx: ReadTx, spec: ServiceSpec, stack: string): readonly string[] {
+  return (SERVICE_SPEC.references?.(spec) ?? []).flatMap(reference => {
+    const object = 'id' in reference ? tx.get(reference.kind, reference.id) : undefined
+    if (!object || hasExpectedOwner(tx.list('role'), stack, object)) return []
+    return `${reference.kind} ${nameOf(object)} belongs to stack ${storedOwner(object)}, which other users can deploy; check that you mean to share it`
+  })
 }
 
 function labelWarnings(tx: ReadTx, spec: ServiceSpec): readonly string[] {

@@ -18,6 +18,7 @@ import {
 import { runSettings } from '../volumes/backup/requests.ts'
 import { storableSummary } from '../volumes/backup/known-repositories.ts'
 import { environmentFrom } from '../volumes/backup/secret-environment.ts'
+import { sharedPasswordWarnings } from '../../access/backup-password.ts'
 
 /**
  * Writes the cluster state to a repository and reads it back to verify it. Rejects with the reason
@@ -65,6 +66,8 @@ export function clusterBackups(deps: LoopDeps, save: SaveState): LeaderLoop {
     subject: { kind: 'cluster', id },
     async run({ signal }) {
       const environment = store.view(tx => environmentFrom(tx, backup.secret))
+      for (const problem of store.view(sharedPasswordWarnings))
+        log.warn('the cluster backup password is shared', { problem })
       const summary = await save(backup, environment, signal)
       return store.view(tx => storableSummary(tx, summary))
     },

@@ -66,7 +66,7 @@ function affectsRoutes(change: StoreChange, hasRoutes: boolean): boolean {
     return hasRoutes || Boolean(after && effectiveService(after).spec?.routes.length)
   if (kind === 'container') return hasRoutes || Boolean(after?.spec?.routes.length)
   if (kind === 'task') return hasRoutes && isRunningContainer(before) !== isRunningContainer(after)
-  return kind === 'certificate' || kind === 'cluster'
+  return kind === 'certificate' || kind === 'cluster' || (hasRoutes && kind === 'role')
 }
 
 /** Of the containers that declare the same route, a running one provides its settings. */

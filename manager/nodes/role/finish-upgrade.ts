@@ -3,9 +3,12 @@ import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
+import { boundOwners } from '../../state/name-binding.ts'
+import { equal } from '../../../runtime/equal.ts'
 
 /** Releases before this format stored console sessions in cookies, which other ports received. */
 const COOKIELESS_FORMAT = 6
+const WORKLOAD_KINDS = ['service', 'container'] as const
 
 /**
  * Previews `skein upgrade --finish`. Returns the log's current format version and the newest
@@ -27,8 +30,15 @@ export function formatsOf(tx: ReadTx): { readonly logFormat: number; readonly co
  * @param author the node ID of this manager
  * @throws StatusError FailedPrecondition listing the managers that cannot read the new format yet
  */
-export function finishUpgrade(store: Store, author: string): Promise<{ readonly before: number }> {
-  return store.update(
+export async function finishUpgrade(
+  store: Store,
+  author: string,
+): Promise<{ readonly before: number }> {
+  // The caller's session may be closed by the update, so the workloads are listed first.
+  const workloads = store.view(tx =>
+    WORKLOAD_KINDS.flatMap(kind => tx.list(kind).map(({ id }) => ({ kind, id }))),
+  )
+  const result = await store.update(
     tx => {
       const cluster = tx.cluster()
       const nodes = tx.list('node')
@@ -48,6 +58,20 @@ export function finishUpgrade(store: Store, author: string): Promise<{ readonly 
     },
     { author },
   )
+  await store.batch(workloads, (tx, { kind, id }) => bindNames(tx, kind, id), {
+    author,
+    ownUse: true,
+  })
+  return result
+}
+
+/** Records the owners of the services that a workload refers to. Its spec does not change. */
+function bindNames(tx: Tx, kind: (typeof WORKLOAD_KINDS)[number], id: string): void {
+  const workload = tx.get(kind, id)
+  if (!workload) return
+  const referenceOwners = boundOwners(tx, workload)
+  if (!equal(referenceOwners, workload.referenceOwners))
+    tx.update(kind, { ...workload, referenceOwners })
 }
 
 function closeSessions(tx: Tx): void {

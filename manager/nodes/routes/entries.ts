@@ -39,7 +39,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       ownerId: workload.id,
       ownerName: workload.name,
       peerIds: peers.map(peer => peer.id).sort(),
-      ...withAuthOwner({ ...route, certificate: [] }, authStack),
+      ...withAuthOwner({ ...route, certificate: [] }, workload, authStack),
     }
     return [{ ...first, entry, peers }]
   })

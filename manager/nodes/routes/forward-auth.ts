@@ -3,6 +3,8 @@ import type { RouteEntry, WebRoute } from '../../../proto/index.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { RoutedWorkload } from '../routed-workloads.ts'
+import { referencedService, trusts } from '../../state/name-binding.ts'
+import { storedOwner } from '../../state/owner.ts'
 
 const COMPOSE_SERVICE_LABEL = 'com.docker.compose.service'
 
@@ -10,16 +12,29 @@ const COMPOSE_SERVICE_LABEL = 'com.docker.compose.service'
 export function authResolver(
   tx: ReadTx,
   workloads: readonly RoutedWorkload[],
-): (route: WebRoute, stack: string) => Pick<RouteEntry, 'route' | 'authOwnerId'> {
+): (
+  route: WebRoute,
+  workload: RoutedWorkload,
+  stack: string,
+) => Pick<RouteEntry, 'route' | 'authOwnerId'> {
   let ids: ReadonlyMap<string, string> | undefined
-  return (route, stack) => {
+  return (route, { kind, id }, stack) => {
     if (!route.forwardAuth) return { route, authOwnerId: '' }
-    const { service, inStack } = route.forwardAuth
+    const { service: name, inStack } = route.forwardAuth
     ids ??= reachableIds(tx, workloads)
-    const authOwnerId = ids.get(keyOf(inStack ? stack : '', service)) ?? ''
+    const service = inStack ? undefined : referencedService(tx, tx.get(kind, id), name)
+    // In a label, a short name may mean the stack's own service, which another team cannot override.
+    const prefersOwn =
+      inStack ||
+      (route.fromLabels && service && !trusts(tx.list('role'), stack, storedOwner(service)))
+    const own = prefersOwn ? ids.get(keyOf(stack, name)) : undefined
+    const authOwnerId = own ?? (service && ids.get(keyOf('', name))) ?? ''
     if (authOwnerId !== '' || route.closed !== '') return { route, authOwnerId }
-    const where = inStack ? ` in stack ${stack}` : ''
-    const closed = `its forward authentication service ${service} does not exist${where} or has no route; deploy that service with a route of its own`
+    const isTaken = !inStack && !service && tx.byName('service', name).length > 0
+    const problem = isTaken
+      ? 'now belongs to another stack; restore the original service, or remove the route and add it again'
+      : `does not exist${inStack ? ` in stack ${stack}` : ''} or has no route; deploy that service with a route of its own`
+    const closed = `its forward authentication service ${name} ${problem}`
     return { route: { ...route, closed }, authOwnerId }
   }
 }

@@ -3,12 +3,22 @@
 import type { WebRoute } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { applyMiddlewares } from '../../../services/routes/labels/middlewares.ts'
-import { parseMiddlewareReference } from '../../../services/routes/labels/shared.ts'
+import {
+  parseMiddlewareReference,
+  sharedMiddleware,
+} from '../../../services/routes/labels/shared.ts'
 import { normalizeRoute } from '../../../services/routes/normalize.ts'
 import { validateRoute } from '../../../services/routes/validate.ts'
 import { failFor } from '../../../services/spec/check.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { type MiddlewareDefinition, middlewareDefinitions } from './middleware-definitions.ts'
+import {
+  type MiddlewareDefinition,
+  middlewareDefinitions,
+  labelsOf,
+} from './middleware-definitions.ts'
+import { type ReferringWorkload, trusts } from '../../state/name-binding.ts'
+import { storedOwner } from '../../state/owner.ts'
+import { foldName } from '../../state/store/kinds.ts'
 
 export interface RouteWithMiddlewares {
   readonly route: WebRoute
@@ -25,7 +35,9 @@ export function middlewareResolver(
 ): (route: WebRoute, stack: string) => RouteWithMiddlewares {
   let definitions: ReturnType<typeof middlewareDefinitions> | undefined
   const find = (name: string, stack: string | undefined): MiddlewareDefinition | undefined =>
-    (definitions ??= middlewareDefinitions(tx)).get(name)?.find(({ owner }) => owner === stack)
+    (definitions ??= middlewareDefinitions(tx))
+      .get(name)
+      ?.find(({ owner }) => foldName(owner) === foldName(stack ?? ''))
   return (given, stack) => {
     let [route, authStack] = [{ ...given, middlewares: [] } as WebRoute, stack]
     for (const reference of given.middlewares) {
@@ -33,7 +45,7 @@ export function middlewareResolver(
       const { name, stack: source } = parseMiddlewareReference(reference)
       // The members of a chain come from the stack that defines the chain.
       const owner = (find(name, stack) ?? find(name, source))?.owner
-      const next = applied(route, name, each => find(each, owner)?.options)
+      const next = applied(route, name, owner ?? source, each => find(each, owner)?.options)
       if (next.forwardAuth && !route.forwardAuth) authStack = owner ?? stack
       route = next
     }
@@ -44,11 +56,12 @@ export function middlewareResolver(
 function applied(
   before: WebRoute,
   name: string,
+  source: string | undefined,
   lookUp: Parameters<typeof applyMiddlewares>[1],
 ): WebRoute {
   const { route: result } = applyMiddlewares({ ...before, middlewares: [name] }, lookUp)
   const [unknown] = result.middlewares
-  if (unknown !== undefined) return { ...before, closed: unknownReason(unknown) }
+  if (unknown !== undefined) return { ...before, closed: unknownReason(unknown, source) }
   // Only the route's own labels decide whether it needs a certificate.
   const isRedirected = before.tls !== result.tls
   if (isRedirected)
@@ -65,8 +78,28 @@ function applied(
   }
 }
 
-function unknownReason(name: string): string {
-  return name.includes('@')
-    ? `middleware ${name} is defined in Traefik's own configuration; define it in labels, or remove it from the router`
-    : `middleware ${name} is not defined by this stack or by exactly one other stack; define it and deploy again, or remove it from the router`
+function unknownReason(name: string, source: string | undefined): string {
+  if (name.includes('@'))
+    return `middleware ${name} is defined in Traefik's own configuration; define it in labels, or remove it from the router`
+  return source === undefined
+    ? `middleware ${name} is not defined by this stack; define it, specify the stack that does (${sharedMiddleware(name, 'STACK')}), or remove it from the router`
+    : `middleware ${name} is not defined by stack ${source}; define it there, or remove it from the router`
+}
+
+/**
+ * Warns about each middleware that other users control, unless the labels specify its stack. Such a
+ * reference was recorded by an earlier release, or before the other stack had a role.
+ */
+export function sharedMiddlewareWarnings(
+  tx: ReadTx,
+  workload: ReferringWorkload | undefined,
+): readonly string[] {
+  if (!workload?.spec) return []
+  const { spec } = workload
+  return [...new Set(spec.routes.flatMap(route => route.middlewares))].flatMap(reference => {
+    const { name, stack } = parseMiddlewareReference(reference)
+    if (stack === undefined || trusts(tx.list('role'), storedOwner(workload), stack)) return []
+    if (Object.values(labelsOf(spec)).some(value => foldName(value).includes(reference))) return []
+    return `middleware ${name} comes from stack ${stack}, which other users can deploy; if that is intended, write ${reference} in the router, and otherwise define ${name} in this stack`
+  })
 }

@@ -9,7 +9,10 @@ import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { mapCertificateSecrets } from '../../../services/routes/claims.ts'
 import { type RouteSource, withDerivedRoutes } from '../../../services/routes/derive.ts'
-import { sharedMiddleware } from '../../../services/routes/labels/shared.ts'
+import {
+  sharedMiddleware,
+  parseMiddlewareReference,
+} from '../../../services/routes/labels/shared.ts'
 import { normalizeRoute } from '../../../services/routes/normalize.ts'
 import { type RoutableWorkload, validateWorkloadRoutes } from '../../../services/routes/workload.ts'
 import { failFor } from '../../../services/spec/check.ts'
@@ -17,6 +20,8 @@ import { labelsOf, middlewareDefinitions } from '../../nodes/routes/middleware-d
 import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withErrorContext } from './error-context.ts'
+import { hasExpectedOwner, type ReferringWorkload, trusts } from '../../state/name-binding.ts'
+import { storedOwner } from '../../state/owner.ts'
 
 /** `docker compose run` copies a service's labels to a container that must not get its requests. */
 const ONE_OFF_LABEL = 'com.docker.compose.oneoff'
@@ -68,8 +73,13 @@ function resolve(
   validateWorkloadRoutes({ ...workload, routes }, fail)
   if (cluster) requireFormat(cluster, ROUTES_FORMAT, 'routes')
   const owner = stacksOfLabels(workload.labels)[0] ?? name
-  const located = withSharedMiddlewares(tx, routes, owner, name).map(route =>
-    withAuthScope(tx, route),
+  // Compose creates a container before it removes the one that it replaces.
+  const predecessors = (): readonly ReferringWorkload[] =>
+    kind === 'service'
+      ? tx.byName(kind, name)
+      : tx.list(kind).filter(each => storedOwner(each) === owner)
+  const located = withSharedMiddlewares(tx, routes, owner, predecessors).map(route =>
+    withAuthScope(tx, route, owner),
   )
   return mapCertificateSecrets(located, ({ secretId, secretName }) => {
     const secret = withErrorContext(what, () => tx.resolve('secret', secretId || secretName))
@@ -77,31 +87,42 @@ function resolve(
   })
 }
 
-/** Records the stack that defines each middleware, if that is exactly one other stack. */
+/**
+ * Records the stack that defines each middleware: the one recorded earlier, or otherwise the only
+ * trusted stack that defines it. Any stack can define any name, so other stacks are ignored.
+ */
 function withSharedMiddlewares(
   tx: ReadTx,
   routes: readonly WebRoute[],
   owner: string,
-  workloadName: string,
+  predecessors: () => readonly ReferringWorkload[],
 ): readonly WebRoute[] {
   if (routes.every(({ middlewares }) => middlewares.length === 0)) return routes
   const definitions = middlewareDefinitions(tx)
-  const stored = tx.byName('service', workloadName)[0]?.spec?.routes ?? []
-  const recorded = new Set(stored.flatMap(route => route.middlewares))
+  const recorded = predecessors()
+    .flatMap(({ spec }) => spec?.routes ?? [])
+    .flatMap(route => route.middlewares.map(parseMiddlewareReference))
   const located = (name: string): string => {
     const stacks = [...new Set(definitions.get(name)?.map(each => each.owner))]
-    // Another stack that starts to define the same name must not close the route.
-    const kept = stacks.filter(stack => recorded.has(sharedMiddleware(name, stack)))
-    const [stack = owner, ...others] = kept.length > 0 ? kept : stacks
-    return stack === owner || others.length > 0 ? name : sharedMiddleware(name, stack)
+    const trusted = stacks.filter(stack => trusts(tx.list('role'), owner, stack))
+    const earlier = recorded.find(each => each.name === name && each.stack !== undefined)?.stack
+    const isOwn = stacks.includes(owner)
+    if (earlier !== undefined && (isOwn ? trusted : stacks).includes(earlier))
+      return sharedMiddleware(name, earlier)
+    const stack = trusted.length === 1 ? trusted[0] : earlier
+    return isOwn || stack === undefined ? name : sharedMiddleware(name, stack)
   }
   return routes.map(route => ({ ...route, middlewares: route.middlewares.map(located) }))
 }
 
-/** The use of a service that does not exist yet cannot be authorized, unless it is in the stack. */
-function withAuthScope(tx: ReadTx, route: WebRoute): WebRoute {
+/** Limits a label's auth service to the stack, unless a service with an expected owner exists. */
+function withAuthScope(tx: ReadTx, route: WebRoute, owner: string): WebRoute {
   const { forwardAuth, fromLabels } = route
-  const isKnown = !forwardAuth || tx.byName('service', forwardAuth.service).length > 0
+  const isKnown =
+    !forwardAuth ||
+    tx
+      .byName('service', forwardAuth.service)
+      .some(each => hasExpectedOwner(tx.list('role'), owner, each))
   return isKnown || !fromLabels
     ? route
     : { ...route, forwardAuth: { ...forwardAuth, inStack: true } }

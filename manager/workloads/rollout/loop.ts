@@ -27,6 +27,7 @@ import { isBaked } from './canary.ts'
 import { compareConnections, type ConnectionComparison } from './connections.ts'
 import { hasRoutedCanary, ResponseSampler } from './response-sampler.ts'
 import type { ServiceTasks } from './input.ts'
+import { referencedService } from '../../state/name-binding.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
@@ -93,7 +94,11 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
         ...withTasks(tx, service),
         nodes: nodesById(tx),
         find: name => {
-          const found = tx.byName('service', name)[0]
+          // Hook jobs are looked up here too. They are recognized by the service's ID.
+          const isDependency = service.spec?.rollout?.dependsOn.some(each => each.service === name)
+          const found = isDependency
+            ? referencedService(tx, service, name)
+            : tx.byName('service', name)[0]
           return found && withTasks(tx, found)
         },
         newId: () => newId(random),

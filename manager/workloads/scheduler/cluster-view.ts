@@ -1,5 +1,5 @@
 import { SetMap } from '../../../runtime/collections.ts'
-import type { Network, Node, Service, Task } from '../../../proto/index.ts'
+import type { Network, Node, Role, Service, Task } from '../../../proto/index.ts'
 import { referenceTo } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import {
@@ -21,6 +21,7 @@ import { NodeLog } from './node-log.ts'
 import { ServiceLists } from './service-lists.ts'
 import { Rankings } from './rankings.ts'
 import { Capacities } from './capacities.ts'
+import { isBoundTo } from '../../state/name-binding.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -40,8 +41,8 @@ export class ClusterView {
   readonly #log = new NodeLog(this.nodes)
   readonly rankings = new Rankings(this.nodes, this.#log)
   readonly #services = new ServiceLists()
-  /** Service IDs by name. */
-  readonly #serviceIds = new Map<string, string>()
+  readonly #servicesByName = new Map<string, Service>()
+  readonly #roles = new Map<string, Role>()
   readonly #capacities = new Capacities()
   /** The indexes of removed nodes, which are available for reuse. */
   readonly #numbers: number[] = []
@@ -60,7 +61,8 @@ export class ClusterView {
     this.nodes.clear()
     this.rankings.clear()
     this.#services.clear()
-    this.#serviceIds.clear()
+    this.#servicesByName.clear()
+    this.#roles.clear()
     this.#numbers.length = 0
     this.#strays.clear()
     this.networks.clear()
@@ -74,6 +76,7 @@ export class ClusterView {
     this.#tasks.clear()
     for (const node of tx.list('node'))
       this.nodes.set(node.id, new SchedulerNodeInfo(node, this.nodes.size, this.#capacities))
+    for (const role of tx.list('role')) this.#roles.set(role.id, role)
     for (const network of tx.list('network')) this.networks.set(network.id, network)
     for (const volume of tx.list('volume')) this.volumes.putVolume(volume.id, volume)
     for (const service of tx.list('service')) this.#putService(service.id, undefined, service)
@@ -93,6 +96,9 @@ export class ClusterView {
     } else if (change.kind === 'volume') {
       this.volumes.putVolume(id, change.after)
       if (change.before?.move && !change.after?.move) this.claims.clear()
+    } else if (change.kind === 'role') {
+      if (change.after) this.#roles.set(id, change.after)
+      else this.#roles.delete(id)
     } else if (change.kind === 'path') {
       this.paths.put(id, change.after)
     } else if (change.kind === 'cluster') {
@@ -109,8 +115,8 @@ export class ClusterView {
     else this.volumeKeepers.delete(id)
     if (before?.meta?.specVersion !== after?.meta?.specVersion) this.claims.remove(id)
     const name = nameOf(after ?? before)
-    if (after) this.#serviceIds.set(name, id)
-    else if (this.#serviceIds.get(name) === id) this.#serviceIds.delete(name)
+    if (after) this.#servicesByName.set(name, after)
+    else if (this.#servicesByName.get(name)?.id === id) this.#servicesByName.delete(name)
   }
 
   /**
@@ -208,7 +214,13 @@ export class ClusterView {
 
   /** Returns the active, assigned tasks of the service with this name. */
   tasksOf(serviceName: string): readonly Task[] {
-    return this.#services.tasksOf(this.#serviceIds.get(serviceName) ?? '')
+    return this.#services.tasksOf(this.#servicesByName.get(serviceName)?.id ?? '')
+  }
+
+  /** Whether a service name in the task's spec now belongs to an owner that it is not bound to. */
+  isNameTaken({ serviceName }: Task, name: string): boolean {
+    const [own, other] = [serviceName, name].map(each => this.#servicesByName.get(each))
+    return !!own && !!other && !isBoundTo([...this.#roles.values()], own, other)
   }
 
   /** Returns the active, assigned tasks of standalone containers. */

@@ -9,7 +9,7 @@ import { SeedKind } from '../../../services/model/seed.ts'
 import { until } from '../../support/cluster.ts'
 import { logInAndOut } from '../drills/console.ts'
 import { type Turn, dockerOf } from '../drills/drill.ts'
-import { BASE, PASSWORD } from '../fixtures.ts'
+import { BACKUP_SECRET, BASE, PASSWORD } from '../fixtures.ts'
 import { exec, withContainer } from './containers.ts'
 import { type Scenario, skein, withCleanUp } from './scenario.ts'
 
@@ -74,7 +74,7 @@ const cluster: Scenario = {
   name: 'back up the cluster',
   async run(turn) {
     assert.match(await turn.via.rpc.open('Local.backup', {}).ended(), /status: OK/)
-    const repository = ['--to', backupDir(turn), '--secret', BASE]
+    const repository = ['--to', backupDir(turn), '--secret', BACKUP_SECRET]
     assert.match(await skein(turn, 'cluster', 'backup', ...repository), /; verified/)
   },
 }

@@ -152,7 +152,7 @@ export function Backups() {
         />
       </Section>
       <Allowed right="cluster">
-        <ClusterState targets={targets} />
+        <ClusterState />
         <Targets targets={query} />
       </Allowed>
     </Page>

@@ -1,6 +1,6 @@
 // The backups of the cluster state: services, secrets, users and keys.
 import { useState } from 'preact/hooks'
-import type { BackupTarget, VolumeBackup } from '../../../proto/index.ts'
+import type { VolumeBackup } from '../../../proto/index.ts'
 import { STATE_REPOSITORY } from '../../../services/model/backup-repository.ts'
 import { control } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
@@ -34,10 +34,9 @@ import {
   settingsRequest,
 } from './schedule-form.ts'
 import { scheduleSummary } from './status.ts'
-import { secretOfTarget } from './use-targets.ts'
 import { showWarnings } from './warnings.tsx'
 
-export function ClusterState({ targets }: { readonly targets: readonly BackupTarget[] }) {
+export function ClusterState() {
   const backup = cluster.value?.backup ?? null
   const [isListed, setListed] = useState(false)
   return (
@@ -46,7 +45,7 @@ export function ClusterState({ targets }: { readonly targets: readonly BackupTar
       actions={
         <>
           {backup && <BackUpCluster backup={backup} />}
-          <ScheduleCluster backup={backup} targets={targets} />
+          <ScheduleCluster backup={backup} />
           {backup && backup.everyMs > 0 && <RemoveClusterSchedule />}
         </>
       }
@@ -75,6 +74,11 @@ function ClusterSnapshots({ backup }: { readonly backup: VolumeBackup }) {
   const query = useQuery(() => control.listClusterBackups({}), [backup.snapshot])
   return (
     <>
+      {query.data?.warnings.map(text => (
+        <p key={text} class="error">
+          Warning: {text}
+        </p>
+      ))}
       <Snapshots query={query} />
       <p class="soft">
         To restore one of these backups, run <code>skein cluster restore</code> on a new host.
@@ -83,33 +87,21 @@ function ClusterSnapshots({ backup }: { readonly backup: VolumeBackup }) {
   )
 }
 
-function ScheduleCluster({
-  backup,
-  targets,
-}: {
-  readonly backup: VolumeBackup | null
-  readonly targets: readonly BackupTarget[]
-}) {
-  // A cluster backup must be encrypted, so it can share only a target that has a secret.
-  const usable = targets.filter(({ secretId }) => secretId !== '')
+function ScheduleCluster({ backup }: { readonly backup: VolumeBackup | null }) {
   const options = [
     ...(backup
       ? [[UNCHANGED, `${destinationText(backup.repository, STATE_REPOSITORY)} (current)`] as const]
       : []),
-    ...usable.map(({ name }) => [name, `Same location and password as target ${name}`] as const),
-    [CUSTOM, 'Another directory or bucket'] as const,
+    [CUSTOM, backup ? 'Another directory or bucket' : 'A directory or bucket'] as const,
   ]
   const initial = scheduleFormOf(backup)
   const [form, edit, reset] = useDraft({ ...initial, to: options[0]?.[0] ?? CUSTOM })
   const [custom, editCustom, resetCustom] = useRepositoryDraft()
   const secretName = freeSecretName('backup-cluster')
   const isCustom = form.to === CUSTOM
-  const target = usable.find(({ name }) => name === form.to)
   const destination: ScheduleDestination = isCustom
     ? { repository: locationText(custom), secret: secretNameOf(custom, secretName) }
-    : target
-      ? { repository: target.repository, secret: secretOfTarget(target) }
-      : {}
+    : {}
   const settings = commonSettings(form, destination)
   const command = backupCommand(settings)
   return (

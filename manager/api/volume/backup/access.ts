@@ -10,13 +10,16 @@ import {
   requireHostAccess,
   requirePermission,
 } from '../../../access/require.ts'
-import { ownerOf } from '../../../state/owner.ts'
+import { ownerOf, storedOwner } from '../../../state/owner.ts'
 import { describe } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import {
   CLUSTER_REPOSITORY,
   parseTargetReference,
 } from '../../../../services/model/backup-repository.ts'
+import { requireVolumePassword } from '../../../access/backup-password.ts'
+import { hasExpectedOwner } from '../../../state/name-binding.ts'
+import { failedPrecondition } from '../../sequence.ts'
 
 const CUSTOM_REPOSITORY = 'a repository that is not a backup target'
 
@@ -38,6 +41,35 @@ export function authorizeSettings(
   const hasCommand = settings.before !== ''
   if (hasCommand) requirePermission(user, 'exec', owner, `--before for ${what}`)
   return { ...settings, confined: hasCommand && !user.rights.allows('host', owner) }
+}
+
+/**
+ * Checks the secret of new settings. It becomes the environment of restic, which runs as root on the
+ * volume's node.
+ * @throws StatusError FailedPrecondition
+ */
+export function requireUsableSecret(
+  tx: ReadTx,
+  volume: Volume,
+  stored: VolumeBackup,
+  settings: VolumeBackup,
+): void {
+  const [secret, before] = [settings, stored].map(each => tx.byName('secret', each.secret)[0])
+  const what = describe('volume', volume)
+  requireVolumePassword(
+    tx,
+    what,
+    secret,
+    settings.repository === stored.repository ? before : undefined,
+  )
+  if (
+    secret &&
+    secret !== before &&
+    !hasExpectedOwner(tx.list('role'), storedOwner(volume), secret)
+  )
+    throw failedPrecondition(
+      `${what}: secret ${settings.secret} belongs to stack ${storedOwner(secret)}, which other users can deploy; create another secret`,
+    )
 }
 
 /** Authorizes reading or pruning the backups identified by a "<target>/<stack>" reference. */

@@ -43,12 +43,13 @@ import {
 import { repositoryOf, resolveRepository } from '../../../data/volumes/backup/repository.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { failedPrecondition } from '../../sequence.ts'
-import { authorizeSettings, authorizeTarget } from './access.ts'
+import { authorizeSettings, authorizeTarget, requireUsableSecret } from './access.ts'
 import { commandService } from './command.ts'
 import { requestBackup } from './request.ts'
 import { diskWarnings, passwordWarnings } from './warnings.ts'
 import { withStorableRetention } from '../../../data/volumes/backup/retention.ts'
 import { requestedDestination, scheduleWarnings, withRequested } from './destinations.ts'
+import { volumePasswordWarnings } from '../../../access/backup-password.ts'
 
 /**
  * Backs up a volume immediately. Later backups follow the volume's schedule.
@@ -73,6 +74,7 @@ export async function backupVolume(
     const user = userOf(tx, caller, run.nowMs)
     const { settings, isExtra } = authorizedSettings(tx, user, volume, stored, request)
     const opened = resolveRepository(tx, settings, displayName(volume))
+    requireUsableSecret(tx, volume, stored, settings)
     requireDirectoryBackup(tx, volume, { ...settings, repository: opened.repository })
     if (settings.repository === CLUSTER_REPOSITORY) {
       requireFormat(tx.cluster(), BACKUP_HOLDERS_FORMAT, 'backups on other nodes')
@@ -85,7 +87,10 @@ export async function backupVolume(
       requireWorkingFailover(tx, after)
     tx.update('volume', after)
     const isNew = settings.repository !== stored.repository || settings.secret !== stored.secret
-    const changes = scheduleWarnings(volume, after)
+    const changes = [
+      ...scheduleWarnings(volume, after),
+      ...volumePasswordWarnings(tx, settings.secret),
+    ]
     return {
       volume: after,
       runId,

@@ -13,6 +13,7 @@ import { withSettings } from '../../../data/volumes/backup/settings.ts'
 import { resolveRepository } from '../../../data/volumes/backup/repository.ts'
 import { authorizedSettings } from './backup.ts'
 import { declaredRetention } from '../../../data/volumes/backup/retention.ts'
+import { requireUsableSecret } from './access.ts'
 
 /**
  * Unchanged settings require no permission, so a team can redeploy a stack whose backups an
@@ -39,6 +40,7 @@ export function declaredSettings(caller: CallerIdentity, nowMs: number): ApplyBa
     if (isSame && wanted.repository === stored.repository) return stored
     const settings = settingsFor(userOf(tx, caller, nowMs))
     resolveRepository(tx, settings, name)
+    requireUsableSecret(tx, volume, stored, settings)
     return withSettings(stored, settings, nowMs)
   }
 }

@@ -13,6 +13,7 @@ import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { environmentOf, locationOf } from '../../../../services/model/backup-repository.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { type BackedUpData, diskWarnings, passwordWarnings } from './warnings.ts'
+import { requireVolumePassword } from '../../../access/backup-password.ts'
 
 const RESERVED_NAME = 'cluster'
 /** These limits ensure that all backup targets fit in one transaction. */
@@ -41,6 +42,7 @@ export async function createBackupTarget(
         `a cluster can have at most ${MAX_TARGETS} backup targets; remove one first`,
       )
     const secretId = secret === '' ? '' : requirePrivateSecret(tx, secret)
+    requireVolumePassword(tx, `backup target ${name}`, tx.get('secret', secretId))
     const backupTargets = [...cluster.backupTargets, { name, repository, secretId, stacks }]
     tx.update('cluster', { ...cluster, backupTargets })
     return environmentOf(tx.get('secret', secretId)?.spec?.data ?? new Uint8Array())

@@ -4,6 +4,7 @@ import { taskName } from '../../../../services/model/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
+import { referencedService } from '../../../state/name-binding.ts'
 
 export const JOINED_SERVICE = 'joined-service'
 
@@ -16,6 +17,10 @@ export function joinsService({ spec }: Task): boolean {
 export function joinedServiceFilter(task: Task, view: ClusterView): Filter | undefined {
   const service = joinedService(task.spec?.container)
   if (service === undefined) return undefined
+  if (view.isNameTaken(task, service)) {
+    const reason = `the task joins service ${service}, which now belongs to another stack; restore the original service, or create this service again`
+    return { name: JOINED_SERVICE, check: () => reason, explain: () => reason, everywhere: true }
+  }
   const joined = joinedTask(task, view.tasksOf(service))
   if (joined === undefined) {
     const name = task.slot === 0 ? service : `${service}.${task.slot}`
@@ -39,7 +44,7 @@ export function joinedServiceFilter(task: Task, view: ClusterView): Filter | und
 export function joinedTaskOn(tx: ReadTx, task: Task, nodeId: string): string | undefined {
   const name = joinedService(task.spec?.container)
   if (name === undefined) return ''
-  const [service] = tx.byName('service', name)
+  const service = referencedService(tx, tx.get('service', task.serviceId), name)
   const joined = service && joinedTask(task, tx.tasksOfService(service.id))
   return joined?.nodeId === nodeId ? joined.id : undefined
 }

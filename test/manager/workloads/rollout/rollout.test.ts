@@ -44,7 +44,8 @@ t.test('a first revision waits for its dependencies, but restarts do not', async
   await deploy('web', 'web:1', needs('db', DEPENDENCY_HEALTHY))
   t.match(service('web').rollout, {
     phase: RolloutPhase.ROLLOUT_WAITING,
-    message: 'waiting for db: healthy (there is no such service)',
+    message:
+      'waiting for db: healthy (there is no such service, or another stack has taken its name)',
   })
   t.same(w.tasks(service('web').id), [])
   ends(w, ofImage('db:1'), TaskState.STARTING)

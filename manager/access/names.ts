@@ -1,0 +1,111 @@
+// Admission of the names that are resolved later, when another stack may have taken them. These
+// checks apply to administrators too, who cannot see from a name who controls the object.
+import type { Service } from '../../proto/index.ts'
+import { BOUND_NAMES_FORMAT } from '../../proto/log-format.ts'
+import { objectError } from '../../runtime/errors.ts'
+import { SERVICE_SPEC, STANDALONE_CONTAINER_SPEC } from '../../services/fields/specs.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { matches } from '../../services/model/permissions.ts'
+import {
+  boundOwners,
+  hasExpectedOwner,
+  referencedNames,
+  type ReferringWorkload,
+  trusts,
+} from '../state/name-binding.ts'
+import { hasPrefix, type OwnedObject, storedOwner } from '../state/owner.ts'
+import { describe, foldName } from '../state/store/kinds.ts'
+import { mayWrite } from '../state/store/log-format.ts'
+import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
+import type { Principal } from './principal.ts'
+import { requireEverywhere } from './require.ts'
+
+/**
+ * Checks the names that an authorized write takes or refers to, and returns the object to store.
+ * @throws StatusError AlreadyExists, FailedPrecondition or PermissionDenied
+ */
+export function admitNames(
+  tx: ReadTx,
+  user: Principal | undefined,
+  kind: Kind,
+  stored: StoreObject | undefined,
+  requested: StoreObject,
+): StoreObject {
+  const owned = requested as OwnedObject
+  if (kind === 'secret' && !stored && user) requireUnreservedSecret(tx, user, nameOf(owned))
+  if (kind === 'volume' && !stored) requireUnclaimedVolume(tx, nameOf(owned), storedOwner(owned))
+  if (kind !== 'service' && kind !== 'container') return requested
+  const [before, after] = [stored as ReferringWorkload | undefined, requested as ReferringWorkload]
+  // The mounts and routes of a container never change.
+  if (before && (kind === 'container' || before.spec === after.spec)) return requested
+  const mounted = volumeNames(before?.spec)
+  for (const name of volumeNames(after.spec))
+    if (!mounted.includes(name)) requireUnclaimedVolume(tx, name, storedOwner(after))
+  return withBoundNames(tx, user, before, after, describe(kind, requested))
+}
+
+function withBoundNames(
+  tx: ReadTx,
+  user: Principal | undefined,
+  before: ReferringWorkload | undefined,
+  after: ReferringWorkload,
+  what: string,
+): ReferringWorkload {
+  const [stack, kept] = [storedOwner(after), referencedNames(before?.spec)]
+  const owners = new Map(Object.entries(before?.referenceOwners ?? {}))
+  for (const name of referencedNames(after.spec).filter(each => !kept.includes(each))) {
+    const [service] = tx.byName('service', name)
+    if (service && !hasExpectedOwner(tx.list('role'), stack, service))
+      throw objectError(
+        'FailedPrecondition',
+        what,
+        `service ${name} belongs to another stack, ${storedOwner(service)}, which other users can deploy; to rely on that stack, use a service named ${storedOwner(service)}_*`,
+      )
+    // A deploy writes its services one at a time, so a sibling may not exist yet.
+    const isSibling = hasPrefix(name, stack) && hasPrefix(nameOf(after), stack)
+    if (service) owners.set(name, storedOwner(service))
+    else if (isSibling || user?.rights.allows('view', name) === false) owners.set(name, stack)
+  }
+  if (!mayWrite(tx.list('cluster')[0], BOUND_NAMES_FORMAT)) return after
+  const referenceOwners = boundOwners(tx, { ...after, referenceOwners: Object.fromEntries(owners) })
+  return { ...after, referenceOwners }
+}
+
+/** The cluster's settings refer to these secrets by name, even after they have been removed. */
+function requireUnreservedSecret(tx: ReadTx, user: Principal, name: string): void {
+  const { backup, spec } = tx.cluster()
+  const reserved = [backup?.secret ?? '', spec?.proxy?.acme?.eabSecret ?? '']
+  if (reserved.map(foldName).includes(foldName(name)))
+    requireEverywhere(user, 'cluster', `secret ${name}, which the cluster's settings refer to,`)
+}
+
+/**
+ * The stacks `shop` and `shop_a` can both mount `shop_a_data` while it does not exist. Rejects the
+ * second one, because the first would get its data.
+ * @param name ends in `*` if it is a template
+ */
+function requireUnclaimedVolume(tx: ReadTx, name: string, stack: string): void {
+  const roles = tx.list('role')
+  if (roles.length === 0 || !hasPrefix(name, stack) || tx.byName('volume', name).length > 0) return
+  for (const workload of [...tx.list('service'), ...tx.list('container')]) {
+    const other = storedOwner(workload)
+    if (!(hasPrefix(stack, other) || hasPrefix(other, stack)) || trusts(roles, stack, other))
+      continue
+    const names = [workload.spec, (workload as Partial<Service>).previousSpec].flatMap(volumeNames)
+    if (names.some(each => matches(each, name) || matches(name, each)))
+      throw objectError(
+        'AlreadyExists',
+        `volume ${name}`,
+        `stack ${other} already mounts a volume with this name; use another name, or remove ${nameOf(workload)}`,
+      )
+  }
+}
+
+function volumeNames(spec: ReferringWorkload['spec'] | undefined): readonly string[] {
+  if (!spec) return []
+  const references =
+    'engineConfig' in spec
+      ? STANDALONE_CONTAINER_SPEC.references?.(spec)
+      : SERVICE_SPEC.references?.(spec)
+  return (references ?? []).flatMap(each => (each.kind === 'volume' ? each.name : []))
+}
