@@ -70,7 +70,7 @@ export const CLUSTER_EXAMPLES: ExampleTable = {
     ['Check that this version can read a backup file', 'verify cluster.backup'],
     [
       'Back up to S3 every hour and keep the last 48 backups',
-      '--to s3://backups/cluster --secret backup-credentials --every 1h --keep 48',
+      '--to s3://backups/cluster --secret cluster-backups --every 1h --keep 48',
     ],
   ],
   'cluster backups': [['List the scheduled backups', '']],

@@ -96,10 +96,15 @@ await client.spawn(
   { logFile: join(h1.dir, '../rclone.log') },
 )
 const lines = Object.entries(KEYS)
-h1.disk.write('/srv/backups.env', lines.map(([name, value]) => `${name}=${value}\n`).join(''))
+const keysFile = (keys: typeof KEYS): string =>
+  Object.entries(keys)
+    .map(([name, value]) => `${name}=${value}\n`)
+    .join('')
+h1.disk.write('/srv/cluster.env', keysFile(KEYS))
+h1.disk.write('/srv/backups.env', keysFile({ ...KEYS, RESTIC_PASSWORD: 'for volumes' }))
 // Simulates a copy of the file that was retrieved from a password manager and saved on Windows.
 const saved = lines.map(([name, value]) => `export ${name}="${value}"\r\n`).join('')
-h4.disk.write('/srv/backups.env', `\ufeff${saved}`)
+h4.disk.write('/srv/cluster.env', `\ufeff${saved}`)
 
 const mounts = BINDS.flatMap(bind => {
   const [source = '', target = source] = bind.split(':')

@@ -229,10 +229,12 @@ t.test('production checklist', async t => {
     terminals.h1,
     `echo RESTIC_PASSWORD=checklist > backups.env
     skein secret create backups backups.env
+    echo RESTIC_PASSWORD=state > cluster.env
+    skein secret create cluster-backups cluster.env
     skein service create --name db --constraint node.hostname!=${webHost} \\
       --mount src=db-data,dst=/data skein/redis:7
     skein volume backup db-data --to ${bucket}/volumes --every 15m --secret backups
-    skein cluster backup --to ${bucket}/skein --every 1h --keep 48 --secret backups`,
+    skein cluster backup --to ${bucket}/skein --every 1h --keep 48 --secret cluster-backups`,
   )
   const rule = `ip saddr ${client.address} tcp dport { 2377, 9090, 9093, 9477 } reject`
   const events: Events = {
