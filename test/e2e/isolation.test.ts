@@ -3,9 +3,13 @@
 // created. ISOLATION_CASE selects the cases whose title contains it.
 import t, { type Test } from 'tap'
 import { consoleDocuments, consoleSession } from './isolation/console.ts'
+import { backupPassword, guardNames, labelHashes } from './isolation/names.ts'
 import { type World, worldFor } from './isolation/world.ts'
 
 const CASES: Readonly<Record<string, (t: Test, world: World) => Promise<void>>> = {
+  "a team cannot take the name of another stack's guard": guardNames,
+  'a password hash in a label is hidden, and survives an update': labelHashes,
+  "the password of the cluster's backups stays on the managers": backupPassword,
   "an application on the console's host name cannot read or replace a session": consoleSession,
   'the console authorizes a compose file, and then parses it outside the daemon': consoleDocuments,
 }
