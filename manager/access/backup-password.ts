@@ -67,7 +67,7 @@ export function requireVolumePassword(
 
 /**
  * Checks the secret of a cluster backup, and returns the new value of `backupSecretIds`.
- * @throws StatusError FailedPrecondition if a new password is already available outside the managers
+ * @throws StatusError FailedPrecondition if a new password is available outside the managers
  */
 export function reserveClusterSecret(tx: ReadTx, name: string): readonly string[] {
   const secret = tx.byName('secret', name)[0]

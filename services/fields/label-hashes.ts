@@ -1,5 +1,5 @@
-// Hides the password hashes in labels. User names stay visible, so that a user without the "secrets"
-// permission can add and remove entries.
+// Hides the password hashes in labels. User names stay visible, so that a user without the
+// "secrets" permission can add and remove entries.
 import { type FieldPolicy, HIDDEN, storedValue } from './field.ts'
 
 type Labels = Readonly<Record<string, string>>

@@ -23,7 +23,7 @@ export function authResolver(
     const { service: name, inStack } = route.forwardAuth
     ids ??= reachableIds(tx, workloads)
     const service = inStack ? undefined : referencedService(tx, tx.get(kind, id), name)
-    // In a label, a short name may mean the stack's own service, which another team cannot override.
+    // In a label, a short name may mean the stack's own service, which no other team overrides.
     const prefersOwn =
       inStack ||
       (route.fromLabels && service && !trusts(tx.list('role'), stack, storedOwner(service)))

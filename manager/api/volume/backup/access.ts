@@ -44,8 +44,8 @@ export function authorizeSettings(
 }
 
 /**
- * Checks the secret of new settings. It becomes the environment of restic, which runs as root on the
- * volume's node.
+ * Checks the secret of new settings. It becomes the environment of restic, which runs as root on
+ * the volume's node.
  * @throws StatusError FailedPrecondition
  */
 export function requireUsableSecret(
