@@ -1,3 +1,4 @@
+import { BlockList, isIPv6 } from 'node:net'
 import { addTo } from '../../../runtime/collections.ts'
 import {
   EndpointState,
@@ -40,6 +41,7 @@ export class NetworkNames {
   /** Subnets of the network. */
   readonly cidrs: readonly Cidr[]
   #table: NetworkTable
+  #ranges: BlockList | undefined
   /** Services indexed by name (keys prefixed with `n`) and by alias (keys prefixed with `l`). */
   readonly #services = new Map<string, ServiceEntry[]>()
   readonly #virtualIps = new Map<string, string>()
@@ -61,6 +63,20 @@ export class NetworkNames {
       this.#virtualIps.set(service.serviceId, service.virtualIp)
     }
     for (const row of table.endpoints) this.#add(row)
+  }
+
+  /** Whether the network's subnets contain an address, in any IPv4 or IPv6 notation. */
+  covers(address: string): boolean {
+    const familyOf = (ip: string): 'ipv4' | 'ipv6' => (isIPv6(ip) ? 'ipv6' : 'ipv4')
+    if (this.#ranges === undefined) {
+      this.#ranges = new BlockList()
+      const { subnet, addedSubnets, ipv6Subnet } = this.#table
+      for (const cidr of [subnet, ...addedSubnets, ipv6Subnet].filter(Boolean)) {
+        const [base = '', prefix] = cidr.split('/')
+        this.#ranges.addSubnet(base, Number(prefix), familyOf(base))
+      }
+    }
+    return this.#ranges.check(address, familyOf(address))
   }
 
   /**

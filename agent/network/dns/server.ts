@@ -143,7 +143,13 @@ export class DnsServer {
     if (!shouldForward(found, question)) return undefined
     const { clock, forwarder } = this.#deps
     const { message, source, transport } = request
-    const given = configuredServers(clientEndpoint(source, this.#tables)?.nameservers ?? [], source)
+    const { taskId = '', nameservers = [] } = clientEndpoint(source, this.#tables) ?? {}
+    const configured = configuredServers(nameservers, source)
+    // The host reaches all of its networks, but must not do so on behalf of another network's task.
+    const given = configured.filter(server =>
+      this.#tables.networks.every(network => network.hasTask(taskId) || !network.covers(server)),
+    )
+    if (given.length === 0 && configured.length > 0) return undefined
     const reply = forwarder.forward(message, transport, given)
     if (found.kind === 'forward') return reply
     const known = await withTimeout(clock, PLAIN_NAME_MS, 'resolvers', reply).catch(() => undefined)

@@ -273,6 +273,26 @@ t.test('a task with custom DNS servers uses only those servers', async t => {
   )
 })
 
+t.test('does not query a DNS server on a network that the task is not on', async t => {
+  const { server, port, asked } = harness(exchange => reply(exchange, '192.0.2.7'))
+  const nameservers = ['::ffff:10.2.0.5', 'fd00:2::5', '10.3.0.5']
+  server.setTables('h1', [
+    aTable(1, [], {
+      subnet: '127.0.0.0/8',
+      endpoints: [aTask('a', '127.0.0.1', 'h1', { nameservers })],
+    }),
+    aTable(2, [], { ipv6Subnet: 'fd00:2::/64', endpoints: [aTask('b', '10.2.0.5', 'h1')] }),
+    aTable(3, [], { endpoints: [aTask('a', '10.3.0.2', 'h1')] }),
+  ])
+  await server.listenOn(['127.0.0.1'])
+  t.teardown(() => server.stop())
+  await overUdp(port, query('example.com'))
+  t.strictSame(
+    asked.map(exchange => exchange.server),
+    ['10.3.0.5'],
+  )
+})
+
 t.test('forwards a single-label name and returns NXDOMAIN if no resolver has it', async t => {
   const { server, port, asked } = harness(
     exchange =>
