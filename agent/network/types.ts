@@ -26,6 +26,8 @@ export interface NetworkState {
    * Undefined until the managers have sent the routes.
    */
   readonly authPorts?: ReadonlyMap<string, readonly number[]> | undefined
+  /** IDs of the local tasks to whose ingress address the engine may forward ports of the host. */
+  readonly openToHost?: ReadonlySet<string>
 }
 
 /**

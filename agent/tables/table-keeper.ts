@@ -1,4 +1,10 @@
-import type { Assignments, KnownTables, Task, UnreachablePeer } from '../../proto/index.ts'
+import {
+  type Assignments,
+  type KnownTables,
+  PublishMode,
+  type Task,
+  type UnreachablePeer,
+} from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { AgentMetrics } from '../metrics.ts'
 import type { NetworkState, NodeNetworks } from '../network/types.ts'
@@ -49,6 +55,7 @@ export class TableKeeper {
   /** Replaces `#tables` for traffic from the loss of a session until the next assignments. */
   #fallbackTables: AgentEndpointTables | undefined
   #cancelFallback: (() => void) | undefined
+  #openToHost: ReadonlySet<string> = new Set()
   #stopped = false
   /** The store version that the endpoint tables reflect, or 0 if it is unknown. */
   #version = 0
@@ -156,6 +163,9 @@ export class TableKeeper {
 
   taskAdded(task: Task): void {
     this.#macs.note(task)
+    if (!isOpenToHost(task)) return
+    this.#openToHost = new Set([...this.#openToHost, task.id])
+    if (this.#addresses) this.#program()
   }
 
   /** Reconfigures the networks if the task's container has new MAC addresses. */
@@ -165,6 +175,8 @@ export class TableKeeper {
 
   taskRemoved(id: string): void {
     this.#macs.forget(id)
+    if (this.#openToHost.has(id))
+      this.#openToHost = new Set([...this.#openToHost].filter(each => each !== id))
   }
 
   #currentAddresses(): Pick<NetworkState, 'address' | 'natAddress'> {
@@ -194,9 +206,16 @@ export class TableKeeper {
     const effective = this.#effective.of(this.#usedTables.networks, this.#reach)
     const tables = { ...effective, networks: this.#macs.applyTo(effective.networks), peers }
     this.#addresses = this.#currentAddresses()
-    const authPorts = this.#feed?.authPorts
-    networks.update({ nodeId, ...this.#addresses, revision, ...tables, authPorts })
+    const access = { authPorts: this.#feed?.authPorts, openToHost: this.#openToHost }
+    networks.update({ nodeId, ...this.#addresses, revision, ...tables, ...access })
   }
+}
+
+/** Only the engine knows all host ports of a standalone container. */
+function isOpenToHost({ endpoint, routePorts, engine }: Task): boolean {
+  const modes = (endpoint?.ports ?? []).map(({ mode }) => mode)
+  const isOnIngress = routePorts.length > 0 || modes.some(mode => mode !== PublishMode.HOST)
+  return isOnIngress && (Boolean(engine) || modes.includes(PublishMode.HOST))
 }
 
 function hasRoutedTasks({ networks }: AgentEndpointTables): boolean {

@@ -1,9 +1,9 @@
 // Builds the rules that separate stacks on the engine's default bridge.
 import { addTo } from '../../../runtime/collections.ts'
-import type { NftTables } from '../nft/tables.ts'
+import { type NftTables, TABLE } from '../nft/tables.ts'
 import { chain } from '../nft/text.ts'
 
-export const STACKS_TABLE = 'skein_stacks'
+export const STACKS_TABLE = `${TABLE}_stacks`
 
 /** A running container on the default bridge. */
 export interface BridgeMember {

@@ -1,7 +1,7 @@
 // Tasks of all stacks share the ingress network, where a task may talk only to the nodes' gateways.
 // @see docs/design/network.md#isolation
 import { ipToNumber, macOf } from '../../../services/net/ip.ts'
-import { ENTRANCE_MARK } from '../plan/mesh.ts'
+import { ENTRANCE_MARK, INTERNAL_MARK } from '../plan/mesh.ts'
 import type { NetworkPlan } from '../plan/plan.ts'
 import { upper } from './balance.ts'
 import { chain, set, type NftObject } from './text.ts'
@@ -39,6 +39,7 @@ export function ingressFilter(networks: readonly NetworkPlan[]): IngressFilter {
     forward: [`oifname "${bridge}" jump to_ingress`],
     output: [
       'ip daddr . tcp dport @proxied_ports accept',
+      `${upper(INTERNAL_MARK)} accept comment "resets of stranded connections"`,
       'ip daddr @proxied meta l4proto != icmp drop comment "not a routed or published port"',
     ],
     // An engine without its userland proxy forwards host-mode ports from one task to another.

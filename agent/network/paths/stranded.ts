@@ -12,8 +12,10 @@ import { EndpointState } from '../../../proto/index.ts'
 import { endpointOf } from '../../../services/net/endpoint-list.ts'
 import type { UnreachableEndpoint } from '../../reachability/types.ts'
 import type { Commands } from '../../tools/commands.ts'
+import { marking } from '../nft/balance.ts'
 import { flushConntrack, flushUnestablished, type TcpFlow } from '../nft/flows.ts'
 import { runOrThrow } from '../nft/own-table.ts'
+import { INTERNAL_MARK } from '../plan/mesh.ts'
 import type { NetworkState } from '../types.ts'
 
 const TABLE = 'ip skein_resets'
@@ -143,13 +145,18 @@ export class StrandedConnections {
   }
 }
 
-/** The chain runs before Skein's other source NAT rules. */
+/** The mark gets a SYN past the ingress filter. The source NAT rule runs before Skein's others. */
 function resetTable(flows: readonly TcpFlow[]): string {
   const servers = flows.map(
     it => `${it.client} . ${it.clientPort} : ${it.server} . ${it.serverPort}`,
   )
+  const clients = flows.map(it => `${it.client} . ${it.clientPort}`)
   return `${REMOVAL}table ${TABLE} {
   map servers { type ipv4_addr . inet_service : ipv4_addr . inet_service; elements = { ${servers.join(', ')} } }
+  chain output {
+    type filter hook output priority mangle; policy accept;
+    ct state new ip daddr . tcp dport { ${clients.join(', ')} } ${marking(INTERNAL_MARK)}
+  }
   chain postrouting {
     type nat hook postrouting priority srcnat - 20; policy accept;
     fib saddr type local meta l4proto tcp snat ip addr . port to ip daddr . tcp dport map @servers

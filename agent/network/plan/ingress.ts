@@ -17,7 +17,7 @@ export interface Ingress {
   readonly proxied: readonly ProxiedTask[]
 }
 
-/** A task of another node, and the TCP ports to which this node's proxy and relay may connect. */
+/** A task, and the TCP ports to which this node's proxy and relay may connect. */
 export interface ProxiedTask {
   readonly address: string
   readonly ports: readonly number[]
@@ -45,14 +45,13 @@ export function ingressOf(
 }
 
 /**
- * Returns the tasks that this host may reach only on certain ports. A task's own node is not
- * limited, because it forwards host-mode ports and `port-forward`, and resets the task's stranded
- * connections. Neither is a task whose ports are not known yet, so that no request has to wait.
+ * Returns the tasks that this host may reach only on certain ports. A task is omitted while its
+ * ports are not known, so that no request has to wait.
  */
 function proxiedTasks(
   endpoints: readonly EndpointEntry[],
   mesh: readonly MeshPort[],
-  { nodeId, authPorts }: NetworkState,
+  { authPorts, openToHost }: NetworkState,
 ): ProxiedTask[] {
   const relayed = mesh.filter(isRelayed).flatMap(({ backends }) => backends)
   return endpoints.flatMap(entry => {
@@ -60,7 +59,7 @@ function proxiedTasks(
     const isUnknown =
       (routed.length > 0 && authPorts === undefined) ||
       (routed.includes(0) && entry.state === EndpointState.ENDPOINT_STARTING)
-    if (entry.nodeId === nodeId || isUnknown) return []
+    if (openToHost?.has(entry.taskId) || isUnknown) return []
     const address = canonicalIp(entry.address)
     const published = [...entry.ports, ...relayed.filter(each => each.address === address)]
     const ports = [

@@ -21,7 +21,7 @@ export const MASQUERADE_MARK = 0x4f550000
  * lower half identifies that node.
  */
 export const ENTRANCE_MARK = 0x4f570000
-/** Upper half of the conntrack mark for DNS queries and probes that are addressed to this host. */
+/** Upper half of the conntrack mark for DNS queries and probes to this host, and its resets. */
 export const INTERNAL_MARK = 0x4f540000
 export const MARK_MASK = 0xffff0000
 /** The bits that all of Skein's conntrack marks have in common, and their mask. */

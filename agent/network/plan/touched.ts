@@ -23,7 +23,8 @@ export function touched(
   }
   // A change to the list of peer nodes affects every network.
   if (!hasSame(before.peers, after.peers)) return [before, after]
-  if (before.authPorts !== after.authPorts) return [before, after]
+  if (before.authPorts !== after.authPorts || before.openToHost !== after.openToHost)
+    return [before, after]
   return [
     { ...before, networks: old },
     { ...after, networks: now },
