@@ -4,9 +4,14 @@
 import t, { type Test } from 'tap'
 import { consoleDocuments, consoleSession } from './isolation/console.ts'
 import { backupPassword, guardNames, labelHashes } from './isolation/names.ts'
+import { defaultBridge, encryptedIngress, plainIngress } from './isolation/networks.ts'
 import { type World, worldFor } from './isolation/world.ts'
 
 const CASES: Readonly<Record<string, (t: Test, world: World) => Promise<void>>> = {
+  // This case replaces the ingress network, so it runs before anything uses that network.
+  'stacks are separated on an encrypted ingress network': encryptedIngress,
+  'stacks are separated on the ingress network, even without the daemon': plainIngress,
+  'stacks are separated on the default bridge': defaultBridge,
   "a team cannot take the name of another stack's guard": guardNames,
   'a password hash in a label is hidden, and survives an update': labelHashes,
   "the password of the cluster's backups stays on the managers": backupPassword,

@@ -26,11 +26,13 @@ export interface UpgradeResult {
  * Replaces Skein on one node at a time: first the followers, then the leader, then the workers.
  * Requires three managers and at least one worker. The last worker runs no replica of the service.
  * @param launchers the deploy/skein path of each release to install on the whole cluster, in order
+ * @param check called before the first installation, and after each with the installed launcher
  */
 export async function loadWhileUpgrading(
   cluster: Cluster,
   launchers: readonly string[],
   plan: ShopPlan,
+  check?: (launcher?: string) => Promise<void>,
 ): Promise<UpgradeResult> {
   const { hosts } = cluster.lab
   const door = hosts.at(-1)
@@ -47,6 +49,7 @@ export async function loadWhileUpgrading(
   let results: Awaited<ReturnType<Shop['stop']>> = []
   let written: UpgradeResult['writes']
   try {
+    await check?.()
     for (const launcher of launchers) {
       const leader = await until(
         () => cluster.leader(),
@@ -73,6 +76,7 @@ export async function loadWhileUpgrading(
             () => `no DNS server is listening on ${host.name}`,
           )
       }
+      await check?.(launcher)
     }
   } finally {
     visitor.stop()

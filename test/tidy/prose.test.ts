@@ -32,6 +32,7 @@ const EXCEPTIONS = {
   ],
   'tools of the host': [
     'agent/network/container-routes.ts',
+    'agent/network/containers/namespace.ts',
     'agent/network/doctor/ping.ts',
     'agent/network/doctor/wire.ts',
     'agent/network/host-firewall/',
