@@ -1,5 +1,5 @@
-// Queues the jobs for the document process. Users take turns, so that a user's next job waits for at
-// most one job of each other user.
+// Queues the jobs for the document process. Users take turns, so that a user's next job waits
+// for at most one job of each other user.
 import pLimit, { type LimitFunction } from 'p-limit'
 import type { Registry } from 'prom-client'
 import { StatusError } from '../../../../runtime/errors.ts'
