@@ -1,4 +1,5 @@
 // Names that another stack relies on, and the passwords that a role must not receive.
+import { writeFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import type { World } from './world.ts'
 import { until } from '../../support/cluster.ts'
@@ -86,13 +87,13 @@ export async function backupPassword(t: Test, { cluster, admin }: World): Promis
       line,
     )
   for (const name of ['old', 'new']) {
-    manager.disk.write(`/srv/${name}.env`, `RESTIC_PASSWORD=${name}\n`)
-    await admin('secret', 'create', name, `/srv/${name}.env`)
-    await admin(...words(`cluster backup --to /srv/${name} --secret ${name}`))
+    writeFileSync(`${manager.dir}/${name}.env`, `RESTIC_PASSWORD=${name}\n`)
+    await admin('secret', 'create', name, `${manager.dir}/${name}.env`)
+    await admin(...words(`cluster backup --to ${manager.dir}/${name} --secret ${name}`))
   }
-  await isRejected('backup-target create nightly --to /srv/volumes --secret new --stack shop')
+  await isRejected('backup-target create nightly --to /volumes --secret new --stack shop')
   for (const name of ['old', 'new']) await isRejected(`service create -d --secret ${name} ${WEB}`)
-  const verify = 'cluster backup verify --from /srv/old --secret-file /srv/old.env'
+  const verify = `cluster backup verify --from ${manager.dir}/old --secret-file ${manager.dir}/old.env`
   t.match(await admin(...words(verify)), 'can read this backup')
   await admin('secret', 'rm', 'old', 'new')
 }
