@@ -15,7 +15,7 @@ import {
 } from '../state/name-binding.ts'
 import { hasPrefix, type OwnedObject, storedOwner } from '../state/owner.ts'
 import { describe, foldName } from '../state/store/kinds.ts'
-import { mayWrite } from '../state/store/log-format.ts'
+import { mayWrite, requireFormat } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { requireEverywhere } from './require.ts'
@@ -63,8 +63,16 @@ function withBoundNames(
       )
     // A deploy writes its services one at a time, so a sibling may not exist yet.
     const isSibling = hasPrefix(name, stack) && hasPrefix(nameOf(after), stack)
+    const isForeignName = user?.rights.allows('view', name) === false
     if (service) owners.set(name, storedOwner(service))
-    else if (isSibling || user?.rights.allows('view', name) === false) owners.set(name, stack)
+    else if (isSibling || isForeignName) owners.set(name, stack)
+    // Without a recorded owner, such a reference would reach whoever takes the name next.
+    if (isForeignName && !hasPrefix(name, owners.get(name) ?? stack))
+      requireFormat(
+        tx.cluster(),
+        BOUND_NAMES_FORMAT,
+        `references to ${name}, which has no stack prefix,`,
+      )
   }
   if (!mayWrite(tx.list('cluster')[0], BOUND_NAMES_FORMAT)) return after
   const referenceOwners = boundOwners(tx, { ...after, referenceOwners: Object.fromEntries(owners) })

@@ -128,8 +128,11 @@ t.test('finishing the upgrade binds existing references, and changes no spec', a
 })
 
 t.test('a team cannot keep a reference for whoever takes the name next', async t => {
-  const { admin, shop, entry } = await startTeams(t)
+  const { admin, shop, entry, setFormat } = await startTeams(t)
   await shop.save('shop', 'billing', routed('shop.test'))
+  await setFormat(5)
+  await t.rejects(shop.save('shop', 'shop_web', guardedBy('billing')), /upgrade --finish/)
+  await setFormat(6)
   await shop.save('shop', 'shop_web', guardedBy('billing'))
   await shop.remove('billing')
   await admin.save('billing', 'billing', routed('billing.test'))
