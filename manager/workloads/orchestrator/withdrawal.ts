@@ -23,8 +23,8 @@ const RECHECK_MS = 2_000
 
 /**
  * Allows a stopping task to terminate once every node has removed it from its endpoint table, or
- * after a timeout. A surplus task also waits for hosts that serve without their daemon. This depends
- * only on the store and on the nodes' acknowledgements, so a new leader can continue the process.
+ * after a timeout. A surplus task also waits for hosts that serve without their daemon. This
+ * depends only on the store and on the nodes' acknowledgements, so a new leader can continue it.
  */
 export function withdrawal(deps: LoopDeps, tables: EndpointTableAcks): LeaderLoop {
   const { clock, registry, log } = deps

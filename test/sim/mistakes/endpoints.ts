@@ -125,8 +125,8 @@ export const ENDPOINTS: readonly Mistake[] = [
     edits: [
       edit(
         'agent/network/plan/balance.ts',
-        'if (entry.state !== EndpointState.ENDPOINT_READY) continue',
-        'if (entry.state === EndpointState.ENDPOINT_STARTING) continue',
+        'if (entry.state === EndpointState.ENDPOINT_READY) addTo',
+        'if (entry.state !== EndpointState.ENDPOINT_STARTING) addTo',
       ),
     ],
   },
