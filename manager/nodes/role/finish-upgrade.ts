@@ -34,7 +34,6 @@ export async function finishUpgrade(
   store: Store,
   author: string,
 ): Promise<{ readonly before: number }> {
-  // The caller's session may be closed by the update, so the workloads are listed first.
   const workloads = store.view(tx =>
     WORKLOAD_KINDS.flatMap(kind => tx.list(kind).map(({ id }) => ({ kind, id }))),
   )
@@ -53,15 +52,14 @@ export async function finishUpgrade(
       const logRelease = tx.get('node', author)?.description?.skeinVersion ?? ''
       if (cluster.logFormat < LOG_FORMAT)
         tx.update('cluster', { ...cluster, logFormat: LOG_FORMAT, logRelease })
-      if (cluster.logFormat < COOKIELESS_FORMAT) closeSessions(tx)
       return { before: cluster.logFormat }
     },
     { author },
   )
-  await store.batch(workloads, (tx, { kind, id }) => bindNames(tx, kind, id), {
-    author,
-    ownUse: true,
-  })
+  // These migrations do not require the caller to have permissions on users or stacks.
+  const internal = { author, ownUse: true }
+  if (result.before < COOKIELESS_FORMAT) await store.update(closeSessions, internal)
+  await store.batch(workloads, (tx, { kind, id }) => bindNames(tx, kind, id), internal)
   return result
 }
 
