@@ -160,3 +160,6 @@ export const BACKUP_HISTORY_FORMAT = 6
  * bind-mounted paths, and anonymous volumes that outlive their tasks.
  */
 export const PROJECT_DATA_FORMAT = 6
+
+/** First log format version with a subnet policy, and in which services record confined joins. */
+export const ROLE_LIMITS_FORMAT = 6

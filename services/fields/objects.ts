@@ -74,6 +74,7 @@ export const CLUSTER = message<P.Cluster>({
     ...plain('forceRotate revisionLimit'),
     defaultLogDriver: LOG_DRIVER,
     proxy: PROXY_SETTINGS,
+    subnetPolicy: message<P.SubnetPolicy>(plain('allowed quota')),
     rebalance: message<P.RebalanceConfig>(plain('auto maxMoves')),
     externalCas: list(
       message<P.ExternalCa>({ ...plain('protocol url rootPem'), options: PLAIN_MAP }),
@@ -109,7 +110,7 @@ export const NODE = message<P.Node>({
 
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
-  ...status('message rollout runs images keptVolumes contentProblem referenceOwners'),
+  ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...each('spec previousSpec', SERVICE_SPEC),
 })
 
