@@ -36,6 +36,8 @@ export type HostDescription = Pick<
   | 'trustedRoots'
   | 'logFormat'
   | 'diskPressure'
+  | 'listeners'
+  | 'sshPorts'
 >
 
 export interface DescriberDeps extends LoopContext {

@@ -10,14 +10,13 @@ import {
   type FirewallFinding,
 } from '../../agent/network/host-firewall/diagnose.ts'
 import { readRuleset, type HostRuleset } from '../../agent/network/host-firewall/ruleset.ts'
-import { VXLAN_PORT } from '../../agent/network/plan/plan.ts'
-import { WIREGUARD_PORT } from '../../agent/network/wireguard/config.ts'
 import type { Commands } from '../../agent/tools/commands.ts'
 import { splitAddress } from '../../runtime/address.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { DaemonConfig } from '../options.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 import { servedPorts } from './proxy.ts'
+import { VXLAN_PORT, WIREGUARD_PORT } from '../../services/net/reserved-ports.ts'
 
 const VXLAN = `${VXLAN_PORT}/udp`
 const ENGINE_NFTABLES: FirewallFinding = {

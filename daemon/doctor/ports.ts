@@ -4,8 +4,8 @@ import { createServer } from 'node:net'
 import { splitAddress } from '../../runtime/address.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
+import { VXLAN_PORT } from '../../services/net/reserved-ports.ts'
 
-const VXLAN_PORT = 4790
 const CHANGE_PORT = 'choose another port in /etc/skein/skein.yml'
 
 /**

@@ -7,6 +7,7 @@ import {
   takenByRoute,
 } from '../../manager/allocator/subnet.ts'
 import type { HostFinding } from '../doctor/finding.ts'
+import { unroutableReason } from '../../services/net/ranges.ts'
 
 /** The alternatives to the default pool. The first group that has a pool without routes is used. */
 const ALTERNATIVES: readonly (readonly string[])[] = [
@@ -47,6 +48,11 @@ export function choosePools(
 }
 
 function checkPool(pool: string, routes: readonly string[]): readonly HostFinding[] {
+  const reason = takenByRoute(pool, '') && unroutableReason(pool)
+  if (reason !== undefined) {
+    const next = 'specify another range with --default-addr-pool'
+    return [{ part: 'pools', verdict: 'fault', text: `address pool ${pool}: ${reason}`, next }]
+  }
   const overlapping = overlappingRoutes(pool, routes)
   if (overlapping.length === 0) return []
   const taken = overlapping.flatMap(route => takenByRoute(route, '') ?? [])

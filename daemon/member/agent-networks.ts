@@ -17,11 +17,13 @@ import type { WireguardKeys } from '../../agent/network/wireguard/keys.ts'
 import { Tunnel } from '../../agent/network/wireguard/tunnel.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import type { NodeDeps } from './options.ts'
+import type { NodeListeners } from '../../services/net/reserved-ports.ts'
 
 export function agentNetworks(
   options: NodeDeps & { readonly registry: Registry },
   docker: Dockerode,
   keys: WireguardKeys,
+  listeners: () => NodeListeners,
   problemsChanged: () => void,
 ): OverlayNetworks {
   const { config, clock, random, fs, log, registry } = options
@@ -56,6 +58,7 @@ export function agentNetworks(
     holder: new PortHolder(
       systemPortSockets,
       new Relay({ clock, registry, relayed: result => metrics.relayed(result) }),
+      listeners,
     ),
     sendSyn: systemSendSyn,
     tunnel: new Tunnel(commands, keys),

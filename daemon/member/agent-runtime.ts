@@ -58,6 +58,8 @@ import type { NodeDeps } from './options.ts'
 import { type TrustFacts, trustFacts } from './trust-facts.ts'
 import { isDisposable } from '../../services/model/kept-volumes.ts'
 import { agentNetworks } from './agent-networks.ts'
+import { listenersOf, readSshPorts } from '../host/ports.ts'
+import type { NodeListeners } from '../../services/net/reserved-ports.ts'
 
 export interface AgentRuntimeOptions extends NodeDeps {
   readonly registry: Registry
@@ -126,8 +128,12 @@ export class AgentRuntime {
     const metrics = new AgentMetrics(registry)
     this.#metrics = metrics
     metrics.watchDisks(registry, config.dataDir, path => nodeFs.freeBytes(path))
-    this.#networks = agentNetworks(options, this.#docker, this.#keys, () =>
-      this.agent.networksChanged(),
+    this.#networks = agentNetworks(
+      options,
+      this.#docker,
+      this.#keys,
+      () => this.#listeners(),
+      () => this.agent.networksChanged(),
     )
     this.disk = this.#buildDiskKeeper()
     const { tracker } = this.disk
@@ -333,6 +339,12 @@ export class AgentRuntime {
     })
   }
 
+  /** Uses the certificate's role, which is known before the manager has started. */
+  #listeners(): NodeListeners {
+    const { config, currentIdentity } = this.#options
+    return listenersOf(config, currentIdentity().role === 'manager')
+  }
+
   #trust(identity: Identity): TrustFacts {
     if (this.#trusted?.identity !== identity)
       this.#trusted = { identity, facts: trustFacts(identity) }
@@ -355,6 +367,8 @@ export class AgentRuntime {
       hostname: config.hostname,
       skeinVersion: VERSION,
       skeinBuild: BUILD,
+      listeners: this.#listeners(),
+      sshPorts: await readSshPorts(systemHostPaths(config.hostRoot)),
       logFormat: LOG_FORMAT,
       diskPressure: this.disk.pressure,
       dataPathAddress,

@@ -1,11 +1,20 @@
 // The single point at which writes are authorized. It runs inside the transaction and sees both the
 // stored object and its resolved replacement, regardless of which handler made the change
 // (docs/design/access.md).
-import type { Network, Node, Service, Volume, WebRoute } from '../../proto/index.ts'
+import type {
+  Network,
+  Node,
+  Service,
+  StandaloneContainer,
+  Task,
+  Volume,
+  WebRoute,
+} from '../../proto/index.ts'
 import { OWNERS_FORMAT } from '../../proto/log-format.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { FieldPolicy, SpecReference } from '../../services/fields/field.ts'
 import { DESCRIPTORS } from '../../services/kinds/descriptors.ts'
+import type { ReferringWorkload } from '../state/name-binding.ts'
 import { labelledStack, type OwnedObject, ownerOf } from '../state/owner.ts'
 import { describe, nameOf } from '../state/store/kinds.ts'
 import { mayWrite } from '../state/store/log-format.ts'
@@ -25,6 +34,14 @@ import {
   requirePermission,
 } from './require.ts'
 import { requireRoutableHosts } from './routes.ts'
+import { requirePublishablePorts } from './ports.ts'
+import { requireAllowedSubnets } from './subnets.ts'
+import {
+  admitJoin,
+  containerNameAccess,
+  joinedContainerAccess,
+  joinedServiceAccess,
+} from './joined-network.ts'
 
 /**
  * A write to the store. `stored` is undefined when an object is created, and `requested` is
@@ -49,15 +66,36 @@ export function admit(
   const admitted = { ...write, requested: withOwner(tx, user, withHiddenValues(write)) }
   if (user) authorize(tx, user, admitted)
   const { kind, stored, requested } = admitted
-  if (requested && (kind === 'service' || kind === 'container'))
-    requireMountableSecrets(tx, user, {
-      what: describe(kind, requested),
-      before: (stored as Service | undefined)?.spec?.task,
-      after: (requested as Service).spec?.task,
-      isUnchanged: () =>
-        equal(declaredAccess(kind, stored).behavior, declaredAccess(kind, requested).behavior),
-    })
-  return requested && admitNames(tx, user, kind, stored, requested)
+  if (!requested) return undefined
+  const isWorkload = kind === 'service' || kind === 'container'
+  const checked = isWorkload
+    ? admitWorkload(
+        tx,
+        user,
+        kind,
+        stored as ReferringWorkload | undefined,
+        requested as ReferringWorkload,
+      )
+    : requested
+  return admitNames(tx, user, kind, stored, checked)
+}
+
+/** Runs the checks that apply to the workloads of administrators too. */
+function admitWorkload(
+  tx: ReadTx,
+  user: Principal | undefined,
+  kind: 'service' | 'container',
+  stored: ReferringWorkload | undefined,
+  requested: ReferringWorkload,
+): ReferringWorkload {
+  const what = describe(kind, requested)
+  const isUnchanged = (): boolean =>
+    equal(declaredAccess(kind, stored).behavior, declaredAccess(kind, requested).behavior)
+  const [before, after] = [stored?.spec?.task, requested.spec?.task]
+  requireMountableSecrets(tx, user, { what, before, after, isUnchanged })
+  requirePublishablePorts(tx, user, stored, requested, what)
+  if (kind === 'container' || stored?.spec === requested.spec) return requested
+  return admitJoin(tx, user, requested as Service, () => !isUnchanged())
 }
 
 /**
@@ -121,6 +159,8 @@ function authorize(tx: ReadTx, user: Principal, write: AdmissionRequest): void {
       if (allowsHostName(tx, user, 'deploy', requested.id)) return
       throw permissionDenied(user, 'deploy', what, 'a stack that routes this host name')
     case 'cluster': {
+      // Adding a subnet rewrites the unchanged cluster object, to conflict with the allocator.
+      if (kind === 'cluster' && requested === stored) return
       const roleOf = (object: StoreObject | undefined): unknown => (object as Node)?.spec?.role
       const isRoutine = kind === 'node' && roleOf(stored) === roleOf(requested)
       return requireEverywhere(user, isRoutine ? 'nodes' : 'cluster', what)
@@ -152,6 +192,22 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
   if (owner !== previous) requireName(user, kind, nameOf(kind, requested), owner)
   if (kind === 'network' && (requested as Network).spec?.ingress)
     requireEverywhere(user, 'cluster', `ingress ${what}`)
+  if (kind === 'network')
+    requireAllowedSubnets(tx, user, stored as Network | undefined, requested as Network, {
+      what,
+      owner,
+    })
+  if (kind === 'container')
+    requireHostAccess(
+      user,
+      containerNameAccess(
+        tx,
+        stored as StandaloneContainer | undefined,
+        requested as StandaloneContainer,
+      ),
+      owner,
+      what,
+    )
   if (kind === 'volume')
     requireHostAccess(
       user,
@@ -169,7 +225,13 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
     (isSame || ['network', 'service', 'stack'].includes(reference.kind)) &&
     before.references.some(other => equal(other, reference))
   const used = after.references.filter(reference => !isKept(reference))
-  if (!isSame) requireHostAccess(user, after.hostAccess, owner, what)
+  if (!isSame)
+    requireHostAccess(
+      user,
+      [...after.hostAccess, ...joinedAccess(tx, kind, requested)],
+      owner,
+      what,
+    )
   for (const reference of used) requireReference(tx, user, reference, { what, owner })
   if (!user.rights.allows('host', owner))
     requireHostAccess(user, hostVolumes(tx, used), owner, what)
@@ -182,6 +244,13 @@ function directoryAccess(stored: Volume | undefined, requested: Volume): readonl
     field => requested[field] && !equal(stored?.[field], requested[field]),
   )
   return path && isUsed ? [`host path ${path}`] : []
+}
+
+/** Describes the host access that an object gets from another container's network namespace. */
+export function joinedAccess(tx: ReadTx, kind: Kind, object: StoreObject): readonly string[] {
+  if (kind === 'container') return joinedContainerAccess(tx, object as StandaloneContainer)
+  const task = kind === 'task' ? (object as Task).spec : (object as Service).spec?.task
+  return joinedServiceAccess(tx, task, ownerOf(tx, kind, object))
 }
 
 /** Returns the routes of a service or container. Other objects have none. */

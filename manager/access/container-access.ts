@@ -1,7 +1,7 @@
 import type { StandaloneContainer, Task } from '../../proto/index.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { declaredAccess } from './admission.ts'
+import { declaredAccess, joinedAccess } from './admission.ts'
 import { hostVolumes } from './references.ts'
 
 /** A container's owner and its access to the host, according to the managers' records. */
@@ -25,6 +25,6 @@ export function containerAccessOf(
   const { hostAccess, references } = declaredAccess(kind, object)
   return {
     stack: ownerOf(tx, kind, object),
-    hostAccess: [...hostAccess, ...hostVolumes(tx, references)],
+    hostAccess: [...hostAccess, ...hostVolumes(tx, references), ...joinedAccess(tx, kind, object)],
   }
 }

@@ -18,6 +18,7 @@ import {
   portsOfServices,
   resolvePorts,
 } from './ports.ts'
+import { skeinPorts } from './node-ports.ts'
 
 /**
  * Returns the ports of a new container, with a number chosen for each port range. The container
@@ -70,6 +71,7 @@ function portsInUse(tx: ReadTx, { id }: StandaloneContainer, nowMs: number): Por
     .filter(other => other.id !== id && holdsPorts(other, tx.get('task', other.taskId), nowMs))
   return new PortSet([
     ...portsOfServices(tx, ''),
+    ...skeinPorts(tx),
     ...running.flatMap(({ spec }) => spec?.ports ?? []),
   ])
 }

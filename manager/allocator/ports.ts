@@ -12,6 +12,9 @@ import { PortSet } from '../../services/model/port.ts'
 import { hasProcess, isActive } from '../../services/model/task.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { skeinPorts, sshPorts } from './node-ports.ts'
+import { hostPort } from '../../services/net/reserved-ports.ts'
+import { proxyPorts } from '../../services/routes/settings.ts'
 
 /** The range from which published ports are allocated dynamically. */
 export const DYNAMIC_PORT_MIN = 30_000
@@ -103,7 +106,8 @@ export function holdsPorts(
 export interface UnavailablePorts {
   readonly taken: PortSet
   /**
-   * Ports that are unused but reserved, because a service may roll back to the spec that used them.
+   * Ports that are published only on request: those of the proxy and SSH, and those of specs that
+   * a service may roll back to.
    */
   readonly kept: PortSet
 }
@@ -112,9 +116,11 @@ export interface UnavailablePorts {
 export function unavailablePorts(tx: ReadTx, serviceId: string): UnavailablePorts {
   const services = tx.list('service').filter(({ id }) => id !== serviceId)
   const containers = tx.list('container').flatMap(({ spec }) => spec?.ports ?? [])
+  const former = services.flatMap(({ endpoint }) => endpoint?.formerPorts ?? [])
+  const proxy = Object.values(proxyPorts(tx.list('cluster')[0])).map(port => hostPort(port))
   return {
-    taken: new PortSet([...portsOfServices(tx, serviceId), ...containers]),
-    kept: new PortSet(services.flatMap(({ endpoint }) => endpoint?.formerPorts ?? [])),
+    taken: new PortSet([...portsOfServices(tx, serviceId), ...containers, ...skeinPorts(tx)]),
+    kept: new PortSet([...former, ...proxy, ...sshPorts(tx)]),
   }
 }
 

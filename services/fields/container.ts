@@ -13,6 +13,8 @@ import {
   VOLUME_OPTIONS,
 } from './common.ts'
 import { each, type FieldPolicy, host, list, message, PLAIN_MAP, plain, secret } from './field.ts'
+import { isTimeZoneMount } from '../model/time-zone.ts'
+import { serviceOfMode } from '../model/joined.ts'
 
 const MOUNT_FIELDS = message<P.Mount>({
   ...plain('type source target readOnly consistency imageSubpath'),
@@ -20,7 +22,7 @@ const MOUNT_FIELDS = message<P.Mount>({
   ...plain('bindReadOnlyNonRecursive bindReadOnlyForceRecursive'),
   ...plain('volumeNoCopy volumeLocality volumeSubpath volumeCreateSubpath volumeExclusive'),
   ...plain('tmpfsSizeBytes tmpfsMode tmpfsOptions'),
-  // A bundle is looked up only within the task's stack, and a bind mount requires host access.
+  // A bundle is looked up only within the task's stack, and `bindVolume` requires host access.
   ...plain('bundle bindVolume'),
   volumeLabels: LABELS,
   volumeDriver: VOLUME_DRIVER,
@@ -33,7 +35,7 @@ const CONFINED_MOUNTS: readonly MountType[] = [MountType.VOLUME, MountType.TMPFS
 const MOUNT: FieldPolicy<P.Mount> = {
   ...MOUNT_FIELDS,
   hostAccess: mount =>
-    CONFINED_MOUNTS.includes(mount.type)
+    CONFINED_MOUNTS.includes(mount.type) || (isTimeZoneMount(mount) && mount.bindVolume === '')
       ? (MOUNT_FIELDS.hostAccess?.(mount) ?? [])
       : [`host path ${mount.source}`],
   references(mount) {
@@ -104,7 +106,10 @@ export const CONTAINER_SPEC = message<P.ContainerSpec>({
   pidMode: hostUnless('pid mode'),
   ipcMode: IPC_MODE,
   usernsMode: hostUnless('user namespace'),
-  networkMode: hostUnless('network mode', ['', 'none']),
+  // The access of `service:NAME` depends on that service (manager/access/joined-network.ts).
+  networkMode: host(
+    mode => !['', 'none'].includes(mode) && !serviceOfMode(mode) && `network mode ${mode}`,
+  ),
   cgroupParent: hostUnless('cgroup parent'),
   runtime: hostUnless('runtime', ['', 'runc']),
   oomScoreAdj: OOM_SCORE,

@@ -16,6 +16,7 @@ import {
   struct,
   text,
 } from './docker-field.ts'
+import { timeZoneFileOf } from '../model/time-zone.ts'
 
 /** Agents, engines and monitoring tools identify containers and volumes by these labels. */
 const RESERVED_LABEL = /^(?:com\.docker\.swarm\.|io\.skein\.(?!exclusive$|depends_on$))/
@@ -39,6 +40,9 @@ const isLocalLog = (driver: string): boolean => common.LOCAL_LOG_DRIVERS.include
  * paths under /proc and /sys.
  */
 const protectedPaths = (name: string): DockerField => ({ ...host(name), isSetWhenEmpty: true })
+
+/** The access that this mode grants depends on the container (manager/access/joined-network.ts). */
+export const JOINED_CONTAINER = /^container:([0-9a-f]{64})$/
 
 const networkMode = (mode: string): string | false =>
   /^host$|:/.test(mode) && `network mode ${mode}`
@@ -129,7 +133,12 @@ export const HOST_CONFIG: DockerField = struct({
   Annotations: host('runtime annotations'),
   AutoRemove: plain,
   // A bind of the form `name:/path:ro` mounts a named volume, so it does not grant host access.
-  Binds: hostIf(bind => !/^[a-z0-9][\w.-]*:/i.test(bind) && `host path ${bind.split(':')[0]}`),
+  Binds: hostIf(
+    bind =>
+      !/^[a-z0-9][\w.-]*:/i.test(bind) &&
+      !timeZoneFileOf(bind) &&
+      `host path ${bind.split(':')[0]}`,
+  ),
   CapAdd: like(common.CAPABILITIES, strings),
   CapDrop: plain,
   Capabilities: host('a list of capabilities'),
@@ -150,8 +159,8 @@ export const HOST_CONFIG: DockerField = struct({
   Links: plain,
   LogConfig: LOG_CONFIG,
   MaskedPaths: protectedPaths('MaskedPaths'),
-  Mounts: each(MOUNT),
-  NetworkMode: hostIf(networkMode),
+  Mounts: each({ ...MOUNT, isHarmless: mount => timeZoneFileOf(mount) !== undefined }),
+  NetworkMode: hostIf(mode => !JOINED_CONTAINER.test(mode) && networkMode(mode)),
   OomScoreAdj: like(common.OOM_SCORE, Number),
   PidMode: hostIf(mode => `pid mode ${mode}`),
   PortBindings: each(each(struct({ HostIp: plain, HostPort: plain }))),

@@ -5,6 +5,7 @@ import { runVolumes } from '../docker/containers/run-volumes.ts'
 import { CONTAINER_CREATE } from './docker-container.ts'
 import { fieldsOf, hidden, hostAccessOf } from './docker-field.ts'
 import { type FieldPolicy, HIDDEN, storedValue } from './field.ts'
+import { asObject } from '../../runtime/json.ts'
 
 export const ENGINE_CONFIG: FieldPolicy<Uint8Array> = {
   hostAccess(json) {
@@ -13,9 +14,13 @@ export const ENGINE_CONFIG: FieldPolicy<Uint8Array> = {
     // access, because the engine can link to any container on its host and will copy that
     // container's environment variables.
     const hasLinks = [objectOf(body, 'HostConfig')['Links'] ?? []].flat().length > 0
+    // The same applies to ports, which the engine would bind without the managers' checks.
+    const bindings = Object.values(asObject(objectOf(body, 'HostConfig')['PortBindings'])).flat()
+    const hasPorts = bindings.some(binding => asObject(binding)['HostPort'])
     return [
       ...hostAccessOf(CONTAINER_CREATE, body),
       ...(hasLinks ? ['a link on the default bridge'] : []),
+      ...(hasPorts ? ['a port that the engine publishes'] : []),
     ]
   },
   references(json) {

@@ -20,6 +20,8 @@ export interface DockerField {
    * values.
    */
   readonly isSetWhenEmpty?: boolean
+  /** Recognizes values that need no authorization, regardless of the nested declarations. */
+  readonly isHarmless?: (value: unknown) => boolean
   /** The fields of a Go struct, keyed by case-folded name. */
   readonly members?: ReadonlyMap<string, readonly [string, DockerField]>
   /** The declaration of a list's items or a map's values. */
@@ -114,6 +116,7 @@ interface FoundField {
 /** Returns the value itself and all non-empty fields nested within it. */
 export function fieldsOf(field: DockerField, value: unknown, path = ''): readonly FoundField[] {
   if (isZero(value) || (isEmpty(value) && !field.isSetWhenEmpty)) return []
+  if (field.isHarmless?.(value)) return []
   const { members, each: item } = field
   const entries =
     (members ?? item) && typeof value === 'object' ? Object.entries(value as Json) : []

@@ -1,5 +1,6 @@
 // Finds the host paths used by bind mounts and determines which of them contain application data.
 import { type Mount, MountType, VolumeLocality } from '../../proto/index.ts'
+import { isTimeZoneMount } from './time-zone.ts'
 
 /** The source of a bind mount. */
 export interface BoundPath {
@@ -56,7 +57,7 @@ export function pathsOverlap(a: string, b: string): boolean {
 
 /**
  * Returns the bind mount sources that affect placement. Paths that exist on every host, contain a
- * template or belong to a volume are excluded.
+ * template or belong to a volume are excluded, as are read-only time zone files.
  * @param createsReadOnly whether to create missing sources of read-only mounts, as Compose does
  */
 export function boundPaths(
@@ -68,7 +69,7 @@ export function boundPaths(
     const { type, source, readOnly, bindCreateSource, bindMustExist } = mount
     if (type !== MountType.BIND || !source.startsWith('/') || source.includes('{{')) continue
     const path = normalPath(source)
-    if (mount.bindVolume || ON_EVERY_HOST.test(path)) continue
+    if (mount.bindVolume || isTimeZoneMount(mount) || ON_EVERY_HOST.test(path)) continue
     const other = paths.get(path)
     const isOptional = mount.volumeLocality === VolumeLocality.PREFERRED
     const isData = !readOnly && !isSystemPath(path)

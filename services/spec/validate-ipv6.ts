@@ -2,11 +2,10 @@ import type { NetworkSpec } from '../../proto/index.ts'
 import { IPV6_MTU_MIN } from '../net/mtu.ts'
 import { containsIpv6, formatIpv6Cidr, ipv6ToNumber, parseIpv6Cidr } from '../net/ipv6.ts'
 import { type FailValidation, within } from './check.ts'
+import { unroutableReason } from '../net/ranges.ts'
 
 /** The longest prefix length that still leaves enough addresses for a gateway and containers. */
 const PREFIX_MAX = 125
-/** Link-local and multicast addresses, which hosts and containers have on every link. */
-const SPECIAL = ['fe80::/10', 'ff00::/8'].map(parseIpv6Cidr)
 
 /**
  * Validates a network's IPv6 settings. As in Docker Engine, an IPv6 subnet has no effect unless
@@ -29,8 +28,8 @@ export function validateIpv6(spec: NetworkSpec, fail: FailValidation): void {
       throw new Error(`invalid subnet ${config.subnet}: it should be ${whole}`)
     if (subnet.prefix > PREFIX_MAX)
       throw new Error(`invalid subnet ${whole}: the prefix length must not exceed ${PREFIX_MAX}`)
-    if (SPECIAL.some(special => containsIpv6(special, subnet.base)))
-      throw new Error(`invalid subnet ${whole}: link-local and multicast addresses are not routed`)
+    const reason = unroutableReason(whole)
+    if (reason !== undefined) throw new Error(`invalid subnet ${whole}: ${reason}`)
     const held = Object.entries(config.reserved)
     if (config.gateway !== '') held.push(['gateway', config.gateway])
     for (const [what, text] of held)

@@ -6,12 +6,15 @@ import t from 'tap'
 import { readFileSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { PROFILE_PORTS } from '../../agent/network/host-firewall/diagnose.ts'
-import { ENCRYPTED_VXLAN_PORT, VXLAN_PORT } from '../../agent/network/plan/plan.ts'
-import { DNS_PORT } from '../../agent/network/ports/hold.ts'
-import { WIREGUARD_PORT } from '../../agent/network/wireguard/config.ts'
 import { daemonCommand } from '../../daemon/config.ts'
 import { DYNAMIC_PORT_MAX, DYNAMIC_PORT_MIN } from '../../manager/allocator/ports.ts'
 import { HTTP_PORT, HTTPS_PORT } from '../../services/routes/settings.ts'
+import {
+  DNS_PORT,
+  ENCRYPTED_VXLAN_PORT,
+  VXLAN_PORT,
+  WIREGUARD_PORT,
+} from '../../services/net/reserved-ports.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')

@@ -2,8 +2,9 @@ import type { ContainerSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
 import type { ContainerCreateResult, EngineAdapter } from './adapter.ts'
 import type { LogRotation } from './log-rotation.ts'
+import { type TimeZoneDeps, withoutMissingTimeZone } from './time-zone.ts'
 
-export interface ContainerCreateDeps {
+export interface ContainerCreateDeps extends TimeZoneDeps {
   readonly adapter: EngineAdapter
   /** If undefined, containers get the engine's log settings. */
   readonly logRotation?: Pick<LogRotation, 'apply'> | undefined
@@ -15,11 +16,13 @@ export interface ContainerCreateDeps {
  * again
  */
 export async function createContainer(
-  { adapter, logRotation }: ContainerCreateDeps,
+  deps: ContainerCreateDeps,
   name: string,
-  body: object,
+  requested: object,
   { platform }: ContainerSpec,
 ): Promise<ContainerCreateResult> {
+  const { adapter, logRotation } = deps
+  const body = await withoutMissingTimeZone(deps, requested)
   try {
     return await adapter.create(name, (await logRotation?.apply(body, platform)) ?? body, platform)
   } catch (cause) {

@@ -2,6 +2,7 @@ import { type Mount, MountType, type Task, type VolumeSpec } from '../../../prot
 import { StatusError } from '../../../runtime/errors.ts'
 import type { MountBody, VolumeBody } from './body.ts'
 import { withTag } from '../../../services/spec/image.ts'
+import { isTimeZoneMount } from '../../../services/model/time-zone.ts'
 
 /**
  * Converts a mount to the engine's format.
@@ -69,7 +70,10 @@ export function mountedImages(mounts: readonly Mount[]): readonly string[] {
  */
 export function createdSources({ newPaths }: Task, mounts: readonly Mount[]): readonly string[] {
   const requested = mounts.filter(mount => mount.type === MountType.BIND && mount.bindCreateSource)
-  return [...new Set([...newPaths, ...requested.map(absoluteSource)])]
+  const optional = mounts.filter(isTimeZoneMount).map(({ source }) => source)
+  return [...new Set([...newPaths, ...requested.map(absoluteSource)])].filter(
+    path => !optional.includes(path),
+  )
 }
 
 /** Returns the named volumes that must exist before the container is created. */

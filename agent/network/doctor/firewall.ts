@@ -5,8 +5,8 @@ import type { Commands } from '../../tools/commands.ts'
 import { missingRules } from '../host-firewall/amendments.ts'
 import { closedPorts, ENGINE_NAT_MISSING, isEngineNatMissing } from '../host-firewall/diagnose.ts'
 import { readRuleset } from '../host-firewall/ruleset.ts'
-import { VXLAN_PORT, type NetworkPlan } from '../plan/plan.ts'
-import { WIREGUARD_PORT } from '../wireguard/config.ts'
+import { type NetworkPlan } from '../plan/plan.ts'
+import { VXLAN_PORT, WIREGUARD_PORT } from '../../../services/net/reserved-ports.ts'
 
 /** Checks what the host's firewall and the engine's rules do to the networks. Never throws. */
 export async function firewallProblems(

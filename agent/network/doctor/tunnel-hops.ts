@@ -1,9 +1,10 @@
 import type { PathHop } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { RemoteEndpoint } from '../plan/plan.ts'
-import { WIREGUARD_DEVICE, WIREGUARD_PORT } from '../wireguard/config.ts'
+import { WIREGUARD_DEVICE } from '../wireguard/config.ts'
 import { tunnelledNow } from '../wireguard/routes.ts'
 import { hop, type PathContext } from './hop.ts'
+import { WIREGUARD_PORT } from '../../../services/net/reserved-ports.ts'
 
 /**
  * Traces the path to a task on another node when VXLAN is not used: the route into the WireGuard

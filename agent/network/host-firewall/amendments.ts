@@ -3,7 +3,7 @@
 // rules are constant. Skein's table does the detailed filtering (nft/internal.ts).
 import { hex } from '../nft/text.ts'
 import { ANY_MARK, ANY_MARK_MASK } from '../plan/mesh.ts'
-import { BRIDGE_PREFIX, ENCRYPTED_VXLAN_PORT } from '../plan/plan.ts'
+import { BRIDGE_PREFIX } from '../plan/plan.ts'
 import { WIREGUARD_DEVICE } from '../wireguard/config.ts'
 import {
   FIREWALLD_TABLE,
@@ -14,6 +14,7 @@ import {
   type HostRuleset,
 } from './ruleset.ts'
 import { catchAllRule, deniesByDefault } from './verdicts.ts'
+import { ENCRYPTED_VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
 
 /** Commands that change one table of the host's firewall. */
 export interface FirewallAmendment {

@@ -2,9 +2,10 @@ import { balanceRules, MARKED, meshParts } from './balance.ts'
 import { ingressFilter, ingressFrameParts } from './ingress-filter.ts'
 import { internalParts, ISOLATION, MARK_INTERNAL } from './internal.ts'
 import { chain, map, set, type NftObject, type NftTable } from './text.ts'
-import { VXLAN_PORT, type NetworkPlan, type DataPlanePlan } from '../plan/plan.ts'
+import { type NetworkPlan, type DataPlanePlan } from '../plan/plan.ts'
 import { occupiedSubnets, subnetsOn } from '../plan/subnets.ts'
 import { tunnelRedirectRules, encryptionRules } from '../wireguard/rules.ts'
+import { VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
 
 // Builds Skein's nftables tables. Each table is updated in one transaction; measurements show that
 // this disrupts neither existing nor new connections. Every overlay frame passes through the filter

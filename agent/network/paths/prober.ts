@@ -13,8 +13,8 @@ import type { Commands } from '../../tools/commands.ts'
 import { parsePing } from '../doctor/ping.ts'
 import { parseListing } from '../nft/listing.ts'
 import { runOrThrow, TIMEOUT_MS } from '../nft/own-table.ts'
-import { ENCRYPTED_VXLAN_PORT, VXLAN_PORT } from '../plan/plan.ts'
 import { WIREGUARD_DEVICE } from '../wireguard/config.ts'
+import { ENCRYPTED_VXLAN_PORT, VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
 
 /** Separate from Skein's main table, where changing elements would count as drift. */
 const TABLE = 'ip skein_paths'

@@ -21,21 +21,12 @@ import { planSubnets, type SubnetPlans } from './subnets.ts'
 import type { NetworkState } from '../types.ts'
 import type { TunnelPeer, TunnelPlan } from '../wireguard/config.ts'
 import { isKey } from '../wireguard/key.ts'
+import { ENCRYPTED_VXLAN_PORT, VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
 
 // The desired kernel state of this node, as plain data. Every value that appears on a command line
 // (addresses, MAC addresses and VNIs) is built from numbers in this module, so user input never
 // reaches a command line.
 
-/**
- * UDP port for unencrypted VXLAN. Skein does not use Swarm's port 4789, so that Skein and Swarm can
- * run on the same host.
- */
-export const VXLAN_PORT = 4790
-/**
- * UDP port for VXLAN inside WireGuard. The packet filter drops packets for this port on any device
- * other than the WireGuard device.
- */
-export const ENCRYPTED_VXLAN_PORT = 4791
 export const BRIDGE_PREFIX = 'ovb'
 export const VXLAN_PREFIX = 'ovx'
 

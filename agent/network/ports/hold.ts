@@ -5,6 +5,15 @@ import { hostAddressesOverlap } from '../../../services/model/port.ts'
 import { isRelayed, portName, type MeshPort, type RelayedPort } from '../plan/balance.ts'
 import type { DataPlanePlan } from '../plan/plan.ts'
 import type { Relay } from './relay.ts'
+import {
+  DNS_PORT,
+  hostPort,
+  type NodeListeners,
+  reservedPortProblem,
+  reservedPorts,
+} from '../../../services/net/reserved-ports.ts'
+import { protocolFromName } from '../../../services/format/ports.ts'
+import { PortProtocol } from '../../../proto/index.ts'
 
 // The agent binds each published port to reserve it, because the firewall redirects the port's
 // packets even if a host process is listening on it. A process that tries to bind the port later
@@ -12,7 +21,6 @@ import type { Relay } from './relay.ts'
 // IPv4. Traffic to the host's IPv6 addresses is relayed to the same port over IPv4, as Docker
 // Engine does for containers without an IPv6 address.
 
-export const DNS_PORT = 53
 const ALL_IPV4 = '0.0.0.0'
 const ALL_IPV6 = '::'
 
@@ -61,10 +69,13 @@ function listenersOf(port: MeshPort): readonly (readonly [string, Listener])[] {
 export class PortHolder {
   readonly #sockets: PortSockets
   readonly #relay: Relay
+  readonly #listeners: () => NodeListeners
   readonly #held = new Map<string, HeldPort>()
   #relayed: readonly RelayedPort[] = []
 
-  constructor(sockets: PortSockets, relay: Relay) {
+  /** @param listeners the daemon's own listeners, which may open after the published ports */
+  constructor(sockets: PortSockets, relay: Relay, listeners: () => NodeListeners = () => ({})) {
+    this.#listeners = listeners
     this.#sockets = sockets
     this.#relay = relay
   }
@@ -76,7 +87,15 @@ export class PortHolder {
    */
   async hold(ports: readonly MeshPort[]): Promise<ReadonlyMap<string, string>> {
     const rejected = new Map<string, string>()
-    const wanted = new Map(ports.flatMap(listenersOf))
+    const reserved = reservedPorts(this.#listeners())
+    for (const port of ports) {
+      if (!reserved.some(({ published }) => published === port.published)) continue
+      const protocol = protocolFromName(port.protocol) ?? PortProtocol.TCP
+      const requested = hostPort(port.published, { protocol, hostIp: port.hostIp })
+      const problem = reservedPortProblem([requested], reserved)
+      if (problem !== undefined) rejected.set(portName(port), problem)
+    }
+    const wanted = new Map(ports.filter(port => !rejected.has(portName(port))).flatMap(listenersOf))
     for (const [key, held] of this.#held) {
       if (wanted.has(key)) continue
       this.#held.delete(key)

@@ -1,8 +1,7 @@
 // Pure functions that generate the `wg` configuration of the tunnel device and parse the state that
 // `wg` prints.
+import { WIREGUARD_PORT } from '../../../services/net/reserved-ports.ts'
 
-/** UDP port of the tunnels on every node. */
-export const WIREGUARD_PORT = 51_840
 export const WIREGUARD_DEVICE = 'ovwg0'
 /**
  * Keep-alive interval in seconds. Keep-alives stop stateful firewalls from expiring the connection,

@@ -1,8 +1,9 @@
 import { MARKED } from '../nft/balance.ts'
 import { map, set, type NftObject } from '../nft/text.ts'
-import { ENCRYPTED_VXLAN_PORT, type NetworkPlan } from '../plan/plan.ts'
+import { type NetworkPlan } from '../plan/plan.ts'
 import { subnetsOn } from '../plan/subnets.ts'
 import { WIREGUARD_DEVICE } from './config.ts'
+import { ENCRYPTED_VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
 
 // Packet filter rules for encrypted networks.
 

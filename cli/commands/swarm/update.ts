@@ -10,6 +10,7 @@ import type { MutableMessage } from '../../spec/draft.ts'
 import { Flags } from '../../spec/flags.ts'
 import { changeCluster } from './change.ts'
 import { unlockHint } from './init.ts'
+import { canonicalCidr } from '../../../services/net/ranges.ts'
 
 /**
  * `swarm update` changes the cluster settings. Settings whose flags are omitted are left unchanged.
@@ -17,6 +18,20 @@ import { unlockHint } from './init.ts'
 export function command(context: CommandContext): Command {
   return new Command('update')
     .description('Update the cluster settings')
+    .option(
+      '--allowed-subnet-add <cidr>',
+      'allow users without the "host" permission to choose subnets in this range (repeatable)',
+      collect,
+    )
+    .option(
+      '--allowed-subnet-rm <cidr>',
+      'remove an allowed range; existing networks are kept (repeatable)',
+      collect,
+    )
+    .option(
+      '--subnet-quota <n>',
+      'number of default-sized subnets that a limited role can use (0 selects a quarter of the address pools, up to 256)',
+    )
     .option('--autolock [on]', 'require an unlock key to start a stopped manager (true or false)')
     .option('--cert-expiry <duration>', 'validity period of node certificates (minimum: 1h)')
     .option('--dispatcher-heartbeat <duration>', 'interval between agent heartbeats')
@@ -74,6 +89,23 @@ function editCluster(spec: MutableMessage<ClusterSpec>, flags: Flags): void {
   spec.nodeDownGraceMs = flags.durationMs('nodeDownGrace') ?? spec.nodeDownGraceMs
   spec.rebalance = rebalanceConfig(spec.rebalance ?? null, flags)
   spec.revisionLimit = flags.number('revisionLimit', 0, 1_000) ?? spec.revisionLimit
+  if (['allowedSubnetAdd', 'allowedSubnetRm', 'subnetQuota'].some(name => flags.has(name)))
+    editSubnetPolicy(spec, flags)
   const history = flags.text('taskHistoryLimit')
   if (history !== undefined) spec.taskHistoryLimit = taskHistoryLimit(history)
+}
+
+function editSubnetPolicy(spec: MutableMessage<ClusterSpec>, flags: Flags): void {
+  const { allowed, quota } = spec.subnetPolicy ?? { allowed: [] as string[], quota: 0 }
+  const removed = flags.list('allowedSubnetRm').map(canonicalCidr)
+  const unknown = removed.find(range => !allowed.includes(range))
+  if (unknown !== undefined)
+    throw usage(`${unknown} is not one of the allowed ranges (${allowed.join(', ') || 'none'})`)
+  spec.subnetPolicy = {
+    allowed: [
+      ...allowed.filter(range => !removed.includes(range)),
+      ...flags.list('allowedSubnetAdd'),
+    ],
+    quota: flags.number('subnetQuota', 0, 1_000_000) ?? quota,
+  }
 }

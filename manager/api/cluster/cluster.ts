@@ -10,6 +10,7 @@ import type { ControlDeps } from '../deps.ts'
 import { checkSigners, externalCasOf } from './external-cas.ts'
 import { admitProxySettings } from './proxy-settings.ts'
 import { checkSequence, failedPrecondition } from '../sequence.ts'
+import { admitSubnetPolicy } from '../../access/subnets.ts'
 
 const MIN_HEARTBEAT_MS = 100
 
@@ -40,7 +41,11 @@ export async function updateCluster(
   await deps.store.update(tx => {
     const cluster = tx.cluster()
     checkSequence('cluster', cluster, request.specVersion)
-    const spec = requested && { ...requested, proxy: admitProxySettings(tx, requested.proxy) }
+    const spec = requested && {
+      ...requested,
+      proxy: admitProxySettings(tx, requested.proxy),
+      subnetPolicy: admitSubnetPolicy(tx, requested.subnetPolicy),
+    }
     if (spec) checkClusterSpec(spec, cluster.spec)
     const rootCa = cluster.rootCa && withNextRoot(cluster.rootCa, next)
     if (rootCa) checkSigners(rootCa, (spec ?? cluster.spec)?.externalCas ?? [])

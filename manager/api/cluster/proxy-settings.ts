@@ -14,6 +14,8 @@ import { certificatesIn, pemBlocks } from '../../nodes/ca/pem-blocks.ts'
 import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withErrorContext } from '../../workloads/admission/error-context.ts'
+import { skeinPorts } from '../../allocator/node-ports.ts'
+import { hostPort, reservedPortProblem } from '../../../services/net/reserved-ports.ts'
 
 const MAX_ROOT_BYTES = 64 * 1024
 const fail = failFor('proxy')
@@ -41,6 +43,8 @@ export function admitProxySettings(
 
 /** The packet filter forwards a published port before the proxy could accept its connections. */
 function requireUnpublished(tx: ReadTx, port: number): void {
+  const problem = reservedPortProblem([hostPort(port)], skeinPorts(tx))
+  if (problem !== undefined) fail('ports', `${problem}; choose another port`)
   const publishers = [
     ...tx.list('service').map(one => ({
       what: `service ${nameOf(one)}`,

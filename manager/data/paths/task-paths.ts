@@ -1,11 +1,19 @@
 // The host paths that a task mounts, and the name that identifies the task in path records.
-import { type Mount, MountType, type ServiceSpec, type Task } from '../../../proto/index.ts'
+import {
+  type Mount,
+  MountType,
+  type ServiceSpec,
+  type Task,
+  type Node,
+} from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { fromBody, objectOf } from '../../../services/docker/containers/run-body.ts'
 import { runBinds } from '../../../services/docker/containers/run-binds.ts'
 import { type BoundPath, boundPaths } from '../../../services/model/host-path.ts'
 import { isStandalone, taskName } from '../../../services/model/task.ts'
 import { expandedMounts } from '../volumes/mounted.ts'
+import { isTimeZoneMount } from '../../../services/model/time-zone.ts'
+import { ROLE_LIMITS_FORMAT } from '../../../proto/log-format.ts'
 
 const NONE: readonly BoundPath[] = []
 /**
@@ -32,6 +40,14 @@ export function pathsOfTask(task: Task): readonly BoundPath[] {
     hasTemplate ? expandedMounts(task).filter(isFixed) : mounts,
     STACK_LABEL in task.serviceLabels,
   )
+}
+
+/** Returns the time zone files that a 0.3 node must create if missing, as it cannot omit them. */
+export function timeZonePaths({ spec }: Task, node: Node | undefined): readonly string[] {
+  if ((node?.description?.logFormat ?? 0) >= ROLE_LIMITS_FORMAT) return []
+  return (spec?.container?.mounts ?? [])
+    .filter(mount => isTimeZoneMount(mount) && !mount.bindMustExist)
+    .map(({ source }) => source)
 }
 
 /** Returns the host paths that every task of a service mounts. */

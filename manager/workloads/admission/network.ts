@@ -10,6 +10,7 @@ import { INGRESS_SIZE } from '../../allocator/networks.ts'
 import { collision, IPV4, takenSubnets } from '../../allocator/subnet.ts'
 import { ingressNetwork } from '../../allocator/ingress.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { unroutableReason } from '../../../services/net/ranges.ts'
 
 /** Network names that Docker Engine reserves. */
 const PREDEFINED = ['bridge', 'host', 'none', 'default']
@@ -124,7 +125,16 @@ function checkSubnets(
     return (given.length > 0 ? given : (network.spec?.ipam ?? [])).map(({ subnet }) => subnet)
   })
   for (const { subnet } of requested) {
-    const conflict = subnet === '' ? undefined : collision(subnet, taken)
+    if (subnet === '') continue
+    // This is not part of validation, so that a stack whose network exists can still be deployed.
+    const reason = unroutableReason(subnet)
+    if (reason !== undefined)
+      throw objectError(
+        'InvalidArgument',
+        `network ${name}`,
+        `invalid subnet ${subnet}: ${reason}; ${remedy}`,
+      )
+    const conflict = collision(subnet, taken)
     if (conflict === undefined) continue
     throw objectError(
       'InvalidArgument',

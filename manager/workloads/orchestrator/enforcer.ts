@@ -24,6 +24,7 @@ import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { statusIn } from '../../state/task-status.ts'
+import { boundPortProblem } from '../../../services/net/reserved-ports.ts'
 
 const REJECTION = 'task rejected by constraint enforcer'
 const UNFIT = 'assigned node no longer meets constraints'
@@ -50,6 +51,7 @@ export function violators(
     const service = serviceOf(task.serviceId)
     const fitsService = !service || nodeMatches(effectiveService(service, task.slot), node)
     if (!fitsService || !fits(need, left)) found.push(task)
+    else if (boundPortProblem(task, node) !== undefined) found.push(task)
     else left = subtractResources(left, need)
   }
   return found

@@ -25,6 +25,7 @@ import { type PlacementResult, toAssignedTask } from './place.ts'
 import { isPending, PendingQueue } from './waiting.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
+import { timeZonePaths } from '../../data/paths/task-paths.ts'
 
 /**
  * Backoff delay after the store rejects placements in two consecutive scheduling passes, since the
@@ -165,7 +166,10 @@ export function scheduler(
         const networks = finalizeAttachments(tx, reservation, current, nodeId)
         if (networks === undefined) return false
         const volumesOfTask = createdVolumes(tx, current)
-        const newPaths = recordPaths(tx, current, nodeId)
+        const newPaths = [
+          ...recordPaths(tx, current, nodeId),
+          ...timeZonePaths(current, tx.get('node', nodeId)),
+        ]
         const known = { ...current, networks, volumes: volumesOfTask, joinedTaskId, newPaths }
         const written = toAssignedTask(
           withUnboundVolumes(tx, known, nodeId),

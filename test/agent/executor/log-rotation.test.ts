@@ -9,6 +9,7 @@ import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { silentLog } from '../../../runtime/log.ts'
+import { systemHostPaths } from '../../../runtime/host-paths.ts'
 
 const ROTATED = { Type: 'json-file', Config: { 'max-size': '10m', 'max-file': '3' } }
 
@@ -30,7 +31,12 @@ function rig(taskLogMaxSize = '10m') {
   /** @returns the LogConfig that was sent to the engine */
   const create = async (LogConfig?: object, Image = 'app'): Promise<unknown> => {
     const body = { Image, HostConfig: { LogConfig } }
-    await createContainer({ adapter, logRotation }, 'task', body, make(v1.ContainerSpec, {}))
+    await createContainer(
+      { hostPaths: systemHostPaths(), log: silentLog, adapter, logRotation },
+      'task',
+      body,
+      make(v1.ContainerSpec, {}),
+    )
     return containers.get('task')
   }
   return { engine, containers, logRotation, create }

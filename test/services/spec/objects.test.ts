@@ -60,7 +60,7 @@ t.test('validates networks, secrets, configs, nodes and containers', async t => 
       'ipv6Ipam[0]: invalid subnet fd00:77::1/64: it should be fd00:77::/64',
     ],
     [network({ ipv6Ipam: [{ subnet: 'fd00::/127' }] }), 'the prefix length must not exceed 125'],
-    [network({ ipv6Ipam: [{ subnet: 'fe80::/64' }] }), 'link-local and multicast'],
+    [network({ ipv6Ipam: [{ subnet: 'fe80::/64' }] }), 'link-local addresses'],
     [
       network({ ipv6Ipam: [{ subnet: 'fd00:77::/64', gateway: 'fd00:78::1' }] }),
       'gateway fd00:78::1 is not in fd00:77::/64',

@@ -21,6 +21,7 @@ import { resourceInputs, resources } from './resources.ts'
 import { volumeFilter } from './volumes.ts'
 import { inheritsVolumes } from '../../../../services/model/kept-volumes.ts'
 import { keptVolumeFilter } from './kept-volumes.ts'
+import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 
 // Filters that depend on a node's remaining capacity. Their results change whenever a task is added
 // or removed.
@@ -52,7 +53,7 @@ type Kind = {
 const KINDS: readonly Kind[] = [
   { create: resources, inputs: resourceInputs },
   { create: joinedServiceFilter, isAlone: joinsService },
-  { create: hostPorts, inputs: task => boundPorts(task).join() },
+  { create: hostPorts, inputs: hostPortInputs },
   { create: maxReplicas, inputs: maxReplicasInputs },
   { create: fixedAddress, isAlone: task => task.spec?.networks.some(hasStaticAddresses) ?? false },
   { create: volumeFilter, isAlone: task => mountedVolumes(task).length > 0 },
@@ -119,10 +120,15 @@ function hostPorts(task: Task): Filter | undefined {
       for (const key of wanted)
         for (const service of info.holdersOfPort(key)?.values() ?? [])
           return `port ${key} is already in use by a task of ${service}`
-      return undefined
+      return boundPortProblem(task, info.node)
     },
     explain: count => `host-mode port already in use on ${pluralize(count, 'node')}`,
   }
+}
+
+function hostPortInputs(task: Task): string {
+  const keys = boundPorts(task).join()
+  return keys && `${keys} ${task.endpoint?.ports.map(({ hostIp }) => hostIp).join() ?? ''}`
 }
 
 /**

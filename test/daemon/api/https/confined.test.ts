@@ -91,7 +91,7 @@ t.test('known container escapes are denied', async t => {
     { PidMode: `container:${OTHERS}` },
     { IpcMode: 'host' },
     { NetworkMode: 'host' },
-    { NetworkMode: `container:${OTHERS}` },
+    { NetworkMode: 'container:bank_web' },
     { UsernsMode: 'host' },
     { VolumesFrom: ['bank_web'] },
     { CapAdd: ['SYS_ADMIN'] },
@@ -109,6 +109,7 @@ t.test('known container escapes are denied', async t => {
     t.equal(status, 403, JSON.stringify(HostConfig))
   }
   const others: readonly (readonly [string, unknown?])[] = [
+    [create, { Image: 'busybox', HostConfig: { NetworkMode: `container:${OTHERS}` } }],
     [`POST /containers/${OTHERS}/exec`, { Cmd: ['sh'] }],
     [`GET /containers/${OTHERS}/archive?path=/etc`],
     [`GET /containers/${OTHERS}/json`],

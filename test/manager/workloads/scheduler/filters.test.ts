@@ -7,7 +7,7 @@ import { filtersFor } from '../../../../manager/workloads/scheduler/filters.ts'
 import { SchedulerNodeInfo, PlacedTask } from '../../../../manager/workloads/scheduler/node-info.ts'
 import { rankingKey } from '../../../../manager/workloads/scheduler/ranking.ts'
 import type { TaskSpecInit } from '../../../../proto/index.ts'
-import { MountType } from '../../../../proto/index.ts'
+import { MountType, PublishMode } from '../../../../proto/index.ts'
 import { aDescription, aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 
 type Description = ReturnType<typeof aDescription>
@@ -178,4 +178,16 @@ t.test('a node that is nearly full is rejected', async t => {
   const check = (diskPressure: string) => verdict('disk', {}, { diskPressure })
   t.equal(check('/d is nearly full'), 'disk pressure: /d is nearly full')
   t.equal(check(''), undefined)
+})
+
+t.test("a host-mode port must not be one of the node's own ports", async t => {
+  const endpoint = { ports: [{ published: 2443, target: 80, mode: PublishMode.HOST }] }
+  const task = aTask(aService('web'), { nodeId: '', endpoint })
+  const filter = filtersFor(task, new ClusterView()).find(({ name }) => name === 'host-port')
+  const check = (address: string) =>
+    filter?.check(
+      new SchedulerNodeInfo(aNode('n1', { description: { listeners: { 'api-listen': address } } })),
+    )
+  t.equal(check('0.0.0.0:2443'), 'port 2443/tcp is reserved for the Skein daemon (--api-listen)')
+  t.equal(check('0.0.0.0:8443'), undefined)
 })
