@@ -6,6 +6,7 @@ import { consoleDocuments, consoleSession } from './isolation/console.ts'
 import { backupPassword, guardNames, labelHashes } from './isolation/names.ts'
 import { defaultBridge, encryptedIngress, plainIngress } from './isolation/networks.ts'
 import { type World, worldFor } from './isolation/world.ts'
+import { ordinarySettings, reservedPorts, subnets } from './isolation/limits.ts'
 
 const CASES: Readonly<Record<string, (t: Test, world: World) => Promise<void>>> = {
   // This case replaces the ingress network, so it runs before anything uses that network.
@@ -17,6 +18,9 @@ const CASES: Readonly<Record<string, (t: Test, world: World) => Promise<void>>> 
   "the password of the cluster's backups stays on the managers": backupPassword,
   "an application on the console's host name cannot read or replace a session": consoleSession,
   'the console authorizes a compose file, and then parses it outside the daemon': consoleDocuments,
+  'a limited role chooses subnets only within the allowed ranges and its quota': subnets,
+  'a limited role mounts the time zone and joins its own service': ordinarySettings,
+  "a limited role cannot take a node's ports, and a stored service releases them": reservedPorts,
 }
 
 const world = await worldFor(t)

@@ -135,8 +135,8 @@ export class Cluster {
   }
 
   /** Starts the host's daemon and waits until it responds on its socket. */
-  async startDaemon(host: Host): Promise<number> {
-    const pid = await this.spawnDaemon(host)
+  async startDaemon(host: Host, flags: readonly string[] = []): Promise<number> {
+    const pid = await this.spawnDaemon(host, flags)
     await listens(pid, START_LIMIT_MS)
     await until(
       async () => (await this.skein(host, 'swarm', 'info')).code === 0,
@@ -147,11 +147,11 @@ export class Cluster {
   }
 
   /** Starts the host's daemon without waiting for it. @returns its pid */
-  async spawnDaemon(host: Host): Promise<number> {
+  async spawnDaemon(host: Host, flags: readonly string[] = []): Promise<number> {
     const launcher = this.#launchers.get(host.name) ?? LAUNCHER
     const argv = [launcher, 'daemon', '--hostname', host.name]
     argv.push('--data-dir', join(host.dir, 'skein'), '--engine-socket', this.#engineSocket(host))
-    const { pid } = await host.spawn([...argv, ...this.#daemonArgs], {
+    const { pid } = await host.spawn([...argv, ...this.#daemonArgs, ...flags], {
       logFile: this.logFile(host),
       // A host without an engine fails the checks of `swarm init` and `swarm join`.
       env: {
