@@ -1,4 +1,4 @@
-// Goal: a node finds the ports that its daemon and its SSH server need, and never publishes its own.
+// Goal: a node finds the ports that its daemon and SSH server need, and never publishes its own.
 // Method: read a host's files from a directory, and hold ports with sockets that record their use.
 import { Registry } from 'prom-client'
 import t from 'tap'

@@ -1,4 +1,4 @@
-// Many distributions have no /etc/timezone, and a host that uses UTC may have no /etc/localtime. The
+// Many distributions have no /etc/timezone, and a host on UTC may have no /etc/localtime. The
 // engine would create a directory in their place, which cannot be mounted over the image's file.
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import { asObject, type JsonObject } from '../../../runtime/json.ts'

@@ -17,7 +17,7 @@ networks: { lan: { ipam: { config: [{ subnet: 198.51.100.0/24 }] } } }`)
   t.match((await cluster.skein(cluster.firstHost(), ...create('127.0.0.0/24'))).stderr, 'loopback')
 
   await admin(...words('swarm update --allowed-subnet-add 198.51.100.0/24'))
-  t.match(await admin('swarm', 'info'), '198.51.100.0/24')
+  t.match(await admin('info'), '198.51.100.0/24')
   t.has(await shop.skein(...create('198.51.100.0/25')), { code: 0 })
   await admin(...words('swarm update --subnet-quota 1'))
   t.match((await shop.skein('network', 'create', 'shop_more')).stderr, '(limit 1)')
@@ -25,7 +25,7 @@ networks: { lan: { ipam: { config: [{ subnet: 198.51.100.0/24 }] } } }`)
   await admin(...words('swarm update --subnet-quota 0 --allowed-subnet-rm 198.51.100.0/24'))
 }
 
-export async function ordinarySettings(t: Test, { shop, admin }: World): Promise<void> {
+export async function ordinarySettings(t: Test, { cluster, shop, admin }: World): Promise<void> {
   const deployed = await shop.deploy(`
 services:
   sidecar:
@@ -42,11 +42,21 @@ services:
   t.equal(deployed.code, 0, 'the sidecar has the time zone and reaches web on loopback', deployed)
   await admin('stack', 'rm', 'shop')
 
-  const run = (flags: string) => shop.skein(...words(`run -d ${flags} skein/tools:1 sleep 1000`))
-  const first = await run('--name shop_first -v /etc/localtime:/etc/localtime:ro')
-  const second = await run(`--name shop_second --network container:${first.stdout.trim()}`)
-  t.has([first, second], [{ code: 0 }, { code: 0 }], 'standalone containers can do the same')
-  await admin('container', 'rm', '--force', 'shop_second', 'shop_first')
+  const docker = async (method: string, path: string, body?: object): Promise<string> => {
+    const url = `https://${cluster.firstHost().address}:2443/containers/${path}`
+    const curl = words(`curl -sk -m 90 -X ${method} --oauth2-bearer ${shop.token} ${url}`)
+    const data = body ? ['--json', JSON.stringify(body)] : []
+    return (await cluster.lab.client.exec([...curl, ...data], { timeoutMs: 100_000 })).stdout
+  }
+  const run = async (HostConfig: object): Promise<string> => {
+    const body = { Image: 'skein/tools:1', Cmd: ['sleep', '1000'], HostConfig }
+    const { Id, message } = JSON.parse(await docker('POST', 'create', body))
+    t.equal(message ?? (await docker('POST', `${Id}/start`)), '', 'a standalone container starts')
+    return Id
+  }
+  const first = await run({ Binds: ['/etc/localtime:/etc/localtime:ro'] })
+  const second = await run({ NetworkMode: `container:${first}` })
+  for (const id of [second, first]) await docker('DELETE', `${id}?force=1`)
 }
 
 export async function reservedPorts(t: Test, { cluster, shop, admin }: World): Promise<void> {

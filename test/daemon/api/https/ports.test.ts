@@ -1,4 +1,4 @@
-// Goal: no workload gets one of Skein's ports, and a limited role gets neither SSH's nor the proxy's.
+// Goal: no workload gets Skein's ports, and a limited role gets neither SSH's nor the proxy's.
 // Method: publish ports with the tokens of several roles, on nodes that report their listeners.
 import t, { type Test } from 'tap'
 import { violators } from '../../../../manager/workloads/orchestrator/enforcer.ts'
