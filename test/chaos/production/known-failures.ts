@@ -21,12 +21,6 @@ interface KnownFailure {
 
 const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
-    id: 'open-ingress-network',
-    promise: 'stacks are isolated',
-    summary: 'tasks with a route or a published port can connect to each other on any port',
-    explains: ({ check }) => check === 'undeclared-connection',
-  },
-  {
     id: 'traffic-before-listening',
     promise: 'requests are served',
     summary: 'a new task without a health check gets requests before it listens',
