@@ -2,6 +2,7 @@
 // causes a write on every manager, which costs far more than the individual statuses in it.
 import { type Task, TaskState, type TaskStatus } from '../proto/index.ts'
 import { isMonitored } from '../services/model/monitor.ts'
+import { awaitsPorts } from '../services/model/listening.ts'
 
 /**
  * Delay for reporting urgent changes. Those that occur within this window are sent in one batch.
@@ -33,6 +34,8 @@ export class ReportDelays {
   delayMs(task: Task, status: TaskStatus): number {
     this.forget(task.id)
     if (isFailure(status)) return URGENT_MS
+    // This report adds the task to DNS, which it may need in order to listen.
+    if (awaitsPorts({ status })) return URGENT_MS
     if (status.state < Math.min(task.desiredState, TaskState.RUNNING)) {
       if (isStarting(task, status)) this.#add(task)
       return TRANSIENT_MS + this.#requestedMs

@@ -163,3 +163,6 @@ export const PROJECT_DATA_FORMAT = 6
 
 /** First log format version with a subnet policy, and in which services record confined joins. */
 export const ROLE_LIMITS_FORMAT = 6
+
+/** First log format version in which tasks report and wait for their listening ports. */
+export const LISTENERS_FORMAT = 6

@@ -65,6 +65,8 @@ export const REASONS = [
   'in-use',
   'other-platform',
   'rate-limited',
+  'awaiting-port',
+  'not-listening',
 ] as const
 export type Reason = (typeof REASONS)[number]
 

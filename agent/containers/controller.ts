@@ -9,7 +9,7 @@ import { LAST_LINES, containerStatus, healthOf, runFailure } from '../executor/d
 import { createdVolumeBody } from '../executor/docker/mounts.ts'
 import { resolvFile, RESOLV_CONF } from '../executor/docker/payloads.ts'
 import { chosenMacs } from '../executor/docker/macs.ts'
-import { boundPorts, routablePorts } from '../executor/docker/ports.ts'
+import { boundPorts, hasVisibleSockets, routablePorts } from '../executor/docker/ports.ts'
 import { requireNativeSubpaths } from '../executor/docker/subpath-body.ts'
 import { setAsideSuffix } from '../executor/docker/summary.ts'
 import { requireTaskData } from '../executor/docker/task-mounts.ts'
@@ -22,6 +22,7 @@ import { CrashLoopDetector } from './crash-loop.ts'
 import { laterNetworks } from './endpoints.ts'
 import { filesToCopy, withCopiedFiles, provideWritableCopy, writtenPaths } from './host-files.ts'
 import { recordDisks, removeDiskRecord } from './disks.ts'
+import { PortWatch } from '../executor/port-watch.ts'
 
 /** Restart policies under which the engine starts a container when the engine itself starts. */
 const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stopped'])
@@ -34,6 +35,7 @@ const STARTED_BY_ENGINE: ReadonlySet<string> = new Set(['always', 'unless-stoppe
 export class ContainerController implements Controller {
   #task: Task
   readonly #deps: TaskDeps
+  readonly #ports: PortWatch
   readonly #connections: ContainerConnections
   readonly #crashLoops = new CrashLoopDetector()
   /** The last log lines of a failing container, and the restart count when they were read. */
@@ -51,6 +53,7 @@ export class ContainerController implements Controller {
   constructor(task: Task, deps: TaskDeps) {
     this.#task = task
     this.#deps = deps
+    this.#ports = new PortWatch(task, deps)
     this.#connections = new ContainerConnections(deps)
   }
 
@@ -64,7 +67,7 @@ export class ContainerController implements Controller {
     const lastLines = await this.#linesIfFailing(inspect, crashLoop !== null)
     const networks = await this.#connections.compare(this.#task, inspect)
     const isToStart = this.#task.engine?.start === true && inspect.State.Status === 'created'
-    return {
+    const seen: Observation = {
       phase: isToStart ? 'created' : 'running',
       health: '',
       exitCode: inspect.State.ExitCode,
@@ -83,6 +86,10 @@ export class ContainerController implements Controller {
       isMisconnected: networks.missing.length + networks.strays.length > 0,
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
     }
+    return this.#ports.annotate(
+      seen,
+      this.#ports.hasPorts && hasVisibleSockets(inspect, this.#deps.processes),
+    )
   }
 
   rewire(networks: readonly NetworkAttachment[]): void {

@@ -23,6 +23,10 @@ export interface Observation {
   readonly needsHealthPolling?: boolean
   /** The time after which the observation changes even if the engine emits no event. */
   readonly recheckInMs?: number | undefined
+  /** Set while the task must stay STARTING because it does not listen on its ports. */
+  readonly portWait?: 'awaiting-port' | 'not-listening'
+  /** Describes the ports on which the container should listen but does not. */
+  readonly portError?: string
   /** Meaningful only if the container has exited. */
   readonly exitCode: number
   /**

@@ -84,6 +84,7 @@ export function isReported(
     reported?.state === container?.state &&
     equal(reported?.crashLoop, container?.crashLoop) &&
     equal(reported?.networkIds, container?.networkIds) &&
+    equal(reported?.listeners, container?.listeners) &&
     equal(reported?.macs, container?.macs) &&
     equal(reportedPorts, ports)
   )

@@ -162,8 +162,8 @@ function running(facts: TaskStepInput): TaskStep {
   if (seen.health === 'unhealthy') return { do: 'condemn', reason: seen.error }
   if (seen.isMisconnected) return { do: 'connect' }
   if (facts.isOutdated) return { do: 'refresh' }
-  if (state < TaskState.RUNNING && seen.health !== 'starting') {
-    return report(facts, TaskState.RUNNING, 'started')
+  if (state < TaskState.RUNNING && seen.health !== 'starting' && !seen.portWait) {
+    return report(facts, TaskState.RUNNING, 'started', seen.portError)
   }
   return { do: 'wait' }
 }

@@ -211,7 +211,8 @@ export class TaskManager {
     for (const ms of [lingersMs, this.#periods.provenInMs(this.#task), this.seen.recheckInMs ?? 0])
       if (ms > 0 && ms < Infinity) this.#loop.triggerIn(ms)
     const missing = this.#missing().join(', ')
-    this.#note(missing === '' ? '' : `waiting for ${missing} from the managers`)
+    if (missing === '') this.#note(this.seen.portError ?? '', this.seen.portWait)
+    else this.#note(`waiting for ${missing} from the managers`)
     if (missing !== '' || this.seen.needsHealthPolling === true) this.#loop.triggerIn(RETRY_MS)
   }
 
@@ -364,8 +365,10 @@ export class TaskManager {
   /** Records the reason for a delay in the task's status, without changing its state. */
   #note(error: string, reason: Reason | '' = ''): void {
     const { status } = this.#task
-    if (!status || isTerminal(status.state) || status.error === error) return
-    this.#setStatus({ ...status, error, reason })
+    if (!status || isTerminal(status.state)) return
+    if (status.error === error && status.reason === reason) return
+    const container = this.seen.portWait ? this.seen.container : status.container
+    this.#setStatus({ ...status, error, reason, container })
   }
 
   /** Whether the task belongs to a job, and its container has not been told to stop. */

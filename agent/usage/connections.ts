@@ -47,7 +47,7 @@ export class ConnectionCounter {
  * @param text the contents of /proc/net/snmp, which has a line of names and a line of values for
  * each protocol
  */
-function connectionsOf(text = ''): TcpConnectionCounts | undefined {
+export function connectionsOf(text = ''): TcpConnectionCounts | undefined {
   const [names, values] = [...text.matchAll(/^Tcp: (.*)$/gm)].map(([, line = '']) =>
     line.split(' '),
   )

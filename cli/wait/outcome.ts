@@ -28,6 +28,7 @@ import { Exit } from '../failure.ts'
 import { EARLY_EXITS, earlyExits, hasExitedEarly, runMs } from './early-exit.ts'
 import { type WaitHistory, SAME_FAILURES } from './memory.ts'
 import { type SlotView, failureReason, hasFailed } from './view.ts'
+import { hasFailedToListen } from '../../services/model/listening.ts'
 
 /**
  * How long to wait for unschedulable tasks when there is no terminal, and therefore no user who
@@ -167,7 +168,9 @@ function ofUpdate(
  * failed task.
  */
 function culprit(taskId: string | undefined, tasks: readonly Task[]): Task | undefined {
-  const failed = tasks.filter(task => hasFailed(task) || hasExitedEarly(task))
+  const failed = tasks.filter(
+    task => hasFailed(task) || hasExitedEarly(task) || hasFailedToListen(task),
+  )
   return (
     failed.find(task => task.id === taskId) ??
     failed.toSorted((a, b) => b.createdOrder - a.createdOrder)[0]

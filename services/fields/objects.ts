@@ -118,7 +118,7 @@ export const TASK = message<P.Task>({
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),
-  ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage'),
+  ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage portWait'),
   spec: TASK_SPEC,
   volumes: list(VOLUME_SPEC),
   serviceLabels: LABEL_HASHES,

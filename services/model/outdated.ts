@@ -5,6 +5,7 @@ import { equal } from '../../runtime/equal.ts'
 import { withoutBindVolumes } from './bound-volume.ts'
 import { nodeMatches } from './task-constraints.ts'
 import { routePortsOf } from '../routes/servers.ts'
+import { hasFailedToListen } from './listening.ts'
 
 /**
  * Whether a task differs from its service's current spec and must be replaced. A placement change
@@ -16,6 +17,8 @@ import { routePortsOf } from '../routes/servers.ts'
  */
 export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (task.specVersion === (service.meta?.specVersion ?? 0)) return false
+  // A resumed update tries again, with its current limit and failure action.
+  if (hasFailedToListen(task)) return true
   const [have, want] = [task.spec, service.spec?.task]
   if (!have || !want) return false
   if (!equal(task.endpoint?.spec ?? null, service.spec?.endpoint ?? null)) return true

@@ -34,6 +34,7 @@ export const TASK_FIELDS = {
   newPaths: 30,
   routePorts: 140,
   storage: 220,
+  portWait: 221,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
 
 export const STATUS_FIELDS = {
@@ -119,6 +120,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     newPaths: task.newPaths,
     routePorts: task.routePorts,
     storage: task.storage,
+    portWait: task.portWait,
   }
 }
 

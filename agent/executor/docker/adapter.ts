@@ -16,7 +16,7 @@ import { NETWORK_ID_LABEL } from '../../network/engine-network.ts'
 import { splitFrames } from '../../../services/docker/output-frames.ts'
 import { type Engine, del, get, post, put } from './engine.ts'
 import { ConcurrencyLimiter } from './concurrency-limiter.ts'
-import { type Hook, runHooks } from './hooks.ts'
+import { type Hook, runHooks, succeeds } from './hooks.ts'
 import { linkArchive } from './links.ts'
 import { CLUSTER, TASK_ID } from './labels.ts'
 import { type ContainerListEntry, summaryOf } from './summary.ts'
@@ -160,6 +160,11 @@ export class EngineAdapter {
 
   async unpause(id: string): Promise<void> {
     await this.#engine.call(post('unpause container', `/containers/${id}/unpause`))
+  }
+
+  /** See succeeds(). */
+  succeeds(id: string, command: readonly string[], signal: AbortSignal): Promise<boolean> {
+    return succeeds(this.#engine, id, command, signal)
   }
 
   /** See runHooks(). */

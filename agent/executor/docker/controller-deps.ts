@@ -13,6 +13,7 @@ import type { TaskImages } from './task-images.ts'
 import type { TaskMountDeps } from './task-mounts.ts'
 import type { Random } from '../../../runtime/random.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
+import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 
 export interface ControllerDeps extends ContainerCreateDeps {
   readonly images: TaskImages
@@ -30,6 +31,7 @@ export interface ControllerDeps extends ContainerCreateDeps {
   readonly stateDir: string
   /** Used to read the kernel's TCP connection tables. */
   readonly fs: Fs
+  readonly kernelFiles: KernelFiles
   readonly log: Log
   /**
    * IDs of tasks in which a process was OOM-killed. An entry is deleted when the task's container

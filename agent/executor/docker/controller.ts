@@ -34,7 +34,7 @@ import { HOSTS, hostsFile } from './hosts-file.ts'
 import { LifecycleHooks } from './lifecycle-hooks.ts'
 import { chosenMacs } from './macs.ts'
 import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
-import { boundPorts, routablePorts } from './ports.ts'
+import { boundPorts, hasVisibleSockets, routablePorts } from './ports.ts'
 import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.ts'
 import { subpathMounts } from './subpaths.ts'
 import type { TaskImage } from './task-images.ts'
@@ -43,6 +43,8 @@ import { prepareNetworks } from './task-networks.ts'
 import type { TaskDeps } from './controller-deps.ts'
 import { ContainerInspector } from './inspector.ts'
 import { markVolume } from '../../volumes/marks.ts'
+import { PortWatch } from '../port-watch.ts'
+import { StartupProbe } from './startup-probe.ts'
 
 /**
  * How long to wait for a server to accept its pending connections before the stop signal is sent.
@@ -78,11 +80,14 @@ export class DockerController implements Controller {
   /** Whether the container has passed its health check. */
   #wasHealthy: boolean
   /**
-   * The last observation, cached only if the container was running and has no health check. The
-   * cached value stays valid until the engine reports a change or the process exits.
+   * The last observation, if the container runs without a health check, or is healthy and has its
+   * ports polled. It stays valid until the engine reports a change or the process exits.
    */
   #running: Observation | undefined
   readonly #hooks: LifecycleHooks
+  readonly #ports: PortWatch
+  #hasVisibleSockets = false
+  #probe: StartupProbe
   /** ID of the container that `create` has just created. Cleared once observe() has reported it. */
   #createdId: string | undefined
   /**
@@ -103,12 +108,20 @@ export class DockerController implements Controller {
     this.#deps = deps
     this.#name = containerName(task)
     this.#inspector = new ContainerInspector(task, deps, () => this.#stopping)
+    this.#ports = new PortWatch(task, deps)
+    this.#probe = new StartupProbe(deps)
     this.#hooks = new LifecycleHooks(task, deps)
     this.#wasHealthy = observedState(task) === TaskState.RUNNING
     this.#isNew = observedState(task) < TaskState.ACCEPTED && task.desiredState < TaskState.SHUTDOWN
   }
 
   async observe(isQuiet = false): Promise<Observation> {
+    const seen = await this.#observe(isQuiet)
+    const isServing = seen.phase === 'running' && !this.#stopping
+    return this.#ports.annotate(seen, isServing && this.#hasVisibleSockets)
+  }
+
+  async #observe(isQuiet: boolean): Promise<Observation> {
     const { pid = 0, containerId = '' } = this.#running?.container ?? {}
     if (isQuiet && this.#running && this.#deps.processes.isRunning(pid, containerId))
       return this.#running
@@ -123,7 +136,9 @@ export class DockerController implements Controller {
     if (!inspect) return ABSENT
     await this.#deps.sharedNetworks?.observed(this.#task, inspect)
     const phase = phaseOf(inspect.State.Status)
-    const health = probedHealth(inspect, this.#wasHealthy)
+    const health = probedHealth(inspect, this.#wasHealthy || this.#probe.hasPassed)
+    this.#hasVisibleSockets =
+      this.#ports.hasPorts && hasVisibleSockets(inspect, this.#deps.processes)
     this.#wasHealthy ||= health === 'healthy'
     this.#isPaused = inspect.State.Status === 'paused'
     const isServing = phase === 'running' && health !== 'unhealthy'
@@ -132,7 +147,9 @@ export class DockerController implements Controller {
     const observed: Observation = {
       phase,
       health: phase !== 'running' ? '' : this.#hooks.isStarting ? 'starting' : health,
-      needsHealthPolling: !this.#isPaused && health !== healthOf(inspect),
+      needsHealthPolling:
+        !this.#isPaused && health !== 'unhealthy' && healthOf(inspect) === 'unhealthy',
+      ...(isServing && health === 'starting' && { recheckInMs: this.#probe.poll(inspect) }),
       exitCode: inspect.State.ExitCode,
       error,
       container: {
@@ -145,7 +162,9 @@ export class DockerController implements Controller {
       ...observedVolumes(this.#task, inspect),
     }
     if (this.#needsMarks) await this.#markVolumes(observed)
-    if (phase === 'running' && observed.health === '') this.#running = observed
+    const isPolled = this.#hasVisibleSockets && observed.health === 'healthy'
+    const isStable = observed.health === '' || (isPolled && healthOf(inspect) !== 'unhealthy')
+    if (phase === 'running' && isStable) this.#running = observed
     return observed
   }
 
@@ -250,6 +269,7 @@ export class DockerController implements Controller {
     if (again) {
       this.#stopping = false
       this.#wasHealthy = false
+      this.#probe = new StartupProbe(this.#deps)
       this.#lastLines = undefined
     } else if (!(await this.#isFresh())) return
     await this.#provideMounts().catch(failAs('mount'))

@@ -42,6 +42,7 @@ export function containerStatus(inspect: Inspect, lastLines: readonly string[]):
     warnings: [],
     exposedPorts: [],
     crashLoop: null,
+    listeners: null,
   }
 }
 

@@ -24,6 +24,8 @@ type Inspect = Dockerode.ContainerInspectInfo
 export function probedHealth(inspect: Inspect, wasHealthy: boolean): Observation['health'] {
   const status = healthOf(inspect)
   const { Running, Health, StartedAt } = inspect.State
+  // The engine does not know about the agent's startup probes.
+  if (status === 'starting' && wasHealthy) return 'healthy'
   if (status !== 'unhealthy' || !Running || !Health) return status
   const { Retries = 0, StartPeriod = 0 } = inspect.Config.Healthcheck ?? {}
   const retries = Retries > 0 ? Retries : DEFAULT_RETRIES

@@ -24,11 +24,24 @@ export async function runHooks(
   for (const hook of hooks) {
     const { exitCode, output } = await execute(engine, containerName, hook, signal)
     signal.throwIfAborted()
-    if (exitCode === 0) continue
+    if (!exitCode) continue
     const shown = output === '' ? '' : `: ${output}`
     const what = `${kind} command ${hook.command[0]} exited with code ${exitCode}${shown}`
     throw new StatusError('FailedPrecondition', what)
   }
+}
+
+/** Whether a command exits with code 0 in a running container. */
+export async function succeeds(
+  engine: Engine,
+  containerName: string,
+  command: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const hook = { command, user: '', privileged: false, dir: '', env: [] }
+  const { exitCode } = await execute(engine, containerName, hook, signal)
+  signal.throwIfAborted()
+  return exitCode === 0
 }
 
 async function execute(
@@ -36,7 +49,7 @@ async function execute(
   containerName: string,
   { command, user, privileged, dir, env }: Hook,
   signal: AbortSignal,
-): Promise<{ readonly exitCode: number; readonly output: string }> {
+): Promise<{ readonly exitCode: number | null; readonly output: string }> {
   const body = {
     Cmd: command,
     AttachStdout: true,
@@ -61,5 +74,5 @@ async function execute(
   const { ExitCode: exitCode } = await engine.call<{ readonly ExitCode: number | null }>(
     get('inspect exec', `/exec/${id}/json`),
   )
-  return { exitCode: exitCode ?? 0, output: output.trim() }
+  return { exitCode, output: output.trim() }
 }

@@ -1,6 +1,11 @@
 import { type Port, PublishMode, type Task } from '../../../proto/index.ts'
 import { protocolName } from '../../../services/format/ports.ts'
 import type { PortBody } from './body.ts'
+import type { ContainerInspectData } from './adapter.ts'
+import type { Processes } from './processes.ts'
+
+/** These runtimes have their own network stack. */
+const SANDBOXES = /runsc|gvisor|kata|krun|firecracker/
 
 /** Returns all ports that the task publishes, with their allocated port numbers. */
 export function publishedPorts(task: Task): readonly Port[] {
@@ -61,6 +66,15 @@ export function boundPorts(
     taken.add(`${portKey(port)} ${chosen}`)
     return [{ ...port, published: chosen }]
   })
+}
+
+/** Whether /proc lists the sockets of a running container, and not those of the host. */
+export function hasVisibleSockets(
+  { Id, State, HostConfig }: ContainerInspectData,
+  processes: Pick<Processes, 'isRunning'>,
+): boolean {
+  if (HostConfig.NetworkMode === 'host' || SANDBOXES.test(HostConfig.Runtime ?? '')) return false
+  return State.Running && processes.isRunning(State.Pid, Id)
 }
 
 function portKey(port: Port): string {

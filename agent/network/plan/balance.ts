@@ -170,7 +170,9 @@ function readyByService({ endpoints }: NetworkTable, nodeId: string): ReadyTasks
  * on every node would go to the same task.
  */
 function backendsOf(ready: ReadyTasks, serviceId: string, nodeId: string): EndpointEntry[] {
-  const entries = ready.get(serviceId) ?? []
+  const all = ready.get(serviceId) ?? []
+  const listening = all.filter(({ weight }) => weight > 0)
+  const entries = listening.length > 0 ? listening : all
   const byAddress = new Map(entries.map(entry => [ipToNumber(entry.address), entry]))
   const sorted = [...byAddress].sort(([a], [b]) => a - b).map(([, entry]) => entry)
   const first = sorted.length === 0 ? 0 : hash(nodeId) % sorted.length

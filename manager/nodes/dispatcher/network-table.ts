@@ -34,6 +34,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { isLive } from './assignments.ts'
 import { type EndpointRow, EndpointRows } from './endpoint-rows.ts'
 import { projectOfService, projectOfTask } from '../../../services/model/compose-project.ts'
+import { awaitsPorts, hasFailedToListen } from '../../../services/model/listening.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -146,8 +147,7 @@ function endpointOf(
     serviceId: ownerId(task),
     names: namesOf(task, node),
     aliases: attachment?.aliases ?? [],
-    weight: 1,
-    state: endpointState(task, node),
+    ...availabilityOf(task, network, node),
     ports: network.spec?.ingress ? (task.endpoint?.ports ?? []).filter(isMeshPort) : [],
     project: projectOfTask(task),
     namedNetworks: task.networks.filter(({ networkId }) => hasNames(tx, networkId)).length,
@@ -161,6 +161,25 @@ function endpointOf(
 /** The ingress network has no DNS names. */
 function hasNames(tx: ReadTx, networkId: string): boolean {
   return tx.get('network', networkId)?.spec?.ingress === false
+}
+
+function availabilityOf(
+  task: Task,
+  network: Network,
+  node: Node | undefined,
+): Pick<EndpointEntry, 'weight' | 'state'> {
+  const state = endpointState(task, node)
+  if (state !== EndpointState.ENDPOINT_STARTING) return { weight: 1, state }
+  if (network.spec?.ingress) return { weight: isExpectedSoon(task, node) ? 1 : 0, state }
+  // Clustered programs look up their peers and themselves before they listen.
+  const needsNames = awaitsPorts(task) && !isLostNode(node)
+  return needsNames ? { weight: 0, state: EndpointState.ENDPOINT_READY } : { weight: 1, state }
+}
+
+/** Whether it is worth holding requests for a task that is not ready. */
+function isExpectedSoon(task: Task, node: Node | undefined): boolean {
+  const isFailing = task.crashCount > 1 || hasFailedToListen(task)
+  return observedState(task) < TaskState.RUNNING && !isFailing && !isLostNode(node)
 }
 
 function endpointState(task: Task, node: Node | undefined): EndpointState {

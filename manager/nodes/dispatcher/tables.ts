@@ -247,6 +247,7 @@ function isSameEndpoint(before: Task, after: Task): boolean {
   const [old, now] = [before.status?.container, after.status?.container]
   return (
     before.status?.state === after.status?.state &&
+    before.status?.reason === after.status?.reason &&
     before.desiredState === after.desiredState &&
     isStopHeld(before) === isStopHeld(after) &&
     isFallbackTask(before) === isFallbackTask(after) &&

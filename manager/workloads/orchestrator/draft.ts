@@ -23,6 +23,7 @@ import { isLostNode } from '../../../services/model/node.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
+import { portWaitOf, precedentOf } from './port-wait.ts'
 
 /** The input to one reconciliation: a service, its tasks, the nodes and the current time. */
 export interface ReconcileInput {
@@ -62,6 +63,8 @@ export interface ReconcileInput {
   isDataMissing?(task: Task): boolean
   /** Whether a host without a running daemon may send requests to the task. */
   hasStaleSender?(task: Task): boolean
+  /** Whether new tasks may stay STARTING until they listen. */
+  readonly mayAwaitPorts?: boolean
   /** The cluster's default log driver, for tasks whose service does not specify one. */
   readonly defaultLogDriver: LogDriver | null
 }
@@ -141,6 +144,7 @@ export class PlanDraft {
   #completed: { readonly from: TaskSpec; readonly to: TaskSpec } | undefined
   #dueAtMs: number | undefined
   #writes = 0
+  #precedent: { readonly task: Task | undefined } | undefined
 
   constructor(input: ReconcileInput) {
     this.situation = input
@@ -212,7 +216,9 @@ export class PlanDraft {
         formerPorts: [],
       },
     }
-    const task = withKeptVolumes(blank, service)
+    this.#precedent ??= { task: precedentOf(input.tasks) }
+    const portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
+    const task = withKeptVolumes(portWait ? { ...blank, portWait } : blank, service)
     this.#tasks.set(task.id, task)
     this.#created.add(task.id)
     this.#writes += 1

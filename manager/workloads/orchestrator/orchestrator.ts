@@ -39,6 +39,9 @@ import { findRollbackConflict } from '../../nodes/routes/changes.ts'
 import { isHeldForRollback } from '../../data/volumes/home.ts'
 import { missingDataNotes } from '../../data/marks/notes.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
+import { LISTENERS_FORMAT } from '../../../proto/log-format.ts'
+import { mayWrite } from '../../state/store/log-format.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -92,6 +95,7 @@ export function orchestrator(
     const { before, after } = change
     const same =
       before?.status?.state === after?.status?.state &&
+      before?.status?.reason === after?.status?.reason &&
       before?.status?.monitoring === after?.status?.monitoring &&
       before?.status?.filesVersion === after?.status?.filesVersion &&
       !before?.status?.anonymousVolumes === !after?.status?.anonymousVolumes &&
@@ -166,11 +170,13 @@ export function orchestrator(
     let unfit = new Map<string, ReadonlySet<string>>()
     let findStaleSender: ((task: Task) => Node | undefined) | undefined
     let made = 0
+    let storesListeners = false
     return addresses.locked({
       subject: id => ({ kind: 'service', id }),
       begin: tx => {
         nodes = nodesById(tx)
         defaultLogDriver = tx.list('cluster')[0]?.spec?.defaultLogDriver ?? null
+        storesListeners = tx.list('cluster').some(each => mayWrite(each, LISTENERS_FORMAT))
         rooms = new Map()
         unfit = new Map()
         findStaleSender = staleSenderFinder(tx)
@@ -189,6 +195,8 @@ export function orchestrator(
           newId: () => newId(random),
           nextOrder: () => createdOrder(tx, made++),
           defaultLogDriver,
+          // A container that joins this one may be the listener, and starts only once this one runs.
+          mayAwaitPorts: storesListeners && [...joining.of(nameOf(service))].length === 0,
           isServed: task => tables.isServed(task),
           roomFor: (task, predecessors) => {
             const known = rooms.get(task.id) ?? capacityOutlook(task, predecessors, tx)

@@ -6,6 +6,7 @@ import { hasCrashed } from '../../../services/model/crash.ts'
 import { isMonitored } from '../../../services/model/monitor.ts'
 import type { PlanDraft } from './draft.ts'
 import { isRunning, isStopped, type TaskSlot, wanted } from './slots.ts'
+import { hasFailedToListen } from '../../../services/model/listening.ts'
 
 /**
  * Returns the state in which an earlier attempt has left an up-to-date slot, or undefined if the
@@ -24,9 +25,10 @@ export function earlierAttempt(
   return isStarting && slot.tasks.some(task => draft.isDirty(task)) ? 'starting' : undefined
 }
 
-/** Whether the slot's previous task has crashed, and no task has proven to work since. */
+/** Whether the slot's previous task has crashed or does not listen, and none has worked since. */
 export function isFailingSlot(slot: TaskSlot): boolean {
   const live = wanted(slot)
+  if (live.some(hasFailedToListen)) return true
   if (live.some(task => isRunning(task) && !isMonitored(task))) return false
   const previous = slot.tasks.findLast(isStopped)
   return previous ? hasCrashed(previous) : live.some(task => task.crashCount > 0)

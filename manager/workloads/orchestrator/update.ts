@@ -24,6 +24,7 @@ import { type PlanDraft, isFromFuture, onLostNode } from './draft.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
 import { ONE_WRITER } from './takeover.ts'
 import { keptVolumesOf, hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
+import { hasFailedToListen } from '../../../services/model/listening.ts'
 
 // Rolling updates. So that a new leader can continue an update, each step is derived from stored
 // state: which slots are outdated, which have a task with the new version, and when that task first
@@ -138,7 +139,7 @@ function progressOf(
     dirty,
     underWay,
     doneAtMs: doneTimes.length > 0 ? Math.min(...doneTimes) : undefined,
-    failed: isFailure ? first : undefined,
+    failed: isFailure ? first : made.find(task => live.includes(task) && hasFailedToListen(task)),
     monitored: first && isMonitored(first) && !onLostNode(draft, first) ? first : undefined,
     refreshable,
   }
@@ -220,9 +221,10 @@ function tooManyFailures(
   if (action === UpdateFailureAction.FAILURE_CONTINUE) return false
   const failures = progress.flatMap(p => p.failed ?? [])
   const touched = progress.filter(p => p.dirty || p.underWay || p.doneAtMs !== undefined).length
-  const failed = failures[0]
-  if (!failed || failures.length / Math.max(1, touched) <= (config?.maxFailureRatio ?? 0))
-    return false
+  const isTolerated = failures.length / Math.max(1, touched) <= (config?.maxFailureRatio ?? 0)
+  // A task that does not listen is never restarted, so tolerating it would stall the update.
+  const failed = isTolerated ? failures.find(hasFailedToListen) : failures[0]
+  if (!failed) return false
   const { previousSpec } = draft.service
   const taskId = failed.id
   const mayRollBack = action !== UpdateFailureAction.FAILURE_PAUSE && !isRollback(draft.service)

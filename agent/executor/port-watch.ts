@@ -1,0 +1,133 @@
+// Watches whether a task listens on its routed and published ports (docs/design/tasks.md#readiness).
+import { type Listeners, type Task, TaskState } from '../../proto/index.ts'
+import type { Clock } from '../../runtime/clock.ts'
+import type { KernelFiles } from '../../runtime/kernel-files.ts'
+import { closedPortsText, publishedTcpPorts, routedPorts } from '../../services/model/listening.ts'
+import { isStandalone, observedState } from '../../services/model/task.ts'
+import { connectionsOf } from '../usage/connections.ts'
+import { readListeners } from './listeners.ts'
+import type { Observation } from './types.ts'
+
+const MIN_POLL_MS = 100
+const STARTING_POLL_MS = 1_000
+const RUNNING_POLL_MS = 10_000
+/** A closed port is normal for this long after the start, and is not shown as an error. */
+const QUIET_MS = 15_000
+/** How long further published ports are awaited after the first, since some open only on demand. */
+const FURTHER_PORTS_MS = 10_000
+/** The number of undeclared ports in a report. */
+const OTHER_PORTS_MAX = 16
+
+interface PortWatchDeps {
+  readonly clock: Clock
+  readonly kernelFiles: KernelFiles
+}
+
+export class PortWatch {
+  readonly #task: Task
+  readonly #deps: PortWatchDeps
+  readonly #published: readonly number[]
+  /** Kept after the container exits, because it determines what the replacement waits for. */
+  #listeners: Listeners | null
+  #isReady: boolean
+  /** The process ID and its count of TCP resets when the socket table was last read. */
+  #lastRead = ''
+  #pid = 0
+  #startedMs: number | undefined
+  #usableMs: number | undefined
+
+  constructor(task: Task, deps: PortWatchDeps) {
+    this.#task = task
+    this.#deps = deps
+    this.#published = isStandalone(task) ? [] : publishedTcpPorts(task)
+    this.#listeners = task.status?.container?.listeners ?? null
+    this.#isReady = observedState(task) >= TaskState.RUNNING
+    if (this.#isReady) this.#startedMs = -Infinity
+  }
+
+  get hasPorts(): boolean {
+    return this.#task.routePorts.length + this.#published.length > 0
+  }
+
+  /**
+   * Adds the state of the ports to an observation.
+   * @param isVisible whether the kernel's table shows the container's sockets. If it does not, the
+   * task neither waits nor is reported.
+   */
+  annotate(seen: Observation, isVisible: boolean): Observation {
+    const { container } = seen
+    if (!container || !this.hasPorts) return seen
+    // The engine restarts a standalone container within the same task.
+    if (isStandalone(this.#task) && container.pid !== this.#pid) this.#startedMs = undefined
+    this.#pid = container.pid
+    const routed = routedPorts(this.#task.routePorts, container.exposedPorts)
+    const listeners = isVisible && this.#read(container.pid, [...routed, ...this.#published])
+    const reported = { ...seen, container: { ...container, listeners: this.#listeners } }
+    if (!listeners || seen.health === 'starting') return reported
+
+    const nowMs = this.#deps.clock.monotonic()
+    const ageMs = nowMs - (this.#startedMs ??= nowMs)
+    const { ports = [], limitMs = 0, required = false } = this.#task.portWait ?? {}
+    const awaited = routedPorts(ports, container.exposedPorts)
+    const missing = essentialClosed(awaited, routed, listeners)
+    if (missing.length === 0) this.#usableMs ??= nowMs
+    this.#isReady ||=
+      awaited.every(port => listeners.ports.includes(port)) ||
+      nowMs - (this.#usableMs ?? nowMs) >= FURTHER_PORTS_MS ||
+      (ageMs >= limitMs && !required)
+
+    const closed = this.#isReady
+      ? essentialClosed([...routed, ...this.#published], routed, listeners)
+      : missing
+    const isError = closed.length > 0 && ageMs >= QUIET_MS && !isStandalone(this.#task)
+    const isOverdue = missing.length > 0 && ageMs >= limitMs
+    return {
+      ...reported,
+      recheckInMs: Math.min(
+        seen.recheckInMs ?? Infinity,
+        this.#isReady && closed.length === 0
+          ? Infinity
+          : Math.max(MIN_POLL_MS, Math.round(ageMs / 10)),
+        this.#isReady ? RUNNING_POLL_MS : STARTING_POLL_MS,
+      ),
+      portError: isError ? closedPortsText(closed, listeners) : '',
+      ...(!this.#isReady && { portWait: isOverdue ? 'not-listening' : 'awaiting-port' }),
+    }
+  }
+
+  /**
+   * Reading the table makes the kernel scan all connections of the host. Once every port is open,
+   * it is therefore read only after a reset, which is how a closed port refuses a connection.
+   */
+  #read(pid: number, declared: readonly number[]): Listeners | null {
+    const { kernelFiles } = this.#deps
+    const key = `${pid} ${connectionsOf(kernelFiles.read(`/proc/${pid}/net/snmp`))?.reset}`
+    const isComplete = (listeners: Listeners | null): boolean =>
+      declared.length > 0 && declared.every(port => listeners?.ports.includes(port))
+    if (key === this.#lastRead && isComplete(this.#listeners)) return this.#listeners
+    const found = readListeners(kernelFiles, pid)
+    if (!found) return this.#listeners
+    this.#lastRead = key
+    // Short-lived listeners on other ports are not worth a status update.
+    if (isComplete(found) && isComplete(this.#listeners)) return this.#listeners
+    const isKept = (port: number, at: number): boolean =>
+      at < OTHER_PORTS_MAX || declared.includes(port)
+    this.#listeners = {
+      ports: found.ports.filter(isKept),
+      loopbackPorts: found.loopbackPorts.filter(isKept),
+    }
+    return this.#listeners
+  }
+}
+
+/** Returns the closed ports that matter: those of routes, or all of them if none is open. */
+function essentialClosed(
+  ports: readonly number[],
+  routed: readonly number[],
+  listeners: Listeners,
+): readonly number[] {
+  const closed = ports.filter(port => !listeners.ports.includes(port))
+  return [
+    ...new Set(closed.filter(port => closed.length === ports.length || routed.includes(port))),
+  ]
+}

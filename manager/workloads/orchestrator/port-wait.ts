@@ -1,0 +1,65 @@
+// Decides which ports a new task must open before it is RUNNING. Many services publish ports that
+// they never open, so a published port is awaited only if earlier tasks have listened.
+import {
+  type PortWait,
+  type Service,
+  type Task,
+  TaskState,
+  UpdateFailureAction,
+} from '../../../proto/index.ts'
+import { publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
+import { isDirty } from '../../../services/model/outdated.ts'
+import { isJobTask, observedState } from '../../../services/model/task.ts'
+import { isRollback } from '../../../services/model/update.ts'
+
+/** How long a task waits for a routed port if no earlier task has listened. */
+const FIRST_LIMIT_MS = 30_000
+const LIMIT_MS = 120_000
+
+/** Returns the task that shows best on which ports the service listens. */
+export function precedentOf(tasks: readonly Task[]): Task | undefined {
+  const newestFirst = tasks.toSorted((a, b) => b.createdOrder - a.createdOrder)
+  const running = newestFirst.filter(task => observedState(task) === TaskState.RUNNING)
+  return (
+    running.find(hasListened) ?? running[0] ?? newestFirst.find(({ status }) => status?.runningAtMs)
+  )
+}
+
+export function portWaitOf(
+  task: Task,
+  service: Service,
+  precedent: Task | undefined,
+): PortWait | null {
+  const published = publishedTcpPorts(task)
+  const isRouted = task.routePorts.length > 0
+  if (isJobTask(task) || (!isRouted && published.length === 0)) return null
+  if (!precedent || !hasListened(precedent))
+    return isRouted ? { ports: task.routePorts, limitMs: FIRST_LIMIT_MS, required: false } : null
+
+  const isOpen = (port: number): boolean => listensOn(precedent, port)
+  const declared = declaredPorts(precedent)
+  const isPlausible = (port: number): boolean => isOpen(port) || !declared.includes(port)
+  const routed = task.routePorts.filter(isPlausible)
+  const isMoved = routed.length === 0 && !published.some(isOpen)
+  const ports = [...routed, ...published.filter(isMoved ? isPlausible : isOpen)]
+  const { monitorMs = 0, failureAction } = service.spec?.update ?? {}
+  const mayFail = failureAction !== UpdateFailureAction.FAILURE_CONTINUE && !isRollback(service)
+  return {
+    ports: [...new Set(ports)],
+    limitMs: Math.max(LIMIT_MS, monitorMs),
+    required: mayFail && isDirty(precedent, service, undefined),
+  }
+}
+
+function declaredPorts(task: Task): readonly number[] {
+  return [...task.routePorts, ...publishedTcpPorts(task)]
+}
+
+function hasListened(task: Task): boolean {
+  return declaredPorts(task).some(port => listensOn(task, port))
+}
+
+function listensOn({ status }: Task, port: number): boolean {
+  const { exposedPorts = [], listeners } = status?.container ?? {}
+  return routedPorts([port], exposedPorts).some(each => listeners?.ports.includes(each))
+}

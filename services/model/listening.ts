@@ -1,0 +1,36 @@
+// The ports on which a task should listen, and what its agent has reported about them.
+import { type Listeners, type Task, TaskState } from '../../proto/index.ts'
+import { namesText } from '../format/route-status.ts'
+import { publishedTargets } from '../routes/address.ts'
+
+/** Returns the container ports of a task's routes, without those that cannot be determined. */
+export function routedPorts(routePorts: readonly number[], exposed: readonly number[]): number[] {
+  return routePorts.flatMap(port => port || (exposed.length === 1 ? exposed : []))
+}
+
+export function publishedTcpPorts({ endpoint }: Task): readonly number[] {
+  return [...new Set(publishedTargets(endpoint?.spec?.ports ?? []))]
+}
+
+/** Whether a task would be RUNNING if it listened on its ports. */
+export function awaitsPorts(task: Pick<Task, 'status'>): boolean {
+  const { state, reason } = task.status ?? {}
+  return state === TaskState.STARTING && (reason === 'awaiting-port' || reason === 'not-listening')
+}
+
+/** Whether a new version has not opened its ports in time, although the previous version listened. */
+export function hasFailedToListen({ status }: Task): boolean {
+  return status?.state === TaskState.STARTING && status.reason === 'not-listening'
+}
+
+export function closedPortsText(closed: readonly number[], listeners: Listeners): string {
+  const local = closed.filter(port => listeners.loopbackPorts.includes(port))
+  if (local.length > 0)
+    return `the container listens on ${portsText(local)} only at localhost; make it listen on 0.0.0.0`
+  return `nothing listens on ${portsText(closed)}; the container listens on ${portsText(listeners.ports)}`
+}
+
+export function portsText(ports: readonly number[]): string {
+  if (ports.length === 0) return 'no TCP port'
+  return `${ports.length === 1 ? 'port' : 'ports'} ${namesText(ports.map(String))}`
+}

@@ -1,0 +1,110 @@
+// Goal: an update does not replace a version that listens by one that does not, and services that
+// never listen do not wait.
+// Method: reconcile a service step by step, with the statuses that an agent would report.
+import t from 'tap'
+import { endpointAt } from '../../../../manager/nodes/dispatcher/network-table.ts'
+import type { ReadTx } from '../../../../manager/state/store/types.ts'
+import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
+import { make } from '../../../../proto/codec.ts'
+import {
+  EndpointState,
+  type ServiceSpecInit,
+  type Task,
+  TaskState,
+  type TaskStatusInit,
+  UpdateFailureAction,
+  UpdateOrder,
+  v1,
+} from '../../../../proto/index.ts'
+import { isPaused } from '../../../../services/model/update.ts'
+import { aSpec } from '../../api/fixture.ts'
+import { apply, NODES, situationOf } from './deciding.ts'
+
+const published = (...targets: number[]) => ({
+  endpoint: { ports: targets.map(target => ({ target })) },
+})
+const ROUTED = { routes: [{ host: 'x.test', port: 80 }] }
+const NOT_LISTENING = { state: TaskState.STARTING, reason: 'not-listening' }
+
+class Site {
+  service = make(v1.Service, {})
+  tasks: Task[] = []
+
+  /** Returns what the newest task waits for. */
+  deploy(image: string, more: ServiceSpecInit): Task['portWait'] | undefined {
+    const spec = aSpec('web', { task: { container: { image } }, ...more })
+    const specVersion = (this.service.meta?.specVersion ?? 0) + 1
+    this.service = make(v1.Service, { id: 'web', meta: { specVersion }, spec })
+    this.#reconcile()
+    return this.tasks.at(-1)?.portWait
+  }
+
+  report(status: TaskStatusInit): void {
+    this.tasks.push({ ...this.tasks.pop()!, nodeId: 'n1', status: make(v1.TaskStatus, status) })
+    this.#reconcile()
+  }
+
+  #reconcile(): void {
+    const plan = reconcile({ ...situationOf(this.service, this.tasks, NODES), mayAwaitPorts: true })
+    this.service = plan.service ?? this.service
+    this.tasks = apply(this.tasks, plan)
+  }
+}
+
+function listening(spec: ServiceSpecInit, ...ports: number[]): Site {
+  const site = new Site()
+  site.deploy('web:1', spec)
+  site.report({ state: TaskState.RUNNING, runningAtMs: 1, container: { listeners: { ports } } })
+  return site
+}
+
+t.test(
+  'a task waits for its routes, and for the ports on which the service has listened',
+  async t => {
+    const both = published(80, 81)
+    const wait = { ports: [80], limitMs: 120_000, required: true }
+    t.equal(new Site().deploy('web:1', both), null)
+    t.equal(listening(both).deploy('web:2', both), null)
+    t.same(new Site().deploy('web:1', ROUTED), { ports: [80], limitMs: 30_000, required: false })
+    t.same(listening(both, 80).deploy('web:2', both), wait)
+    t.same(listening(both, 80).deploy('web:2', published(81, 82)), { ...wait, ports: [82] })
+    t.same(listening(both, 80).deploy('web:1', { ...both, replicated: { replicas: 2 } }), {
+      ...wait,
+      required: false,
+    })
+  },
+)
+
+t.test('a version that does not listen pauses the update, unless failures are ignored', async t => {
+  const site = listening(ROUTED, 80)
+  const update = { order: UpdateOrder.START_FIRST, maxFailureRatio: 1 }
+  const desired = (): boolean[] => site.tasks.map(task => task.desiredState === TaskState.RUNNING)
+  site.deploy('web:2', { ...ROUTED, update })
+  site.report(NOT_LISTENING)
+  t.ok(isPaused(site.service))
+  t.same(desired(), [true, true])
+  const failureAction = UpdateFailureAction.FAILURE_CONTINUE
+  t.has(site.deploy('web:2', { ...ROUTED, update: { ...update, failureAction } }), {
+    required: false,
+  })
+  t.same(desired(), [true, false, true])
+})
+
+t.test('a waiting task is in DNS, but gets no requests from outside', async t => {
+  const tx = { get: () => NODES[0] } as unknown as ReadTx
+  const entryOn = (ingress: boolean, reason: string, crashCount = 0) => {
+    const status = { state: TaskState.STARTING, reason }
+    const task = make(v1.Task, {
+      nodeId: 'n1',
+      desiredState: TaskState.RUNNING,
+      status,
+      crashCount,
+    })
+    return endpointAt(tx, make(v1.Network, { spec: { ingress } }), '10.0.0.2', [task])?.entry
+  }
+  const state = EndpointState.ENDPOINT_STARTING
+  t.has(entryOn(false, 'awaiting-port'), { state: EndpointState.ENDPOINT_READY, weight: 0 })
+  t.has(entryOn(true, 'awaiting-port'), { state, weight: 1 })
+  t.has(entryOn(true, 'not-listening'), { state, weight: 0 })
+  t.has(entryOn(true, '', 2), { state, weight: 0 })
+})
