@@ -1,13 +1,16 @@
 // Sends a manager's requests to certificate authorities, name servers and routed host names.
-import { lookup } from 'node:dns/promises'
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
+import { checkServerIdentity } from 'node:tls'
+import { HttpsProxyAgent } from 'https-proxy-agent'
+import { getProxyForUrl } from 'proxy-from-env'
 import type { InternetClient, InternetResponse } from '../../manager/certificates/internet.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { readBody } from '../../runtime/read-body.ts'
-import { isAbsentRecord, publishedText } from './published-text.ts'
+import { publishedAddresses } from './published-addresses.ts'
+import { publishedText } from './published-text.ts'
 
 const LOOKUP_TIMEOUT_MS = 5_000
 const REQUEST_LIMITS = { timeoutMs: 30_000, maxBytes: 1024 * 1024 }
@@ -16,30 +19,36 @@ const PROBE_LIMITS = { timeoutMs: 3_000, maxBytes: 256 * 1024 }
 const HEADERS = { 'user-agent': 'skein' }
 
 export const internetClient: InternetClient = {
-  async resolveHost(name) {
-    try {
-      const work = lookup(name, { all: true })
-      const found = await withTimeout(systemClock, LOOKUP_TIMEOUT_MS, 'the DNS lookup', work)
-      return found.map(({ address }) => address)
-    } catch (error) {
-      if (isAbsentRecord(error)) return []
-      throw error
-    }
-  },
+  resolveHost: name =>
+    withTimeout(systemClock, LOOKUP_TIMEOUT_MS, 'the DNS lookup', publishedAddresses(name)),
 
   resolveText: name => publishedText(name),
 
   async request({ method, url, headers, body, rootPem, signal: cancelled }) {
     if (new URL(url).protocol !== 'https:') throw new Error(`${url} is not an https:// URL`)
-    return exchange(REQUEST_LIMITS, limit =>
-      httpsRequest(url, {
+    const proxy = proxyFor(url)
+    return exchange(REQUEST_LIMITS, limit => {
+      const signal = cancelled ? AbortSignal.any([limit, cancelled]) : limit
+      const request: ClientRequest = httpsRequest(url, {
         method,
         headers: { ...HEADERS, ...headers },
         ...(rootPem === '' ? {} : { ca: rootPem }),
-        agent: false,
-        signal: cancelled ? AbortSignal.any([limit, cancelled]) : limit,
-      }).end(body),
-    )
+        agent: proxy ? new HttpsProxyAgent(proxy, { signal }) : false,
+        // The agent omits the host, so an IP address would be verified as "localhost".
+        checkServerIdentity: (_, peer) => checkServerIdentity(request.host, peer),
+        signal,
+      })
+      // The agent would otherwise present the proxy's response as the server's.
+      request.on('proxyConnect', ({ statusCode }: { statusCode: number }) => {
+        if (statusCode !== 200)
+          request.destroy(new Error(`CONNECT failed with status ${statusCode}`))
+      })
+      return request.end(body)
+    }).catch((cause: unknown) => {
+      if (!proxy) throw cause
+      const hint = `through the proxy ${proxy.host}; check the daemon's HTTPS_PROXY and NO_PROXY`
+      throw new Error(`${messageOf(cause)} (${hint})`, { cause })
+    })
   },
 
   probe: ({ address, port, host, path }) =>
@@ -53,6 +62,16 @@ export const internetClient: InternetClient = {
         signal,
       }).end(),
     ),
+}
+
+/** Returns the proxy that the environment selects. Errors omit its URL, which may have a password. */
+function proxyFor(url: string): URL | undefined {
+  const found = getProxyForUrl(url)
+  if (found === '') return undefined
+  // The library adds https:// to a value without a scheme, whereas curl and Docker assume http://.
+  const proxy = Object.values(process.env).includes(found) ? found : found.replace('https', 'http')
+  if (/^https?:/i.test(proxy) && URL.canParse(proxy)) return new URL(proxy)
+  throw new Error("the daemon's proxy is not valid; set HTTPS_PROXY to an http:// or https:// URL")
 }
 
 async function exchange(

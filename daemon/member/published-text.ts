@@ -35,9 +35,10 @@ export function isAbsentRecord(error: unknown): boolean {
   return ['ENOTFOUND', 'ENODATA'].includes(String(asObject(error)['code']))
 }
 
-function openResolver(address?: string): Lookups {
+/** Returns a resolver that queries `servers`, or the host's servers if none is given. */
+export function openResolver(servers: string | readonly string[] = []): Resolver {
   const resolver = new Resolver({ timeout: 2_000, tries: 2 })
-  if (address !== undefined) resolver.setServers([address])
+  if (servers.length > 0) resolver.setServers([servers].flat())
   return resolver
 }
 

@@ -12,6 +12,8 @@ import type { InternetClient } from './internet.ts'
 /** The number of foreign addresses that are probed for one name. */
 const PROBES_MAX = 8
 const LISTED_MAX = 4
+/** A CDN or firewall may deny the leader's request and still admit the authority's. */
+const DENIALS = new Set([401, 403, 406, 429, 451])
 /**
  * Addresses that are never probed. Users control their names' records, and must not be able to
  * direct the leader at its own loopback services or at a cloud's metadata service.
@@ -22,8 +24,8 @@ const HOST_LOCAL = /^(0\.|127\.|169\.254\.|::|fe[89ab].:|fd00:ec2:)/
  * - `here`: every address belongs to a serving node or forwards to one.
  * - `elsewhere`: another server responds at one of the addresses.
  * - `missing`: the name has no address.
- * - `unverified`: the lookup failed, or an address did not respond. The name may still work from
- *   outside, because many routers do not forward a host's requests to its own public address.
+ * - `unverified`: the lookup failed, or the probe was inconclusive. The name may still work from
+ *   outside. For example, many routers do not forward a host's requests to its own public address.
  */
 export type DnsVerdict = 'here' | 'elsewhere' | 'missing' | 'unverified'
 
@@ -71,15 +73,13 @@ export async function checkDns(
   if (addresses.length === 0)
     return { verdict: 'missing', addresses, problem: `${name} has no address in DNS; ${advice}` }
   const foreign = addresses.filter(each => !target.addresses.has(each)).slice(0, PROBES_MAX)
-  const verdicts = await Promise.all(foreign.map(each => probe(internet, target, host, each)))
+  const results = await Promise.all(foreign.map(each => probe(internet, target, host, each)))
   for (const verdict of ['elsewhere', 'unverified'] as const) {
-    const found = listed(foreign.filter((_, index) => verdicts[index] === verdict))
-    if (found === '') continue
-    const cause =
-      verdict === 'elsewhere'
-        ? 'where another server responds'
-        : `where the leader cannot reach this cluster on port ${HTTP_PORT}`
-    return { verdict, addresses, problem: `${name} resolves to ${found}, ${cause}; ${advice}` }
+    const cause = results.find(result => result.verdict === verdict)?.cause
+    if (cause === undefined) continue
+    const found = listed(foreign.filter((_, index) => results[index]?.cause === cause))
+    const problem = `${name} resolves to ${found}, where ${cause}; ${advice}`
+    return { verdict, addresses, problem }
   }
   return { verdict: 'here', addresses, problem: '' }
 }
@@ -89,15 +89,19 @@ async function probe(
   { probe: { token, keyAuthorization } }: DnsTarget,
   host: string,
   address: string,
-): Promise<DnsVerdict> {
-  if (HOST_LOCAL.test(address)) return 'unverified'
+): Promise<{ readonly verdict: DnsVerdict; readonly cause: string }> {
+  const cause = `the leader cannot reach this cluster on port ${HTTP_PORT}`
+  if (HOST_LOCAL.test(address)) return { verdict: 'unverified', cause }
   const path = `/.well-known/acme-challenge/${token}`
   const response = await internet.probe({ address, port: HTTP_PORT, host, path }).catch(() => null)
-  if (response?.status === 200 && response.body.trim() === keyAuthorization) return 'here'
+  if (!response) return { verdict: 'unverified', cause }
+  const { status, body } = response
+  if (status === 200 && body.trim() === keyAuthorization) return { verdict: 'here', cause: '' }
   // A load balancer in front of the cluster may redirect to HTTPS, which authorities follow, or may
   // not have found a healthy node yet.
-  const isInconclusive = !response || [3, 5].includes(Math.floor(response.status / 100))
-  return isInconclusive ? 'unverified' : 'elsewhere'
+  return DENIALS.has(status) || [3, 5].includes(Math.floor(status / 100))
+    ? { verdict: 'unverified', cause: `${cause} (status ${status})` }
+    : { verdict: 'elsewhere', cause: 'another server responds' }
 }
 
 function addressesOf({ description, status }: Node): readonly string[] {

@@ -31,7 +31,7 @@ export interface HttpProbe {
  * error that briefly states the reason.
  */
 export interface InternetClient {
-  /** Returns a name's IPv4 and IPv6 addresses according to the host's resolver, if it has any. */
+  /** Returns a name's IPv4 and IPv6 addresses in DNS, if it has any. Ignores /etc/hosts. */
   resolveHost(name: string): Promise<readonly string[]>
   /** Returns the TXT values of a name that all of its name servers have published. */
   resolveText(name: string): Promise<readonly string[]>

@@ -1,13 +1,18 @@
 // Goal: a manager's requests to the outside verify the server, stay within their limits and follow
 // no redirects, and TXT records count as published only when every name server has them.
 // Method: HTTP and HTTPS servers on loopback, and resolvers that respond from tables.
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createServer as createHttpServer, type Server } from 'node:http'
 import { createServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { type AddressInfo, connect } from 'node:net'
+import { pipeline } from 'node:stream'
+import dnsPacket from 'dns-packet'
 import t, { type Test } from 'tap'
 import { internetClient } from '../../daemon/member/internet.ts'
-import { publishedText } from '../../daemon/member/published-text.ts'
+import { publishedAddresses } from '../../daemon/member/published-addresses.ts'
+import { openResolver, publishedText } from '../../daemon/member/published-text.ts'
+import { withoutHttpsProxy } from '../support/https-proxy.ts'
 import { serverCertificate } from '../support/server-certificate.ts'
 
 async function listen(t: Test, server: Server): Promise<number> {
@@ -17,6 +22,7 @@ async function listen(t: Test, server: Server): Promise<number> {
 }
 
 t.test('requests need HTTPS and a trusted server, and responses are limited', async t => {
+  withoutHttpsProxy(t)
   const { rootPem, certificatePem: cert, keyPem: key } = await serverCertificate('127.0.0.1')
   const server = createServer({ cert, key }, ({ url }, response) =>
     response.setHeader('Replay-Nonce', 'n1').end(url === '/large' ? 'x'.repeat(2 ** 21) : 'ok'),
@@ -59,4 +65,75 @@ t.test('TXT records are read from the name servers of the alias target', async t
   t.strictSame(await publishedText('_c.example.com', open), ['old', 'new'], 'one server is down')
   delete texts['192.0.2.1']
   t.strictSame(await publishedText('_c.example.com', open), ['cached'], 'none is reachable')
+})
+
+t.test('requests follow HTTPS_PROXY and NO_PROXY', async t => {
+  withoutHttpsProxy(t)
+  const { rootPem, certificatePem: cert, keyPem: key } = await serverCertificate('127.0.0.1')
+  const port = await listen(
+    t,
+    createServer({ cert, key }, (_, response) => response.end('ok')),
+  )
+  const tunnels: unknown[] = []
+  const server = createHttpServer().on('connect', ({ url, headers }, socket) => {
+    socket.on('error', () => {})
+    if (headers['proxy-authorization'] !== `Basic ${btoa('ada:secret')}`)
+      return void socket.end('HTTP/1.1 407 Denied\r\n\r\n')
+    tunnels.push(url)
+    socket.write('HTTP/1.1 200 OK\r\n\r\n')
+    pipeline(socket, connect(port, '127.0.0.1'), socket, () => {})
+  })
+  const proxy = `127.0.0.1:${await listen(t, server)}`
+  const get = (setting: string, change = {}) => {
+    process.env['HTTPS_PROXY'] = setting
+    return internetClient.request({
+      method: 'GET',
+      url: `https://127.0.0.1:${port}/`,
+      rootPem,
+      ...change,
+    })
+  }
+  const login = `http://ada:secret@${proxy}`
+  t.has(await get(login), { body: 'ok' })
+  t.strictSame(tunnels, [`127.0.0.1:${port}`])
+  await t.rejects(get(login, { rootPem: '' }), /unable to verify.*the proxy 127/)
+  await t.rejects(get(login, { url: `https://127.0.0.2:${port}/` }), /does not match/)
+  await t.rejects(get(proxy), /status 407 .*HTTPS_PROXY/)
+  await t.rejects(get(`socks5://${proxy}`), /proxy is not valid/)
+  process.env['NO_PROXY'] = 'other.test,127.0.0.1'
+  t.has(await get(proxy), { body: 'ok' })
+})
+
+/** Starts a name server that has one A record for every name except missing.test. */
+async function nameServer(t: Test, data: string): Promise<string> {
+  const socket = createSocket('udp4', (message, from) => {
+    const { id, questions = [] } = dnsPacket.decode(message)
+    const answers = questions.flatMap(({ type, name }) =>
+      type === 'A' && name !== 'missing.test' ? [{ type, name, data }] : [],
+    )
+    socket.send(
+      dnsPacket.encode({ type: 'response', id, questions, answers }),
+      from.port,
+      from.address,
+    )
+  })
+  await once(socket.bind(0, '127.0.0.1'), 'listening')
+  t.teardown(() => void socket.close())
+  return `127.0.0.1:${socket.address().port}`
+}
+
+t.test('addresses come from DNS, even for names in /etc/hosts', async t => {
+  const [local, upstream] = [await nameServer(t, '192.0.2.1'), await nameServer(t, '192.0.2.2')]
+  const resolve = (name: string, configured: string) =>
+    publishedAddresses(name, {
+      open: ([server = local]) =>
+        Object.assign(openResolver(server), { getServers: () => [configured] }),
+      read: async path =>
+        path === '/etc/hosts' ? '127.0.1.1 Shop.test # vpn.test\n' : `nameserver ${upstream}\n`,
+    })
+  t.strictSame(await resolve('localhost', local), ['192.0.2.1'])
+  t.strictSame(await resolve('missing.test', local), [])
+  t.strictSame(await resolve('192.0.2.9', local), ['192.0.2.9'])
+  t.strictSame(await resolve('shop.test', '127.0.0.53'), ['192.0.2.2'], 'systemd-resolved')
+  t.strictSame(await resolve('vpn.test', '127.0.0.53'), ['192.0.2.1'], 'keeps its routing')
 })

@@ -33,7 +33,12 @@ const cluster = await clusterFor(t, 'https', { daemonEnv: await mixedHaproxies(l
 const { lab } = cluster
 const [h1, h2, h3] = lab.hosts as [Host, Host, Host]
 const addresses = lab.hosts.map(host => host.address)
-const pebble = await startPebble({ version: '2.6', host: lab.client, rejectedNoncesPercent: 10 })
+const pebble = await startPebble({
+  version: '2.6',
+  host: lab.client,
+  dnsPort: 53,
+  rejectedNoncesPercent: 10,
+})
 t.teardown(() => pebble.stop())
 const publicRoot = await pebble.issuingRoot()
 const skein = (line: string): Promise<string> => cluster.run(h1, ...line.split(' '))
@@ -45,8 +50,12 @@ function file(name: string, content: string): string {
 
 t.test('three nodes make one order, although the leader is killed', async t => {
   await pebble.addAddresses(PUBLIC_SITE, addresses)
-  for (const host of lab.hosts)
-    appendFileSync(join(host.dir, 'etc/hosts'), `${h2.address} ${PUBLIC_SITE}\n`)
+  const resolvConf = file('resolv.conf', `nameserver ${lab.client.address}\n`)
+  for (const host of lab.hosts) {
+    t.has(await host.exec(['mount', '--bind', resolvConf, '/etc/resolv.conf']), { code: 0 })
+    // As on many rented servers. The DNS check must ignore this entry.
+    appendFileSync(join(host.dir, 'etc/hosts'), `127.0.1.1 ${PUBLIC_SITE}\n`)
+  }
   const authority = `--directory ${pebble.directoryUrl} --root ${file('root.pem', pebble.rootPem)}`
   await skein(`certificate enable --email admin@example.com --accept-terms ${authority}`)
   const leader = (await cluster.leader()) ?? h1

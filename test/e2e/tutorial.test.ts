@@ -1,7 +1,7 @@
 // Goal: docs/tutorial.md works as typed, from fresh hosts to a site that survives the loss of the
 // host that has its database.
-// Method: three fresh Debian systems install the package. Pebble replaces Let's Encrypt, hosts
-// files replace DNS, and locally built images replace the public ones. The laptop is the lab's
+// Method: three fresh Debian systems install the package. Pebble replaces Let's Encrypt and the
+// name servers, and locally built images replace the public ones. The laptop is the lab's
 // client host, whose curl verifies the site's certificate.
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -39,7 +39,7 @@ const log = (line: string): void => t.comment(line)
 const root = await debianRoot([...DEPENDS, ...RECOMMENDS], log)
 const packages = await builtPackages()
 const lab = await labFor(t, 'tutorial', 3, { archive: (await standIns(log)).archive })
-const pebble = await startPebble({ version: '2.6', host: lab.client })
+const pebble = await startPebble({ version: '2.6', host: lab.client, dnsPort: 53 })
 t.teardown(() => pebble.stop())
 
 const addresses = lab.hosts.map(host => host.address)
@@ -54,6 +54,7 @@ const systems = await Promise.all(
       await host.docker('tag', 'wordpress:6-apache', image)
     const system = await DebianHost.on(host, root, packages, { withEngineData: true })
     await system.run(PREPARE_APT)
+    await system.write('/etc/resolv.conf', `nameserver ${lab.client.address}\n`)
     await system.write('/etc/pebble.pem', pebble.rootPem)
     return system
   }),

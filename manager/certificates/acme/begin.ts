@@ -44,11 +44,13 @@ export async function begin(context: AcmeStepContext): Promise<CertificateEdit> 
 async function requireAddress({ deps, certificate }: AcmeStepContext): Promise<void> {
   const { id, issuer, failures } = certificate
   const { verdict, problem } = await checkDns(deps.internet, deps.store.view(dnsTarget), id)
-  const isWorthTrying = issuer === CertificateIssuer.ISSUER_ACME || failures >= UNVERIFIED_ATTEMPTS
-  if (verdict === 'here' || (verdict === 'unverified' && isWorthTrying)) return
-  const otherwise =
-    verdict === 'unverified'
-      ? 'If the name works from outside, no change is needed: it is ordered in a few minutes'
-      : 'If public DNS differs from what the managers see, run: skein certificate enable --skip-dns-check'
+  const isRenewal = issuer === CertificateIssuer.ISSUER_ACME
+  if (verdict === 'here' || (verdict === 'unverified' && isRenewal)) return
+  // The leader's view must never let a working site's certificate expire.
+  const isWorthTrying = verdict === 'unverified' || isRenewal
+  if (isWorthTrying && failures >= UNVERIFIED_ATTEMPTS) return
+  const otherwise = isWorthTrying
+    ? 'If the name works from outside, no change is needed: it is ordered in a few minutes'
+    : 'If public DNS differs from what the managers see, run: skein certificate enable --skip-dns-check'
   throw new AcmeFailure('transient', `${problem}. ${otherwise}`)
 }

@@ -119,6 +119,13 @@ async function orderAfter(context: AcmeStepContext, ...passing: string[]): Promi
     if (status === 'invalid') throw new AcmeFailure('rejected', await whyInvalid(context, json))
     if (!passing.includes(status)) return json
     const waitMs = Math.max(retryInMs, pauseMs)
+    // An authority that retries a validation keeps the order pending (RFC 8555, section 8.2).
+    const isStalled = status === 'pending' && waitMs >= POLL.maxMs
+    const problem = isStalled ? await challengeProblem(context, json) : undefined
+    if (problem) {
+      const message = `the authority has not validated the name yet: ${problem}`
+      throw new AcmeFailure('transient', message, { retryInMs })
+    }
     if (deps.clock.monotonic() + waitMs > untilMs) {
       const message = `the authority has not finished the order yet (its status is ${status})`
       throw new AcmeFailure('transient', message, { retryInMs })
@@ -127,9 +134,16 @@ async function orderAfter(context: AcmeStepContext, ...passing: string[]): Promi
   }
 }
 
-async function whyInvalid(context: AcmeStepContext, order: JsonObject): Promise<string> {
+async function challengeProblem(
+  context: AcmeStepContext,
+  order: JsonObject,
+): Promise<string | undefined> {
   const challenges = await challengesOf(context, order).catch(() => [])
-  const problem = challenges.map(each => problemText(asObject(each['error']))).find(Boolean)
+  return challenges.map(each => problemText(asObject(each['error']))).find(Boolean)
+}
+
+async function whyInvalid(context: AcmeStepContext, order: JsonObject): Promise<string> {
+  const problem = await challengeProblem(context, order)
   if (problem) return `the authority could not validate the name: ${problem}`
   const reason = problemText(asObject(order['error']))
   return reason ? `the authority rejected the order: ${reason}` : 'the order expired'

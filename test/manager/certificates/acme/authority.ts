@@ -29,6 +29,7 @@ interface Order {
   readonly replaces: string | undefined
   status: 'pending' | 'ready' | 'processing' | 'valid' | 'invalid'
   chain?: string
+  hasFailed?: boolean
 }
 
 interface Payload {
@@ -51,6 +52,8 @@ export class FakeAuthority {
   /** Like Let's Encrypt, which returns an open order again, or like pebble, which lists orders. */
   recovery: 'reuses' | 'lists' = 'reuses'
   offersAri = true
+  /** Whether a challenge stays pending after a failed validation. */
+  keepsPending = false
   lifetimeMs = 90 * DAY
   /** If set, certificates are issued for this name instead of the ordered one. */
   wrongName: string | undefined
@@ -154,8 +157,10 @@ export class FakeAuthority {
   #validate(type: string, order: Order): void {
     if (order.status !== 'pending') return
     const keyAuthorization = `${order.token}.${this.accounts.get(order.account)}`
-    order.status = this.validates(type, order.name, keyAuthorization) ? 'ready' : 'invalid'
-    if (order.status === 'invalid') this.failedValidationsMs.push(this.#clock.now())
+    order.hasFailed = !this.validates(type, order.name, keyAuthorization)
+    if (order.hasFailed) this.failedValidationsMs.push(this.#clock.now())
+    if (!order.hasFailed) order.status = 'ready'
+    else if (!this.keepsPending) order.status = 'invalid'
   }
 
   #renewalInfo(id: string): InternetResponse {
@@ -204,7 +209,11 @@ export function problem(
   return { ...json({ type: `urn:ietf:params:acme:error:${type}`, detail }, headers), status }
 }
 
-function challengesOf(origin: string, id: string, { token, status }: Order): readonly object[] {
+function challengesOf(
+  origin: string,
+  id: string,
+  { token, status, hasFailed }: Order,
+): readonly object[] {
   const failure = {
     type: 'urn:ietf:params:acme:error:connection',
     detail: 'Timeout\nduring connect',
@@ -214,7 +223,7 @@ function challengesOf(origin: string, id: string, { token, status }: Order): rea
     token,
     url: `${origin}/${type}/${id}`,
     status: ['pending', 'invalid'].includes(status) ? status : 'valid',
-    error: status === 'invalid' ? failure : undefined,
+    error: hasFailed ? failure : undefined,
   }))
 }
 

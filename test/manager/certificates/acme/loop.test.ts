@@ -217,3 +217,40 @@ t.test('an unknown profile and a wrong directory are reported without an order',
   t.match(sim.cluster.certificate(NAME).error, /nonce is not an ACME directory/)
   t.equal(sim.authority.orders.length, 0)
 })
+
+t.test("a firewall that rejects the leader's probe does not block orders", async t => {
+  const sim = new AcmeSimulation(t)
+  sim.addresses = ['203.0.113.7']
+  sim.internet.probe = async () => ({ status: 403, headers: {}, body: '' })
+  await sim.start()
+  t.match(sim.cluster.certificate(NAME).error, /status 403/)
+  await sim.run(10 * MINUTE - 10_000)
+  await sim.cluster.renew(NAME)
+  await sim.run(MINUTE)
+  t.strictSame(minutes(sim.authority.orders.map(({ atMs }) => atMs)), [4, 10])
+})
+
+t.test('no result of the DNS check delays a renewal by more than four minutes', async t => {
+  for (const addresses of [['203.0.113.7'], []]) {
+    const sim = new AcmeSimulation(t)
+    await sim.start()
+    sim.addresses = addresses
+    sim.internet.probe = async () => ({ status: 200, headers: {}, body: 'Are you human?' })
+    await sim.cluster.renew(NAME)
+    await sim.run(10 * MINUTE)
+    t.strictSame(minutes(sim.authority.orders.map(({ atMs }) => atMs)), [0, 4])
+  }
+})
+
+t.test('the error of a challenge that stays pending is shown within 30 s', async t => {
+  const sim = new AcmeSimulation(t)
+  sim.authority.keepsPending = true
+  sim.authority.validates = () => false
+  await sim.start()
+  await sim.run(20_000)
+  t.match(sim.cluster.certificate(NAME).error, /not validated the name yet: Timeout.*connect/)
+  sim.authority.validates = () => true
+  await sim.run(5 * MINUTE)
+  t.match(sim.cluster.certificate(NAME), { chainPem: /BEGIN/, error: /^$/ })
+  t.equal(sim.authority.orders.length, 1)
+})
