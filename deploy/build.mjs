@@ -51,7 +51,7 @@ const bundle = (dir, entries) =>
     logLevel: 'warning',
   })
 bundle('cli', ['main.ts'])
-bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts'])
+bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts', 'check-passwords.ts'])
 
 // Build the console and precompress its assets, so that they are not compressed on every request.
 run('vite', 'build', 'web')

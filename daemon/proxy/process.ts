@@ -18,6 +18,7 @@ import {
   parseBuild,
 } from './binary.ts'
 import { alertsOf } from './failure.ts'
+import { PasswordChecker } from './password-checker.ts'
 import { chooseSupervisor, type HaproxySupervisorDeps, START_TIMEOUT_MS } from './supervisors.ts'
 
 /** In order of preference. The packages create the first. */
@@ -35,6 +36,8 @@ export interface HostHaproxyDeps extends HaproxySupervisorDeps {
 
 export class HostHaproxy implements HaproxyProcess {
   readonly #deps: HostHaproxyDeps
+  #checker: PasswordChecker | undefined
+  #user: HaproxyHost['user']
   #known: { readonly stamp: string; readonly build: HaproxyBuild } | undefined
 
   constructor(deps: HostHaproxyDeps) {
@@ -48,6 +51,7 @@ export class HostHaproxy implements HaproxyProcess {
     const { version, release, defect = directoryDefect(dir) } = await this.#build(binary)
     if (defect) return { kind: 'unusable', version, ...defect }
     const user = await workerUser()
+    this.#user = user
     await files.mount(dir)
     // Workers connect to a socket in the directory, but cannot list it or read its files.
     if (user) await files.makeDirectory(dir, { uid: 0, gid: user.gid, mode: 0o710 })
@@ -68,7 +72,13 @@ export class HostHaproxy implements HaproxyProcess {
     await supervisor.start(await this.#requireBinary())
   }
 
+  keepPasswordChecker(hashes: readonly string[]): Promise<HaproxyBuild['defect']> {
+    this.#checker ??= new PasswordChecker(this.#deps)
+    return this.#checker.keep(hashes, this.#user)
+  }
+
   async stop(): Promise<void> {
+    this.#checker = undefined
     const { dir, files } = this.#deps
     if (!existsSync(dir)) return
     const supervisor = await chooseSupervisor(this.#deps)

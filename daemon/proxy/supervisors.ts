@@ -1,4 +1,7 @@
 // The two ways to run HAProxy so that it outlives the daemon: in its systemd unit, or detached.
+import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { getPriority } from 'node:os'
@@ -16,10 +19,25 @@ const UNIT_DIR = '/run/skein/proxy'
 export const START_TIMEOUT_MS = 120_000
 const STOP_TIMEOUT_MS = 10_000
 const POLL_MS = 50
+/** The checker's unit is transient, because the path of Node.js depends on the installation. */
+const CHECKER_PROPERTIES = [
+  'Description=Skein password checker',
+  `PartOf=${UNIT}`,
+  'SyslogIdentifier=skein-passwords',
+  'Restart=on-failure',
+  'StartLimitIntervalSec=60',
+  'CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_CHOWN CAP_DAC_READ_SEARCH',
+  'NoNewPrivileges=yes',
+  'ProtectSystem=strict',
+  `ReadWritePaths=${UNIT_DIR}`,
+  'RestrictAddressFamilies=AF_UNIX',
+]
 
 export interface HaproxySupervisor {
   /** Does nothing if HAProxy is running. @throws StatusError with the cause */
   start(binary: string): Promise<void>
+  /** Starts a password checker, which exits when HAProxy's files are removed. */
+  startChecker(argv: readonly string[]): Promise<void>
   stop(): Promise<void>
 }
 
@@ -68,6 +86,20 @@ class UnitSupervisor implements HaproxySupervisor {
     throw await startFailure(commands, stdout.trim() || stderr)
   }
 
+  async startChecker(argv: readonly string[]): Promise<void> {
+    // The name is unique, because a checker runs until its successor is listening.
+    const unit = `--unit=skein-passwords-${randomUUID().slice(0, 8)}`
+    const properties = CHECKER_PROPERTIES.map(property => `--property=${property}`)
+    const { code, stderr } = await this.#run(
+      'systemd-run',
+      '--collect',
+      unit,
+      ...properties,
+      ...argv,
+    )
+    if (code !== 0) throw new StatusError('Internal', `systemd-run failed: ${stderr.trim()}`)
+  }
+
   async stop(): Promise<void> {
     const { code, stderr } = await this.#run('systemctl', 'stop', UNIT)
     if (code !== 0) throw new StatusError('Internal', `failed to stop ${UNIT}: ${stderr.trim()}`)
@@ -81,6 +113,10 @@ class UnitSupervisor implements HaproxySupervisor {
 
 /** Runs a command without the daemon's environment and its protection from the OOM killer. */
 const PLAIN = 'echo 0 2>/dev/null >/proc/self/oom_score_adj; exec env -i PATH="$PATH" "$@"'
+
+function niceArguments(argv: readonly string[]): readonly string[] {
+  return ['-n', String(Math.max(0, -getPriority())), 'sh', '-c', PLAIN, 'sh', ...argv]
+}
 
 class DetachedSupervisor implements HaproxySupervisor {
   readonly #deps: HaproxySupervisorDeps
@@ -102,13 +138,18 @@ class DetachedSupervisor implements HaproxySupervisor {
   async start(binary: string): Promise<void> {
     if ((await this.pid()) !== undefined) return
     const { dir, commands } = this.#deps
-    const nice = ['nice', '-n', String(Math.max(0, -getPriority()))]
     const files = ['-f', join(dir, CONFIG_FILE), '-S', `${join(dir, MASTER_SOCKET)},mode,600`]
     // Without -dR, HAProxy would silently share its ports with another HAProxy.
     const haproxy = [binary, '-W', '-D', '-dR', '-p', this.#pidFile, ...files]
-    const argv = [...nice, 'sh', '-c', PLAIN, 'sh', ...haproxy]
+    const argv = ['nice', ...niceArguments(haproxy)]
     const { code, stdout, stderr } = await commands.run(argv, undefined, START_TIMEOUT_MS)
     if (code !== 0) throw await startFailure(commands, stdout + stderr)
+  }
+
+  async startChecker(argv: readonly string[]): Promise<void> {
+    // The shell exits immediately, so that the checker is not a child of the daemon.
+    const args = ['-c', 'nice "$@" &', 'sh', ...niceArguments(argv)]
+    await once(spawn('sh', args, { detached: true, stdio: 'ignore' }), 'spawn')
   }
 
   async stop(): Promise<void> {

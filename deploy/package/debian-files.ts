@@ -7,7 +7,7 @@ import { write } from './shared-files.ts'
 import { type Architecture, cacheDir, ownArchitecture } from './tree.ts'
 
 /** Packages that are omitted because only Debian maintainer scripts need them. */
-const LEFT_OUT = ['debconf', 'dpkg', 'init-system-helpers', 'openssl', 'perl-base', 'tar']
+const LEFT_OUT = ['debconf', 'dpkg', 'init-system-helpers', 'perl-base', 'tar']
 /** The directories under /usr/share to keep. */
 const SHARED = ['ca-certificates', 'doc', 'iproute2']
 const CERTIFICATES = 'etc/ssl/certs/ca-certificates.crt'

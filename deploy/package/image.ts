@@ -25,6 +25,7 @@ const TOOLS = [
   'libstdc++6',
   'mawk',
   'nftables',
+  'openssl',
   'procps',
   'restic',
   'rsync',

@@ -27,7 +27,8 @@ const UNIT_STATE = 'systemctl is-active skein && systemctl is-enabled skein'
 const PROXY_PID = 'systemctl show skein-proxy -p MainPID --value'
 // A task is reported as running slightly before its server is listening.
 const CURL = 'curl -sf -m 9 --retry 60 --retry-all-errors --retry-delay 1'
-const GET_ROUTE = `${CURL} -H 'Host: shop.test' http://127.0.0.1/cgi-bin/whoami`
+const USER = 'ada:$2y$05$abcdefghijklmnopqrstuubu/A6pxK.QBYYBGHElREFLjR3eHYgkK'
+const GET_ROUTE = `${CURL} -u ada:pässword:1 -H 'Host: shop.test' http://127.0.0.1/cgi-bin/whoami`
 const TOOLS = page.typed(
   'apt install iproute2 nftables iptables conntrack iputils-ping util-linux procps kmod',
 )
@@ -182,7 +183,7 @@ async function runsService(t: Test, host: DebianHost): Promise<string> {
 async function servesRoute(t: Test, host: DebianHost): Promise<string> {
   await host.run(`apt install haproxy; systemctl start ssh
     skein proxy update --http-port 22
-    skein service create --detach --name shop --route shop.test:80,tls=off skein/tools:1 web`)
+    skein service create --detach --name shop --route 'shop.test:80,tls=off,basic_auth=${USER}' skein/tools:1 web`)
   const status = (): Promise<string> => host.run('skein proxy status || true')
   await until(async () => /port 22 is in use by sshd/.test(await status()), 30_000, status)
   await host.run('skein proxy update --http-port 81')

@@ -120,8 +120,21 @@ export class HaproxyProxy implements NodeProxy {
     // A proxy that does not respond may still be forwarding requests to tasks that are stopping.
     const isSettled =
       status?.kind === 'applied' ? !status.isReloadPending : status?.kind !== 'unresponsive'
-    this.#publish(isSettled ? state?.revision : undefined, conditionOf(installation, status))
+    const condition = await this.#withPasswordChecker(conditionOf(installation, status), state)
+    this.#publish(isSettled ? state?.revision : undefined, condition)
     this.#loop.triggerIn(CHECK_INTERVAL_MS)
+  }
+
+  async #withPasswordChecker(
+    condition: ProxyCondition,
+    state: ProxyState | undefined,
+  ): Promise<ProxyCondition> {
+    if (!condition.running) return condition
+    const hashes = [...(state?.table.routes.values() ?? [])]
+      .flatMap(({ route }) => route?.basicAuth?.users ?? [])
+      .map(user => user.slice(user.indexOf(':') + 1))
+    const defect = await this.#deps.process.keepPasswordChecker(hashes)
+    return condition.problem === '' ? { ...condition, ...defect } : condition
   }
 
   async #converge(state: ProxyState | undefined): Promise<HaproxyStatus | undefined> {

@@ -69,6 +69,7 @@ export const CONFIG_FILE = 'haproxy.cfg'
 export const CERTIFICATE_LIST_FILE = 'certificates.list'
 export const RUNTIME_SOCKET = 'runtime.sock'
 export const MASTER_SOCKET = 'master.sock'
+export const PASSWORD_SOCKET = 'passwords.sock'
 
 export type HaproxyInstallation =
   | {
@@ -96,6 +97,13 @@ export interface HaproxyProcess {
   check(configPath: string): Promise<void>
   /** Starts HAProxy with CONFIG_FILE unless it is running. @throws StatusError with the cause */
   start(): Promise<void>
+  /**
+   * Keeps the password checker running once there are hashes. Does not wait for it to start.
+   * @returns why some passwords cannot be checked, if that is so
+   */
+  keepPasswordChecker(
+    hashes: readonly string[],
+  ): Promise<{ readonly problem: string; readonly next: string } | undefined>
   /** Stops HAProxy if it is running, and removes its files. */
   stop(): Promise<void>
 }

@@ -83,6 +83,7 @@ export class DrivenProxy {
     this.process = {
       check: path => host.check(path),
       start: () => host.start(),
+      keepPasswordChecker: hashes => host.keepPasswordChecker(hashes),
       stop: () => host.stop(),
       inspect: async () => {
         this.inspections++

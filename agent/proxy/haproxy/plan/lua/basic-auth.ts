@@ -1,56 +1,70 @@
 // Lua: basic authentication. Password hashes are slow on purpose and anyone can trigger them, so
-// results are cached, each client gets one check at a time, and all checks together use only part
-// of one core.
+// results are cached and each client gets one check at a time. The hashes are computed by another
+// process (daemon/check-passwords.ts).
+import { PASSWORD_SOCKET } from '../../types.ts'
 
 export const BASIC_AUTH_LUA = String.raw`
 local MAX_PASSWORD_BYTES = 256
 local MAX_CHECKS = 8
 local CHECK_QUEUE_MS = 20000
--- A check that has not paused for this long belongs to a request that was aborted.
-local ABANDONED_MS = 2000
+-- A check that is this old probably belongs to a request that was aborted.
+local ABANDONED_MS = 5000
+local CHECKER_WAIT_MS = 10000
+local CHECK_SECONDS = 20
 
 -- Separate caches, so that guessing does not evict the credentials of signed-in users.
 local accepted, rejected = new_cache(4096), new_cache(1024)
--- The running checks: their client and the time at which they last paused.
+-- The running checks: their client and the time at which they started.
 local slots = {}
 
--- Returns the number of running checks, and a free slot unless the client already has a check.
-local function inspect_slots(client)
-  local count, free, has_check, now = 0, nil, false, now_ms()
+-- Returns a free slot, unless the client already has a check.
+local function free_slot(client)
+  local free, now = nil, now_ms()
   for index = 1, MAX_CHECKS do
     local check = slots[index]
-    if check and now - check.paused_at <= ABANDONED_MS then
-      count, has_check = count + 1, has_check or check.client == client
-    else
+    if not check or now - check.started_at > ABANDONED_MS then
       free = index
+    elseif check.client == client then
+      return nil
     end
   end
-  return count, not has_check and free
+  return free
 end
 
--- Returns nil if the check could not start in time.
+-- Returns the checker's response, or nil. Waits for a checker that is starting.
+local function query_checker(request)
+  local deadline = now_ms() + CHECKER_WAIT_MS
+  repeat
+    local socket = core.tcp()
+    socket:settimeout(CHECK_SECONDS)
+    local response = socket:connect('unix@' .. directory .. '/${PASSWORD_SOCKET}')
+      and socket:send(request)
+      and socket:receive('*l')
+    socket:close()
+    if response and response ~= '' then return response end
+    core.msleep(200)
+  until now_ms() > deadline
+end
+
+-- Returns "match", "mismatch", "busy" if the check could not start in time, or "error".
 local function check_password(txn, client, password, hash)
   local key = txn.c:digest(hash .. ':' .. password, 'sha256')
   local deadline, slot = now_ms() + CHECK_QUEUE_MS, nil
   while true do
-    if accepted.get(key) then return true end
-    if rejected.get(key) then return false end
-    slot = select(2, inspect_slots(client))
+    if accepted.get(key) then return 'match' end
+    if rejected.get(key) then return 'mismatch' end
+    slot = free_slot(client)
     if slot then break end
-    if now_ms() > deadline then return nil end
+    if now_ms() > deadline then return 'busy' end
     core.msleep(100)
   end
-  local check = { client = client, paused_at = now_ms() }
+  local check = { client = client, started_at = now_ms() }
   slots[slot] = check
-  -- A check works for 1 to 2 ms between pauses.
-  local matches = password_matches(txn, password, hash, function()
-    check.paused_at = now_ms()
-    core.msleep(math.max(1, 4 * inspect_slots(client) - 4))
-  end)
-  check.paused_at = 0
-  local results = matches and accepted or rejected
-  results.set(key, true)
-  return matches
+  local result = query_checker(txn.c:base64(hash .. ':' .. password) .. '\n') or 'error'
+  if result == 'match' then accepted.set(key, true) end
+  if result == 'mismatch' then rejected.set(key, true) end
+  check.started_at = 0
+  return result
 end
 
 local function text_reply(status, text, name, value)
@@ -65,10 +79,11 @@ local function basic_auth(txn, policy, address)
   for _, user in ipairs(name and #password <= MAX_PASSWORD_BYTES and policy.user or {}) do
     if user[1] == name then
       -- An IPv6 client usually controls a whole /64.
-      local matches = check_password(txn, address:sub(1, 16), password, user[2])
-      if matches then return nil end
-      if matches == nil then return text_reply(429, 'Too many sign-in attempts', 'retry-after', '5') end
-      break
+      local result = check_password(txn, address:sub(1, 16), password, user[2])
+      if result == 'match' then return nil end
+      if result == 'busy' then return text_reply(429, 'Too many sign-in attempts', 'retry-after', '5') end
+      if result == 'mismatch' then break end
+      return text_reply(503, 'The password cannot be checked', 'retry-after', '5')
     end
   end
   local challenge = 'Basic realm="' .. policy.realm[1][1] .. '", charset="UTF-8"'

@@ -2,8 +2,6 @@
 // in strings so that it is part of the daemon's bundle. Each part may use the parts before it.
 import { ACTIONS_LUA } from './actions.ts'
 import { BASIC_AUTH_LUA } from './basic-auth.ts'
-import { bcryptLua } from './bcrypt.ts'
-import { CRYPT_LUA } from './crypt.ts'
 import { FORWARD_AUTH_LUA } from './forward-auth.ts'
 import { POLICIES_LUA } from './policies.ts'
 import { RELAY_LUA } from './relay.ts'
@@ -11,14 +9,6 @@ import { RELAY_LUA } from './relay.ts'
 let script: string | undefined
 
 export function luaScript(): string {
-  script ??= [
-    POLICIES_LUA,
-    bcryptLua(),
-    CRYPT_LUA,
-    BASIC_AUTH_LUA,
-    RELAY_LUA,
-    FORWARD_AUTH_LUA,
-    ACTIONS_LUA,
-  ].join('')
+  script ??= [POLICIES_LUA, BASIC_AUTH_LUA, RELAY_LUA, FORWARD_AUTH_LUA, ACTIONS_LUA].join('')
   return script
 }

@@ -95,7 +95,7 @@ testEachVersion(t, 'checks passwords', async (t, version) => {
     t.equal(await reach({ headers: { authorization } }), 401, authorization)
   t.equal(await proxy.reach('http://nobody.test', login('apr1', PASSWORD)), 401)
 
-  // Each guess takes seconds. They are still pending when the proxy is stopped.
+  // The guesses take turns. Most are still pending when the proxy is stopped.
   let answered = 0
   for (let guess = 0; guess < 30; guess++)
     reach(login('costly', `${guess}`, '127.0.0.66')).then(
@@ -109,7 +109,7 @@ testEachVersion(t, 'checks passwords', async (t, version) => {
     'a cached login does not queue',
   )
   t.equal(await reach(login('apr1', 'new')), 401, 'other clients do not queue')
-  t.ok(answered < 3, 'the guesses did not delay those requests')
+  t.ok(answered < 30, 'those requests did not wait for all guesses')
   t.notMatch(proxy.output(), /Lua/)
 })
 

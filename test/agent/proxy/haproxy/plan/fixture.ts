@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
 import { type AddressInfo, connect, type Server, type Socket } from 'node:net'
@@ -16,8 +16,10 @@ import {
   type HaproxyHost,
   type HaproxyPlan,
   MASTER_SOCKET,
+  PASSWORD_SOCKET,
   RUNTIME_SOCKET,
 } from '../../../../../agent/proxy/haproxy/types.ts'
+import { checkerCommand } from '../../../../../daemon/proxy/password-checker.ts'
 import { freePort } from '../../../../daemon/node-fixture.ts'
 import { HAPROXY_VERSIONS, haproxyBinary, type HaproxyVersion } from '../../../../lab/haproxy.ts'
 import { until } from '../../../../support/cluster.ts'
@@ -122,6 +124,7 @@ export async function startProxy(
     return plan
   }
   let plan = write(parts)
+  if (parts.routes?.some(({ route }) => route?.basicAuth)) await runChecker(t, dir)
   const output = await runHaproxy(t, version, dir)
   const command = (line: string): Promise<string> => send(join(dir, RUNTIME_SOCKET), line)
   const workerAfter = (former?: string): Promise<string> =>
@@ -171,6 +174,17 @@ async function runHaproxy(t: Test, version: HaproxyVersion, dir: string): Promis
     rmSync(dir, { recursive: true })
   })
   return () => output
+}
+
+async function runChecker(t: Test, dir: string): Promise<void> {
+  const [program = '', ...args] = checkerCommand(dir)
+  const child = spawn(program, args, { stdio: 'ignore', env: { PATH: process.env['PATH'] } })
+  t.teardown(() => void child.kill())
+  await until(
+    async () => existsSync(join(dir, PASSWORD_SOCKET)),
+    30_000,
+    () => 'no password checker',
+  )
 }
 
 function send(path: string, line: string): Promise<string> {
