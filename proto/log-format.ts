@@ -146,6 +146,9 @@ export const DEPLOY_OUTCOME_FORMAT = 5
 /** First log format version that supports routes, proxy settings and site certificates. */
 export const ROUTES_FORMAT = 5
 
+/** First log format version in which the site authority has a fallback certificate. */
+export const FALLBACK_CERTIFICATE_FORMAT = 6
+
 /** First log format version in which a node records a drain that is waiting for volume moves. */
 export const DRAIN_FORMAT = 5
 

@@ -1,5 +1,6 @@
 // Decides which certificates the cluster signs, copies from secrets or deletes. Certificates that
 // are wanted from an ACME authority are left to the loop in acme/.
+import { isIP } from 'node:net'
 import { CertificateIssuer, type SiteAuthority, type SiteCertificate } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { WantedCertificate } from './wanted.ts'
@@ -9,6 +10,8 @@ const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 /** The time that users have to install the renewed root before the previous one expires. */
 const AUTHORITY_OVERLAP_MS = 365 * DAY_MS
+/** Keeps the fallback certificate well below the size that the proxy accepts. */
+const MAX_FALLBACK_ADDRESSES = 1_000
 
 export type CertificateStep =
   | { readonly action: 'sign'; readonly host: string }
@@ -41,6 +44,27 @@ export function isAuthorityDue(
 ): boolean {
   if (!authority) return steps.some(({ action }) => action === 'sign')
   return nowMs < authority.notBeforeMs || nowMs >= authority.notAfterMs - AUTHORITY_OVERLAP_MS
+}
+
+/**
+ * Returns the addresses for a new fallback certificate, or undefined if none is due. Clients send
+ * no name when they connect to an IP address, so the fallback must cover the routed addresses. It
+ * lists no host names, which would reveal them to anyone who connects.
+ */
+export function dueFallbackAddresses(
+  authority: SiteAuthority | null,
+  hosts: readonly string[],
+  nowMs: number,
+): readonly string[] | undefined {
+  const addresses = hosts
+    .filter(host => isIP(host) !== 0)
+    .sort()
+    .slice(0, MAX_FALLBACK_ADDRESSES)
+  const isDue = authority?.fallback
+    ? needsSigning(authority.fallback, true, nowMs) ||
+      !equal(authority.fallbackAddresses, addresses)
+    : hosts.length > 0
+  return isDue ? addresses : undefined
 }
 
 /**

@@ -5,15 +5,23 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
+import { FALLBACK_CERTIFICATE_FORMAT } from '../../proto/log-format.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { TimeSlicer } from '../../runtime/pace.ts'
+import { FALLBACK_HOST } from '../../services/routes/identity.ts'
 import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
 import { Reconciler } from '../loops/reconciler.ts'
 import type { LoopWriter } from '../loops/writer.ts'
 import { parseCertificateBundle } from '../nodes/ca/site-bundle.ts'
+import { mayWrite } from '../state/store/log-format.ts'
 import type { StoreChange, Tx } from '../state/store/types.ts'
-import { type CertificateStep, certificateSteps, isAuthorityDue } from './decide.ts'
-import { createSiteAuthority, issueSiteCertificate } from './site-authority.ts'
+import {
+  type CertificateStep,
+  certificateSteps,
+  dueFallbackAddresses,
+  isAuthorityDue,
+} from './decide.ts'
+import { createSiteAuthority, issueSiteCertificate, type SigningContext } from './site-authority.ts'
 import { wantedCertificates } from './wanted.ts'
 
 /** Limits each pass, so that the first of many new names are served while the rest are signed. */
@@ -43,7 +51,11 @@ export function certificateKeeper(deps: LoopDeps): LeaderLoop {
 function affectsCertificates(change: StoreChange): boolean {
   const { kind, before, after } = change
   if (kind === 'certificate') return true
-  if (kind === 'cluster') return before?.meta?.specVersion !== after?.meta?.specVersion
+  if (kind === 'cluster')
+    return (
+      before?.meta?.specVersion !== after?.meta?.specVersion ||
+      before?.logFormat !== after?.logFormat
+    )
   if (kind !== 'service' && kind !== 'container') return false
   const specs = [before?.spec, after?.spec]
   if (kind === 'service') specs.push(before?.previousSpec, after?.previousSpec)
@@ -55,7 +67,7 @@ async function pass(deps: LoopDeps, writer: LoopWriter): Promise<undefined> {
   const wanted = store.view(wantedCertificates)
   const stored = new Map(store.view(tx => tx.list('certificate')).map(one => [one.id, one]))
   const steps = certificateSteps(wanted, stored, clock.now())
-  const authority = await currentAuthority(deps, writer, steps)
+  const authority = await currentAuthority(deps, writer, steps, [...wanted.keys()])
   const writes: CertificateWrite[] = []
   const pace = new TimeSlicer(clock)
   for (const step of steps) {
@@ -76,17 +88,27 @@ async function pass(deps: LoopDeps, writer: LoopWriter): Promise<undefined> {
   return undefined
 }
 
-/** Returns the site authority, after creating or renewing it if that is due. */
+/** Returns the site authority, after creating or renewing it and its fallback if that is due. */
 async function currentAuthority(
   { store, clock, random }: LoopDeps,
   writer: LoopWriter,
   steps: readonly CertificateStep[],
+  hosts: readonly string[],
 ): Promise<SiteAuthority | null> {
   const [cluster] = store.view(tx => tx.list('cluster'))
   if (!cluster) return null
   const { id, siteAuthority: current } = cluster
-  if (!isAuthorityDue(current, steps, clock.now())) return current
-  const siteAuthority = await createSiteAuthority(id, current, { nowMs: clock.now(), random })
+  const context = { nowMs: clock.now(), random }
+  const isDue = isAuthorityDue(current, steps, context.nowMs)
+  const fallbackAddresses = mayWrite(cluster, FALLBACK_CERTIFICATE_FORMAT)
+    ? dueFallbackAddresses(current, hosts, context.nowMs)
+    : undefined
+  if (!isDue && !fallbackAddresses) return current
+  let siteAuthority = current && !isDue ? current : await createSiteAuthority(id, current, context)
+  if (fallbackAddresses) {
+    const fallback = await sign(siteAuthority, FALLBACK_HOST, context, fallbackAddresses)
+    siteAuthority = { ...siteAuthority, fallback, fallbackAddresses }
+  }
   await writer.one({ kind: 'cluster', id }, tx => {
     if (tx.cluster().siteAuthority?.keyPem === current?.keyPem)
       tx.update('cluster', { ...tx.cluster(), siteAuthority })
@@ -110,7 +132,17 @@ async function resultOf(
     return { ...EMPTY, ...bundle, id, issuer: CertificateIssuer.ISSUER_SECRET, secretIds }
   }
   if (!authority) throw new StatusError('Unavailable', 'the site authority could not be stored')
-  const bundle = await issueSiteCertificate(authority, id, { nowMs, random })
+  return sign(authority, id, { nowMs, random })
+}
+
+async function sign(
+  authority: SiteAuthority,
+  id: string,
+  context: SigningContext,
+  otherHosts: readonly string[] = [],
+): Promise<SiteCertificate> {
+  const { nowMs } = context
+  const bundle = await issueSiteCertificate(authority, id, context, otherHosts)
   const renewAtMs = nowMs + Math.round((bundle.notAfterMs - nowMs) * RENEWAL_SHARE)
   return { ...EMPTY, ...bundle, id, issuer: CertificateIssuer.ISSUER_CLUSTER, renewAtMs }
 }

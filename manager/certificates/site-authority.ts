@@ -3,7 +3,8 @@ import 'reflect-metadata'
 import { X509Certificate, type webcrypto } from 'node:crypto'
 import { isIP } from 'node:net'
 import * as x509 from '@peculiar/x509'
-import type { SiteAuthority } from '../../proto/index.ts'
+import { make } from '../../proto/codec.ts'
+import { type SiteAuthority, v1 } from '../../proto/index.ts'
 import type { Random } from '../../runtime/random.ts'
 import {
   BACKDATE_MS,
@@ -55,7 +56,8 @@ export async function createSiteAuthority(
     ],
   })
   const keyPem = current?.keyPem ?? (await privateKeyPem(keys))
-  return { certificatePem: `${certificate.toString('pem')}\n`, keyPem, notBeforeMs, notAfterMs }
+  const certificatePem = `${certificate.toString('pem')}\n`
+  return make(v1.SiteAuthority, { ...current, certificatePem, keyPem, notBeforeMs, notAfterMs })
 }
 
 /** Issues a server certificate with a new key for a host name, wildcard name or IP address. */
@@ -63,6 +65,7 @@ export async function issueSiteCertificate(
   authority: SiteAuthority,
   host: string,
   { nowMs, random }: SigningContext,
+  otherHosts: readonly string[] = [],
 ): Promise<CertificateBundle> {
   const issuer = new x509.X509Certificate(authority.certificatePem)
   const keys = await newKeyPair()
@@ -79,7 +82,9 @@ export async function issueSiteCertificate(
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-      new x509.SubjectAlternativeNameExtension([{ type: isIP(host) ? 'ip' : 'dns', value: host }]),
+      new x509.SubjectAlternativeNameExtension(
+        [host, ...otherHosts].map(value => ({ type: isIP(value) ? 'ip' : 'dns', value })),
+      ),
       await authorityKey(issuer),
     ],
   })

@@ -18,6 +18,7 @@ export const ACME_ACCOUNT = message<P.AcmeAccount>({
 })
 
 export const SITE_AUTHORITY = message<P.SiteAuthority>({
-  ...status('certificatePem notBeforeMs notAfterMs'),
+  ...status('certificatePem notBeforeMs notAfterMs fallbackAddresses'),
+  fallback: SITE_CERTIFICATE,
   keyPem: secret(''),
 })

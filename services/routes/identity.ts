@@ -13,3 +13,6 @@ const SUFFIXES: Readonly<Record<PathMatch, string>> = {
 export function routeId({ host, path, match }: Pick<WebRoute, 'host' | 'path' | 'match'>): string {
   return `${host}${path === '/' ? '' : path}${SUFFIXES[match]}`
 }
+
+/** The name of the certificate for clients that send no name, or one without a certificate. */
+export const FALLBACK_HOST = 'fallback.skein.invalid'

@@ -8,6 +8,7 @@ import type { RejectedCertificate } from './certificates.ts'
 import { RouteLedger } from './counters.ts'
 import { HaproxyDirectory } from './directory.ts'
 import { type HaproxyLayout, hasSameConfig } from './layout.ts'
+import { fallbackOf } from './plan/certificates.ts'
 import { awaitWorker, findWorker, reloadWorker } from './socket/master.ts'
 import type { HaproxySockets } from './socket/sockets.ts'
 import { CONFIG_FILE, type HaproxyHost, type HaproxyPlan, type HaproxyProcess } from './types.ts'
@@ -141,7 +142,7 @@ export class HaproxyInstance {
 
   /**
    * One broken certificate makes the whole configuration invalid. In that case HAProxy starts
-   * without certificates, and then accepts or rejects each one through its socket.
+   * with only the fallback, and then accepts or rejects each one through its socket.
    */
   async #prepareStart(wanted: HaproxyLayout): Promise<void> {
     await this.#directory.scan()
@@ -150,7 +151,8 @@ export class HaproxyInstance {
       await this.#check()
     } catch (error) {
       if (wanted.plan.certificates.size === 0) throw error
-      await this.#save({ ...wanted, plan: { ...wanted.plan, certificates: new Map() } })
+      const certificates = fallbackOf(wanted.plan.certificates)
+      await this.#save({ ...wanted, plan: { ...wanted.plan, certificates } })
       await this.#check()
     }
   }
@@ -200,7 +202,9 @@ export class HaproxyInstance {
     const worker = this.#worker
     if (!worker) return
     await this.#assertPortsFree(wanted.ports)
-    const plan = { ...wanted.plan, certificates: await worker.certificates() }
+    const fallback = fallbackOf(wanted.plan.certificates)
+    const certificates = new Map([...(await worker.certificates()), ...fallback])
+    const plan = { ...wanted.plan, certificates }
     await this.#directory.write(plan)
     await this.#check()
     await worker.recordCounters()

@@ -306,7 +306,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.host }} has no certificate, so HTTPS connections to it fail"
+          summary: "{{ $labels.host }} has no certificate, so browsers reject its HTTPS connections"
           next_step: "skein certificate ls"
       - alert: SkeinSiteCertificateRenewalFails
         expr: max by (cluster, host) (skein_site_certificate_failures * skein_site_certificate_issued) > 0

@@ -9,6 +9,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { FALLBACK_HOST } from '../../../services/routes/identity.ts'
 import { isPrivateName } from '../../../services/routes/private-names.ts'
 import { IDLE_TIMEOUT_MS, proxyPorts } from '../../../services/routes/settings.ts'
 import { NO_ROUTES, type RouteTable } from '../../../services/routes/table.ts'
@@ -56,9 +57,13 @@ function certificatesOf(tx: ReadTx, entries: readonly RouteEntry[]): readonly Ce
   const hosts = new Set<string>()
   for (const { route } of entries)
     if (route && route.tls !== RouteTls.TLS_OFF) hosts.add(route.host)
+  // A route must not be able to supply the certificate for everyone else's names.
+  hosts.delete(FALLBACK_HOST)
+  const fallback = tx.list('cluster')[0]?.siteAuthority?.fallback
   return tx
     .list('certificate')
     .filter(({ id, chainPem, keyPem }) => hosts.has(id) && chainPem !== '' && keyPem !== '')
+    .concat(fallback ?? [])
     .map(certificateEntry)
 }
 

@@ -97,7 +97,7 @@ t.test('a role is limited to the host names that its stacks route', async t => {
     }
     const { acmeAccount, siteAuthority } = make(v1.Cluster, {
       acmeAccount: { keyPem: KEY },
-      siteAuthority: { keyPem: KEY },
+      siteAuthority: { keyPem: KEY, fallback: { keyPem: KEY } },
     })
     tx.update('cluster', { ...tx.cluster(), acmeAccount, siteAuthority })
   })

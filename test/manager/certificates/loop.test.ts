@@ -4,6 +4,7 @@ import t from 'tap'
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { buildRouteTable } from '../../../manager/nodes/routes/table.ts'
 import { make } from '../../../proto/codec.ts'
 import { CertificateIssuer, RouteTls, v1 } from '../../../proto/index.ts'
 import { DAY_MS, KeeperBench } from './keeper.ts'
@@ -74,7 +75,6 @@ t.test('follows a route to a new secret, and deletes the copy with the route', a
   await bench.route()
   await bench.until(() => !bench.certificate(host))
   t.strictSame(bench.actions(host), ['issue', 'renew-failed', 'renew', 'remove'])
-  t.equal(rootOf(bench), '', 'no site authority is created')
 })
 
 t.test('many names are signed over several transactions', async t => {
@@ -84,4 +84,22 @@ t.test('many names are signed over several transactions', async t => {
   bench.store.watch(({ changes }) => sizes.push(changes.length))
   await bench.until(() => bench.store.view(tx => tx.list('certificate').length === 120))
   t.ok(Math.max(...sizes) <= 100)
+})
+
+t.test('the proxies get a fallback certificate that covers routed addresses', async t => {
+  const bench = await KeeperBench.start(t)
+  const served = (): string | undefined =>
+    bench.store.view(tx => buildRouteTable(tx)).certificates.get('fallback.skein.invalid')?.pem
+  const next = (previous?: string): Promise<string> =>
+    bench.until(() => served() !== previous && served())
+  const spec = make(v1.ClusterSpec, { proxy: { acme: { directoryUrl: 'https://acme.test' } } })
+  await bench.store.update(tx => tx.update('cluster', { ...tx.cluster(), spec }, { spec: true }))
+  await bench.route({ host: 'shop.example.com' })
+  const first = await next()
+  t.equal(bench.certificate('shop.example.com'), undefined, 'the name is still pending')
+  await bench.route({ host: '10.0.0.1' })
+  const second = await next(first)
+  t.match(verify(bench, rootOf(bench), second, '-verify_ip 10.0.0.1'), /OK/)
+  bench.clock.wrongMs = 91 * DAY_MS
+  t.match(verify(bench, rootOf(bench), await next(second), '-verify_ip 10.0.0.1'), /OK/)
 })

@@ -117,7 +117,7 @@ function CertificateActions({ row }: { readonly row: CertificateListing }) {
         >
           <p>
             The certificate and its key are deleted, but not revoked.
-            {isUsed && ' It is in use, so HTTPS connections fail until a new one is issued.'}
+            {isUsed && ' It is in use, so browsers reject the site until a new one is issued.'}
           </p>
         </Action>
       )}

@@ -1,6 +1,7 @@
 // Names the files of certificates. Only HAProxy can tell whether it accepts a certificate, so those
 // that it rejects are left out when the plan is applied.
 import type { CertificateEntry } from '../../../../proto/index.ts'
+import { FALLBACK_HOST } from '../../../../services/routes/identity.ts'
 import type { HaproxyPlan } from '../types.ts'
 import { digestOf, isHostOrWildcard } from './names.ts'
 import { memoized, reuseMap } from './reuse.ts'
@@ -29,4 +30,9 @@ export function planCertificates(
     )
   }
   return reuseMap(planned, previous)
+}
+
+/** Returns only the fallback certificate. If a plan has one, its configuration requires it. */
+export function fallbackOf(certificates: HaproxyPlan['certificates']): HaproxyPlan['certificates'] {
+  return new Map([...certificates].filter(([, { name }]) => name === FALLBACK_HOST))
 }

@@ -16,7 +16,12 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1
 const CIPHERS = 'ECDHE+AESGCM:ECDHE+CHACHA20'
 const SCHEMES = ['http', 'https'] as const
 
-export function configOf(frame: ProxyFrame, host: HaproxyHost, backendCount: number): string {
+export function configOf(
+  frame: ProxyFrame,
+  host: HaproxyHost,
+  backendCount: number,
+  hasFallback: boolean,
+): string {
   const ports = {
     http: isPort(frame.httpPort) ? frame.httpPort : HTTP_PORT,
     https: isPort(frame.httpsPort) ? frame.httpsPort : HTTPS_PORT,
@@ -35,7 +40,7 @@ ${globalSection(host)}
 defaults common
 ${commonDefaults(host.dir, idleMs)}
 frontend web from common
-${binds(host, ports)}
+${binds(host, ports, hasFallback)}
   option idle-close-on-response
 ${frontendRules(host.dir)}
 ${successors(host.dir)}
@@ -99,9 +104,15 @@ function commonDefaults(dir: string, idleMs: number): string {
 }
 
 /** The rules recognize TLS by the name of the listener, which also works for handed-over requests. */
-function binds(host: HaproxyHost, ports: Readonly<Record<'http' | 'https', number>>): string {
+function binds(
+  host: HaproxyHost,
+  ports: Readonly<Record<'http' | 'https', number>>,
+  hasFallback: boolean,
+): string {
   const { dir, bindAddress, hasIpv6 } = host
-  const tls = ` ssl crt-list ${dir}/${CERTIFICATE_LIST_FILE} strict-sni alpn h2,http/1.1`
+  // Without a fallback, HAProxy would present an arbitrary site's certificate for unknown names.
+  const strict = hasFallback ? '' : ' strict-sni'
+  const tls = ` ssl crt-list ${dir}/${CERTIFICATE_LIST_FILE}${strict} alpn h2,http/1.1`
   return SCHEMES.flatMap(scheme => {
     const port = ports[scheme]
     // One line for both families, because each line loads its own copy of every certificate.

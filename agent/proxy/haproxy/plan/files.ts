@@ -1,5 +1,6 @@
 // Renders a plan as the files from which HAProxy starts.
 import { CERTIFICATE_LIST_FILE, CONFIG_FILE, type HaproxyMap, type HaproxyPlan } from '../types.ts'
+import { fallbackOf } from './certificates.ts'
 import { directoryOf } from './config.ts'
 import { memoized } from './reuse.ts'
 
@@ -14,8 +15,10 @@ export function filesOf(plan: HaproxyPlan): ReadonlyMap<string, string> {
   const dir = directoryOf(plan.config)
   const files = new Map(plan.staticFiles)
   for (const [file, { pem }] of plan.certificates) files.set(file, pem)
+  // HAProxy serves the first certificate if no other matches.
+  const ordered = new Map([...fallbackOf(plan.certificates), ...plan.certificates])
   // The name after the path limits a certificate to its host, whatever other names it contains.
-  const list = [...plan.certificates].map(([file, { name }]) => `${dir}/${file} ${name}\n`)
+  const list = [...ordered].map(([file, { name }]) => `${dir}/${file} ${name}\n`)
   files.set(CERTIFICATE_LIST_FILE, list.join(''))
   for (const [file, map] of plan.maps) files.set(file, mapText(map).text)
   return files.set(CONFIG_FILE, configWithServers(plan))

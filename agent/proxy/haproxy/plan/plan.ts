@@ -2,7 +2,7 @@
 import type { ProxyState } from '../../types.ts'
 import type { HaproxyBackend, HaproxyHost, HaproxyPlan } from '../types.ts'
 import { assignBackends } from './backends.ts'
-import { planCertificates } from './certificates.ts'
+import { fallbackOf, planCertificates } from './certificates.ts'
 import { configOf } from './config.ts'
 import { luaScript } from './lua/script.ts'
 import { planMaps } from './maps.ts'
@@ -43,7 +43,7 @@ export function planProxy(
   const routing = routingEntries(routes, backendOf, certified)
   const staticFiles = new Map([[SCRIPT_FILE, luaScript()], ...PAGE_FILES])
   return {
-    config: configOf(frame, host, backends.size),
+    config: configOf(frame, host, backends.size, fallbackOf(certificates).size > 0),
     staticFiles: reuseMap(staticFiles, previous?.staticFiles),
     maps: planMaps({ frame, routes, routing, endpoints, backends }, previous?.maps),
     backends,

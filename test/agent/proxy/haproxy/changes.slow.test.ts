@@ -129,6 +129,40 @@ for (const version of HAPROXY_VERSIONS) {
     t.throws(() => statSync(join(proxy.dir, 'site-name0.test.pem')), { code: 'ENOENT' })
   })
 
+  await t.test(
+    `${version}: serves the fallback until a name has a certificate`,
+    OPTIONS,
+    async t => {
+      const proxy = await DrivenProxy.create(t, version)
+      const routes = [routeEntry('web', { host: 'new.test' })]
+      const [other, own] = [await certificateEntry('a.test'), await certificateEntry('new.test')]
+      const first = await certificateEntry('fallback.skein.invalid')
+      const renewed = await certificateEntry('fallback.skein.invalid')
+      // The empty name stands for a client that sends no SNI.
+      const served = (): Promise<string[]> =>
+        Promise.all(['a.test', 'new.test', ''].map(name => servedFingerprint(proxy, name)))
+      const expect = async (...entries: readonly { fingerprint: string }[]): Promise<void> => {
+        const wanted = entries.map(({ fingerprint }) => fingerprint).join()
+        await proxy.until('the certificates', async () => (await served()).join() === wanted)
+      }
+      await proxy.apply({ routes, certificates: [other] })
+      t.strictSame(await served(), [other.fingerprint, '', ''])
+      await proxy.apply({ routes, certificates: [other, first] })
+      await expect(other, first, first)
+      const pid = await proxy.workerPid()
+      await proxy.apply({ routes, certificates: [other, renewed] })
+      await expect(other, renewed, renewed)
+      await proxy.apply({ routes, certificates: [own, renewed] })
+      await expect(renewed, own, renewed)
+      t.equal(await proxy.workerPid(), pid, 'no reload')
+      t.strictSame(proxy.warnings(), [])
+
+      await proxy.crash()
+      await proxy.apply({ routes, certificates: [{ ...other, pem: 'broken' }, own, renewed] })
+      await expect(renewed, own, renewed)
+    },
+  )
+
   await t.test(`${version}: a small change to 1,000 routes writes few files`, OPTIONS, async t => {
     const proxy = await DrivenProxy.create(t, version)
     const routes = Array.from({ length: 1_000 }, (_, n) =>

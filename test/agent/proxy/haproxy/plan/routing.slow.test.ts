@@ -112,6 +112,7 @@ testEachVersion(t, 'serves TLS, redirects, challenges and its health', async (t,
     certificates: [
       await certificateEntry('shop.test', ['waiting.test']),
       await certificateEntry('*.apps.test'),
+      await certificateEntry('fallback.skein.invalid'),
     ],
     endpoints: [endpointEntry('web', await echoApp(t, 'web'))],
   })
@@ -122,10 +123,12 @@ testEachVersion(t, 'serves TLS, redirects, challenges and its health', async (t,
   )
   t.equal(
     await handshake(proxy, { servername: 'waiting.test' }),
-    'rejected',
+    'fallback.skein.invalid',
     'serves only its own name',
   )
-  t.equal(await handshake(proxy, {}), 'rejected', 'requires SNI')
+  t.equal(await handshake(proxy, {}), 'fallback.skein.invalid', 'without SNI')
+  t.equal(await proxy.reach('https://waiting.test'), 'web')
+  t.has(await proxy.get(`https://waiting.test${CHALLENGE}/to-ken_1`), { body: 'to-ken_1.thumb' })
   const tls11 = { minVersion: 'TLSv1', maxVersion: 'TLSv1.1', ciphers: 'ALL:@SECLEVEL=0' } as const
   t.equal(await handshake(proxy, { servername: 'shop.test', ...tls11 }), 'rejected')
 
