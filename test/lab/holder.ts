@@ -189,7 +189,8 @@ export function hostEnv(
   first: readonly string[] = [],
 ): Record<string, string> {
   const own = Object.entries(process.env).filter(
-    (entry): entry is [string, string] => entry[1] !== undefined && !entry[0].startsWith('DOCKER_'),
+    (entry): entry is [string, string] =>
+      entry[1] !== undefined && !/^(DOCKER_|(https|all)_proxy$)/i.test(entry[0]),
   )
   const last = ['/usr/local/sbin', '/usr/sbin', '/sbin', '/usr/bin', '/bin']
   const path = [...first, process.env['PATH'] ?? '', ...last].join(':')

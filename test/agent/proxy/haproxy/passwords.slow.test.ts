@@ -25,7 +25,11 @@ testEachVersion(t, 'runs the password checker', async (t, version) => {
     return response.resume().statusCode
   }
   const checkers = async (): Promise<readonly number[]> => {
-    const { stdout } = await hostCommands.run(['pgrep', '-f', `check-passwords[.]ts ${proxy.dir}`], undefined, 30_000)
+    const { stdout } = await hostCommands.run(
+      ['pgrep', '-f', `check-passwords[.]ts ${proxy.dir}`],
+      undefined,
+      30_000,
+    )
     return stdout.split('\n').filter(Boolean).map(Number)
   }
   const basicAuth = { users: USERS, realm: '' }

@@ -18,6 +18,9 @@ import { type PebbleOptions, startPebble } from '../../../lab/pebble.ts'
 import { PEBBLE_VERSIONS } from '../../../lab/pebble-versions.ts'
 import { waitFor } from '../../../lab/wait.ts'
 import { AcmeCluster, CLUSTER_ADDRESS } from './cluster.ts'
+import { withoutHttpsProxy } from '../../../support/https-proxy.ts'
+
+withoutHttpsProxy(t)
 
 const NAME = 'shop.example.com'
 const HMAC_KEY = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W'
