@@ -117,7 +117,7 @@ export const hostCommands: Commands = {
         signalGroup(child, 'SIGINT')
         cancelTimer = systemClock.after(CLEAN_UP_MS, kill)
       }
-      const onTimeout = (): void => stop(new CommandTimeout(name, timeoutMs, text(stderr)))
+      const onTimeout = (): void => stop(new CommandTimeout(name, timeoutMs, textOf(stderr)))
       let cancelTimer = systemClock.after(timeoutMs, onTimeout)
       const onAbort = (): void => stop(cancelled())
       job?.signal.addEventListener('abort', onAbort)
@@ -142,7 +142,7 @@ export const hostCommands: Commands = {
       if (job?.tapOutput) child.stdout.on('data', job.tapOutput)
       child.stderr.on('data', collect(stderr))
       child.stderr.on('data', () => {
-        if (job?.giveUpOn?.test(text(stderr)) === true) onTimeout()
+        if (job?.giveUpOn?.test(textOf(stderr)) === true) onTimeout()
       })
       // Ignore write errors if the program does not read its input. Its exit code determines the
       // result.
@@ -160,7 +160,7 @@ export const hostCommands: Commands = {
         else if (code === null) reject(killedBy(name, signal))
         else if (job && code === NOT_FOUND)
           reject(new StatusError('NotFound', `${name} is not installed on this host`))
-        else resolve({ code, stdout: text(stdout), stderr: text(stderr) })
+        else resolve({ code, stdout: textOf(stdout), stderr: textOf(stderr) })
       })
       child.stdin.end(input ?? '')
     }),
@@ -184,6 +184,6 @@ function signalGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   }
 }
 
-function text(chunks: readonly Buffer[]): string {
+export function textOf(chunks: readonly Buffer[]): string {
   return Buffer.concat(chunks).toString('utf8')
 }

@@ -1,14 +1,13 @@
 import type { Clock } from '../../runtime/clock.ts'
 import type { KernelFiles } from '../../runtime/kernel-files.ts'
-import { type CommandResult, type Commands, hostCommands } from './commands.ts'
+import { type CommandResult, type Commands, hostCommands, textOf } from './commands.ts'
 import { ShellCommands } from './shell.ts'
 import { withSysctls } from './sysctl.ts'
-import { type ProcessOutput, PersistentProcess } from './persistent-process.ts'
+import { PersistentProcess } from './persistent-process.ts'
 
 // Keeps one process of each tool running and sends it commands line by line, because starting a
-// tool costs far more than applying a small change. The tools print nothing on success. Each input
-// therefore ends with an invalid command, and the tool's error message for that command marks the
-// end of the response.
+// tool costs far more than applying a small change. The end of a response is detected on standard
+// output, and failures on standard error, which may also contain harmless notices.
 
 /**
  * The process is restarted after this many inputs, because nft retains every input line in memory.
@@ -19,44 +18,62 @@ interface Tool {
   readonly argv: readonly string[]
   /** Converts the input of a one-shot invocation to input lines for the long-running process. */
   readonly lines: (input: string) => string
-  /** Returns a pattern that matches the tool's error message for the unrecognized `word`. */
-  readonly complaint: (word: string) => RegExp
-  /**
-   * Set if the command is a query, in which case stdout and stderr are merged into one ordered
-   * stream.
-   */
-  readonly requested?: true
+  /** Returns the output that belongs to `input`, or undefined if more is to come. */
+  readonly response: (stdout: string, stderr: string, input: string) => string | undefined
+  /** Matches standard error if a command has failed. */
+  readonly failure: RegExp
+  /** Whether a request has no side effects, so that it can be repeated. */
+  readonly isQuery: boolean
 }
 
-const BATCH = {
-  lines: (input: string) => input,
-  complaint: (word: string) => new RegExp(`Object "${word}" [^\\n]*\\nCommand failed [^\\n]*\\n$`),
-}
+const BATCH_FAILURE = /Command failed -:\d+\n/
 
-const NFT = {
+/** Every iproute2 query prints one line of JSON, unless it fails. */
+const batchQueries = (line: string): Tool => ({
+  argv: line.split(' '),
+  lines: input => input,
+  response: (stdout, stderr, input) =>
+    stdout.split('\n').length >= input.split('\n').length || BATCH_FAILURE.test(stderr)
+      ? stdout
+      : undefined,
+  failure: BATCH_FAILURE,
+  isQuery: true,
+})
+
+/** Changes print nothing, so they are followed by a query that always prints one line. */
+const batchChanges = (tool: string, query: string): Tool => ({
+  argv: [tool, '-j', '-force', '-batch', '-'],
+  lines: input => `${input}${query}\n`,
+  response: stdout => (stdout.endsWith('\n') ? '' : undefined),
+  failure: BATCH_FAILURE,
+  isQuery: false,
+})
+
+/** Each request is followed by a `describe` command, whose output cannot occur in a listing. */
+const nft = (...listingFlags: readonly string[]): Tool => ({
+  argv: ['nft', ...listingFlags, '-i'],
   // Join the commands into one line, because nft runs each line as a single transaction.
-  lines: (input: string) => `${input.trimEnd().replaceAll('\n', '; ')}\n`,
-  complaint: (word: string) => new RegExp(`Error: [^\\n]*\\n${word}\\n\\s*\\^+\\n$`),
-}
-
-const requested = (line: string): Pick<Tool, 'argv' | 'requested'> => ({
-  argv: ['sh', '-c', `exec ${line} 2>&1`],
-  requested: true,
+  lines: input => `${input.trimEnd().replaceAll('\n', '; ')}\ndescribe meta mark\n`,
+  response: stdout => {
+    const end = stdout.search(/^meta expression\b.*\n/m)
+    return end < 0 ? undefined : stdout.slice(0, end)
+  },
+  failure: /\berror\b/i,
+  isQuery: listingFlags.length > 0,
 })
 
 /** The long-running tools, keyed by the command line of the equivalent one-shot invocation. */
 const TOOLS: Readonly<Record<string, Tool>> = {
-  'ip -force -batch -': { ...BATCH, argv: ['ip', '-force', '-batch', '-'] },
-  'bridge -force -batch -': { ...BATCH, argv: ['bridge', '-force', '-batch', '-'] },
-  'nft -f -': { ...NFT, argv: ['nft', '-i'] },
-  'ip -j -4 -d -force -batch -': { ...BATCH, ...requested('ip -j -4 -d -force -batch -') },
-  'ip -j -6 -d -force -batch -': { ...BATCH, ...requested('ip -j -6 -d -force -batch -') },
-  'bridge -j -4 -d -force -batch -': {
-    ...BATCH,
-    ...requested('bridge -j -4 -d -force -batch -'),
-  },
-  'nft -s -f -': { ...NFT, ...requested('nft -s -i') },
-  'nft -y -f -': { ...NFT, ...requested('nft -y -i') },
+  'ip -force -batch -': batchChanges('ip', 'link show dev lo'),
+  'bridge -force -batch -': batchChanges('bridge', 'vlan show dev lo'),
+  ...Object.fromEntries(
+    ['ip -j -4', 'ip -j -6', 'ip -j -4 -d', 'ip -j -6 -d', 'bridge -j -4 -d']
+      .map(start => `${start} -force -batch -`)
+      .map(line => [line, batchQueries(line)]),
+  ),
+  'nft -f -': nft(),
+  'nft -s -f -': nft('-s'),
+  'nft -y -f -': nft('-y'),
 }
 
 /**
@@ -78,20 +95,23 @@ export function persistentCommands(clock: Clock, files: KernelFiles): Commands {
 export class PersistentCommands implements Commands {
   readonly #clock: Clock
   readonly #commands: Commands
+  readonly #launcher: readonly string[]
   readonly #ready = new Map<string, PersistentTool>()
   /**
    * Tools whose long-running process has failed. These tools are spawned separately for each call.
    */
   readonly #disabled = new Set<string>()
 
-  constructor(clock: Clock, commands: Commands) {
+  /** @param launcher a command that starts the long-running tools, such as `nsenter …` */
+  constructor(clock: Clock, commands: Commands, launcher: readonly string[] = []) {
+    this.#launcher = launcher
     this.#clock = clock
     this.#commands = commands
   }
 
   /**
    * Runs a command. Line numbers in error messages are relative to all input sent to the
-   * long-running process so far. For queries, error output is included in stdout.
+   * long-running process so far.
    */
   async run(
     argv: readonly string[],
@@ -101,7 +121,7 @@ export class PersistentCommands implements Commands {
     const name = argv.join(' ')
     const kind = this.#disabled.has(name) ? undefined : TOOLS[name]
     if (kind === undefined || input === undefined) return this.#commands.run(argv, input, timeoutMs)
-    const tool = this.#ready.get(name) ?? new PersistentTool(kind)
+    const tool = this.#ready.get(name) ?? new PersistentTool(kind, this.#launcher)
     if (tool.isBusy) return this.#commands.run(argv, input, timeoutMs)
     this.#ready.set(name, tool)
     try {
@@ -113,8 +133,13 @@ export class PersistentCommands implements Commands {
     } catch (error) {
       this.#end(name)
       this.#disabled.add(name)
-      throw error
+      if (!kind.isQuery) throw error
+      return this.#commands.run(argv, input, timeoutMs)
     }
+  }
+
+  close(): void {
+    for (const name of this.#ready.keys()) this.#end(name)
   }
 
   #end(name: string): void {
@@ -129,38 +154,29 @@ class PersistentTool {
   inputs = 0
   isBusy = false
 
-  constructor(tool: Tool) {
+  constructor(tool: Tool, launcher: readonly string[]) {
     this.#tool = tool
-    this.#process = new PersistentProcess(tool.argv)
+    this.#process = new PersistentProcess([...launcher, ...tool.argv])
   }
 
   /** @throws StatusError in the same cases as PersistentProcess.request() */
   async send(input: string, clock: Clock, timeoutMs: number): Promise<CommandResult> {
     this.inputs += 1
     this.isBusy = true
-    const word = `end${this.inputs}`
-    const { complaint, lines, requested: isQuery = false } = this.#tool
-    const pattern = complaint(word)
-    const parse = ({ stdout, stderr }: ProcessOutput): CommandResult | undefined => {
-      const chunks = isQuery ? stdout : stderr
-      // Concatenate the chunks only once a line is complete, because long output arrives in many
-      // chunks.
-      if (chunks.at(-1)?.at(-1) !== 0x0a) return undefined
-      const output = Buffer.concat(chunks).toString('utf8')
-      const at = output.search(pattern)
-      if (at < 0) return undefined
-      const before = output.slice(0, at)
-      const hasFailed = isQuery ? before.startsWith('Error: ') : at > 0
-      return {
-        code: hasFailed ? 1 : 0,
-        stdout: isQuery ? before : '',
-        stderr: hasFailed ? before : '',
-      }
-    }
-    const text = `${lines(input)}${word}\n`
-    const result = await this.#process.request(text, parse, clock, timeoutMs)
+    const { lines, response, failure } = this.#tool
+    const stdout = await this.#process.request(
+      lines(input),
+      output =>
+        // Long output arrives in many chunks, so concatenate them only when a line has ended.
+        output.stdout.at(-1)?.includes(0x0a) || output.stderr.length > 0
+          ? response(textOf(output.stdout), textOf(output.stderr), input)
+          : undefined,
+      clock,
+      timeoutMs,
+    )
+    const stderr = await this.#process.errorOutput()
     this.isBusy = false
-    return result
+    return { code: failure.test(stderr) ? 1 : 0, stdout, stderr }
   }
 
   end(): void {

@@ -1,7 +1,8 @@
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { MAX_OUTPUT_BYTES, toolEnv } from './commands.ts'
+import { MAX_OUTPUT_BYTES, textOf, toolEnv } from './commands.ts'
 
 /** Output of a process since the last request. */
 export interface ProcessOutput {
@@ -31,12 +32,13 @@ export class PersistentProcess {
     this.#child = spawn(program, args, { env, detached: true })
     const { stdin, stdout, stderr } = this.#child
     const isGone = (error?: Error): void => {
-      this.#gone ??= error ?? new Error('the process exited')
+      this.#gone ??= error ?? new Error(textOf(this.#stderr).trim().slice(-300) || 'the process exited')
       this.#onOutput()
     }
     this.#child.on('error', isGone)
     this.#child.on('close', () => isGone())
-    stdin.on('error', isGone)
+    // A write fails if the process has exited, which `close` reports with the process's message.
+    stdin.on('error', () => undefined)
     stdout.on('data', (chunk: Buffer) => this.#take(this.#stdout, chunk))
     stderr.on('data', (chunk: Buffer) => this.#take(this.#stderr, chunk))
     // Allow the agent to exit even if the child process is still running.
@@ -84,6 +86,16 @@ export class PersistentProcess {
       if (this.#gone === undefined) this.#child.stdin.write(text)
       else this.#onOutput()
     })
+  }
+
+  /**
+   * Returns what the process wrote to stderr before its last response. That data is already in the
+   * pipe, but may not have been read. The event loop polls all pipes between two turns.
+   */
+  async errorOutput(): Promise<string> {
+    await nextTurn()
+    await nextTurn()
+    return textOf(this.#stderr)
   }
 
   end(): void {

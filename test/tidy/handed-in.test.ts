@@ -15,6 +15,7 @@ const BANNED =
  * runs only at build time.
  */
 const EDGES = new Set([
+  'agent/tools/persistent-process.ts',
   'agent/tools/priority.ts',
   'packages/raft-ts/src/node-fs.ts',
   'packages/raft-ts/src/tcp/system-clock.ts',

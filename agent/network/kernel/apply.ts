@@ -5,7 +5,6 @@ import { MESH_RULE, type KernelChanges, type BatchCommand } from './diff.ts'
 import {
   parseAddresses,
   parseFdb,
-  parseLinks,
   parseMarkRules,
   parseNeighbours,
   parseManagedRoutes,
@@ -15,6 +14,7 @@ import {
   type KernelState,
   type KernelRoute,
 } from './kernel.ts'
+import { readLinks } from './links.ts'
 import type { NetworkPlan } from '../plan/plan.ts'
 import { show, showInNewProcess } from './show.ts'
 import { type Sysctl, desiredSysctls } from './sysctls.ts'
@@ -48,14 +48,9 @@ export type Devices = Pick<KernelState, 'links' | 'addresses'>
 
 /** @throws StatusError when the tool is missing, hangs or fails */
 export async function readDevices(commands: Commands): Promise<Devices> {
-  const [links = '', addresses = ''] = await show(commands, 'ip', ['link show', 'addr show'])
-  return { links: parseLinks(links), addresses: parseAddresses(addresses) }
-}
-
-/** @throws StatusError when the tool is missing, hangs or fails */
-export async function readLinks(commands: Commands): Promise<Devices['links']> {
-  const [links = ''] = await show(commands, 'ip', ['link show'])
-  return parseLinks(links)
+  const links = await readLinks(commands)
+  const [addresses = ''] = await show(commands, 'ip', ['addr show'])
+  return { links, addresses: parseAddresses(addresses) }
 }
 
 /**

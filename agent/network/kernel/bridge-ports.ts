@@ -1,4 +1,5 @@
-import { applyKernel, readLinks } from './apply.ts'
+import { applyKernel } from './apply.ts'
+import { readLinks } from './links.ts'
 import type { Commands } from '../../tools/commands.ts'
 import { diffPorts } from './diff.ts'
 import type { NetworkPlan } from '../plan/plan.ts'

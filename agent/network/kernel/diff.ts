@@ -1,3 +1,4 @@
+import { equal } from '../../../runtime/equal.ts'
 import { macOf } from '../../../services/net/ip.ts'
 import { hex } from '../nft/text.ts'
 import { BRIDGE_FILTER, bridgesToKeep } from './bridge-filter.ts'
@@ -8,6 +9,8 @@ import {
   type KernelState,
   type LinkState,
   type ManagedRoute,
+  type VxlanState,
+  vxlanAlias,
 } from './kernel.ts'
 import { ENTRANCE_MARK, HOP_ADDRESS, MARK_MASK, MESH_TABLE } from '../plan/mesh.ts'
 import { devicesOf, isSkeinDevice, type NetworkPlan } from '../plan/plan.ts'
@@ -200,7 +203,7 @@ function diffIpv6Address(
 function diffVxlan(have: KernelState, want: NetworkPlan, out: Batches): LinkState | undefined {
   const name = want.vxlan
   let link = have.links.get(name)
-  if (link !== undefined && !isSameTunnel(link, want)) {
+  if (link !== undefined && !equal(link.vxlan, tunnelOf(want))) {
     // Recreate the device, because these properties cannot be changed after creation.
     out.ip.push(`link del ${name}`)
     link = undefined
@@ -209,6 +212,8 @@ function diffVxlan(have: KernelState, want: NetworkPlan, out: Batches): LinkStat
     out.ip.push(
       `link add ${name} type vxlan id ${want.vni} local ${want.local}${boundTo(want)} dstport ${want.port} nolearning ttl ${VXLAN_TTL}`,
     )
+  const alias = vxlanAlias(tunnelOf(want))
+  if (link?.alias !== alias) out.ip.push(`link set ${name} alias ${alias}`)
   if (link?.mtu !== want.mtu) out.ip.push(`link set ${name} mtu ${want.mtu}`)
   if (link?.master !== want.bridge) out.ip.push(`link set ${name} master ${want.bridge}`)
   if (link?.up !== true) out.ip.push(`link set ${name} up`)
@@ -235,16 +240,9 @@ export function remoteOf({ encrypted }: NetworkPlan, via: string): string {
   return encrypted && via !== '' ? `${via} via ${WIREGUARD_DEVICE}` : via
 }
 
-function isSameTunnel({ vxlan }: LinkState, want: NetworkPlan): boolean {
-  return (
-    vxlan !== undefined &&
-    vxlan.vni === want.vni &&
-    vxlan.local === want.local &&
-    vxlan.port === want.port &&
-    vxlan.ttl === VXLAN_TTL &&
-    vxlan.device === (want.encrypted ? WIREGUARD_DEVICE : '') &&
-    !vxlan.learning
-  )
+function tunnelOf({ vni, local, port, encrypted }: NetworkPlan): VxlanState {
+  const device = encrypted ? WIREGUARD_DEVICE : ''
+  return { vni, local, port, learning: false, ttl: VXLAN_TTL, device }
 }
 
 /** The static forwarding and neighbour entries for one network. */

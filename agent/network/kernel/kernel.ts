@@ -28,8 +28,10 @@ export interface LinkState {
   readonly name: string
   /** Alternative names of the device. */
   readonly alternativeNames: readonly string[]
-  /** Link type, such as `bridge`, `vxlan` or `veth`. Empty for physical devices. */
+  /** Link type, such as `bridge`. Known only for bridges and for Skein's devices. */
   readonly kind: string
+  /** Free-form description of the device. */
+  readonly alias: string
   readonly mac: string
   readonly up: boolean
   readonly mtu: number
@@ -96,7 +98,7 @@ export interface KernelState {
 }
 
 /**
- * Parses `ip -j -d link show`.
+ * Parses `ip -j link show`, with or without `-d`.
  * @throws StatusError Internal when `text` is not a JSON array of objects
  */
 export function parseLinks(text: string): Map<string, LinkState> {
@@ -106,7 +108,9 @@ export function parseLinks(text: string): Map<string, LinkState> {
 
 function parseLink(row: JsonObject): LinkState {
   const info = asObject(row['linkinfo'])
-  const kind = string(info['info_kind'])
+  const alias = string(row['ifalias'])
+  const recorded = parseVxlanAlias(alias)
+  const kind = recorded ? 'vxlan' : string(info['info_kind'])
   const data = asObject(info['info_data'])
   const slave = info['info_slave_kind'] === 'bridge' ? asObject(info['info_slave_data']) : undefined
   const master = string(row['master'])
@@ -115,18 +119,45 @@ function parseLink(row: JsonObject): LinkState {
     name: string(row['ifname']).split('@')[0] ?? '',
     alternativeNames: array(row['altnames']).map(string),
     kind,
+    alias,
     mac: string(row['address']),
     up: array(row['flags']).includes('UP'),
     mtu: number(row['mtu']),
     master: master === '' ? undefined : master,
     nfCallIptables: kind === 'bridge' && number(data['nf_call_iptables']) === 1,
-    vxlan: kind === 'vxlan' ? parseVxlan(data) : undefined,
-    port: slave && {
-      learning: slave['learning'] === true,
-      neighSuppress: slave['neigh_suppress'] === true,
-      hairpin: slave['hairpin'] === true,
-    },
+    vxlan: recorded ?? (kind === 'vxlan' ? parseVxlan(data) : undefined),
+    port: slave && parsePort(slave),
   }
+}
+
+/**
+ * Parses `bridge -j -d link show`, and returns the port flags by device.
+ * @throws StatusError Internal
+ */
+export function parsePorts(text: string): Map<string, PortState> {
+  // A network card with a built-in switch is listed a second time, without flags.
+  const ports = rows(text, 'bridge link').filter(row => 'hairpin' in row)
+  return new Map(ports.map(row => [string(row['ifname']), parsePort(row)]))
+}
+
+function parsePort(flags: JsonObject): PortState {
+  return {
+    learning: flags['learning'] === true,
+    neighSuppress: flags['neigh_suppress'] === true,
+    hairpin: flags['hairpin'] === true,
+  }
+}
+
+/** Returns the alias that records the settings of one of Skein's VXLAN devices (see links.ts). */
+export function vxlanAlias({ vni, local, port, ttl, device }: VxlanState): string {
+  return `skein:id=${vni},local=${local},port=${port},ttl=${ttl},dev=${device}`
+}
+
+function parseVxlanAlias(alias: string): VxlanState | undefined {
+  const match = /^skein:id=(\d+),local=(.*),port=(\d+),ttl=(\d+),dev=(.*)$/.exec(alias)
+  if (!match) return undefined
+  const [, vni, local = '', port, ttl, device = ''] = match
+  return { vni: Number(vni), local, port: Number(port), learning: false, ttl: Number(ttl), device }
 }
 
 function parseVxlan(data: JsonObject): VxlanState {

@@ -4,11 +4,17 @@ import type { Commands } from '../../tools/commands.ts'
 const TIMEOUT_MS = 5_000
 /** The `ip` flag that selects which address family to list. */
 export type AddressFamilyFlag = '-4' | '-6'
+/** The `ip` queries that list devices of every type. */
+const ALL_DEVICES = /^(link|addr) show$/
+
 /**
- * Flags for detailed JSON output. Counters are left out, because they would make every listing
- * differ from the previous one (see Readings).
+ * Returns the flags for JSON output. Lists of all devices have no details (see links.ts). Counters
+ * are left out, because they would make every listing differ from the previous one (see Readings).
  */
-const flagsOf = (family: AddressFamilyFlag): readonly string[] => ['-j', family, '-d']
+function flagsOf(tool: string, queries: readonly string[], family: AddressFamilyFlag): string[] {
+  const isBrief = tool === 'ip' && queries.some(query => ALL_DEVICES.test(query))
+  return isBrief ? ['-j', family] : ['-j', family, '-d']
+}
 
 /**
  * Runs several queries in one batch of `ip` or `bridge`, using a long-running process if one is
@@ -25,10 +31,10 @@ export async function show(
 ): Promise<readonly string[]> {
   const quick = commands.quick ?? commands
   const input = queries.map(query => `${query}\n`).join('')
-  const argv = [tool, ...flagsOf(family), '-force', '-batch', '-']
-  const { stdout } = await quick.run(argv, input, TIMEOUT_MS)
+  const argv = [tool, ...flagsOf(tool, queries, family), '-force', '-batch', '-']
+  const { code, stdout } = await quick.run(argv, input, TIMEOUT_MS)
   const outputs = stdout.split('\n').filter(line => line.startsWith('['))
-  if (outputs.length === queries.length) return outputs
+  if (code === 0 && outputs.length === queries.length) return outputs
   // Either the batch failed, or this version of the tool prints nothing for an empty list. Fall
   // back to running the queries separately.
   return Promise.all(queries.map(query => showInNewProcess(commands, tool, query, family)))
@@ -45,7 +51,7 @@ export async function showInNewProcess(
   query: string,
   family: AddressFamilyFlag = '-4',
 ): Promise<string> {
-  const argv = [tool, ...flagsOf(family), ...query.split(' ')]
+  const argv = [tool, ...flagsOf(tool, [query], family), ...query.split(' ')]
   const { code, stdout, stderr } = await commands.run(argv, undefined, TIMEOUT_MS)
   if (code === 0) return stdout
   const message = stderr.trim().slice(0, 300)

@@ -7,7 +7,15 @@ import type { KernelModel, Link } from './kernel-model.ts'
  */
 export function listed(kernel: KernelModel, what: string, isIpv6 = false): unknown[] {
   const isListed = (address: string): boolean => address.includes(':') === isIpv6
-  if (what === 'link show') return [...kernel.links].map(([name, link]) => linkRow(name, link))
+  const links = [...kernel.links]
+  if (what === 'link show')
+    return links.map(([name, link]) => ({ ...linkRow(name, link), linkinfo: undefined }))
+  if (what.startsWith('link show '))
+    return links
+      .filter(([name, { kind }]) => what.endsWith(` dev ${name}`) || what.endsWith(` type ${kind}`))
+      .map(([name, link]) => linkRow(name, link))
+  if (what === 'bridge link show')
+    return links.flatMap(([ifname, { master, port }]) => (master ? [{ ifname, master, ...port }] : []))
   if (what === 'addr show')
     return [...kernel.addresses].map(([ifname, list]) => ({
       ifname,
@@ -60,12 +68,13 @@ export function listed(kernel: KernelModel, what: string, isIpv6 = false): unkno
   throw new Error(`unknown: ${what}`)
 }
 
-function linkRow(ifname: string, link: Link): unknown {
+function linkRow(ifname: string, link: Link): object {
   const { vxlan } = link
   return {
     ifname,
     flags: link.up ? ['UP'] : [],
     mtu: link.mtu,
+    ifalias: link.alias,
     address: link.mac,
     ...(link.altnames === undefined ? {} : { altnames: link.altnames }),
     ...(link.master === undefined ? {} : { master: link.master }),

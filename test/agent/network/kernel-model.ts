@@ -11,6 +11,7 @@ export interface Link {
   up: boolean
   mtu: number
   master?: string | undefined
+  alias?: string | undefined
   altnames?: string[]
   nfCall: number
   vxlan?: { id: number; local: string; link?: string; port: number; learning: boolean; ttl: number }
@@ -292,6 +293,7 @@ export class KernelModel implements Commands {
       for (const key of this.neighbours.keys())
         if (key.startsWith(`${device} `)) this.neighbours.delete(key)
     }
+    link.alias = after('alias') ?? link.alias
     if (after('mtu') !== undefined) link.mtu = Number(after('mtu'))
     if (after('nf_call_iptables') !== undefined) link.nfCall = Number(after('nf_call_iptables'))
     if (words.includes('up')) link.up = true
