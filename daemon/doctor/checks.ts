@@ -6,10 +6,12 @@ import { checkEngineDisks } from './engine-disk.ts'
 import { checkEngine } from './engine.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 import { checkFirewall } from './firewall.ts'
-import { checkDisk, checkKernel, checkPrograms } from './host.ts'
+import { checkDisk } from './host.ts'
 import { checkIdentity } from './identity.ts'
 import { checkManager } from './managers.ts'
+import { checkNetworking } from './network.ts'
 import { checkPortOwners, checkPorts } from './ports.ts'
+import { checkPrograms } from './programs.ts'
 import { checkProxy } from './proxy.ts'
 
 /** The host to check. */
@@ -31,7 +33,7 @@ const CHECKS: readonly HostCheck[] = [
   ({ isRoot }) => (isRoot ? [] : [NOT_ROOT]),
   ({ config }) => checkEngine(config.engineSocket),
   ({ run }) => checkPrograms(run),
-  ({ run }) => checkKernel(run),
+  ({ isRoot }) => (isRoot ? checkNetworking() : []),
   ({ config }) => checkDisk(config.dataDir),
   ({ config }) => checkEngineDisks(config),
   ({ config, isDaemonRunning, run }) => {

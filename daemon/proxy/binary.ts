@@ -8,6 +8,8 @@ const MIN_VERSION = [2, 6] as const
 /** The build options that the configuration needs, by their names in `haproxy -vv`. */
 const FEATURES = { OPENSSL: 'OpenSSL', LUA: 'Lua' }
 const INSTALL = `install HAProxy ${MIN_VERSION.join('.')} or newer (apt install haproxy, or dnf install haproxy)`
+/** Installing the distribution's package again would give the same build. */
+const REPLACE = `install HAProxy ${MIN_VERSION.join('.')} or newer with OpenSSL and Lua. On Ubuntu 22.04: add-apt-repository ppa:vbernat/haproxy-2.8 && apt install 'haproxy=2.8.*'. On Debian, see https://haproxy.debian.net. On other systems, set the daemon's haproxy option to such a build`
 
 export interface HaproxyBinary {
   readonly path: string
@@ -53,7 +55,7 @@ export function parseBuild(path: string, output: string): HaproxyBuild {
   const unusable = (problem: string): HaproxyBuild => ({
     version,
     release,
-    defect: { problem, next: INSTALL },
+    defect: { problem, next: REPLACE },
   })
   if (version === '')
     return unusable(`${path} -vv printed no version: ${output.trim().slice(0, 200)}`)

@@ -4,30 +4,47 @@ import { createServer } from 'node:http'
 import t, { type Test } from 'tap'
 import { evaluateEngine } from '../../daemon/doctor/engine.ts'
 import { findingLines, type RunProgram } from '../../daemon/doctor/finding.ts'
-import { checkDisk, checkKernel, checkPrograms } from '../../daemon/doctor/host.ts'
+import { resticFailure } from '../../agent/volumes/restic/errors.ts'
+import { checkPrograms } from '../../daemon/doctor/programs.ts'
+import { parseBuild } from '../../daemon/proxy/binary.ts'
+import { checkDisk } from '../../daemon/doctor/host.ts'
 import { checkManager, evaluateClockSkew } from '../../daemon/doctor/managers.ts'
 import { checkPortOwners, checkPorts } from '../../daemon/doctor/ports.ts'
 
 const HOUR_MS = 3_600_000
 
+const VERSIONS: Readonly<Record<string, string>> = {
+  ip: 'ip utility, iproute2-5.15.0, libbpf 0.5.0',
+  nft: 'nftables v1.0.2 (Lester Gooch)',
+  iptables: 'iptables v1.8.7 (nf_tables)',
+  conntrack: 'conntrack v1.4.6 (conntrack-tools)',
+  rsync: 'rsync  version 3.2.7  protocol version 31',
+  restic: 'restic 0.14.0 compiled with go1.19.8 on linux/amd64',
+  wg: 'wireguard-tools v1.0.20210914 - https://git.zx2c4.com/wireguard-tools/',
+}
+const programs = (outputs: typeof VERSIONS) =>
+  checkPrograms(async ([name = '']) => ({ code: 0, output: outputs[name] ?? VERSIONS[name] ?? '' }))
+
 t.test('reports missing tools with their packages, and optional tools only as notes', async t => {
-  const without = (...names: string[]): RunProgram => {
-    return async () => ({ code: 0, output: names.map(name => `${name}\n`).join('') })
-  }
-  t.match(await checkPrograms(without()), [{ verdict: 'ok' }])
-  t.match(await checkPrograms(without('nft', 'restic')), [
+  t.match(await programs({}), { length: 1, 0: { verdict: 'ok' } })
+  t.match(await programs({ sh: 'nft\nrestic\n' }), [
     { verdict: 'fault', text: 'missing: nft', next: /^apt install .*nftables/ },
     { verdict: 'note', text: /restic is missing.*back up volumes/ },
   ])
 })
 
-t.test('a kernel without VXLAN support fails the check', async t => {
-  const refuses: RunProgram = async argv =>
-    argv.includes('vxlan')
-      ? { code: 2, output: 'Error: Unknown device type.\n' }
-      : { code: 0, output: '' }
-  t.match(await checkKernel(refuses), [{ verdict: 'fault', text: /VXLAN.*Unknown device type/ }])
-  t.match(await checkKernel(async () => ({ code: 0, output: '' })), [{ verdict: 'ok' }])
+t.test('the remedy for an old tool does not install the same version again', async t => {
+  t.match(await programs({ restic: 'restic 0.12.1 compiled with go1.18.1' }), [
+    { verdict: 'ok' },
+    { verdict: 'note', text: 'restic 0.12.1 is too old; 0.14 or newer', next: /restic\/releases/ },
+  ])
+  t.match(await programs({ ip: 'BusyBox', nft: 'nftables v0.9.0', rsync: 'rsync version 3.1.2' }), [
+    { verdict: 'note', text: '"ip -V" printed no version' },
+    { verdict: 'fault', text: 'nft 0.9.0 is too old', next: /operating system/ },
+    { verdict: 'note', text: /rsync 3.1.2 is too old.*to move volumes/ },
+  ])
+  t.match(resticFailure('/r', 'unknown flag: --from-repo\n').message, /too old.*restic\/releases/)
+  t.match(parseBuild('haproxy', 'HAProxy version 2.4.24-0ubuntu0.22.04.1').defect?.next, /ppa:/)
 })
 
 t.test('reports engines that are too old, unsupported, or have live restore disabled', async t => {

@@ -4,6 +4,12 @@ import { getSystemErrorMap } from 'node:util'
 import { tryParseJson } from '../../../runtime/json.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
+/** The first version with `copy --from-repo`. */
+export const RESTIC_MINIMUM = '0.14'
+/** Distributions do not update restic within a release, and may disable `restic self-update`. */
+export const RESTIC_UPGRADE =
+  'download restic from https://github.com/restic/restic/releases, unpack it with bunzip2, and run: install restic_* /usr/local/bin/restic'
+
 const MAX_REASON_LENGTH = 500
 /**
  * Before 0.17, restic prints "Is there a repository …?" after any error, so match the underlying
@@ -61,6 +67,10 @@ export function resticFailure(repository: string, stderr: string): StatusError {
   const reason = withoutPassword(reasonOf(stderr)).slice(0, MAX_REASON_LENGTH)
   const where = withoutPassword(repository)
   const failed = (message: string): StatusError => new StatusError('FailedPrecondition', message)
+  if (/^unknown (flag|command)/m.test(stderr))
+    return failed(
+      `restic on this node is too old (${reason}); ${RESTIC_MINIMUM} or newer is needed: ${RESTIC_UPGRADE}`,
+    )
   if (MISSING.test(stderr))
     return new StatusError('NotFound', `there is no backup repository at ${where}`)
   if (/wrong password/i.test(reason))
