@@ -9,6 +9,7 @@ import { VolumeLinks } from '../../../agent/volumes/links.ts'
 import { fetchVolume, offerVolume } from '../../../agent/volumes/transfer.ts'
 import { Workspace } from '../../../agent/volumes/workspace.ts'
 import { ensurePackages } from '../../lab/install.ts'
+import { wrapTools } from '../../support/wrapped-tools.ts'
 import { type Side, twoNodes } from './two-nodes.ts'
 
 const isRoot = process.getuid?.() === 0
@@ -83,6 +84,15 @@ t.test(
 )
 
 const LISTING = `find . -printf '%P %y %m %U %G %n %l %s %T@\\n' | sort`
+
+t.test("flushes names that are not UTF-8, which Rust's sync rejects", { skip }, async t => {
+  const [from, to] = await twoNodes(t)
+  const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
+  sh(String.raw`echo text > $'caf\xe9.txt'`, path)
+  wrapTools(t, { sync: 'echo "$@" | iconv -f UTF-8 -t UTF-8 >/dev/null' })
+  await copy(from, to, true)
+  t.equal(sh('cat caf*', to.path('db')), 'text\n')
+})
 
 t.test('reserves the volume name until the data arrives or the move fails', { skip }, async t => {
   const [from, to] = await twoNodes(t)
