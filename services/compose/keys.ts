@@ -128,8 +128,8 @@ export const UPDATE_CONFIG = keys(
 )
 
 export const BUILD = keys(
-  `context dockerfile dockerfile_inline target args secrets ssh cache_from cache_to no_cache pull additional_contexts
-   extra_hosts labels network platforms shm_size tags entitlements`,
+  `context dockerfile dockerfile_inline target args secrets ssh cache_from cache_to no_cache no_cache_filter pull
+   additional_contexts extra_hosts labels network platforms shm_size tags entitlements`,
   {
     isolation: WINDOWS,
     ulimits: 'ignored because BuildKit applies its own limits',

@@ -66,8 +66,12 @@ function flagsOf(build: ComposeReader, folder: string, context: ComposeContext):
     const keys = paths && paths.split(',').map(key => resolvePath(key, context.options, build))
     add('--ssh', [keys ? `${id}=${keys.join()}` : id])
   }
+  const skipsCache = build.get('no_cache')?.boolean() === true
+  const uncachedStages = build.get('no_cache_filter')?.oneOrMore()
   add('--cache-from', build.get('cache_from')?.oneOrMore())
   add('--cache-to', build.get('cache_to')?.oneOrMore())
+  // Buildx rejects this flag together with --no-cache.
+  add('--no-cache-filter', skipsCache ? [] : uncachedStages)
   add('--platform', build.get('platforms')?.oneOrMore())
   add('--tag', build.get('tags')?.oneOrMore())
   add('--allow', build.get('entitlements')?.oneOrMore())
@@ -80,7 +84,7 @@ function flagsOf(build: ComposeReader, folder: string, context: ComposeContext):
       : pathOf(path, build, context)
     add('--build-context', [`${name}=${source}`])
   }
-  if (build.get('no_cache')?.boolean() === true) flags.push('--no-cache')
+  if (skipsCache) flags.push('--no-cache')
   if (build.get('pull')?.boolean() === true) flags.push('--pull')
   return flags
 }

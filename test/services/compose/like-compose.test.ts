@@ -417,3 +417,10 @@ t.test('env files of the same name in the directories of two services are both r
   t.strictSame(env('lib/base.yml'), ['A=lib', 'B=own'])
   t.strictSame(env('base.yml'), ['A=lib', 'B=lib'], 'one file keeps its first position')
 })
+
+t.test('no_cache_filter selects the stages that are built without the cache', async t => {
+  const flags = (keys: string) => service(`build: { ${keys} }`).stack.builds[0]?.flags.join(' ')
+  t.equal(flags('no_cache_filter: a'), '--no-cache-filter a')
+  t.equal(flags('no_cache_filter: [a, b]'), '--no-cache-filter a --no-cache-filter b')
+  t.equal(flags('no_cache_filter: a, no_cache: true'), '--no-cache')
+})
