@@ -1,7 +1,7 @@
 import { messageOf } from '../../runtime/errors.ts'
 import { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import { queryEngine } from '../engine/http.ts'
-import { type EngineRegistrySettings, readRetryAfter } from '../engine/retry-after.ts'
+import { type EngineRegistrySettings, headDigest, readRetryAfter } from '../engine/registry.ts'
 import type { NodeDeps } from './options.ts'
 
 /** Creates the record of registry rate limits that the node's agent and manager share. */
@@ -12,6 +12,7 @@ export function nodeRateLimits({ config, clock, random, log }: NodeDeps): Regist
   return new RegistryRateLimits({
     clock,
     random,
+    headDigest: request => headDigest(deps, request),
     retryAfter: async request => {
       const { image } = request
       log.warn('pausing requests to a rate-limited registry', { image })

@@ -6,6 +6,7 @@ import type { Log } from '../../../runtime/log.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
 import type { AgentMetrics, PullResult } from '../../metrics.ts'
 import type { InspectedImage } from '../../../services/docker/images/content.ts'
+import { listedPlatforms } from '../../../services/docker/images/distribution.ts'
 import { type ProgressLine, errorOf } from '../../../services/docker/images/progress.ts'
 import type { RegistryRateLimits } from '../../../services/docker/images/rate-limits.ts'
 import type { ImageReader } from '../../../services/docker/images/version.ts'
@@ -131,11 +132,14 @@ export class Puller implements ImageReader {
       })
       const { engine, rateLimits } = this.#deps
       const found = await rateLimits
-        .run({ image: spec.image, auth }, () =>
-          engine.call<{ readonly Descriptor?: { readonly digest?: string } }>(call),
-        )
+        .lookUp({ image: withTag(spec.image), auth }, async () => {
+          const json = await engine.call<{ readonly Descriptor?: { readonly digest?: string } }>(
+            call,
+          )
+          return { digest: json.Descriptor?.digest ?? '', platforms: listedPlatforms(json) }
+        })
         .catch(() => undefined)
-      return found?.Descriptor?.digest ?? ''
+      return found?.digest ?? ''
     })
   }
 

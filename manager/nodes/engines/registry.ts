@@ -48,16 +48,16 @@ export async function queryRegistry(
 ): Promise<RegistryResult> {
   const { clock, rateLimits } = deps
   if (!rateLimits) return queryEngines(deps, reference, query)
-  const result = rateLimits.run({ image: reference, auth: query.auth }, async () => {
+  const result = rateLimits.lookUp({ image: reference, auth: query.auth }, async () => {
     const found = await queryEngines(deps, reference, query)
     if (found.error !== '') throw new Error(found.error)
     return found
   })
   const limitMs = Math.max(0, query.deadlineMs - clock.monotonic()) + DEADLINE_SLACK_MS
-  return withTimeout(clock, limitMs, 'the registry query', result).catch((error: unknown) => ({
-    ...NOT_IN_REGISTRY,
-    error: messageOf(error),
-  }))
+  return withTimeout(clock, limitMs, 'the registry query', result).then(
+    found => ({ ...found, error: '' }),
+    (error: unknown) => ({ ...NOT_IN_REGISTRY, error: messageOf(error) }),
+  )
 }
 
 async function queryEngines(

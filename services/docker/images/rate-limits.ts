@@ -1,4 +1,5 @@
-// Pauses a node's requests to a registry that has responded with 429 Too Many Requests.
+// Avoids tag lookups that count as pulls, and pauses a node's requests to a registry that has
+// responded with 429 Too Many Requests.
 // @see docs/design/images.md#rate-limits
 import { createHash } from 'node:crypto'
 import { Backoff } from '../../../runtime/backoff.ts'
@@ -18,6 +19,7 @@ const MAX_RETRY_AFTER_MS = 6 * 3_600_000
 const TRIAL_MS = 5_000
 /** Maximum number of registry and account pairs. The least recently limited pair is dropped. */
 const LIMITS_MAX = 1_000
+const MANIFESTS_MAX = 1_000
 
 /**
  * How engines report a 429 response. The containerd image store omits the status if the response
@@ -45,6 +47,14 @@ export interface RateLimitsDeps {
    * @returns the delay in milliseconds, or undefined if the registry does not specify one
    */
   readonly retryAfter?: (request: RegistryRequest) => Promise<number | undefined>
+  /** Looks up the image's digest with a HEAD request. The result is empty if that is not possible. */
+  readonly headDigest?: (request: RegistryRequest) => Promise<string>
+}
+
+export interface ManifestSummary {
+  /** Empty if the registry does not have the image. */
+  readonly digest: string
+  readonly platforms: readonly string[]
 }
 
 interface RateLimit {
@@ -60,6 +70,8 @@ interface RateLimit {
 export class RegistryRateLimits {
   readonly #deps: RateLimitsDeps
   readonly #limits = new BoundedMap<string, RateLimit>(LIMITS_MAX)
+  /** The result of the last lookup, by image reference. */
+  readonly #manifests = new BoundedMap<string, ManifestSummary>(MANIFESTS_MAX)
 
   constructor(deps: RateLimitsDeps) {
     this.#deps = deps
@@ -82,6 +94,26 @@ export class RegistryRateLimits {
     const limit = this.#limits.get(key)
     if (limit) hold(limit, withTimeout(clock, TRIAL_MS, 'the registry request', result))
     return result
+  }
+
+  /**
+   * Looks up an image. `inspect` makes an engine download the manifest, which counts as a pull. It
+   * is skipped if a HEAD request with the caller's credentials confirms its previous result.
+   * @throws the same errors as run()
+   */
+  lookUp(
+    request: RegistryRequest,
+    inspect: () => Promise<ManifestSummary>,
+  ): Promise<ManifestSummary> {
+    return this.run(request, async () => {
+      const known = this.#manifests.get(request.image)
+      const digest = known && (await this.#deps.headDigest?.(request).catch(() => ''))
+      if (known && digest === known.digest) return known
+      this.#manifests.delete(request.image)
+      const found = await inspect()
+      if (found.digest !== '') this.#manifests.set(request.image, found)
+      return found
+    })
   }
 
   async #call<T>(key: string, request: RegistryRequest, call: () => Promise<T>): Promise<T> {

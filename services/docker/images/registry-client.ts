@@ -63,13 +63,23 @@ export class RegistrySession {
   }
 
   async get(path: string, accept: readonly string[]): Promise<string> {
+    return textOf(await this.#fetch('GET', path, accept))
+  }
+
+  /** Returns a manifest's digest, or an empty string if the registry does not report it. */
+  async digest(path: string): Promise<string> {
+    const { headers } = await this.#fetch('HEAD', path, MANIFEST_TYPES)
+    return headers.get('docker-content-digest') ?? ''
+  }
+
+  async #fetch(method: string, path: string, accept: readonly string[]): Promise<Response> {
     const { origin, repository } = this.#location
     const url = `${origin}/v2/${repository}/${path}`
     const headers = { ...(accept.length > 0 && { accept: accept.join(', ') }) }
-    let response = await this.#send(url, headers)
+    let response = await this.#send(method, url, headers)
     if (response.status === 401 && this.#authorization === undefined) {
       this.#authorization = await this.#authorize(response.headers.get('www-authenticate') ?? '')
-      response = await this.#send(url, headers)
+      response = await this.#send(method, url, headers)
     }
     if (response.status === 404) throw new Error(`${path} not found in repository ${repository}`)
     if (response.status === 401 || response.status === 403) {
@@ -79,16 +89,20 @@ export class RegistrySession {
       )
     }
     if (!response.ok) throw new Error(`${response.status} ${response.statusText}`)
-    return textOf(response)
+    return response
   }
 
   get #isAnonymous(): boolean {
     return !this.#credentials.username && !this.#credentials.identitytoken
   }
 
-  #send(url: string, headers: Readonly<Record<string, string>>): Promise<Response> {
+  #send(method: string, url: string, headers: Readonly<Record<string, string>>): Promise<Response> {
     const authorization = this.#authorization && { authorization: this.#authorization }
-    return this.#request(url, { headers: { ...headers, ...authorization }, signal: this.#signal })
+    return this.#request(url, {
+      method,
+      headers: { ...headers, ...authorization },
+      signal: this.#signal,
+    })
   }
 
   async #authorize(challenge: string): Promise<string> {

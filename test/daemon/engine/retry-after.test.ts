@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
-import { type EngineRegistrySettings, readRetryAfter } from '../../../daemon/engine/retry-after.ts'
+import { type EngineRegistrySettings, readRetryAfter } from '../../../daemon/engine/registry.ts'
 import { systemClock } from '../../../runtime/clock.ts'
 
 const INSECURE = { RegistryConfig: { InsecureRegistryCIDRs: ['::1/128', '127.0.0.0/8'] } }

@@ -1,5 +1,5 @@
-// Reads the Retry-After header of a registry that has rate-limited this node. Engines do not report
-// response headers, so the daemon repeats the request with the engine's TLS settings.
+// Sends the registry requests that the engine's API cannot, using the engine's TLS settings. Engines
+// do not report response headers, and download the manifest for every tag lookup.
 // @see docs/design/images.md#rate-limits
 import { lookup } from 'node:dns/promises'
 import { readFile, readdir } from 'node:fs/promises'
@@ -21,8 +21,11 @@ import {
   locationOf,
 } from '../../services/docker/images/registry-client.ts'
 import { contains, parseCidr } from '../../services/net/ip.ts'
+import { registryHost } from '../../services/spec/image.ts'
 
 const LIMIT_MS = 3_000
+/** Leaves time to repeat the lookup through an engine. */
+const HEAD_LIMIT_MS = 2_000
 const BODY_MAX = 1024 * 1024
 /** The system's CA certificates on Debian and on Red Hat. */
 const SYSTEM_ROOTS = ['/etc/ssl/certs/ca-certificates.crt', '/etc/pki/tls/certs/ca-bundle.crt']
@@ -34,11 +37,12 @@ export interface EngineRegistrySettings {
   readonly NoProxy?: string
   readonly RegistryConfig?: {
     readonly InsecureRegistryCIDRs?: readonly string[] | null
+    readonly Mirrors?: readonly string[] | null
     readonly IndexConfigs?: Readonly<Record<string, { readonly Secure?: boolean }>> | null
   } | null
 }
 
-export interface RetryAfterDeps {
+export interface DirectRegistryDeps {
   readonly clock: Clock
   readonly settings: () => Promise<EngineRegistrySettings>
   /** The engine's directory of certificates by registry. */
@@ -50,47 +54,80 @@ export interface RetryAfterDeps {
  * reaches it through a proxy
  * @throws Error if the registry does not respond in time
  */
-export function readRetryAfter(
-  deps: RetryAfterDeps,
+export async function readRetryAfter(
+  deps: DirectRegistryDeps,
   request: RegistryRequest,
 ): Promise<number | undefined> {
-  const timedOut = (): StatusError =>
-    new StatusError('DeadlineExceeded', `the registry did not respond within ${LIMIT_MS} ms`)
-  return abortAfter(deps.clock, LIMIT_MS, signal =>
-    abortable(read(deps, request, signal), signal, timedOut),
-  )
+  let delayMs: number | undefined
+  // The token service may also be the one that limits requests.
+  const onResponse = ({ status, headers }: Response): void => {
+    if (status === 429) delayMs = retryAfterMs(headers, deps.clock.now())
+  }
+  return within(deps.clock, LIMIT_MS, async signal => {
+    for (const session of await sessionsFor(deps, request, signal, onResponse))
+      if (delayMs === undefined)
+        await session.get(manifestPath(request), MANIFEST_TYPES).catch(() => undefined)
+    return delayMs
+  })
 }
 
-async function read(
-  { clock, settings, certsDir }: RetryAfterDeps,
+/**
+ * Looks up an image's digest with a HEAD request, which Docker Hub does not count as a pull.
+ * @returns an empty string if the lookup fails, or the engine uses a proxy or a mirror
+ * @throws Error if the registry does not respond in time
+ */
+export function headDigest(deps: DirectRegistryDeps, request: RegistryRequest): Promise<string> {
+  return within(deps.clock, HEAD_LIMIT_MS, async signal => {
+    const engine = await deps.settings()
+    if (registryHost(request.image) === '' && engine.RegistryConfig?.Mirrors?.length) return ''
+    const sessions = await sessionsFor({ ...deps, settings: async () => engine }, request, signal)
+    for (const session of sessions) {
+      const digest = await session.digest(manifestPath(request)).catch(() => '')
+      if (digest !== '') return digest
+    }
+    return ''
+  })
+}
+
+function within<T>(
+  clock: Clock,
+  limitMs: number,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const timedOut = (): StatusError =>
+    new StatusError('DeadlineExceeded', `the registry did not respond within ${limitMs} ms`)
+  return abortAfter(clock, limitMs, signal => abortable(work(signal), signal, timedOut))
+}
+
+function manifestPath({ image }: RegistryRequest): string {
+  const [name = '', digest] = image.split('@')
+  return `manifests/${digest ?? locationOf(name).tag}`
+}
+
+/** Returns a session for each URL scheme that the engine would try, or none if it uses a proxy. */
+async function sessionsFor(
+  { settings, certsDir }: DirectRegistryDeps,
   { image, auth }: RegistryRequest,
   signal: AbortSignal,
-): Promise<number | undefined> {
-  const [name = '', digest] = image.split('@')
+  onResponse?: (response: Response) => void,
+): Promise<readonly RegistrySession[]> {
+  const [name = ''] = image.split('@')
   const location = locationOf(name)
   const url = new URL(location.origin)
   const engine = await settings()
-  if (usesProxy(engine, url)) return undefined
+  if (usesProxy(engine, url)) return []
   const insecure = await isInsecure(engine, url)
   const tls = { ...(await certificates(join(certsDir, url.host))), rejectUnauthorized: !insecure }
   const credentials = asObject(tryParseJson(Buffer.from(auth, 'base64').toString()))
-  let delayMs: number | undefined
   const request: Fetch = async (target, init) => {
     const response = await send(new URL(target), init, tls)
-    // The token service may also be the one that limits requests.
-    if (response.status === 429) delayMs = retryAfterMs(response.headers, clock.now())
+    onResponse?.(response)
     return response
   }
-  const ask = (scheme: string): Promise<unknown> =>
-    new RegistrySession(
-      { ...location, origin: `${scheme}://${url.host}` },
-      credentials,
-      request,
-      signal,
-    ).get(`manifests/${digest ?? location.tag}`, MANIFEST_TYPES)
-  for (const scheme of insecure ? ['https', 'http'] : ['https'])
-    if (delayMs === undefined) await ask(scheme).catch(() => undefined)
-  return delayMs
+  return (insecure ? ['https', 'http'] : ['https']).map(scheme => {
+    const origin = `${scheme}://${url.host}`
+    return new RegistrySession({ ...location, origin }, credentials, request, signal)
+  })
 }
 
 /** Parses seconds or an HTTP date. A date is compared with the server's clock if possible. */
