@@ -6,6 +6,12 @@ import type { HostFinding } from './finding.ts'
 const OLDEST = [20, 10] as const
 /** An engine that is starting or busy accepts the connection, but responds late. */
 const ENGINE_LIMIT_MS = 40_000
+const NO_MEMORY_LIMITS: HostFinding = {
+  part: 'engine',
+  verdict: 'note',
+  text: "Docker Engine discards memory limits, because the kernel's memory cgroup is disabled",
+  next: 'remove cgroup_disable=memory from the kernel command line (on a Raspberry Pi, add cgroup_enable=memory to /boot/firmware/cmdline.txt), and reboot',
+}
 
 /** Checks that Docker Engine responds on the socket and is suitable for a cluster node. */
 export async function checkEngine(socketPath: string): Promise<readonly HostFinding[]> {
@@ -38,13 +44,14 @@ export function evaluateEngine(info: EngineDescription): readonly HostFinding[] 
       'save its volumes, run: snap remove docker, and install docker.io or docker-ce with apt'
     return [{ part: 'engine', verdict: 'fault', text, next }]
   }
-  const found: HostFinding = { part: 'engine', verdict: 'ok', text: `Docker Engine ${version}` }
-  if (isLive === true) return [found]
+  const found: HostFinding[] = [{ part: 'engine', verdict: 'ok', text: `Docker Engine ${version}` }]
+  if (info.MemoryLimit === false) found.push(NO_MEMORY_LIMITS)
+  if (isLive === true) return found
   const text = 'live restore is disabled, so containers stop whenever Docker Engine stops'
   // An engine that is part of a Swarm fails to start with live restore.
   const isInSwarm = (info.Swarm?.LocalNodeState ?? 'inactive') !== 'inactive'
   const next = isInSwarm
     ? 'leave it disabled while this engine is part of a Docker Swarm, which does not support it'
     : 'set "live-restore": true in /etc/docker/daemon.json, then: systemctl reload docker'
-  return [found, { part: 'engine', verdict: 'note', text, next }]
+  return [...found, { part: 'engine', verdict: 'note', text, next }]
 }

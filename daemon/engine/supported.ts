@@ -9,6 +9,7 @@ export interface EngineDescription {
   readonly Components?: readonly { readonly Name?: string; readonly Version?: string }[] | null
   readonly Version?: string
   readonly LiveRestoreEnabled?: boolean
+  readonly MemoryLimit?: boolean
   readonly Swarm?: { readonly LocalNodeState?: string } | null
   readonly OSType?: string
   readonly OperatingSystem?: string

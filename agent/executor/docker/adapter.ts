@@ -304,6 +304,7 @@ export interface EngineInfo {
   readonly Name: string
   readonly NCPU: number
   readonly MemTotal: number
+  readonly MemoryLimit?: boolean
   readonly Driver: string
   readonly CgroupVersion?: string
   readonly KernelVersion: string

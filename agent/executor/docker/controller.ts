@@ -392,7 +392,14 @@ export class DockerController implements Controller {
 
   async #create(body: object, spec: ContainerSpec): Promise<string> {
     try {
-      const { Id: id } = await createContainer(this.#deps, this.#name, body, spec)
+      const { Id: id, Warnings: warnings } = await createContainer(
+        this.#deps,
+        this.#name,
+        body,
+        spec,
+      )
+      for (const warning of warnings ?? [])
+        this.#deps.log.warn('container created with a warning', { container: this.#name, warning })
       this.#createdId = id
       return id
     } catch (error) {

@@ -46,6 +46,7 @@ export function describeNode(
       id: info.ID ?? '',
       storageDriver: info.Driver,
       cgroupVersion: info.CgroupVersion ?? '1',
+      ...(info.MemoryLimit === false && { discardsMemoryLimits: true }),
       kernel: info.KernelVersion,
       operatingSystem: info.OperatingSystem,
       labels: labels(info.Labels ?? []),

@@ -52,7 +52,8 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
       'no node currently satisfies the placement constraints; tasks will stay pending until one does',
     )
   }
-  warnings.push(...platformWarnings(spec, tx.list('node').filter(isEligible)))
+  const eligible = tx.list('node').filter(isEligible)
+  warnings.push(...platformWarnings(spec, eligible), ...memoryWarnings(spec, eligible))
   for (const { spread } of placement?.preferences ?? [])
     if (parseLabelDescriptor(spread) === undefined && !EACH_NODE.has(spread.toLowerCase()))
       warnings.push(
@@ -96,6 +97,16 @@ function labelWarnings(tx: ReadTx, spec: ServiceSpec): readonly string[] {
     // The spec was accepted before the cluster read labels, or has its own route label.
     return [`Traefik labels are ignored: ${messageOf(error)}`]
   }
+}
+
+function memoryWarnings({ task }: ServiceSpec, nodes: readonly Node[]): readonly string[] {
+  if (!task?.resources?.limits?.memoryBytes) return []
+  const [first, ...others] = nodes.filter(node => node.description?.engine?.discardsMemoryLimits)
+  if (!first) return []
+  const more = others.length > 0 ? ` and ${pluralize(others.length, 'other node')}` : ''
+  return [
+    `the memory limit is not enforced on ${first.description?.hostname}${more}, where the kernel's memory cgroup is disabled; run "skein doctor" there for the remedy`,
+  ]
 }
 
 function platformWarnings({ task, mode }: ServiceSpec, nodes: readonly Node[]): readonly string[] {
