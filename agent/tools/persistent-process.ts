@@ -32,7 +32,8 @@ export class PersistentProcess {
     this.#child = spawn(program, args, { env, detached: true })
     const { stdin, stdout, stderr } = this.#child
     const isGone = (error?: Error): void => {
-      this.#gone ??= error ?? new Error(textOf(this.#stderr).trim().slice(-300) || 'the process exited')
+      this.#gone ??=
+        error ?? new Error(textOf(this.#stderr).trim().slice(-300) || 'the process exited')
       this.#onOutput()
     }
     this.#child.on('error', isGone)

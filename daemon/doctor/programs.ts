@@ -57,7 +57,12 @@ export async function checkPrograms(run: RunProgram): Promise<readonly HostFindi
   })
   const findings = (await Promise.all(checked)).flat()
   if (missing.length > 0)
-    findings.unshift({ part, verdict: 'fault', text: `missing: ${missing.join(' ')}`, next: PACKAGES })
+    findings.unshift({
+      part,
+      verdict: 'fault',
+      text: `missing: ${missing.join(' ')}`,
+      next: PACKAGES,
+    })
   if (findings.some(({ verdict }) => verdict === 'fault')) return findings
   return [{ part, verdict: 'ok', text: required.join(' ') }, ...findings]
 }

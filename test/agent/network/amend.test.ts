@@ -165,5 +165,10 @@ t.test('reads only the links when a container starts', async t => {
   w.kernel.ran.length = 0
   await w.during(100, w.networks.started(task('t0', ['network-5', '10.5.0.2'])))
   t.equal(w.kernel.links.get('veth1')?.port.hairpin, true)
-  t.strictSame(w.kernel.ran, ['ip link show', 'ip link show type bridge', 'bridge link show', 'bridge -force -batch -'])
+  t.strictSame(w.kernel.ran, [
+    'ip link show',
+    'ip link show type bridge',
+    'bridge link show',
+    'bridge -force -batch -',
+  ])
 })

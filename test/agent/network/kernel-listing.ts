@@ -15,7 +15,9 @@ export function listed(kernel: KernelModel, what: string, isIpv6 = false): unkno
       .filter(([name, { kind }]) => what.endsWith(` dev ${name}`) || what.endsWith(` type ${kind}`))
       .map(([name, link]) => linkRow(name, link))
   if (what === 'bridge link show')
-    return links.flatMap(([ifname, { master, port }]) => (master ? [{ ifname, master, ...port }] : []))
+    return links.flatMap(([ifname, { master, port }]) =>
+      master ? [{ ifname, master, ...port }] : [],
+    )
   if (what === 'addr show')
     return [...kernel.addresses].map(([ifname, list]) => ({
       ifname,
