@@ -41,6 +41,7 @@ export const NOT_COMPARED: Readonly<Record<string, string>> = {
     "This key has no effect, because all ports are reachable on a service's networks.",
   'services.NAME.networks.NAME.use_service_name_alias': 'Compose rejects this key.',
   'services.NAME.volumes[].bind.selinux': 'Skein ignores it with a warning.',
+  'services.NAME.build.no_cache_filter': 'This key is newer than Compose 2.40.',
   'services.NAME.build.secrets[].uid':
     'BuildKit has no such setting, so neither Compose nor Skein uses it.',
   'services.NAME.build.secrets[].gid': 'BuildKit has no such setting.',

@@ -10,12 +10,13 @@ import { show, showInNewProcess } from './show.ts'
 
 /** @throws StatusError when a tool is missing, hangs or fails */
 export async function readLinks(commands: Commands): Promise<ReadonlyMap<string, LinkState>> {
-  const [[all = ''], [bridges = ''], [ports = '']] = await Promise.all([
+  const [[all = ''], [bridges = '']] = await Promise.all([
     show(commands, 'ip', ['link show']),
     show(commands, 'ip', ['link show type bridge']),
-    show(commands, 'bridge', ['link show']),
   ])
   const links = new Map([...parseLinks(all), ...parseLinks(bridges)])
+  const hasOverlays = [...links.keys()].some(isSkeinDevice)
+  const [ports = ''] = hasOverlays ? await show(commands, 'bridge', ['link show']) : []
   const flags = parsePorts(ports)
   for (const [name, link] of links) {
     const isUnknown = link.kind === '' && isSkeinDevice(name)

@@ -175,8 +175,8 @@ export async function imageCluster<Id extends string>(
     limits.set(nodeId, own)
     return own
   }
-  const rateLimits: Pick<RegistryRateLimits, 'run'> = {
-    run: (...args) => limitsOf('m1').run(...args),
+  const rateLimits: Pick<RegistryRateLimits, 'lookUp'> = {
+    lookUp: (...args) => limitsOf('m1').lookUp(...args),
   }
   const { control, store, clock, newId } = await bench({
     openStream,
