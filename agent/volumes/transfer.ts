@@ -74,7 +74,7 @@ export async function offerVolume(
 
 /**
  * Flushes only the files and directories under $1 that changed since $2, not the whole disk. Rust's
- * `sync` rejects names that are not UTF-8. If that may be why it failed, the file system is flushed.
+ * `sync` rejects names that are not UTF-8. The whole file system is flushed in that case.
  */
 const SYNC_NEW = `find "$1" "(" -type f -o -type d ")" -newerct "@$2" -print0 | xargs -0 -r sync ||
   { [ -n "$(find "$1" -newerct "@$2" -path '*[! -~]*' -print -quit)" ] && sync -f "$1"; }`

@@ -1,5 +1,5 @@
-// Sends the registry requests that the engine's API cannot, using the engine's TLS settings. Engines
-// do not report response headers, and download the manifest for every tag lookup.
+// Sends the registry requests that the engine's API cannot, using the engine's TLS settings.
+// Engines do not report response headers, and download the manifest for every tag lookup.
 // @see docs/design/images.md#rate-limits
 import { lookup } from 'node:dns/promises'
 import { readFile, readdir } from 'node:fs/promises'

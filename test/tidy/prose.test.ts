@@ -39,6 +39,7 @@ const EXCEPTIONS = {
     'agent/network/kernel/apply.ts',
     'agent/network/nft/',
     'agent/proxy/haproxy/socket/',
+    'agent/tools/persistent-commands.ts',
     'agent/volumes/restic/',
     'agent/volumes/rsync.ts',
     'daemon/proxy/binary.ts',

@@ -1,4 +1,4 @@
-// Goal: networks work with other distributions' ip and nft, and `skein doctor` fails if they do not.
+// Goal: networks work with other distributions' ip and nft, and `skein doctor` fails otherwise.
 // Method: run the real tools in a temporary namespace, behind scripts that imitate their defects.
 import t from 'tap'
 import { applyKernel, readKernel } from '../../../agent/network/kernel/apply.ts'
