@@ -149,6 +149,12 @@ export const ROUTES_FORMAT = 5
 /** First log format version in which the site authority has a fallback certificate. */
 export const FALLBACK_CERTIFICATE_FORMAT = 6
 
+/**
+ * First log format version with the PROXY protocol, and with routes that have HTTPS backends, CORS,
+ * path rewrites or forward auth cookies.
+ */
+export const ROUTE_OPTIONS_FORMAT = 6
+
 /** First log format version in which a node records a drain that is waiting for volume moves. */
 export const DRAIN_FORMAT = 5
 

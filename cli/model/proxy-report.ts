@@ -25,6 +25,7 @@ export interface ProxyReport {
   readonly HTTPSPort: number
   readonly Constraints: readonly string[]
   readonly TrustedProxies: readonly string[]
+  readonly ProxyProtocol: readonly string[]
   readonly IdleTimeout: string
   readonly ReadLabels: boolean
   readonly FloatingAddress: string
@@ -53,6 +54,7 @@ export function proxyReport(
     HTTPSPort: httpsPort,
     Constraints: settings.constraints,
     TrustedProxies: settings.trustedProxies,
+    ProxyProtocol: settings.proxyProtocolSources,
     IdleTimeout: formatDuration(settings.idleTimeoutMs || IDLE_TIMEOUT_MS),
     ReadLabels: settings.readLabels,
     FloatingAddress: settings.floatingAddress,
@@ -103,6 +105,7 @@ function settingsText({ ACME: acme, FloatingAddress: address, ...report }: Proxy
     ['Ports', `${report.HTTPPort} (HTTP), ${report.HTTPSPort} (HTTPS)`],
     ['Constraints', report.Constraints.join(', ')],
     ['Trusted proxies', report.TrustedProxies.join(', ')],
+    ['PROXY protocol', report.ProxyProtocol.join(', ')],
     ['Idle timeout', report.IdleTimeout],
     ['Read labels', report.ReadLabels ? 'yes' : 'no'],
     ['Floating address', address && `${address} (held by ${holder})`],

@@ -35,7 +35,9 @@ const USERS = list<string>(
 export const ROUTES = list(
   message<P.WebRoute>({
     ...plain('host path match port h2c stripPath redirectHost tls allowHttp'),
-    ...plain('allow stickyCookie fromLabels closed'),
+    ...plain('allow stickyCookie fromLabels closed backendTls'),
+    cors: message<P.CorsPolicy>(plain('origins methods headers expose credentials maxAgeSeconds')),
+    rewrites: list(message<P.PathRewrite>(plain('prefix exact target keepsRest status'))),
     middlewares: list<string>({
       references(reference) {
         const { stack } = parseMiddlewareReference(reference)
@@ -51,7 +53,7 @@ export const ROUTES = list(
     ),
     basicAuth: message<P.BasicAuth>({ users: USERS, ...plain('realm') }),
     forwardAuth: {
-      ...message<P.ForwardAuth>(plain('service port path responseHeaders inStack')),
+      ...message<P.ForwardAuth>(plain('service port path responseHeaders inStack cookies')),
       references: ({ service, inStack }) => (inStack ? [] : [{ kind: 'service', name: service }]),
     },
   }),

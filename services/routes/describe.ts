@@ -13,6 +13,9 @@ export function routeSummary(route: WebRoute): string {
   return [
     redirectHost === '' ? target : `redirect to ${redirectHost}`,
     route.h2c && 'h2c',
+    route.backendTls && 'backend tls',
+    route.cors && `cors ${route.cors.origins.join(' ')}`,
+    route.rewrites.length > 0 && pluralize(route.rewrites.length, 'path rewrite'),
     route.stripPath && 'strip path',
     tls === RouteTls.TLS_SECRET
       ? `certificate ${certificate.map(({ secretName }) => secretName).join(' ')}`

@@ -13,7 +13,7 @@ const SCHEME = /^https?:\/\//i
 export function normalizeRoute(init: WebRouteInit | WebRoute): WebRoute {
   const route = make(v1.WebRoute, init as WebRouteInit)
   const { host, path } = splitAddress(route)
-  const { basicAuth, forwardAuth, certificate, tls } = route
+  const { basicAuth, forwardAuth, certificate, tls, cors } = route
   return {
     ...route,
     host: normalizeHost(host),
@@ -28,6 +28,15 @@ export function normalizeRoute(init: WebRouteInit | WebRoute): WebRoute {
     requestHeaders: normalizeHeaders(route.requestHeaders),
     responseHeaders: normalizeHeaders(route.responseHeaders),
     allow: route.allow.map(normalizeCidr),
+    cors: cors && {
+      ...cors,
+      origins: cors.origins.map(origin =>
+        origin
+          .trim()
+          .toLowerCase()
+          .replace(/(?<=[^/])\/$/, ''),
+      ),
+    },
     basicAuth: basicAuth && { ...basicAuth, users: basicAuth.users.flatMap(linesOf) },
     forwardAuth: forwardAuth && {
       ...forwardAuth,

@@ -27,6 +27,7 @@ const OPTIONS: Readonly<Record<string, OptionReader>> = {
   port: value => ({ port: portOf(value) }),
   exact: value => ({ match: isOn(value) ? PathMatch.MATCH_EXACT : PathMatch.MATCH_SEGMENTS }),
   h2c: value => ({ h2c: isOn(value) }),
+  backend_tls: value => ({ backendTls: isOn(value) }),
   strip_path: value => ({ stripPath: isOn(value) }),
   redirect: value => ({ redirectHost: value || reject('redirect requires a host name') }),
   tls: value => ({ tls: tlsOf(value) }),
@@ -54,6 +55,15 @@ const OPTIONS: Readonly<Record<string, OptionReader>> = {
       responseHeaders: [...(forwardAuth?.responseHeaders ?? []), name],
     },
   }),
+  forward_auth_cookie: (name, { forwardAuth }) => ({
+    forwardAuth: { ...forwardAuth, cookies: [...(forwardAuth?.cookies ?? []), name] },
+  }),
+  cors_origin: corsList('origins'),
+  cors_method: corsList('methods'),
+  cors_header: corsList('headers'),
+  cors_expose: corsList('expose'),
+  cors_credentials: (value, { cors }) => ({ cors: { ...cors, credentials: isOn(value) } }),
+  cors_max_age: (value, { cors }) => ({ cors: { ...cors, maxAgeSeconds: corsMaxAgeOf(value) } }),
   sticky: value => ({ stickyCookie: stickyCookieOf(value || 'true') }),
 }
 
@@ -99,6 +109,17 @@ export function parseAuthAddress(text: string): ForwardAuthInit {
 export function stickyCookieOf(value: string): string {
   if (/^(?:true|yes|on|1)$/i.test(value)) return STICKY_COOKIE
   return /^(?:false|no|off|0)$/i.test(value) ? '' : value
+}
+
+/** @throws StatusError InvalidArgument */
+export function corsMaxAgeOf(value: string): number {
+  if (!/^\d{1,9}$/.test(value))
+    reject(`the CORS max age must be a number of seconds, got "${value}"`)
+  return Number(value)
+}
+
+function corsList(key: 'origins' | 'methods' | 'headers' | 'expose'): OptionReader {
+  return (value, { cors }) => ({ cors: { ...cors, [key]: [...(cors?.[key] ?? []), value] } })
 }
 
 function optionOf(field: string): { readonly key: string; readonly value: string } {

@@ -72,6 +72,13 @@ function validateForwardAuth(auth: ForwardAuth, at: string, fail: FailValidation
       `${at}.path`,
       `"${path}" is not a valid path of at most ${most} bytes (for example /verify?group=admins)`,
     )
+  checkCount('routeHeaders', auth.cookies.length, `${at}.cookies`, fail)
+  for (const name of auth.cookies)
+    if (!/^[\w!#$%&'*+.^`|~-]{1,128}$/.test(name))
+      fail(
+        `${at}.cookies`,
+        `"${name}" is not a valid cookie name (for example session or session_*)`,
+      )
   checkCount('routeHeaders', responseHeaders.length, `${at}.responseHeaders`, fail)
   for (const name of responseHeaders) checkHeaderName(name, `${at}.responseHeaders`, fail)
 }

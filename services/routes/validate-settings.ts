@@ -23,6 +23,7 @@ export function normalizeProxySettings({ acme, ...settings }: ProxySettings): Pr
   return {
     ...settings,
     constraints: unique(settings.constraints, text => text.trim()),
+    proxyProtocolSources: unique(settings.proxyProtocolSources, normalizeCidr),
     trustedProxies: unique(settings.trustedProxies, normalizeCidr),
     floatingAddress: settings.floatingAddress.trim(),
     consoleHost: normalizeHost(settings.consoleHost),
@@ -42,6 +43,7 @@ function unique(texts: readonly string[], normalize: (text: string) => string): 
 export function validateProxySettings(settings: ProxySettings, fail: FailValidation): void {
   const { httpPort, httpsPort, idleTimeoutMs, floatingAddress, consoleHost, acme } = settings
   checkList('constraints', settings.constraints, parseConstraint, fail)
+  checkList('PROXY protocol sources', settings.proxyProtocolSources, parseAnyCidr, fail)
   checkList('trusted proxies', settings.trustedProxies, parseAnyCidr, fail)
   if (Math.max(httpPort, httpsPort) > MAX_PORT) fail('ports', `must be at most ${MAX_PORT}`)
   if ((httpPort || HTTP_PORT) === (httpsPort || HTTPS_PORT))

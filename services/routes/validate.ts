@@ -1,9 +1,9 @@
 // Validates normalized routes without cluster state. The proxy relies on these rules: each value is
 // limited to the characters that it needs, and none may contain a control character.
-import { PathMatch, RouteTls, type WebRoute } from '../../proto/index.ts'
+import { type CorsPolicy, PathMatch, RouteTls, type WebRoute } from '../../proto/index.ts'
 import { parseCidr } from '../net/ip.ts'
 import { isIpv6Text, parseIpv6Cidr } from '../net/ipv6.ts'
-import { type FailValidation, within } from '../spec/check.ts'
+import { checkBytes, type FailValidation, textBytes, within } from '../spec/check.ts'
 import { LIMITS } from '../spec/limits.ts'
 import { PATH_MATCHES, TLS_MODES } from './enum-names.ts'
 import { hostNameProblem, hostPatternProblem } from './hosts.ts'
@@ -52,12 +52,29 @@ export function validateRoute(route: WebRoute, at: string, fail: FailValidation)
   for (const [i, cidr] of route.allow.entries())
     within(fail, `${at}.allow[${i}]`, () => (isIpv6Text(cidr) ? parseIpv6Cidr : parseCidr)(cidr))
   validateAuth(route, at, fail)
+  if (route.cors?.origins.length === 0 && !route.fromLabels)
+    check('cors', 'CORS requires an origin, such as https://example.com or *')
+  if (route.cors) validateCors(route.cors, `${at}.cors`, fail)
   const needsLabels =
     route.closed !== '' ||
     route.middlewares.length > 0 ||
+    route.rewrites.length > 0 ||
     route.match === PathMatch.MATCH_CHARACTERS
   if (needsLabels && !route.fromLabels)
     fail(at, 'only routes from Traefik labels can have middlewares, match by prefix or be closed')
+}
+
+export function validateCors(cors: CorsPolicy, at: string, fail: FailValidation): void {
+  const names = [...cors.methods, ...cors.headers, ...cors.expose]
+  checkBytes('routeHeaderBytes', textBytes([...cors.origins, ...names]), at, fail)
+  for (const origin of cors.origins)
+    if (!/^(?:\*|null|[a-z][a-z\d+.-]*:\/\/[\w.:[\]-]+)$/.test(origin))
+      fail(
+        `${at}.origins`,
+        `"${origin}" is not a valid origin; use * or a URL without a path, such as https://example.com`,
+      )
+  for (const name of names)
+    if (!/^[\w.*-]+$/.test(name)) fail(at, `"${name}" is not a valid method or header name`)
 }
 
 function pathProblem(path: string): string | undefined {
@@ -92,5 +109,6 @@ function redirectProblem(route: WebRoute): string | undefined {
   if (redirectHost === host) return `${host} cannot redirect to itself`
   if (h2c || stripPath || stickyCookie !== '')
     return 'a redirect does not forward requests, so it cannot be combined with h2c, strip_path or sticky'
+  if (route.backendTls) return 'a redirect does not forward requests; remove backend_tls'
   return hostNameProblem(redirectHost)
 }

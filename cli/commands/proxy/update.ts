@@ -25,6 +25,12 @@ export function command(context: CommandContext): Command {
       collect,
     )
     .option('--trusted-proxy-rm <cidr>', 'remove a trusted proxy (repeatable)', collect)
+    .option(
+      '--proxy-protocol-add <cidr>',
+      'require the PROXY protocol on connections from these addresses (repeatable)',
+      collect,
+    )
+    .option('--proxy-protocol-rm <cidr>', 'remove a PROXY protocol source (repeatable)', collect)
     .option('--idle-timeout <duration>', 'close connections that are idle this long (default: 10m)')
     .option(
       '--read-labels [on]',
@@ -55,6 +61,12 @@ function edit(settings: MutableMessage<ProxySettings>, flags: Flags): void {
     settings.trustedProxies,
     flags,
     'trustedProxy',
+    normalizeCidr,
+  )
+  settings.proxyProtocolSources = editedList(
+    settings.proxyProtocolSources,
+    flags,
+    'proxyProtocol',
     normalizeCidr,
   )
   settings.httpPort = flags.number('httpPort', 1, MAX_PORT) ?? settings.httpPort

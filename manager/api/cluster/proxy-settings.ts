@@ -1,6 +1,6 @@
 // Admission of the cluster's proxy settings.
 import { type AcmeSettings, PortProtocol, type ProxySettings } from '../../../proto/index.ts'
-import { ROUTES_FORMAT } from '../../../proto/log-format.ts'
+import { ROUTE_OPTIONS_FORMAT, ROUTES_FORMAT } from '../../../proto/log-format.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
@@ -33,6 +33,8 @@ export function admitProxySettings(
   const before = cluster.spec?.proxy ?? null
   if (!requested || equal(requested, before)) return before
   requireFormat(cluster, ROUTES_FORMAT, 'proxy settings and certificates')
+  if (requested.proxyProtocolSources.length > 0)
+    requireFormat(cluster, ROUTE_OPTIONS_FORMAT, 'PROXY protocol sources')
   const settings = normalizeProxySettings(requested)
   validateProxySettings(settings, fail)
   const current = Object.values(proxyPorts(cluster))

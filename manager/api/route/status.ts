@@ -80,6 +80,9 @@ export function nodeProblemOf(nodes: readonly RouteNodeStatus[]): RouteProblem |
 function featuresOf(route: WebRoute): readonly string[] {
   const features = {
     h2c: route.h2c,
+    'backend TLS': route.backendTls,
+    CORS: route.cors !== null,
+    'path rewrites': route.rewrites.length > 0,
     'strip path': route.stripPath,
     'plain HTTP allowed': route.allowHttp,
     'request headers': Object.keys(route.requestHeaders).length > 0,

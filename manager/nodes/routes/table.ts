@@ -46,6 +46,7 @@ function frameOf(tx: ReadTx, hasRoutes: boolean): ProxyFrame {
     serves: hasRoutes || challenges.length > 0 || validatesConsole,
     ...proxyPorts(cluster),
     trustedProxies: trustedProxies ?? [],
+    proxyProtocolSources: cluster?.spec?.proxy?.proxyProtocolSources ?? [],
     idleTimeoutMs: idleTimeoutMs || IDLE_TIMEOUT_MS,
     challenges: cluster ? [clusterProbe(cluster.id), ...challenges] : challenges,
     floatingAddress: cluster?.floating?.address ?? '',

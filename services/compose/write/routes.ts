@@ -18,7 +18,7 @@ function entryOf(
   targets: readonly number[],
   { names, secrets }: WriteContext,
 ): ComposeMapping {
-  const { tls, basicAuth, forwardAuth, stickyCookie } = route
+  const { tls, basicAuth, forwardAuth, stickyCookie, cors } = route
   return {
     host: route.host,
     path: route.path === '/' ? undefined : route.path,
@@ -26,6 +26,7 @@ function entryOf(
     // Port 0 is written only if omitting it would select a published port.
     port: withDefaultPort(route, targets).port === 0 ? undefined : route.port,
     h2c: route.h2c,
+    backend_tls: route.backendTls,
     strip_path: route.stripPath,
     redirect: route.redirectHost,
     tls: tls === RouteTls.TLS_AUTO || tls === RouteTls.TLS_SECRET ? undefined : TLS_MODES[tls],
@@ -40,6 +41,17 @@ function entryOf(
           port: forwardAuth.port || undefined,
           path: forwardAuth.path,
           response_headers: forwardAuth.responseHeaders,
+          cookies: forwardAuth.cookies,
+        }
+      : undefined,
+    cors: cors
+      ? {
+          origins: cors.origins,
+          methods: cors.methods,
+          headers: cors.headers,
+          expose: cors.expose,
+          credentials: cors.credentials,
+          max_age: cors.maxAgeSeconds || undefined,
         }
       : undefined,
     sticky: stickyCookie === STICKY_COOKIE || stickyCookie,

@@ -1,5 +1,6 @@
 import {
   type BasicAuthInit,
+  type CorsPolicyInit,
   type ForwardAuthInit,
   PathMatch,
   type RouteSecretInit,
@@ -9,7 +10,13 @@ import {
 } from '../../../proto/index.ts'
 import { publishedTargets, withDefaultPort, parseAddress } from '../../routes/address.ts'
 import { normalizeRoute } from '../../routes/normalize.ts'
-import { parseAuthAddress, parseRoute, stickyCookieOf, TLS_CHOICES } from '../../routes/syntax.ts'
+import {
+  corsMaxAgeOf,
+  parseAuthAddress,
+  parseRoute,
+  stickyCookieOf,
+  TLS_CHOICES,
+} from '../../routes/syntax.ts'
 import type { ComposeContext } from '../context.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
@@ -20,11 +27,12 @@ import { make } from '../../../proto/codec.ts'
 
 const ROUTE = keys(
   `host path exact port h2c strip_path redirect tls certificate allow_http headers allow basic_auth
-   forward_auth sticky`,
+   forward_auth sticky backend_tls cors`,
 )
 const HEADERS = keys('request response')
 const BASIC_AUTH = keys('users realm')
-const FORWARD_AUTH = keys('service port path response_headers')
+const FORWARD_AUTH = keys('service port path response_headers cookies')
+const CORS = keys('origins methods headers expose credentials max_age')
 const PORT_MAX = 65_535
 
 /** The host names and paths whose requests the proxy forwards to the service. */
@@ -34,6 +42,7 @@ export const routes: ComposeExtension = {
     'routes[].headers': HEADERS,
     'routes[].basic_auth': BASIC_AUTH,
     'routes[].forward_auth': FORWARD_AUTH,
+    'routes[].cors': CORS,
   },
   read(value, spec, context, service) {
     const published = make(v1.EndpointSpec, spec.endpoint ?? {}).ports
@@ -68,6 +77,7 @@ function longForm(item: ComposeReader, context: ComposeContext): WebRouteInit {
   const path = item.given('path')
   if (path && (address.path ?? '/') !== '/') path.fail('"host" already includes a path')
   const headers = item.get('headers')?.only(HEADERS)
+  const cors = item.given('cors')
   const [basicAuth, forwardAuth] = ['basic_auth', 'forward_auth'].map(key => restriction(item, key))
   return {
     host: address.host,
@@ -75,6 +85,8 @@ function longForm(item: ComposeReader, context: ComposeContext): WebRouteInit {
     match: item.given('exact')?.boolean() ? PathMatch.MATCH_EXACT : PathMatch.MATCH_SEGMENTS,
     port: item.given('port')?.integer(0, PORT_MAX) ?? address.port,
     h2c: item.given('h2c')?.boolean(),
+    backendTls: item.given('backend_tls')?.boolean(),
+    cors: cors && readCors(cors),
     stripPath: item.given('strip_path')?.boolean(),
     redirectHost: item.given('redirect')?.text(),
     tls: item.given('tls')?.choice(TLS_CHOICES),
@@ -106,6 +118,19 @@ function secretOf(key: ComposeReader, { secrets }: ComposeContext): RouteSecretI
   return key.fail(`secret "${key.text()}" is not declared in the top-level "secrets" section`)
 }
 
+function readCors(value: ComposeReader): CorsPolicyInit {
+  if (!value.isMap) return { origins: value.oneOrMore() }
+  value.only(CORS)
+  return {
+    origins: value.get('origins')?.oneOrMore(),
+    methods: value.get('methods')?.oneOrMore(),
+    headers: value.get('headers')?.oneOrMore(),
+    expose: value.get('expose')?.oneOrMore(),
+    credentials: value.given('credentials')?.boolean(),
+    maxAgeSeconds: value.given('max_age')?.parsed(corsMaxAgeOf),
+  }
+}
+
 function readBasicAuth(value: ComposeReader): BasicAuthInit {
   if (!value.isMap) return { users: value.oneOrMore() }
   value.only(BASIC_AUTH)
@@ -119,6 +144,7 @@ function readForwardAuth(value: ComposeReader, context: ComposeContext): Forward
         port: value.given('port')?.integer(1, PORT_MAX),
         path: value.get('path')?.text(),
         responseHeaders: value.get('response_headers')?.oneOrMore(),
+        cookies: value.get('cookies')?.oneOrMore(),
       }
     : value.parsed(parseAuthAddress)
   const name = auth.service ?? ''

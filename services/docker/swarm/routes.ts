@@ -7,7 +7,7 @@ import { type Json, omitEmpty } from '../json.ts'
 
 /** Builds one entry of the `Spec.Routes` field of a service. */
 export function routeObject(route: WebRoute): Json {
-  const { basicAuth, forwardAuth } = route
+  const { basicAuth, forwardAuth, cors } = route
   return {
     Host: route.host,
     Path: route.path,
@@ -16,6 +16,22 @@ export function routeObject(route: WebRoute): Json {
     ...omitEmpty({
       Port: route.port,
       H2C: route.h2c,
+      BackendTLS: route.backendTls,
+      CORS: cors && {
+        Origins: cors.origins,
+        Methods: cors.methods,
+        Headers: cors.headers,
+        Expose: cors.expose,
+        Credentials: cors.credentials,
+        MaxAgeSeconds: cors.maxAgeSeconds,
+      },
+      Rewrites: route.rewrites.map(each => ({
+        Prefix: each.prefix,
+        Exact: each.exact,
+        Target: each.target,
+        KeepsRest: each.keepsRest,
+        Status: each.status,
+      })),
       StripPath: route.stripPath,
       Redirect: route.redirectHost,
       Certificate: route.certificate.map(each => ({
@@ -30,7 +46,11 @@ export function routeObject(route: WebRoute): Json {
       ForwardAuth: forwardAuth && {
         Service: forwardAuth.service,
         Path: forwardAuth.path,
-        ...omitEmpty({ Port: forwardAuth.port, ResponseHeaders: forwardAuth.responseHeaders }),
+        ...omitEmpty({
+          Port: forwardAuth.port,
+          ResponseHeaders: forwardAuth.responseHeaders,
+          Cookies: forwardAuth.cookies,
+        }),
       },
       StickyCookie: route.stickyCookie,
       FromLabels: route.fromLabels,
@@ -48,6 +68,22 @@ export function readRoute(fields: JsonFieldReader): WebRouteInit {
     tls: fields.word('TLS', TLS_MODES) ?? 0,
     port: fields.count('Port'),
     h2c: fields.flag('H2C'),
+    backendTls: fields.flag('BackendTLS'),
+    cors: fields.object('CORS', given => ({
+      origins: given.texts('Origins'),
+      methods: given.texts('Methods'),
+      headers: given.texts('Headers'),
+      expose: given.texts('Expose'),
+      credentials: given.flag('Credentials'),
+      maxAgeSeconds: given.count('MaxAgeSeconds'),
+    })),
+    rewrites: fields.objects('Rewrites', given => ({
+      prefix: given.text('Prefix'),
+      exact: given.flag('Exact'),
+      target: given.text('Target'),
+      keepsRest: given.flag('KeepsRest'),
+      status: given.count('Status'),
+    })),
     stripPath: fields.flag('StripPath'),
     redirectHost: fields.text('Redirect'),
     certificate: fields.objects('Certificate', given => ({
@@ -67,6 +103,7 @@ export function readRoute(fields: JsonFieldReader): WebRouteInit {
       port: given.count('Port'),
       path: given.text('Path'),
       responseHeaders: given.texts('ResponseHeaders'),
+      cookies: given.texts('Cookies'),
     })),
     stickyCookie: fields.text('StickyCookie'),
     fromLabels: fields.flag('FromLabels'),

@@ -1,6 +1,10 @@
 // Translates the options of Traefik's `headers` middleware.
-import type { WebRoute } from '../../../proto/index.ts'
-import { isTrue, type TraefikOptions } from './sections.ts'
+import type { CorsPolicy, WebRoute } from '../../../proto/index.ts'
+import { failFor } from '../../spec/check.ts'
+import { normalizeRoute } from '../normalize.ts'
+import { corsMaxAgeOf } from '../syntax.ts'
+import { validateCors } from '../validate.ts'
+import { isTrue, listOf, type TraefikOptions } from './sections.ts'
 
 /** Options whose value is the value of a response header. */
 const VALUES: ReadonlyMap<string, string> = new Map([
@@ -19,7 +23,10 @@ const SWITCHES: ReadonlyMap<string, readonly [string, string]> = new Map([
   ['contenttypenosniff', ['x-content-type-options', 'nosniff']],
 ])
 /** Options that are read together with another one, or that concern the redirect to HTTPS. */
-const HANDLED = /^(sts(includesubdomains|preload)|forcestsheader|ssl\w+(\..*)?|hostsproxyheaders)$/
+const HANDLED =
+  /^(sts(includesubdomains|preload)|forcestsheader|ssl\w+(\..*)?|hostsproxyheaders|addvaryheader)$/
+const CORS =
+  /^accesscontrol(allow(credentials|headers|methods|origin(list)?)|exposeheaders|maxage)$/
 
 /** @throws Error for an option that has no equivalent */
 export function withHeaders(route: WebRoute, options: TraefikOptions): WebRoute {
@@ -34,15 +41,33 @@ export function withHeaders(route: WebRoute, options: TraefikOptions): WebRoute 
     // The proxy sets this header itself, from the connection.
     else if (side === 'request' && name === 'x-forwarded-proto') continue
     else if (name !== undefined) (side === 'request' ? request : response).set(name, value)
-    else if (!SWITCHES.has(option) && !HANDLED.test(option))
+    else if (!SWITCHES.has(option) && !HANDLED.test(option) && !CORS.test(option))
       throw new Error(`the option headers.${option} is not supported`)
   }
   return {
     ...route,
+    cors: [...options.keys()].some(option => CORS.test(option)) ? corsOf(options) : route.cors,
     requestHeaders: Object.fromEntries(request),
     responseHeaders: Object.fromEntries(response),
     allowHttp: route.allowHttp && !isTrue(options.get('sslredirect')),
   }
+}
+
+/** Validates the policy here, so that a mistake closes the route instead of failing the deploy. */
+function corsOf(options: TraefikOptions): CorsPolicy | null {
+  const option = (name: string): string | undefined => options.get(`accesscontrol${name}`)
+  const { cors } = normalizeRoute({
+    cors: {
+      origins: listOf(option('alloworiginlist') ?? option('alloworigin')),
+      methods: listOf(option('allowmethods')),
+      headers: listOf(option('allowheaders')),
+      expose: listOf(option('exposeheaders')),
+      credentials: isTrue(option('allowcredentials')),
+      maxAgeSeconds: corsMaxAgeOf(option('maxage') || '0'),
+    },
+  })
+  if (cors) validateCors(cors, 'CORS', failFor('headers'))
+  return cors
 }
 
 function sts(options: TraefikOptions): string {

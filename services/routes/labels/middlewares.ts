@@ -3,6 +3,7 @@
 import { RouteTls, type WebRoute } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { withHeaders } from './headers.ts'
+import { withRedirectRegex, withReplacedPath } from './rewrites.ts'
 import { isTrue, listOf, type TraefikOptions, withoutProvider } from './sections.ts'
 
 /** Returns a middleware's options, or undefined if the middleware is not defined. */
@@ -21,7 +22,9 @@ const MIDDLEWARES: ReadonlyMap<string, Middleware> = new Map([
   ['headers', withHeaders],
   ['ipallowlist', withAllowList],
   ['ipwhitelist', withAllowList],
+  ['redirectregex', withRedirectRegex],
   ['redirectscheme', withHttpsRedirect],
+  ['replacepathregex', withReplacedPath],
   ['stripprefix', withStrippedPrefix],
 ])
 
@@ -89,17 +92,19 @@ function withBasicAuth(route: WebRoute, options: TraefikOptions): WebRoute {
 }
 
 function withForwardAuth(route: WebRoute, options: TraefikOptions): WebRoute {
-  const known = 'address authresponseheaders trustforwardheader maxresponsebodysize'
+  const known =
+    'address authresponseheaders trustforwardheader maxresponsebodysize addauthcookiestoresponse'
   requireKnown(options, 'forwardauth', known)
   if (route.forwardAuth) unsupported('a second forwardauth middleware')
   const [, service, port = '80', path = '/'] =
     /^http:\/\/([\w.-]+)(?::(\d{1,5}))?(\/.*)?$/.exec(options.get('address') ?? '') ?? []
   if (service === undefined)
     throw new Error('forwardauth.address must have the form http://SERVICE:PORT/PATH')
+  const cookies = listOf(options.get('addauthcookiestoresponse'))
   const responseHeaders = listOf(options.get('authresponseheaders')?.toLowerCase())
   return {
     ...route,
-    forwardAuth: { service, port: Number(port), path, responseHeaders, inStack: true },
+    forwardAuth: { service, port: Number(port), path, responseHeaders, cookies, inStack: true },
   }
 }
 

@@ -123,8 +123,8 @@ function serversOf(router: TraefikOptions, services: TraefikSection): Partial<We
     return { closed: `service ${named} is not defined by these labels` }
   const option = (name: string): string | undefined => service?.get(`loadbalancer.${name}`)
   const scheme = option('server.scheme') ?? 'http'
-  if (scheme !== 'http' && scheme !== 'h2c')
-    return { closed: `server.scheme=${scheme} is not supported; route to a plain HTTP port` }
+  if (!['http', 'https', 'h2c'].includes(scheme))
+    return { closed: `server.scheme=${scheme} is not supported; use http, https or h2c` }
   const port = option('server.port') ?? '0'
   if (!/^\d{1,5}$/.test(port)) return { closed: 'server.port is not a port number' }
   const isSticky = [...(service ?? [])].some(
@@ -133,7 +133,7 @@ function serversOf(router: TraefikOptions, services: TraefikSection): Partial<We
       (/^loadbalancer\.sticky(\.cookie)?$/.test(key) && isTrue(value)),
   )
   const stickyCookie = isSticky ? option('sticky.cookie.name') || STICKY_COOKIE : ''
-  return { port: Number(port), h2c: scheme === 'h2c', stickyCookie }
+  return { port: Number(port), h2c: scheme === 'h2c', backendTls: scheme === 'https', stickyCookie }
 }
 
 /** Combines the routers for one host and path, typically one for HTTP and one for HTTPS. */

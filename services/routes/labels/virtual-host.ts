@@ -19,8 +19,8 @@ export function virtualHostRoutes(env: readonly string[]): readonly WebRoute[] {
   if (!/^\d{1,5}$/.test(port)) throw new Error('VIRTUAL_PORT is not a port number')
   if ([path, ...hosts].some(text => text.startsWith('~')))
     throw new Error('regular expressions in VIRTUAL_HOST and VIRTUAL_PATH are not supported')
-  const closed = !['http', 'grpc'].includes(protocol)
-    ? `VIRTUAL_PROTO=${protocol} is not supported; route to a plain HTTP port`
+  const closed = !['http', 'https', 'grpc', 'grpcs'].includes(protocol)
+    ? `VIRTUAL_PROTO=${protocol} is not supported; route to an HTTP or HTTPS port`
     : !['', '/'].includes(destination)
       ? 'VIRTUAL_DEST is supported only with the value /'
       : ''
@@ -28,7 +28,8 @@ export function virtualHostRoutes(env: readonly string[]): readonly WebRoute[] {
     path,
     match: path === '/' ? PathMatch.MATCH_SEGMENTS : PathMatch.MATCH_CHARACTERS,
     port: Number(port),
-    h2c: protocol === 'grpc',
+    h2c: protocol.startsWith('grpc'),
+    backendTls: protocol === 'https' || protocol === 'grpcs',
     stripPath: destination === '/' && path !== '/',
     tls: valueOf('HTTPS_METHOD') === 'nohttps' ? RouteTls.TLS_OFF : RouteTls.TLS_AUTO,
     allowHttp: valueOf('HTTPS_METHOD') === 'noredirect',

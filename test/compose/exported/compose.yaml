@@ -62,7 +62,9 @@ services:
           headers: { request: { X-Token: private-9, Cookie: '' }, response: { X-Note: private-8 } }
           allow: [10.0.0.0/8]
           basic_auth: { users: ['ada:$$apr1$$Kx3sPq1a$$0123456789abcdefghijkl'], realm: Staff }
-          forward_auth: { service: api, port: 9000, path: /verify, response_headers: [X-User] }
+          forward_auth: { service: api, port: 9000, path: /verify, response_headers: [X-User], cookies: [id] }
+          backend_tls: true
+          cors: { origins: ['https://example.com'], methods: [PUT], headers: [X-A], expose: [ETag], credentials: true, max_age: 60 }
           sticky: true
   agent:
     image: agent:1

@@ -37,8 +37,9 @@ const NOT_IN_COMPOSE = {
     ServiceSpec.networksBesideTask RestartPolicy.delayNs RestartPolicy.windowNs UpdateConfig.delayNs
     UpdateConfig.monitorNs NetworkAttachmentSpec.gatewayPriority NetworkAttachmentSpec.links
     NetworkAttachmentSpec.mac GenericResource.names`,
-  'derived from labels':
-    'WebRoute.fromLabels WebRoute.middlewares WebRoute.closed ForwardAuth.inStack',
+  'derived from labels': `WebRoute.fromLabels WebRoute.middlewares WebRoute.closed ForwardAuth.inStack
+    WebRoute.rewrites PathRewrite.prefix PathRewrite.exact PathRewrite.target PathRewrite.keepsRest
+    PathRewrite.status`,
   'requires a valid certificate; see test/manager/workloads/admission/route-secrets.test.ts':
     'WebRoute.certificate RouteSecret.secretId RouteSecret.secretName',
   'only for objects that a file declares as external': `NetworkSpec.configFrom NetworkSpec.ingress

@@ -187,7 +187,34 @@ const route = fc.record({
   responseHeaders: labels,
   allow: fc.constantFrom([], ['10.0.0.0/8']),
   basicAuth: maybe(fc.record({ users: fc.array(word), realm: word })),
-  forwardAuth: maybe(fc.record({ service: word, port: small, responseHeaders: fc.array(word) })),
+  forwardAuth: maybe(
+    fc.record({
+      service: word,
+      port: small,
+      responseHeaders: fc.array(word),
+      cookies: fc.array(word),
+    }),
+  ),
+  backendTls: fc.boolean(),
+  cors: maybe(
+    fc.record({
+      origins: fc.array(word),
+      methods: fc.array(word),
+      headers: fc.array(word),
+      expose: fc.array(word),
+      credentials: fc.boolean(),
+      maxAgeSeconds: small,
+    }),
+  ),
+  rewrites: fc.array(
+    fc.record({
+      prefix: word,
+      exact: fc.boolean(),
+      target: word,
+      keepsRest: fc.boolean(),
+      status: small,
+    }),
+  ),
   stickyCookie: word,
   fromLabels: fc.boolean(),
   middlewares: fc.array(word),

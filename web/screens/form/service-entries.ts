@@ -72,13 +72,14 @@ export function routeText({ host, path, port }: Pick<WebRoute, 'host' | 'path' |
 }
 
 export function routeFlag(route: Partial<WebRoute> & Parameters<typeof routeText>[0]): CommandWord {
-  const { basicAuth, forwardAuth: auth, certificate = [] } = route
+  const { basicAuth, forwardAuth: auth, cors, certificate = [] } = route
   const flag = (show: (value: string) => string): string => {
     const headers = (key: string, all = {}) =>
       Object.entries<string>(all).map(([name, value]) => [key, `${name}:${show(value)}`] as const)
     const options = csvOptions([
       ['exact', route.match === PathMatch.MATCH_EXACT],
       ['h2c', route.h2c],
+      ['backend_tls', route.backendTls],
       ['strip_path', route.stripPath],
       ['redirect', route.redirectHost],
       ['tls', certificate.length === 0 && route.tls && TLS_MODES[route.tls]],
@@ -94,6 +95,13 @@ export function routeFlag(route: Partial<WebRoute> & Parameters<typeof routeText
         auth ? `${auth.service}${auth.port ? `:${auth.port}` : ''}${auth.path}` : '',
       ],
       ...(auth?.responseHeaders ?? []).map(name => ['forward_auth_header', name] as const),
+      ...(auth?.cookies ?? []).map(name => ['forward_auth_cookie', name] as const),
+      ...(cors?.origins ?? []).map(value => ['cors_origin', value] as const),
+      ...(cors?.methods ?? []).map(value => ['cors_method', value] as const),
+      ...(cors?.headers ?? []).map(value => ['cors_header', value] as const),
+      ...(cors?.expose ?? []).map(value => ['cors_expose', value] as const),
+      ['cors_credentials', cors?.credentials],
+      ['cors_max_age', cors?.maxAgeSeconds ? String(cors.maxAgeSeconds) : ''],
       ['sticky', route.stickyCookie],
     ])
     return [routeText(route), options].filter(Boolean).join(',')

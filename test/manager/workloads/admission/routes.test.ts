@@ -2,6 +2,7 @@
 // way they reach the cluster.
 // Method: run the CLI against the control API with an in-memory store and no control loops.
 import t from 'tap'
+import { buildRouteTable } from '../../../../manager/nodes/routes/table.ts'
 import { ROUTES_FORMAT } from '../../../../proto/log-format.ts'
 import { caller } from '../../api/fixture.ts'
 import { routed, routedCluster } from './routed-cluster.ts'
@@ -139,4 +140,28 @@ t.test('routes require a finished upgrade', async t => {
   t.match(await create('a', '--route x.example'), /routes are not available.*upgrade --finish/)
   await t.rejects(run('web', { Labels: { 'skein.route': 'x.example' } }), /upgrade --finish/)
   t.equal(await create('a', '--replicas 1'), '')
+})
+
+t.test('the options of log format 6 require a finished upgrade', async t => {
+  const { create, update, errorOf, store } = await routedCluster(t)
+  const setFormat = (logFormat: number) =>
+    store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
+  const stored = () => store.view(tx => tx.resolve('service', 'a').spec?.routes[0])
+  const addSource = 'proxy update --proxy-protocol-add 192.0.2.1'
+  await setFormat(5)
+  for (const option of ['backend_tls', 'cors_origin=*'])
+    t.match(await create('a', `--route x.example,${option}`), /upgrade --finish/)
+  t.match(await errorOf(addSource), /upgrade --finish/)
+  t.equal(await errorOf('proxy update --read-labels'), '')
+  t.equal(await create('a', '-e VIRTUAL_HOST=x.example -e VIRTUAL_PROTO=https'), '')
+  t.match(stored(), { backendTls: false, closed: /upgrade --finish/ })
+
+  await setFormat(6)
+  t.equal(await update('a', '--replicas 2'), '')
+  t.has(stored(), { backendTls: true, closed: '' })
+  t.equal(await errorOf(addSource), '')
+  t.strictSame(
+    store.view(tx => buildRouteTable(tx).frame.proxyProtocolSources),
+    ['192.0.2.1/32'],
+  )
 })

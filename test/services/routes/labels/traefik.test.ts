@@ -33,6 +33,7 @@ t.test('reads the rule and the service', async t => {
     ),
     { host: 'a.test', path: '/', port: 8080, h2c: true, stickyCookie: 'id', closed: '' },
   )
+  t.has(only(HOST, `${service}.server.scheme=https`), { backendTls: true, closed: '' })
   t.strictSame(read(HOST, 'traefik.enable=False').routes, [])
   t.strictSame(read(HOST, 'routers.a.service=api@internal').routes, [])
   t.throws(() => read('traefik.frontend.rule=Host:a.test'), /Traefik 1 is not supported/)
@@ -76,6 +77,7 @@ t.test('applies middlewares', async t => {
     withMiddleware(
       'forwardauth.address=http://sso:9091/v?rd=x',
       'forwardauth.authResponseHeaders=Remote-User',
+      'forwardauth.addAuthCookiesToResponse=Session',
     ).forwardAuth,
     {
       service: 'sso',
@@ -83,6 +85,7 @@ t.test('applies middlewares', async t => {
       path: '/v?rd=x',
       responseHeaders: ['remote-user'],
       inStack: true,
+      cookies: ['Session'],
     },
   )
   t.strictSame(withMiddleware('ipwhitelist.sourcerange=10.0.0.0/8, ::1/128').allow, [
@@ -125,6 +128,45 @@ t.test('closes a route whose settings it cannot honor', async t => {
   t.match(withMiddleware('chain.middlewares=m,m').closed, 'at most 100 middlewares')
   t.match(only(HOST, 'routers.a.entrypoints=vpn').closed, 'entry point vpn')
   t.match(only(HOST, 'routers.a.tls.options=mtls@file').closed, 'client certificates')
-  t.match(only(HOST, 'services.s.loadbalancer.server.scheme=https').closed, 'scheme=https')
+  t.match(only(HOST, 'services.s.loadbalancer.server.scheme=ftp').closed, 'scheme=ftp')
+  t.match(
+    withMiddleware('headers.accesscontrolalloworiginlist=a.test').closed,
+    'not a valid origin',
+  )
   t.match(only(HOST, 'routers.a.service=s@file').closed, 'service s@file')
+})
+
+t.test('expands expressions for paths in /.well-known', async t => {
+  const redirect = (regex: string, replacement: string) =>
+    withMiddleware(`redirectregex.regex=${regex}`, `redirectregex.replacement=${replacement}`)
+  const cases = [
+    [
+      '^https://(.*)/.well-known/(card|cal)dav',
+      'https://$1/dav/',
+      '/carddav* /dav/*,/caldav* /dav/*',
+    ],
+    [
+      'https?://([^/]*)(/.well-known[^#]*)',
+      'https://${1}/index.php${2}',
+      '* /index.php/.well-known*',
+    ],
+    ['^https://a\\.test/\\.well-known/(x)$', 'https://b.test/$1', '/x https://b.test/x*'],
+    ['/.well-known/x.*', '/y', '/x* /y'],
+  ] as const
+  for (const [regex, replacement, expected] of cases) {
+    const found = redirect(regex, replacement).rewrites.map(
+      ({ prefix, exact, target, keepsRest }) =>
+        `${prefix.replace('/.well-known', '')}${exact ? '' : '*'} ${target}${keepsRest ? '*' : ''}`,
+    )
+    t.equal(found.join(), expected, regex)
+  }
+  for (const regex of [
+    'https://(.*)/admin',
+    '/.well-known/(a+)+',
+    '/.well-known/(a',
+    '/.well-known/\\d',
+    '',
+  ])
+    t.match(redirect(regex, '/x').closed, 'only expressions that list paths', regex)
+  t.match(redirect(`/.well-known/${'(a|b)'.repeat(40)}`, '/x').closed, 'at most 32')
 })

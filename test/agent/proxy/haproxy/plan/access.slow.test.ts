@@ -141,6 +141,7 @@ testEachVersion(t, 'asks an authentication service', async (t, version) => {
     const forwardAuth = {
       service: 'auth',
       inStack: false,
+      cookies: [],
       port,
       path: '/verify?x=1',
       responseHeaders: ['Remote-User', 'remote-groups'],

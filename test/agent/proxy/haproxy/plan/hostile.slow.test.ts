@@ -49,6 +49,7 @@ const options: fc.Arbitrary<Partial<WebRoute>> = fc.oneof(
     forwardAuth: fc.record({
       service: hostile,
       inStack: fc.boolean(),
+      cookies: fc.array(hostile, { maxLength: 2 }),
       port: fc.nat(),
       path: orValid('/'),
       responseHeaders: fc.array(hostile),
