@@ -33,6 +33,7 @@ export function backendRules(dir: string, httpsPort: number): string {
   http-request lua.apply_policy if has_policy
   http-request return ${pageReply(dir, 'forbidden')} if { var(txn.verdict) -m str forbidden }
   http-request return ${pageReply(dir, 'no-auth')} if { var(txn.verdict) -m str no-auth }
+  http-request return ${pageReply(dir, 'too-large')} if { var(txn.verdict) -m str too-large }
   http-request use-service lua.reply if { var(txn.verdict) -m str reply }
   http-request return ${pageReply(dir, 'closed')} if has_policy !{ var(txn.verdict) -m str pass }
   ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%[req.fhdr(host),regsub('^[^:]*',)]%[pathq]" if is_redirect

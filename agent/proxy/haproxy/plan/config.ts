@@ -42,13 +42,20 @@ ${commonDefaults(host.dir, idleMs)}
 frontend web from common
 ${binds(host, ports, hasFallback)}
   option idle-close-on-response
+  timeout client-fin 60s
+  # Detects clients that vanish without closing their connection.
+  option clitcpka
+  clitcpka-idle 60s
+  clitcpka-intvl 15s
+  clitcpka-cnt 8
 ${frontendRules(host.dir)}
 ${successors(host.dir)}
 ${authRelay(host)}
 defaults routes
 ${commonDefaults(host.dir, idleMs)}
   balance roundrobin
-  http-reuse always
+  # With "always", a client that stops reading blocks the others on an HTTP/2 connection to a task.
+  http-reuse safe
   retries 3
   option redispatch 1
   retry-on conn-failure empty-response
@@ -66,6 +73,8 @@ function globalSection({ dir, user, version: [major, minor] }: HaproxyHost): str
     ...(user ? [`uid ${user.uid}`, `gid ${user.gid}`] : []),
     // Newer versions warn unless this is set. The script reads no boolean samples.
     ...(major * 100 + minor >= 302 ? ['tune.lua.bool-sample-conversion normal'] : []),
+    // Workers connect to sockets by path, so they cannot be confined. This only silences a warning.
+    ...(major * 100 + minor >= 304 ? ['chroot /'] : []),
   ]
   return `global
 ${optional.map(line => `  ${line}\n`).join('')}  stats socket ${dir}/${RUNTIME_SOCKET} mode 600 level admin expose-fd listeners
@@ -74,9 +83,13 @@ ${optional.map(line => `  ${line}\n`).join('')}  stats socket ${dir}/${RUNTIME_S
   fd-hard-limit 131072
   # After a reload, the previous worker keeps its WebSockets and uploads for this long.
   hard-stop-after 24h
-  # Accepts 24 kB of headers, and leaves room for those that a route adds.
-  tune.bufsize 32768
-  tune.maxrewrite 8192
+  # Accepts 32 kB of headers. An upload fills that part of the buffer, so the rest must hold all
+  # the headers that a route and its auth service add.
+  tune.bufsize 65536
+  tune.maxrewrite 32768
+  tune.http.maxhdr 512
+  # An HTTP/2 upload sends at most this much in each round trip.
+  tune.h2.${major * 100 + minor >= 208 ? 'fe.' : ''}initial-window-size 1048576
   ssl-default-bind-options ssl-min-ver TLSv1.2
   ssl-default-bind-ciphers ${CIPHERS}
   ssl-load-extra-files none
@@ -91,6 +104,7 @@ ${optional.map(line => `  ${line}\n`).join('')}  stats socket ${dir}/${RUNTIME_S
 /** Apart from the time to connect and to send the headers, these limit only inactivity. */
 function commonDefaults(dir: string, idleMs: number): string {
   return `  mode http
+  option abortonclose
   timeout connect 2s
   timeout queue 10s
   timeout http-request 30s

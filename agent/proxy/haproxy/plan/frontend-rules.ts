@@ -1,6 +1,12 @@
 // The rules that run for every request: they identify the client and select the route.
 import { HEALTH_PATH } from '../../../../services/routes/settings.ts'
-import { CHALLENGES_MAP, CONDITIONS_ACL, ROUTES_MAP, TRUSTED_PROXIES_ACL } from './names.ts'
+import {
+  CHALLENGES_MAP,
+  CONDITIONS_ACL,
+  PROXY_PROTOCOL_ACL,
+  ROUTES_MAP,
+  TRUSTED_PROXIES_ACL,
+} from './names.ts'
 import { pageReply } from './pages.ts'
 import { COMPARED_PATH_BYTES } from './route-keys.ts'
 
@@ -18,7 +24,8 @@ export const HOST = 'req.fhdr(host),field(1,:),rtrim(.),lower'
  * txn.route (the record). X-Real-Ip always has the client's address afterwards.
  */
 export function frontendRules(dir: string): string {
-  return `  # A replaced worker leaves the request unchanged for its successor.
+  return `  tcp-request connection expect-proxy layer4 if { src -m ip -f ${dir}/${PROXY_PROTOCOL_ACL} }
+  # A replaced worker leaves the request unchanged for its successor.
   http-request set-var(txn.handover) so_name if { stopping }
   http-request allow if { var(txn.handover) -m found }
 ${ownResponses(dir)}

@@ -8,6 +8,7 @@ import {
   CONDITIONS_ACL,
   LAST_RESORTS_MAP,
   POLICIES_MAP,
+  PROXY_PROTOCOL_ACL,
   ROUTES_MAP,
   TRUSTED_PROXIES_ACL,
 } from './names.ts'
@@ -40,10 +41,10 @@ export function planMaps(
     const entries = reuseMap(next, before?.entries)
     return [name, before?.entries === entries ? before : { kind, entries }]
   }
-  const trusted = frame.trustedProxies.flatMap(cidr => addressRange(cidr)?.cidr ?? [])
   const maps = new Map([
     file(CONDITIONS_ACL, 'acl', new Map(frame.draining ? [['draining', '']] : [])),
-    file(TRUSTED_PROXIES_ACL, 'acl', new Map(trusted.map(cidr => [cidr, '']))),
+    file(TRUSTED_PROXIES_ACL, 'acl', cidrEntries(frame.trustedProxies)),
+    file(PROXY_PROTOCOL_ACL, 'acl', cidrEntries(frame.proxyProtocolSources)),
     file(CHALLENGES_MAP, 'map', challengeEntries(frame)),
     file(AUTH_SERVERS_MAP, 'map', authServerEntries(routes, endpoints)),
     file(LAST_RESORTS_MAP, 'map', lastResortsOf(backends)),
@@ -51,6 +52,10 @@ export function planMaps(
     file(ROUTES_MAP, 'map', routing),
   ])
   return reuseMap(maps, previous)
+}
+
+function cidrEntries(cidrs: readonly string[]): Entries {
+  return new Map(cidrs.flatMap(cidr => addressRange(cidr) ?? []).map(({ cidr }) => [cidr, '']))
 }
 
 function challengeEntries({ challenges }: ProxyFrame): Entries {

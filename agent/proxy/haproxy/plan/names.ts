@@ -7,6 +7,7 @@ export const AUTH_SERVERS_MAP = 'auth-servers.map'
 export const LAST_RESORTS_MAP = 'last-resorts.map'
 export const CHALLENGES_MAP = 'challenges.map'
 export const TRUSTED_PROXIES_ACL = 'trusted-proxies.acl'
+export const PROXY_PROTOCOL_ACL = 'proxy-protocol.acl'
 /** Contains the key "draining" while the node is being drained. */
 export const CONDITIONS_ACL = 'conditions.acl'
 export const SCRIPT_FILE = 'routes.lua'

@@ -12,6 +12,11 @@ const PAGES = {
   ],
   forbidden: [403, 'Access denied', 'This site does not accept requests from your address.'],
   'no-route': [404, 'Site not found', `No site is configured for this host name and path. ${WHY}`],
+  'too-large': [
+    431,
+    'Headers too large',
+    'The headers of this request and those that this site adds exceed 64 kB. Delete the cookies of this site, and try again.',
+  ],
   'no-task': [
     503,
     'Service unavailable',

@@ -2,8 +2,10 @@
 // separated by ",". A directive is a name followed by hexadecimal arguments, separated by ":".
 import {
   type BasicAuth,
+  type CorsPolicy,
   type ForwardAuth,
   PathMatch,
+  type PathRewrite,
   type RouteEntry,
   type WebRoute,
 } from '../../../../proto/index.ts'
@@ -45,9 +47,9 @@ export function policyOf(route: WebRoute, { authOwnerId }: RouteEntry): RoutePol
     ...route.allow.map(allowDirective),
     ...(basicAuth ? basicAuthDirectives(basicAuth) : []),
     ...(forwardAuth ? forwardAuthDirectives(forwardAuth, authOwnerId) : []),
-    ...(route.stripPath && prefixLength(route) > 0
-      ? [['strip', `${prefixLength(route)}`] as const]
-      : []),
+    ...stripDirectives(route),
+    ...route.rewrites.map(rewriteDirective),
+    ...(route.cors ? corsDirectives(route.cors) : []),
     ...headerDirectives('request', route.requestHeaders),
     ...headerDirectives('response', route.responseHeaders),
     ...(stickyCookie ? [stickyDirective(route)] : []),
@@ -93,9 +95,40 @@ function forwardAuthDirectives(auth: ForwardAuth, ownerId: string): Directives {
   const host = /^[\w.-]+$/.test(auth.service) ? auth.service : 'localhost'
   return [
     isValid ? ['auth', authServersKey(ownerId, auth.port), host, path] : undefined,
+    ...auth.cookies.map((name): Directive => ['cookie', name]),
     ...auth.responseHeaders.map((name): Directive | undefined =>
       isSettable(name) ? ['copy', name.toLowerCase()] : undefined,
     ),
+  ]
+}
+
+function stripDirectives(route: WebRoute): Directives {
+  const length = prefixLength(route)
+  if (!route.stripPath || length === 0) return []
+  const strip: Directive = ['strip', `${length}`]
+  return route.match === PathMatch.MATCH_EXACT ? [strip] : [strip, ['slash']]
+}
+
+function rewriteDirective(rewrite: PathRewrite): Directive | undefined {
+  const { prefix, exact, target, keepsRest, status } = rewrite
+  const isValid = /^[!-~]+$/.test(target) && [0, 301, 302].includes(status)
+  return isValid ? ['rewrite', prefix, `${exact}`, target, `${keepsRest}`, `${status}`] : undefined
+}
+
+function corsDirectives(cors: CorsPolicy): Directives {
+  const credentials = { 'access-control-allow-credentials': cors.credentials ? 'true' : '' }
+  return [
+    ['origins', ...cors.origins],
+    ...headerDirectives('cors', {
+      ...credentials,
+      'access-control-expose-headers': cors.expose.join(),
+    }),
+    ...headerDirectives('preflight', {
+      ...credentials,
+      'access-control-allow-methods': cors.methods.join(),
+      'access-control-allow-headers': cors.headers.join(),
+      'access-control-max-age': `${cors.maxAgeSeconds || ''}`,
+    }),
   ]
 }
 

@@ -6,18 +6,24 @@ import type { HaproxyBackend, HaproxyServer } from '../types.ts'
 import { digestOf } from './names.ts'
 import { memoized } from './reuse.ts'
 
-/** HAProxy 2.6 does not pool the connections of added servers unless these are set. */
-const HTTP1_OPTIONS = 'pool-max-conn -1 pool-purge-delay 2s'
-/** Few servers accept WebSockets over HTTP/2, so those use HTTP/1.1. */
-const H2C_OPTIONS = `${HTTP1_OPTIONS} proto h2 ws h1`
+/**
+ * A POST fails if the application closes an idle connection just as it is reused, so the proxy must
+ * close first. HAProxy closes half of the unneeded connections after each delay, which empties even
+ * a large pool within a second. Version 2.6 pools for added servers only if both options are set.
+ */
+const POOL_OPTIONS = 'pool-max-conn -1 pool-purge-delay 50ms'
+/** Part of each server's name. Changing it would invalidate all sticky cookies. */
+const NAME_SEED = 'pool-max-conn -1 pool-purge-delay 2s'
+/** Tasks are addressed by IP and usually sign their own certificates, so nothing can be verified. */
+const TLS_OPTIONS = ' ssl verify none sni req.fhdr(host),field(1,:)'
 /** HAProxy neither counts nor balances to such a server. Only `use-server` selects it. */
 const LAST_RESORT_OPTIONS = ' weight 0'
 
 type NamedServer = readonly [name: string, server: HaproxyServer]
 
 const isUsable = memoized(({ address }: EndpointEntry) => ({ value: isIPv4(address) }))
-/** The servers of an endpoint, by port. The ports of h2c servers are negated. */
-const knownServers = memoized<EndpointEntry, Map<number, NamedServer>>(() => new Map())
+/** The servers of an endpoint, by port and protocol options. */
+const knownServers = memoized<EndpointEntry, Map<string, NamedServer>>(() => new Map())
 
 export function isPort(port: number): boolean {
   return Number.isInteger(port) && port >= 1 && port <= 65_535
@@ -41,16 +47,23 @@ export function serversOf(
   endpoints: readonly EndpointEntry[],
 ): ReadonlyMap<string, HaproxyServer> {
   const servers = new Map<string, HaproxyServer>()
+  const protocol = protocolOptions(route)
   for (const endpoint of endpoints) {
     const port = serverPort(route, endpoint) ?? 0
     if (!isPort(port)) continue
     const known = knownServers(endpoint)
-    const key = route.h2c ? -port : port
-    const named = known.get(key) ?? serverOf(endpoint, port, route.h2c)
+    const key = `${port}${protocol}`
+    const named = known.get(key) ?? serverOf(endpoint, port, protocol)
     known.set(key, named)
     servers.set(...named)
   }
   return withLastResort(servers, endpoints)
+}
+
+/** Few servers accept WebSockets over HTTP/2, so those use HTTP/1.1. */
+function protocolOptions({ h2c, backendTls }: WebRoute): string {
+  if (backendTls) return h2c ? `${TLS_OPTIONS} alpn h2,http/1.1 ws h1` : TLS_OPTIONS
+  return h2c ? ' proto h2 ws h1' : ''
 }
 
 /**
@@ -89,10 +102,10 @@ export function lastResortsOf(
 function serverOf(
   { taskId, address, state }: EndpointEntry,
   port: number,
-  h2c: boolean,
+  protocol: string,
 ): NamedServer {
-  const options = h2c ? H2C_OPTIONS : HTTP1_OPTIONS
+  const options = POOL_OPTIONS + protocol
   const isReady = state === EndpointState.ENDPOINT_READY
-  const name = `s${digestOf(`${taskId} ${address} ${port} ${options}`)}`
+  const name = `s${digestOf(`${taskId} ${address} ${port} ${NAME_SEED}${protocol}`)}`
   return [name, { taskId, address, port, options, isReady }]
 }

@@ -15,14 +15,6 @@ local function is_allowed(ranges, address)
   return false
 end
 
--- "length" counts decoded bytes, so an escape counts as one.
-local function strip_prefix(txn, length)
-  local path, position = txn.sf:path(), 1
-  for _ = 1, length do position = position + (path:sub(position, position) == '%' and 3 or 1) end
-  txn.http:req_set_header('x-forwarded-prefix', path:sub(1, position - 1))
-  txn.http:req_set_path((path:sub(position):gsub('^/?', '/', 1)))
-end
-
 local function choose_sticky_server(txn, name, path)
   local server = txn.sf:req_cook(name)
   if server:match('^s%x+$') then txn:set_var('txn.server', server) end
@@ -32,47 +24,65 @@ local function choose_sticky_server(txn, name, path)
 end
 
 -- Returns the verdict, and the response to send if the verdict is "reply".
-local function authorize(txn, policy)
+local function authorize(txn, policy, added)
   if policy.allow and not is_allowed(policy.allow, client_address(txn)) then return 'forbidden' end
+  if policy.origins then
+    add_cors_headers(txn, policy, added)
+    -- Browsers send no credentials with a preflight request. It never reaches the application.
+    if is_preflight(txn) then return 'reply', { status = 200, headers = {}, body = '' } end
+  end
   if policy.realm or policy.auth then txn:set_var('txn.waited', 1) end
   local denial = policy.realm and basic_auth(txn, policy, client_address(txn))
   if denial then return 'reply', denial end
   if not policy.auth then return 'pass' end
-  local response = forward_auth(txn, policy)
-  if not response then return 'no-auth' end
-  return response.status < 300 and 'pass' or 'reply', response
+  return forward_auth(txn, policy, added)
 end
 
+-- Returns the same as authorize.
 local function rewrite(txn, policy)
+  local redirect = (policy.strip or policy.rewrite) and change_path(txn, policy)
+  if redirect then return 'reply', redirect end
   if policy.sticky then choose_sticky_server(txn, table.unpack(policy.sticky[1])) end
-  if policy.strip then strip_prefix(txn, tonumber(policy.strip[1][1])) end
   for _, header in ipairs(policy.request or {}) do
     txn.http:req_del_header(header[1])
-    if header[2] ~= '' then txn.http:req_add_header(header[1], header[2]) end
+    if header[2] ~= '' and not add_request_header(txn, header[1], header[2]) then return 'too-large' end
   end
-  if policy.response then txn:set_var('txn.has_response_headers', 1) end
+  return 'pass'
 end
 
 core.register_action('apply_policy', { 'http-req' }, function(txn)
   local policy = find_policy(txn:get_var('txn.route'):match('^[^:]*:[^:]*:[^:]*:([^:]*)'))
   if not policy then return end
-  local verdict, reply = authorize(txn, policy)
-  if verdict == 'pass' then rewrite(txn, policy) end
-  txn:set_priv({ policy = policy, reply = reply })
+  -- The response headers that depend on this request.
+  local added = {}
+  local verdict, reply = authorize(txn, policy, added)
+  if verdict == 'pass' then verdict, reply = rewrite(txn, policy) end
+  if verdict == 'pass' and (policy.response or added[1]) then txn:set_var('txn.has_response_headers', 1) end
+  txn:set_priv({ policy = policy, reply = reply, added = added })
   txn:set_var('txn.verdict', verdict)
 end)
 
 core.register_action('set_response_headers', { 'http-res' }, function(txn)
-  for _, header in ipairs(txn:get_priv().policy.response) do
+  for _, header in ipairs(txn:get_priv().policy.response or {}) do
     txn.http:res_del_header(header[1])
     if header[2] ~= '' then txn.http:res_add_header(header[1], header[2]) end
+  end
+  for _, header in ipairs(txn:get_priv().added) do
+    if header.replaces then txn.http:res_del_header(header[1]) end
+    txn.http:res_add_header(header[1], header[2])
   end
 end)
 
 core.register_service('reply', 'http', function(applet)
   local reply = applet:get_priv().reply
   applet:set_status(reply.status)
-  for _, header in ipairs(reply.headers) do applet:add_header(header[1], header[2]) end
+  local replaced = {}
+  for _, headers in ipairs({ applet:get_priv().added, reply.headers }) do
+    for _, header in ipairs(headers) do
+      if not replaced[header[1]] then applet:add_header(header[1], header[2]) end
+      if header.replaces then replaced[header[1]] = true end
+    end
+  end
   applet:add_header('content-length', tostring(#reply.body))
   applet:start_response()
   if applet.method ~= 'HEAD' then applet:send(reply.body) end

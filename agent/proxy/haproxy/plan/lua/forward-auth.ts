@@ -54,21 +54,39 @@ local function query_auth_service(key, request)
   end
 end
 
--- Returns the service's response, or nil if there is none. After a 2xx response, the headers that
--- the route lists have only the values from that response.
-local function forward_auth(txn, policy)
+-- Returns false if the header does not fit into the buffer, which HAProxy itself does not report.
+local function add_request_header(txn, name, value)
+  local count = txn.f:req_fhdr_cnt(name)
+  txn.http:req_add_header(name, value)
+  return txn.f:req_fhdr_cnt(name) > count
+end
+
+local function is_listed_cookie(policy, cookie)
+  for _, listed in ipairs(policy.cookie or {}) do
+    local prefix = listed[1]:match('^(.*)%*$') or listed[1] .. '='
+    if cookie:sub(1, #prefix) == prefix then return true end
+  end
+  return false
+end
+
+-- Returns the verdict, and the service's response if it denies the request. After a 2xx response,
+-- the listed headers have only the values from that response, and "added" has the listed cookies.
+local function forward_auth(txn, policy, added)
   local key, host, path = table.unpack(policy.auth[1])
   local headers = txn.http:req_get_headers()
   local response = query_auth_service(key, auth_request(txn, headers, host, path))
-  if not response or response.status >= 300 then return response end
+  if not response then return 'no-auth' end
+  if response.status >= 300 then return 'reply', response end
   local copied = {}
   for _, copy in ipairs(policy.copy or {}) do copied[dashed(copy[1])] = copy[1] end
   for name in pairs(headers) do
     if copied[dashed(name)] then txn.http:req_del_header(name) end
   end
   for _, header in ipairs(response.headers) do
-    if copied[dashed(header[1])] == header[1] then txn.http:req_add_header(header[1], header[2]) end
+    local name, value = header[1], header[2]
+    if copied[dashed(name)] == name and not add_request_header(txn, name, value) then return 'too-large' end
+    if name == 'set-cookie' and is_listed_cookie(policy, value) then table.insert(added, header) end
   end
-  return response
+  return 'pass'
 end
 `

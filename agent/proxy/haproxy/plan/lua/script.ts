@@ -3,12 +3,22 @@
 import { ACTIONS_LUA } from './actions.ts'
 import { BASIC_AUTH_LUA } from './basic-auth.ts'
 import { FORWARD_AUTH_LUA } from './forward-auth.ts'
+import { CORS_LUA } from './cors.ts'
+import { PATHS_LUA } from './paths.ts'
 import { POLICIES_LUA } from './policies.ts'
 import { RELAY_LUA } from './relay.ts'
 
 let script: string | undefined
 
 export function luaScript(): string {
-  script ??= [POLICIES_LUA, BASIC_AUTH_LUA, RELAY_LUA, FORWARD_AUTH_LUA, ACTIONS_LUA].join('')
+  script ??= [
+    POLICIES_LUA,
+    BASIC_AUTH_LUA,
+    RELAY_LUA,
+    FORWARD_AUTH_LUA,
+    CORS_LUA,
+    PATHS_LUA,
+    ACTIONS_LUA,
+  ].join('')
   return script
 }

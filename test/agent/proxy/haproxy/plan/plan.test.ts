@@ -102,7 +102,14 @@ t.test('containers that share a route are all its servers', async t => {
 })
 
 t.test('a route with an invalid option is closed', async t => {
-  const forwardAuth = { service: 'auth', inStack: false, port: 80, path: '/', responseHeaders: [] }
+  const forwardAuth = {
+    service: 'auth',
+    inStack: false,
+    cookies: [],
+    port: 80,
+    path: '/',
+    responseHeaders: [],
+  }
   const invalid = [
     { allow: ['10.0.0.0/33'] },
     { allow: ['everyone'] },
@@ -173,4 +180,11 @@ t.test('a route that containers share has the servers of all of them', async t =
     [...servers].map(({ port }) => port),
     [81, 82],
   )
+})
+
+t.test('declines a chroot only on the versions that warn without one', async t => {
+  const configFor = (minor: number): string =>
+    planProxy(proxyState(), { dir: '/p', version: [3, minor], hasIpv6: false }, undefined).config
+  t.match(configFor(4), /^ {2}chroot \/$/m)
+  t.notMatch(configFor(3), 'chroot', 'these would make a system call that the unit forbids')
 })

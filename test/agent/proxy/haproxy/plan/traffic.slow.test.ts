@@ -168,9 +168,11 @@ testEachVersion(t, 'balances, retries and keeps clients on their task', async (t
     'a GET is repeated',
   )
   const peers = new Set<number>()
+  const agent = new http.Agent({ keepAlive: true })
+  t.teardown(() => agent.destroy())
   for (let count = 0; count < 20; count++)
-    peers.add((await proxy.echo('http://single.test')).peerPort)
-  t.ok(peers.size < 20, 'clients share connections to the task')
+    peers.add((await proxy.echo('http://single.test', { agent })).peerPort)
+  t.ok(peers.size < 20, 'requests share connections to the task')
 
   const first = await proxy.get('http://sticky.test')
   const [setCookie = ''] = first.headers['set-cookie'] ?? []
