@@ -1,5 +1,6 @@
 // Checks the host's firewall, and the engine's rules that a firewall reload can delete.
 import { existsSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { missingRules } from '../../agent/network/host-firewall/amendments.ts'
 import {
@@ -17,6 +18,9 @@ import type { DaemonConfig } from '../options.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 import { servedPorts } from './proxy.ts'
 import { VXLAN_PORT, WIREGUARD_PORT } from '../../services/net/reserved-ports.ts'
+import { systemFs } from '../../runtime/fs.ts'
+import { deviceOf } from '../host/follow-addresses.ts'
+import { readAddresses, sourceAddress } from '../host/stored-addresses.ts'
 
 const VXLAN = `${VXLAN_PORT}/udp`
 const ENGINE_NFTABLES: FirewallFinding = {
@@ -48,12 +52,17 @@ export async function checkFirewall(
     const isCutOff =
       (hasNetworks || bridges.includes(': docker0:')) &&
       (await isEngineNatMissing(commands, ruleset))
+    const devices = await arrivalDevices(config.dataDir, run)
+    const deviceFor = (port: string): string | undefined =>
+      tcp.includes(port) ? devices.advertised : devices.dataPath
     const findings = [
       // A cluster of one host needs no open ports.
-      ...closedPorts(ruleset, [...tcp, VXLAN, `${WIREGUARD_PORT}/udp`]).map(closed =>
+      ...closedPorts(ruleset, [...tcp, VXLAN, `${WIREGUARD_PORT}/udp`], deviceFor).map(closed =>
         finding(hasPeers && closed.ports.includes(VXLAN) ? 'fault' : 'note', closed),
       ),
-      ...closedPorts(ruleset, await servedPorts(config)).map(closed => finding('note', closed)),
+      ...closedPorts(ruleset, await servedPorts(config), () => devices.outside).map(closed =>
+        finding('note', closed),
+      ),
       ...ruleFindings(ruleset, hasNetworks),
       ...(isCutOff ? [finding('fault', ENGINE_NAT_MISSING)] : []),
       ...(ruleset.hasEngineTable ? [finding('note', ENGINE_NFTABLES)] : []),
@@ -65,6 +74,28 @@ export async function checkFirewall(
   } catch (error) {
     const text = `cannot read the firewall rules: ${messageOf(error)}`
     return [{ part: 'firewall', verdict: 'note', text }]
+  }
+}
+
+/**
+ * Returns the interfaces on which traffic arrives, as far as they are known. A host that is not in a
+ * cluster is assumed to use the interface of its default route.
+ */
+async function arrivalDevices(
+  dataDir: string,
+  run: RunProgram,
+): Promise<Record<'outside' | 'advertised' | 'dataPath', string | undefined>> {
+  const { output } = await run(['ip', 'route', 'show', 'default'])
+  const outside = / dev (\S+)/.exec(output)?.[1]
+  const stored = await readAddresses(systemFs, dataDir).catch(() => undefined)
+  if (stored === undefined) return { outside, advertised: outside, dataPath: outside }
+  const interfaces = networkInterfaces()
+  const dataPath = deviceOf(interfaces, sourceAddress(stored))
+  const isShared = stored.address === stored.dataPathAddress
+  return {
+    outside,
+    dataPath,
+    advertised: isShared ? dataPath : deviceOf(interfaces, stored.address),
   }
 }
 

@@ -30,6 +30,7 @@ async function doctor(t: Test, rules: Rules, isMember = false, proxyConfig = '')
   })
   const config = { dataDir, runDir: dataDir, listen: '0.0.0.0:2377', volumeListen: '0.0.0.0:2378' }
   const findings = await checkFirewall(config, async argv => {
+    if (argv.includes('route')) return { code: 0, output: 'default via 192.0.2.9 dev eth0\n' }
     if (argv[0] === 'ip') return { code: 0, output: '3: docker0: <UP>\n4: ovb1001: <UP>\n' }
     if (argv.includes('peers')) return { code: 0, output: 'elements = { 192.0.2.2 }' }
     const { code, stdout } = await model(rules).run(argv)
@@ -68,13 +69,39 @@ t.test('closed ports', async t => {
   )
 })
 
+t.test('a rule opens no port if it is for other packets, or follows a catch-all', async t => {
+  const reject = '-j REJECT --reject-with icmp-host-prohibited'
+  const iptables = (rule: string, ...later: string[]): Rules => ({
+    filter: `-P INPUT ACCEPT\n${[rule, reject, ...later].map(it => `-A INPUT ${it}\n`).join('')}`,
+  })
+  for (const rules of [
+    iptables('-p udp -m udp --sport 123 -j ACCEPT'),
+    iptables('-p tcp -m multiport --sports 80,443 -j ACCEPT'),
+    iptables('-i tailscale0 -j ACCEPT'),
+    iptables('! -i eth+ -j ACCEPT'),
+    iptables('-p gre -j ACCEPT'),
+    iptables('-i lo -j ACCEPT', '-p tcp -m tcp --dport 2377 -j ACCEPT'),
+    { nft: input('udp sport { 53, 123 } accept', 'iifname { "wg0", "tun*" } accept') },
+  ])
+    t.match(await doctor(t, rules), CLOSED, JSON.stringify(rules))
+  for (const rules of [
+    iptables('-i eth+ -j ACCEPT'),
+    iptables('! -i wg0 -j ACCEPT'),
+    { nft: input('th sport 1024-65535 accept') },
+    { nft: input('th dport != 22 accept') },
+    { nft: input('iifname { "lo", "eth0" } accept') },
+    { nft: input('iifname @trusted accept') },
+  ])
+    t.match(await doctor(t, rules), /^ok: /, JSON.stringify(rules))
+})
+
 t.test('ports that may be open', async t => {
   const trusted = `${recorded('ufw')}-A ufw-user-input -s 10.0.0.0/24 -j ACCEPT\n`
   for (const rules of [
     {},
     { filter: trusted },
     { nft: recorded('firewalld-open') },
-    { nft: input('iifname "eth1" accept') },
+    { nft: input('iifname "eth0" accept') },
     { nft: input('th dport @cluster accept') },
   ])
     t.match(await doctor(t, rules), /^ok: [^\n]*$/)
@@ -86,7 +113,7 @@ t.test('a member with peers', async t => {
 })
 
 t.test('a table that Skein cannot change', async t => {
-  const nft = nftTable('inet f', { c: ['input drop', 'iifname "eth1" accept'] }, 'owner')
+  const nft = nftTable('inet f', { c: ['input drop', 'iifname "eth0" accept'] }, 'owner')
   t.equal(
     await doctor(t, { nft }),
     'note: nftables table inet f lacks the rules for DNS queries and container traffic; another program owns the table, so Skein cannot add them: add these rules to the definition of table inet f: chain c: ct mark and 0xfffc0000 == 0x4f540000 accept comment "skein-marked"; chain c: iifname "ovwg0" udp dport 4791 accept comment "skein-tunnel"',

@@ -58,11 +58,14 @@ export async function checkNetworks(
     ...overlayTargets(view, networks),
   ].filter(isPeer)
   const probes = await probeAll(deps, view, targets)
+  const [device] =
+    [...devices.addresses].find(([, own]) => own.some(it => it.address === view.state.address)) ??
+    []
   return make(v1.NetworkReport, {
     networks: conditions,
     probes,
     problems: [...view.problems],
-    firewall: await firewallProblems(deps.commands, networks),
+    firewall: await firewallProblems(deps.commands, networks, device),
   })
 }
 

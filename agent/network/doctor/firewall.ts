@@ -12,9 +12,10 @@ import { VXLAN_PORT, WIREGUARD_PORT } from '../../../services/net/reserved-ports
 export async function firewallProblems(
   commands: Commands,
   networks: readonly NetworkPlan[],
+  dataPathDevice?: string,
 ): Promise<FirewallProblem[]> {
   if (networks.length === 0) return []
-  const found = await examine(commands, networks).catch((error: unknown) => [
+  const found = await examine(commands, networks, dataPathDevice).catch((error: unknown) => [
     { what: `cannot read the firewall rules: ${messageOf(error)}`, next: 'skein doctor' },
   ])
   return found.map(problem => make(v1.FirewallProblem, problem))
@@ -23,6 +24,7 @@ export async function firewallProblems(
 async function examine(
   commands: Commands,
   networks: readonly NetworkPlan[],
+  dataPathDevice: string | undefined,
 ): Promise<readonly Partial<FirewallProblem>[]> {
   const withIpv6 = networks.some(({ ipv6 }) => ipv6 !== undefined)
   const ruleset = await readRuleset(commands, withIpv6)
@@ -31,7 +33,11 @@ async function examine(
     next: advice,
   }))
   const closed = [VXLAN_PORT, WIREGUARD_PORT].flatMap(udpPort =>
-    closedPorts(ruleset, [`${udpPort}/udp`]).map(({ what, next }) => ({ what, next, udpPort })),
+    closedPorts(ruleset, [`${udpPort}/udp`], () => dataPathDevice).map(({ what, next }) => ({
+      what,
+      next,
+      udpPort,
+    })),
   )
   // The engine's nftables backend drops all routed packets on an internal network, and no rule in
   // another table can override that.

@@ -34,17 +34,24 @@ export function activeFirewalls({ tables }: HostRuleset): readonly string[] {
 /**
  * Returns a finding for each firewall that is certain to block some of the ports for all hosts.
  * @param ports for example `2377/tcp`
+ * @param deviceFor returns the interface on which other hosts reach a port, if known
  */
 export function closedPorts(
   { tables }: HostRuleset,
   ports: readonly string[],
+  deviceFor: (port: string) => string | undefined,
 ): readonly (FirewallFinding & { readonly ports: readonly string[] })[] {
   return tables.flatMap(table => {
     const chains = closedChains(table)
-    const closed = ports.filter(port => chains.some(chain => !mayAccept(table, chain, port)))
+    const isClosed = (port: string, device?: string): boolean =>
+      chains.some(chain => !mayAccept(table, chain, port, device))
+    const closed = ports.filter(port => isClosed(port, deviceFor(port)))
     if (closed.length === 0) return []
-    const what = `${firewallName(table)} blocks ${closed.join(', ')} from other hosts`
-    return [{ what, next: openingAdvice(table, closed), ports: closed }]
+    const openElsewhere = closed.find(port => !isClosed(port))
+    const where = openElsewhere === undefined ? '' : ` on ${deviceFor(openElsewhere)}`
+    const what = `${firewallName(table)} blocks ${closed.join(', ')} from other hosts${where}`
+    const condition = where && `if other hosts connect${where}: `
+    return [{ what, next: condition + openingAdvice(table, closed), ports: closed }]
   })
 }
 

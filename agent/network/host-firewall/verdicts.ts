@@ -1,6 +1,7 @@
 // Estimates what another program's chains do with a packet. The patterns cover the syntax of both
 // nftables and iptables.
 import type { FilterChain, FilterRule, FilterTable } from './ruleset.ts'
+import { WIREGUARD_PORT } from '../../../services/net/reserved-ports.ts'
 
 /** The parts of a rule that do not depend on who sends a packet or where it goes. */
 const UNSPECIFIC = [
@@ -15,10 +16,17 @@ const ACCEPT = /(^| )(accept|-j ACCEPT)\b/
 const RETURN = /(^| )(return|-j RETURN)$/
 /** Matches rules that never apply to a new connection from another host. */
 const UNRELATED = [
-  /(?<!! )(^| )(iif|iifname|-i) "?(lo\b|ov[bw]|docker|br-[0-9a-f]{12})/,
+  /(?<!! )(-p|ip protocol|l4proto) (?!tcp|udp|all|vmap)\w/,
   /(ct state|--ctstate|--state) (?!.*\b(new|untracked)\b)/i,
   /--mark |\b(ct status|ct mark|ip6 [sd]addr|nfproto ipv6)\b|(?<!with )\b(icmp|icmpv6|igmp)\b/,
 ]
+/** The groups are the negation in iptables, the negation in nftables, and the values. */
+const INTERFACES = /(! )?(?<!\S)(?:iif|iifname|-i) (!= )?(\{[^}]*\}|(?!vmap |[@.])\S+)/
+const SOURCE_PORTS = /(! )?(?:--)?sports? (!= )?(\{[^}]*\}|[\d,:-]+)(?= |$)/
+const DESTINATION_PORTS = /(! )?(?:--)?dports? (!= )?(\{[^}]*\}|[\d,:-]+)(?= |$)/
+const LOCAL_INTERFACE = /^(lo\b|ov[bw]|docker|br-[0-9a-f]{12})/
+/** Stands for the source port that the kernel chooses for a connection or a VXLAN packet. */
+const EPHEMERAL_PORT = 50_001
 
 /**
  * Whether a base chain drops or rejects the packets that none of its rules mention, either by its
@@ -42,11 +50,18 @@ export function catchAllRule(table: FilterTable, chain: FilterChain): FilterRule
 /**
  * Whether any rule may accept a new connection from another host to a port such as `2377/tcp`. A
  * rule that is restricted to some sources counts, so only a result of false is certain.
+ * @param device the interface on which the connection arrives, if known
  */
-export function mayAccept(table: FilterTable, chain: FilterChain, port: string): boolean {
+export function mayAccept(
+  table: FilterTable,
+  chain: FilterChain,
+  port: string,
+  device: string | undefined,
+): boolean {
   const reached = new Set([chain])
-  for (const { rules } of reached)
-    for (const { text } of rules) {
+  for (const each of reached)
+    for (const { text } of reachableRules(table, each)) {
+      if (!mayArriveOn(text, device)) continue
       if (UNRELATED.some(pattern => pattern.test(text)) || !mayMatch(text, port)) continue
       if (ACCEPT.test(text) || text.includes('vmap @')) return true
       for (const [, name = ''] of text.matchAll(JUMP)) {
@@ -57,13 +72,40 @@ export function mayAccept(table: FilterTable, chain: FilterChain, port: string):
   return false
 }
 
+function reachableRules(table: FilterTable, chain: FilterChain): readonly FilterRule[] {
+  const last = catchAllRule(table, chain)
+  // A rule for one protocol, or with a rate limit, lets other packets continue.
+  if (last === undefined || /\b(tcp|udp|limit)\b/.test(last.text)) return chain.rules
+  return chain.rules.slice(0, chain.rules.indexOf(last) + 1)
+}
+
+function mayArriveOn(text: string, device: string | undefined): boolean {
+  const [, not, unequal, listed] = INTERFACES.exec(text) ?? []
+  if (listed === undefined) return true
+  const isNegated = Boolean(not ?? unequal)
+  const names: readonly string[] = listed.match(/[^\s{},"]+/g) ?? []
+  if (device === undefined) return isNegated || names.some(name => !LOCAL_INTERFACE.test(name))
+  const matches = (name: string): boolean =>
+    /[*+]$/.test(name) ? device.startsWith(name.slice(0, -1)) : name === device
+  return names.some(matches) !== isNegated
+}
+
 function mayMatch(text: string, port: string): boolean {
   const [number, protocol] = port.split('/')
   const protocols: readonly string[] = text.match(/\b(tcp|udp)\b/g) ?? []
   if (protocols.length > 0 && !protocols.includes(protocol ?? '')) return false
-  const [, listed] = /dports? (\{[^}]*\}|[\d,:-]+)(?= |$)/.exec(text) ?? []
-  if (listed === undefined) return true
-  return [...listed.matchAll(/(\d+)(?:[-:](\d+))?/g)].some(
-    ([, from, to = from]) => Number(from) <= Number(number) && Number(number) <= Number(to),
+  // WireGuard sends from the port on which it listens.
+  const source = Number(number) === WIREGUARD_PORT ? WIREGUARD_PORT : EPHEMERAL_PORT
+  return (
+    allowsPort(text, DESTINATION_PORTS, Number(number)) && allowsPort(text, SOURCE_PORTS, source)
   )
+}
+
+function allowsPort(text: string, condition: RegExp, port: number): boolean {
+  const [, not, unequal, listed] = condition.exec(text) ?? []
+  if (listed === undefined) return true
+  const isListed = [...listed.matchAll(/(\d+)(?:[-:](\d+))?/g)].some(
+    ([, from, to = from]) => Number(from) <= port && port <= Number(to),
+  )
+  return isListed !== Boolean(not ?? unequal)
 }
