@@ -1,19 +1,18 @@
 // Chooses the address pools of a new cluster. The allocator skips the routes that nodes report, but
 // not the rest of the network around them, such as the other subnets of a cloud's private network.
-import {
-  DEFAULT_POOLS,
-  findFreeSubnet,
-  overlappingRoutes,
-  takenByRoute,
-} from '../../manager/allocator/subnet.ts'
+import { findFreeSubnet, overlappingRoutes, takenByRoute } from '../../manager/allocator/subnet.ts'
 import type { HostFinding } from '../doctor/finding.ts'
 import { unroutableReason } from '../../services/net/ranges.ts'
 
-/** The alternatives to the default pool. The first group that has a pool without routes is used. */
-const ALTERNATIVES: readonly (readonly string[])[] = [
-  [0, 64, 128, 192].map(octet => `10.${octet}.0.0/10`),
-  Array.from({ length: 16 }, (_, index) => `10.${index * 16}.0.0/12`),
-  ['198.18.0.0/15', '100.64.0.0/12'],
+/**
+ * The first group that has a pool without routes is used, and its pools fill up in order. The start
+ * of 10.0.0.0/8 is left to the clouds' private networks, 10.32.0.0/12 to k3s and Weave, and
+ * 100.64.0.0/10 to Tailscale, which drops other traffic from that range.
+ */
+const CANDIDATES: readonly (readonly string[])[] = [
+  ['10.48.0.0/12', '10.16.0.0/12', '10.64.0.0/10', '10.128.0.0/10', '10.192.0.0/10'],
+  Array.from({ length: 12 }, (_, index) => `10.${64 + index * 16}.0.0/12`),
+  ['198.18.0.0/15'],
 ]
 /** A pool is unusable if routes leave no subnet of this prefix length. */
 const SMALLEST_SUBNET = 24
@@ -22,7 +21,7 @@ const SMALLEST_SUBNET = 24
  * @param requested the pools that the user specified, if any
  * @param routes the host's routes, as CIDRs
  * @param swarmSubnets the subnets of a Docker Swarm on the host. The allocator does not skip them.
- * @returns the pools to store; none means the default
+ * @returns the pools to store
  */
 export function choosePools(
   requested: readonly string[],
@@ -39,8 +38,7 @@ export function choosePools(
     }
   const taken = [...routes, ...swarmSubnets]
   const isFree = (pool: string): boolean => overlappingRoutes(pool, taken).length === 0
-  if (DEFAULT_POOLS.every(isFree)) return { pools: [], findings: [] }
-  const pools = ALTERNATIVES.map(group => group.filter(isFree)).find(free => free.length > 0)
+  const pools = CANDIDATES.map(group => group.filter(isFree)).find(free => free.length > 0)
   if (pools !== undefined) return { pools, findings: [] }
   const text = "every default address pool overlaps this host's routes"
   const next = 'specify an unused range with --default-addr-pool'

@@ -58,22 +58,26 @@ t.test('a NAT is confirmed by a manager, or else must be plausible or declared',
 
 t.test("the default pools avoid the host's routes, and explicit pools are checked", async t => {
   const pools = (...routes: string[]): string => choosePools([], routes).pools.join(' ')
-  t.equal(pools('192.168.1.0/24', 'fd00::/64'), '')
-  t.equal(pools('10.0.1.0/24', '10.128.0.1/32'), '10.64.0.0/10 10.192.0.0/10')
+  t.equal(
+    pools('192.168.1.0/24', 'fd00::/64'),
+    '10.48.0.0/12 10.16.0.0/12 10.64.0.0/10 10.128.0.0/10 10.192.0.0/10',
+  )
+  t.equal(
+    pools('10.0.1.0/24', '10.128.0.1/32'),
+    '10.48.0.0/12 10.16.0.0/12 10.64.0.0/10 10.192.0.0/10',
+  )
   t.equal(pools('10.0.0.0/9', '10.128.0.0/10', '10.192.0.0/11'), '10.224.0.0/12 10.240.0.0/12')
-  t.equal(pools('10.0.0.0/8', '100.64.0.0/10'), '198.18.0.0/15')
-  t.match(choosePools([], ['10.0.0.0/8', '100.64.0.0/10', '198.18.0.0/16']).findings, [
-    { verdict: 'fault' },
-  ])
+  t.equal(pools('10.0.0.0/8'), '198.18.0.0/15')
+  t.match(choosePools([], ['10.0.0.0/8', '198.18.0.0/16']).findings, [{ verdict: 'fault' }])
   t.strictSame(choosePools(['10.9.0.0/16'], ['10.8.0.0/16']).findings, [])
   t.match(choosePools(['10.9.0.0/16'], ['10.9.1.0/24']).findings, [{ verdict: 'note' }])
   t.match(choosePools(['10.9.0.0/16'], ['10.0.0.0/8']).findings, [{ verdict: 'fault' }])
 })
 
 t.test('the default pools avoid a Docker Swarm, and an explicit overlap is reported', async t => {
-  const swarm = ['10.0.0.0/24', '10.0.1.0/24']
+  const swarm = ['10.0.0.0/24', '10.48.1.0/24']
   t.strictSame(choosePools([], ['192.168.1.0/24'], swarm), {
-    pools: ['10.64.0.0/10', '10.128.0.0/10', '10.192.0.0/10'],
+    pools: ['10.16.0.0/12', '10.64.0.0/10', '10.128.0.0/10', '10.192.0.0/10'],
     findings: [],
   })
   t.strictSame(choosePools(['10.9.0.0/16'], [], swarm).findings, [])

@@ -42,7 +42,7 @@ t.test('init rejects an address that the host lacks, unless it is behind NAT', a
     stdout: ` ${public1}:2377\n`,
     stderr: `only if a 1:1 NAT forwards it to ${h1.address}`,
   })
-  t.match(await run(h1, 'info'), '10.0.0.0/10, 10.128.0.0/10, 10.192.0.0/10')
+  t.match(await run(h1, 'info'), '10.48.0.0/12, 10.16.0.0/12, 10.128.0.0/10, 10.192.0.0/10')
 })
 
 t.test('join rejects a stopped engine, and an address that the NAT does not use', async t => {

@@ -167,7 +167,10 @@ t.test('applications migrate as the manual describes', { timeout: LIMIT_MS }, as
     await follow(t, 'migrate-from-swarm', {
       'the daemons restart': () => Promise.all(lab.hosts.map(host => cluster.startDaemon(host))),
       'both clusters run': async () => {
-        t.match(await cluster.run(h1, 'info'), /pools: +10\.128\.0\.0\/10, 10\.192\.0\.0\/10$/m)
+        t.match(
+          await cluster.run(h1, 'info'),
+          /pools: +10\.48\.0\.0\/12, 10\.16\.0\.0\/12, 10\.128\.0\.0\/10, 10\.192\.0\.0\/10$/m,
+        )
         const service = '--name other --constraint node.hostname==h2 -p 8081:80 skein/tools:1 web'
         await cluster.run(h1, 'service', 'create', ...service.split(' '))
         await sh(h3, `curl -fsS --retry 30 --retry-all-errors -m 5 http://${h1.address}:8081/`)
