@@ -30,6 +30,7 @@ export type HostDescription = Pick<
   | 'wireguardPublicKey'
   | 'underlayMtu'
   | 'hostRoutes'
+  | 'policyRoutes'
   | 'ipv6'
   | 'apiAddress'
   | 'certificateIssuer'

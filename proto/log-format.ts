@@ -128,6 +128,9 @@ export const BOUND_NAMES_FORMAT = 6
 /** First log format version that records the secrets of earlier cluster backups. */
 export const BACKUP_SECRETS_FORMAT = 6
 
+/** First log format version in which a cluster can have a second, retiring ingress network. */
+export const RENUMBER_FORMAT = 6
+
 /** First log format version that supports restoring volumes in place. */
 export const RESTORE_IN_PLACE_FORMAT = 5
 

@@ -7,10 +7,11 @@ import type { PortHolder } from './ports/hold.ts'
 import { nftTables } from './nft/tables.ts'
 import type { PassResult } from './pass-result.ts'
 import { planChanges } from './kernel/plan-change.ts'
-import { gatewayOf, planNetworks, type DataPlanePlan } from './plan/plan.ts'
+import { planNetworks, type DataPlanePlan } from './plan/plan.ts'
 import { touched } from './plan/touched.ts'
 import type { NetworkState } from './types.ts'
 import type { Tunnel } from './wireguard/tunnel.ts'
+import { meshMembers } from '../../services/net/ingress.ts'
 
 /** State of the node after a reconcile pass that found no problems. */
 export interface ReconciledState {
@@ -63,11 +64,8 @@ async function reservePorts(
   { networks, nodeId }: NetworkState,
   own: readonly string[],
 ): Promise<boolean> {
-  const tables = [...networks.values()].filter(
-    table => table.ingress && gatewayOf(table, nodeId) !== undefined,
-  )
-  const ports = tables.flatMap(table => meshPorts({ ...table, endpoints: [] }, nodeId, own))
-  return tables.length === 0 || (await holder.hold(ports)).size === 0
+  const ports = meshPorts({ ...meshMembers(networks, nodeId), endpoints: [] }, nodeId, own)
+  return (await holder.hold(ports)).size === 0
 }
 
 /**

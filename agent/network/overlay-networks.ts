@@ -25,6 +25,7 @@ import {
   type TaskNetworking,
   NO_NETWORKING,
 } from './types.ts'
+import { meshMembers } from '../../services/net/ingress.ts'
 
 const DEBOUNCE_MS = 10
 const RETRY_MS = 1_000
@@ -121,11 +122,7 @@ export class OverlayNetworks implements NodeNetworks {
     const stranded = newlyStranded(this.#state, state)
     firewall.gone([...removed].filter(address => !stranded.lost.has(address)))
     holder.gone(removed)
-    holder.serve(
-      [...state.networks.values()]
-        .filter(table => table.ingress)
-        .flatMap(table => relayedPorts(table, state.nodeId)),
-    )
+    holder.serve(relayedPorts(meshMembers(state.networks, state.nodeId), state.nodeId))
     for (const address of added) firewall.returned(address)
     if (state.networks.size > (this.#state?.networks.size ?? 0)) this.#firewallLoop.trigger()
     this.#state = state

@@ -313,11 +313,11 @@ export class NetworkPass {
       const error = overlapError(network, routes, this.#deps.nodeName)
       if (error !== undefined) rejected.set(network.id, error)
     }
-    return {
-      ...plan,
-      refused: rejected,
-      networks: plan.networks.filter(network => !rejected.has(network.id)),
-    }
+    if (rejected.size === 0) return plan
+    // Plan again, so that no published port leads to a task on a rejected network.
+    const networks = new Map([...state.networks].filter(([id]) => !rejected.has(id)))
+    const usable = planNetworks({ ...state, networks }, linkMtu, hostAddresses(devices))
+    return { ...plan, refused: rejected, networks: usable.networks }
   }
 
   /**

@@ -9,6 +9,7 @@ import { type RevisionProgress, RevisionMarks } from '../tables/revision-marks.t
 import type { AgentEndpointTables } from '../tables/tables.ts'
 import { applyRoutes } from './table.ts'
 import type { NodeProxy, ProxyState } from './types.ts'
+import { ingressTables } from '../../services/net/ingress.ts'
 
 const NO_ENDPOINTS: readonly EndpointEntry[] = []
 
@@ -67,10 +68,11 @@ export class ProxyFeed {
   }
 
   #update(table: RouteTable, { networks }: AgentEndpointTables, reach: ReachSnapshot): void {
-    const ingress = table.frame.serves && [...networks.values()].find(each => each.ingress)
-    const endpoints = ingress
-      ? effectiveEndpoints(ingress, reach, table.routes.values())
-      : NO_ENDPOINTS
+    const ingress = table.frame.serves ? ingressTables(networks) : []
+    const lists = ingress.map(each =>
+      effectiveEndpoints(each, reach, table.routes.values(), ingress),
+    )
+    const endpoints = lists.length > 1 ? lists.flat() : (lists[0] ?? NO_ENDPOINTS)
     if (table === this.#state?.table && areSame(endpoints, this.#state.endpoints)) return
     this.#state = { revision: this.#marks.advance(), table, endpoints }
     this.#proxy.update(this.#state)

@@ -8,6 +8,7 @@ import {
 } from '../../proto/index.ts'
 import type { Endpoints } from '../../services/net/endpoint-list.ts'
 import type { ReachSnapshot, UnreachableEndpoint } from './types.ts'
+import { ingressTables } from '../../services/net/ingress.ts'
 
 const {
   ENDPOINT_READY: READY,
@@ -35,11 +36,13 @@ export function isUnverified({ state }: EndpointEntry): boolean {
  * it is not. If none of a service's endpoints is reachable, its reachable fallbacks are READY, or
  * else all of its other endpoints.
  * @param routes routes whose containers can stand in for each other, like the tasks of a service
+ * @param group the tables whose endpoints share the traffic, including `table`
  */
 export function effectiveEndpoints(
   table: NetworkTable,
   reach: ReachSnapshot,
   routes: Iterable<RouteEntry> = [],
+  group: readonly NetworkTable[] = [table],
 ): Endpoints {
   const { endpoints } = table
   if (reach.isAllReachable && !endpoints.some(isUnverified)) return endpoints
@@ -49,7 +52,9 @@ export function effectiveEndpoints(
   const poolOf = ({ serviceId, project, aliases, taskId }: EndpointEntry): string =>
     owners.get(serviceId) ?? (serviceId || (aliases[0] ? `${project} ${aliases[0]}` : taskId))
   const isReached = (row: EndpointEntry): boolean => reach.of(table, row) === 'reachable'
-  const reached = endpoints.filter(row => isOffered(row) && isReached(row))
+  const reached = group.flatMap(each =>
+    each.endpoints.filter(row => isOffered(row) && reach.of(each, row) === 'reachable'),
+  )
   const served = new Set(reached.map(poolOf))
   const servedNormally = new Set(reached.filter(row => row.state !== FALLBACK).map(poolOf))
   const stateOf = (row: EndpointEntry): EndpointState => {
@@ -82,20 +87,27 @@ export class EffectiveTables {
     tables: Tables,
     reach: ReachSnapshot,
   ): { readonly networks: Tables; readonly unreachable: readonly UnreachableEndpoint[] } {
-    const all = [...tables.values()].map(table => this.#tableOf(table, reach))
+    const ingress = ingressTables(tables)
+    const all = [...tables.values()].map(table =>
+      this.#tableOf(table, reach, table.ingress ? ingress : [table]),
+    )
     return {
       networks: new Map(all.map(({ table }) => [table.networkId, table])),
       unreachable: all.flatMap(({ unreachable }) => unreachable),
     }
   }
 
-  #tableOf(given: NetworkTable, reach: ReachSnapshot): EffectiveTable {
+  #tableOf(
+    given: NetworkTable,
+    reach: ReachSnapshot,
+    group: readonly NetworkTable[],
+  ): EffectiveTable {
     const known = this.#known.get(given)
-    if (known?.reach === reach) return known
-    const endpoints = effectiveEndpoints(given, reach)
+    if (known?.reach === reach && group.length === 1) return known
+    const endpoints = effectiveEndpoints(given, reach, [], group)
     const table = endpoints === given.endpoints ? given : { ...given, endpoints }
     const effective = { reach, table, unreachable: unreachableIn(table, reach) }
-    this.#known.set(given, effective)
+    if (group.length === 1) this.#known.set(given, effective)
     return effective
   }
 }

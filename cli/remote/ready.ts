@@ -66,7 +66,7 @@ async function stateOf(api: Api, node: Node | undefined): Promise<string> {
  */
 async function portsNotReadyReason(api: Api, node: Node): Promise<string> {
   const { networks } = await api.control.listNetworks({})
-  const ingress = networks.find(({ spec }) => spec?.ingress)
+  const ingress = networks.find(({ spec, retiring }) => spec?.ingress && !retiring)
   // Nodes only have addresses on the ingress network while some service publishes a port.
   if (!ingress || ingress.gateways.length === 0) return ''
   const request = { networks: [ingress.id], nodes: [node.id] }

@@ -359,7 +359,7 @@ export class AgentRuntime {
     const metricsHost = isIPv4(metrics.host) && !isIPv4(address) ? dataPathAddress : address
     const facts = await this.#facts.read(sourceAddress(place())).catch((error: unknown) => {
       log.warn("failed to read the host's network configuration", { error: messageOf(error) })
-      return { underlayMtu: 0, hostRoutes: [] }
+      return { underlayMtu: 0, hostRoutes: [], policyRoutes: [] }
     })
     return {
       ...facts,

@@ -7,6 +7,7 @@ import { sanitizeLine } from '../../runtime/text.ts'
 import type { HostFinding } from '../doctor/finding.ts'
 import type { StoredAddresses } from '../host/stored-addresses.ts'
 import type { NodeDeps } from '../member/options.ts'
+import { allRoutes } from '../../services/net/overlaps.ts'
 
 const OVERRIDE =
   'To continue anyway, use --skip-checks, or set host-checks: warn in the daemon configuration'
@@ -47,7 +48,7 @@ export class Preflight {
   /** Returns the host's routes, or none if they cannot be read. */
   routes(): Promise<readonly string[]> {
     const { commands, log } = this.#deps
-    return readHostRoutes(commands).catch((error: unknown) => {
+    return readHostRoutes(commands).then(allRoutes, (error: unknown) => {
       log.warn("failed to read the host's routes", { error: messageOf(error) })
       return []
     })

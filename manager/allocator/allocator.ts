@@ -14,8 +14,8 @@ import { allocateService, blockForTasks, servicesToAllocate } from './endpoints.
 import {
   ensureIngressGateways,
   ensureIngressNetwork,
-  ingressNetwork,
   needsIngressNetwork,
+  removeRetiredNetwork,
 } from './ingress.ts'
 import { allocateNetwork, unallocated } from './networks.ts'
 import { allocateTask } from './tasks.ts'
@@ -45,6 +45,7 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
   const idle = new Map<string, number>()
   /** Time of the last gateway scan, in monotonic milliseconds. */
   let examinedMs = -Infinity
+  let retiringId: string | undefined
 
   const notice = (change: StoreChange): boolean => {
     if (change.kind === 'node' && !change.after) examinedMs = -Infinity
@@ -64,7 +65,8 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       return true
     }
     // A stopped or deleted task has released its addresses.
-    return waiting.size > 0 && (!after || observedState(after) >= TaskState.COMPLETE) && !!before
+    if (!before || (after && observedState(after) < TaskState.COMPLETE)) return false
+    return waiting.size > 0 || before.networks.some(({ networkId }) => networkId === retiringId)
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
@@ -94,14 +96,17 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       change: (tx, { kind, id }, held) => {
         const service = kind === 'service' ? tx.get(kind, id) : undefined
         if (service) allocateService(tx, held, service)
-        else ensureIngressGateways(tx, held)
+        if (kind !== 'network') return
+        removeRetiredNetwork(tx, id)
+        ensureIngressGateways(tx, held, id)
       },
     })
-    const ingress = store.view(ingressNetwork)
+    const ingress = store.view(tx => tx.list('network').filter(({ spec }) => spec?.ingress))
+    retiringId = ingress.find(({ retiring }) => retiring)?.id
     const subjects = store
       .view(servicesToAllocate)
       .map((id): WriteSubject => ({ kind: 'service', id }))
-    if (ingress) subjects.unshift({ kind: 'network', id: ingress.id })
+    for (const { id } of ingress) subjects.unshift({ kind: 'network', id })
     await writer.all(subjects, work)
   }
 

@@ -6,6 +6,7 @@ import type { ReadTx, Tx } from '../state/store/types.ts'
 import type { AddressReservation } from './addresses.ts'
 import { isAllocated } from './allocated.ts'
 import { claimedRoutes } from '../../services/routes/claims.ts'
+import { tasksOnNetwork } from '../../services/net/ingress.ts'
 
 // The ingress network forwards connections to published ports from the node that accepted them to
 // the node that runs the task, and requests from the proxy to routed tasks. As long as any port is
@@ -41,8 +42,19 @@ export function usesIngress(service: Service): boolean {
   return publishesMeshPorts(service) || claimedRoutes(service).length > 0
 }
 
+/** Returns the ingress network that new tasks join. */
 export function ingressNetwork(tx: ReadTx): Network | undefined {
-  return tx.list('network').find(network => network.spec?.ingress)
+  return tx.list('network').find(network => network.spec?.ingress && !network.retiring)
+}
+
+export function retiringNetwork(tx: ReadTx): Network | undefined {
+  return tx.list('network').find(network => network.retiring)
+}
+
+/** Call with the address pools locked, so that no task joins the network concurrently. */
+export function removeRetiredNetwork(tx: Tx, id: string): void {
+  if (tx.get('network', id)?.retiring && tasksOnNetwork(tx.list('task'), id).length === 0)
+    tx.delete('network', id)
 }
 
 /**
@@ -94,8 +106,8 @@ export function isIngressUsed(tx: ReadTx): boolean {
  * Allocates an address on the ingress network for every node that does not have one, in a single
  * write. A failure is recorded in the network's `blocked_by`.
  */
-export function ensureIngressGateways(tx: Tx, reservation: AddressReservation): void {
-  const network = ingressNetwork(tx)
+export function ensureIngressGateways(tx: Tx, reservation: AddressReservation, id: string): void {
+  const network = tx.get('network', id)
   if (!network || !isAllocated(network) || !isIngressUsed(tx)) return
   const served = new Set(network.gateways.map(gateway => gateway.nodeId))
   const gateways = [...network.gateways]

@@ -2,11 +2,9 @@ import type { Network } from '../../proto/index.ts'
 import { displayName, nodeName } from '../../services/model/object-names.ts'
 import { cidrOf, type Cidr, formatCidr, overlaps, parseCidr } from '../../services/net/ip.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { allRoutes } from '../../services/net/overlaps.ts'
 
-/**
- * The cluster's default address pools and subnet size. Subnets are larger than in Swarm, because
- * every node needs an address.
- */
+/** The pools of a cluster that has none stored, which is possible if it was created before 0.4. */
 export const DEFAULT_POOLS: readonly string[] = ['10.0.0.0/8']
 
 /**
@@ -93,7 +91,7 @@ export function takenSubnets<C>(
       networks.push({ cidr: family.parse(subnet), what })
     }
   const routes = tx.list('node').flatMap(node =>
-    (node.description?.hostRoutes ?? [])
+    allRoutes(node.description)
       // Ignore routes that were created for one of this cluster's overlay networks.
       .filter(route => !own.has(route))
       .flatMap(route => family.takenByRoute(route, nodeName(node)) ?? []),

@@ -27,6 +27,7 @@ import { SharedWrites } from '../state/store/shared-writes.ts'
 import type { ControlDeps } from './deps.ts'
 import { getManagerStatus } from './cluster/manager-status.ts'
 import { addSubnets, createNetwork, removeNetwork } from './network/network.ts'
+import { renumberIngress } from './network/renumber.ts'
 import { explainName, explainPath, checkNetworks } from './network/diagnostics.ts'
 import { drainNode, planDrain } from './node/drain.ts'
 import { getNode, leaveCluster, listNodes, removeNode, updateNode } from './node/node.ts'
@@ -143,6 +144,7 @@ export function controlHandlers(
     getNetwork: read(getObject('network')),
     listNetworks: read(listObjects('network')),
     addSubnets: serialized(addSubnets),
+    renumberIngress: serialized(renumberIngress),
     removeNetwork: serialized(removeNetwork),
 
     checkNetworks: read(checkNetworks),

@@ -127,7 +127,7 @@ export const TASK = message<P.Task>({
 
 export const NETWORK = message<P.Network>({
   ...status('id meta owner vni subnet gateway gateways blockedBy encrypted routed mtu'),
-  ...status('ipv6Subnet ipv6Gateway'),
+  ...status('ipv6Subnet ipv6Gateway retiring'),
   spec: NETWORK_SPEC,
 })
 

@@ -1,7 +1,7 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import { BRIDGE_FILTER } from './bridge-filter.ts'
 import type { Commands } from '../../tools/commands.ts'
-import { MESH_RULE, type KernelChanges, type BatchCommand } from './diff.ts'
+import { type KernelChanges, type BatchCommand } from './diff.ts'
 import {
   parseAddresses,
   parseFdb,
@@ -74,7 +74,7 @@ export async function readKernel(
       fdb: new Map(),
       neighbours: new Map(),
       routes: [],
-      meshRule: parseMarkRules(rules).includes(MESH_RULE),
+      markRules: parseMarkRules(rules),
       sysctls: new Map(),
     }
   }
@@ -101,15 +101,15 @@ export async function readKernel(
     fdb: parseFdb(fdb),
     neighbours: parseNeighbours(neighbours, ipv6Neighbours),
     routes: parseManagedRoutes(routes),
-    meshRule: parseMarkRules(rules).includes(MESH_RULE),
+    markRules: parseMarkRules(rules),
     sysctls: parseSysctls(sysctls.stdout),
   }
 }
 
-/** IPv4 routes of the main table. @throws StatusError when the tool is missing, hangs or fails */
+/** IPv4 routes of all tables. @throws StatusError when the tool is missing, hangs or fails */
 export async function readRoutes(commands: Commands): Promise<KernelRoute[]> {
   const list = async (): Promise<KernelRoute[]> =>
-    parseRoutes(await showInNewProcess(commands, 'ip', 'route show'))
+    parseRoutes(await showInNewProcess(commands, 'ip', 'route show table all'))
   const routes = await list()
   return routes.some(({ device }) => REMOVED_DEVICE.test(device)) ? list() : routes
 }
@@ -119,7 +119,9 @@ export async function readRoutes(commands: Commands): Promise<KernelRoute[]> {
  * command fails because the kernel has no IPv6 support.
  */
 export async function readIpv6Routes(commands: Commands): Promise<KernelRoute[]> {
-  const listing = await showInNewProcess(commands, 'ip', 'route show', '-6').catch(() => '')
+  const listing = await showInNewProcess(commands, 'ip', 'route show table all', '-6').catch(
+    () => '',
+  )
   const routes = parseRoutes(listing, '/128')
   return routes.filter(
     ({ destination, device }) => !LOCAL_IPV6.test(destination) && !REMOVED_DEVICE.test(device),

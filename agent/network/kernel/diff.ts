@@ -1,6 +1,6 @@
 import { equal } from '../../../runtime/equal.ts'
 import { macOf } from '../../../services/net/ip.ts'
-import { hex } from '../nft/text.ts'
+import { diffMeshRules } from './mesh-rules.ts'
 import { BRIDGE_FILTER, bridgesToKeep } from './bridge-filter.ts'
 import {
   ROUTE_PROTOCOL,
@@ -12,7 +12,7 @@ import {
   type VxlanState,
   vxlanAlias,
 } from './kernel.ts'
-import { ENTRANCE_MARK, HOP_ADDRESS, MARK_MASK, MESH_TABLE } from '../plan/mesh.ts'
+import { HOP_ADDRESS, MESH_TABLE, RETIRING_TABLE } from '../plan/mesh.ts'
 import { devicesOf, isSkeinDevice, type NetworkPlan } from '../plan/plan.ts'
 import { occupiedSubnets } from '../plan/subnets.ts'
 import { announcements, isMet, type Sysctl, desiredSysctls } from './sysctls.ts'
@@ -24,13 +24,6 @@ import { diffTunnelled, tunnelledNow, tunnelledOn } from '../wireguard/routes.ts
 // looks healthy but carries no traffic.
 
 const VXLAN_TTL = 64
-const MESH_MARK = `${hex(ENTRANCE_MARK)}/${hex(MARK_MASK)}`
-/**
- * The policy rule that sends marked replies to the mesh routing table, in the format that
- * `parseMarkRules` returns.
- */
-export const MESH_RULE = `${MESH_TABLE} ${MESH_MARK} ${MESH_TABLE}`
-const RULE_ARGS = `pref ${MESH_TABLE} fwmark ${MESH_MARK} lookup ${MESH_TABLE}`
 /**
  * Hairpin mode allows a frame to leave through the port that it arrived on. This is needed when the
  * load balancer sends a task's connection back to the same task.
@@ -86,7 +79,7 @@ export function diffKernel(
   networks: readonly NetworkPlan[],
   held: ReadonlySet<string> = new Set(),
 ): KernelChanges {
-  const ip: BatchCommand[] = []
+  const ip: BatchCommand[] = diffMeshRules(have.markRules, networks)
   const bridge: BatchCommand[] = []
   const wanted = new Set(networks.flatMap(devicesOf))
   for (const name of have.links.keys())
@@ -98,11 +91,6 @@ export function diffKernel(
     bridge.push(...diff.bridge.map(text => ({ networkId: network.id, text })))
   }
   ip.push(...diffTunnelled(tunnelledNow(have.routes), tunnelledOn(networks)))
-  const ingress = networks.find(network => network.ingress !== undefined)
-  if (ingress !== undefined && !have.meshRule)
-    ip.push({ networkId: ingress.id, text: `rule add ${RULE_ARGS}` })
-  if (ingress === undefined && have.meshRule)
-    ip.push({ networkId: '', text: `rule del ${RULE_ARGS}` })
   const sysctls = desiredSysctls(networks).filter(
     wanted => !isMet(wanted, have.sysctls.get(wanted.key)),
   )
@@ -358,7 +346,8 @@ function routesOf(network: NetworkPlan): ManagedRoute[] {
       .map(({ subnet }) => ({ ...way, table: 'main', destination: subnet })),
   ]
   if (ingress === undefined) return routes
-  const mesh = { table: String(MESH_TABLE), device: bridge, source: '', via: HOP_ADDRESS }
+  const table = String(ingress.isRetiring ? RETIRING_TABLE : MESH_TABLE)
+  const mesh = { table, device: bridge, source: '', via: HOP_ADDRESS }
   return [...routes, { ...mesh, destination: 'default' }]
 }
 

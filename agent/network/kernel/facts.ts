@@ -9,7 +9,12 @@ export interface HostNetworkFacts {
   readonly underlayMtu: number
   /** IPv4 and IPv6 CIDRs that overlays must not overlap. */
   readonly hostRoutes: readonly string[]
+  /** The same for routing tables other than the main one. */
+  readonly policyRoutes: readonly string[]
 }
+
+/** Tailscale has a route for each device. The largest routes are kept. */
+const POLICY_ROUTES_MAX = 256
 
 /**
  * Reads the host network information for the node's description.
@@ -23,27 +28,32 @@ export async function readHostFacts(
 ): Promise<HostNetworkFacts> {
   const devices = await readDevices(commands)
   const routes = await readHostRoutes(commands)
-  return { underlayMtu: underlayMtu(devices, address), hostRoutes: routes }
+  return { underlayMtu: underlayMtu(devices, address), ...routes }
 }
 
 /** Returns the IPv4 and IPv6 CIDRs that the host routes, excluding Skein's own. */
-export async function readHostRoutes(commands: Commands): Promise<readonly string[]> {
+export async function readHostRoutes(
+  commands: Commands,
+): Promise<Omit<HostNetworkFacts, 'underlayMtu'>> {
   const routes = [
     ...hostRoutes(await readRoutes(commands)),
     ...hostRoutes(await readIpv6Routes(commands)),
   ]
-  return [...new Set(routes.map(route => route.destination))].sort()
+  const main = new Set(routes.flatMap(({ table, destination }) => (table ? [] : destination)))
+  const others = new Set(routes.map(({ destination }) => destination).filter(it => !main.has(it)))
+  const prefixOf = (cidr: string): number => Number(cidr.split('/')[1])
+  const largestFirst = [...others].sort().sort((a, b) => prefixOf(a) - prefixOf(b))
+  return { hostRoutes: [...main].sort(), policyRoutes: largestFirst.slice(0, POLICY_ROUTES_MAX) }
 }
 
 /**
  * How long the host network information is cached while the host's addresses are unchanged. Reading
  * it spawns three processes.
  */
-const CACHE_TTL_MS = 300_000
+const CACHE_TTL_MS = 20_000
 
 /**
- * Caches the host network information until the host's addresses change or five minutes have
- * passed.
+ * Caches the host network information until the host's addresses change or the cache expires.
  */
 export class HostFactsReader {
   readonly #commands: Commands

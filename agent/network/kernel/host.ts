@@ -30,17 +30,21 @@ export function hostAddresses({ addresses }: Pick<HostLinks, 'addresses'>): stri
     .flatMap(([, found]) => found.map(({ address }) => address))
 }
 
+/** VPNs replace the default route with a few very large ones, such as 0.0.0.0/1 and 128.0.0.0/1. */
+const DEFAULT_ROUTE = /^default$|\/[0-6]$/
+
 /** Returns the host's routes, excluding Skein's routes and default routes. */
 export function hostRoutes(routes: readonly KernelRoute[]): KernelRoute[] {
   return routes.filter(
     ({ destination, device }) =>
-      destination !== 'default' && !isSkeinDevice(device) && device !== WIREGUARD_DEVICE,
+      !DEFAULT_ROUTE.test(destination) && !isSkeinDevice(device) && device !== WIREGUARD_DEVICE,
   )
 }
 
 /**
  * Checks whether a new network overlaps the host's routes. Docker does not check this, and an
- * overlap would break the host's connectivity.
+ * overlap would break the host's connectivity. Routes outside the main table are only reported,
+ * because they may not apply to the network's traffic.
  * @returns a FailedPrecondition error if the network must not be created on this host
  */
 export function overlapError(
@@ -50,8 +54,8 @@ export function overlapError(
 ): StatusError | undefined {
   for (const { subnet } of [network.main, ...network.added]) {
     const cidr = parseCidr(subnet)
-    const clash = hostRoutes(routes).find(({ destination }) =>
-      overlaps(cidr, parseCidr(destination)),
+    const clash = hostRoutes(routes).find(
+      ({ destination, table }) => table === undefined && overlaps(cidr, parseCidr(destination)),
     )
     if (clash !== undefined)
       return new StatusError(

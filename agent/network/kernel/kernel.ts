@@ -64,6 +64,8 @@ export interface KernelRoute {
   /** The route's destination: a CIDR or `default`. */
   readonly destination: string
   readonly device: string
+  /** Unset for the main table. */
+  readonly table?: string
 }
 
 /** A route added by Skein, recognized by its protocol number. */
@@ -91,8 +93,8 @@ export interface KernelState {
    */
   readonly neighbours: ReadonlyMap<string, ReadonlyMap<string, string>>
   readonly routes: readonly ManagedRoute[]
-  /** Whether the policy rule that sends marked replies to the mesh routing table exists. */
-  readonly meshRule: boolean
+  /** The policy rules that match a packet mark. */
+  readonly markRules: readonly string[]
   /** Values by key, such as `net.ipv4.conf.ovb1001.rp_filter`. */
   readonly sysctls: ReadonlyMap<string, string>
 }
@@ -256,12 +258,16 @@ export function parseNeighbours(
  * @throws StatusError Internal
  */
 export function parseRoutes(text: string, whole: '/32' | '/128' = '/32'): KernelRoute[] {
-  return rows(text, 'ip route').map(row => {
+  return rows(text, 'ip route').flatMap(row => {
+    const table = string(row['table']) || 'main'
+    // These entries do not lead to other hosts.
+    if (table !== 'main' && !['', 'unicast'].includes(string(row['type']))) return []
     const destination = string(row['dst'])
     const bare = destination === 'default' || destination.includes('/')
     return {
       destination: bare ? destination : `${destination}${whole}`,
       device: string(row['dev']),
+      ...(table !== 'main' && { table }),
     }
   })
 }
@@ -282,7 +288,7 @@ export function parseManagedRoutes(text: string): ManagedRoute[] {
 
 /**
  * Parses the output of `ip -j -4 rule show` and returns the rules that match a firewall mark, in
- * the form `<priority> <mark>/<mask> <table>`.
+ * the form `<priority> <mark>/<mask> <table>[ from <subnet>]`.
  * @throws StatusError Internal
  */
 export function parseMarkRules(text: string): string[] {
@@ -290,7 +296,8 @@ export function parseMarkRules(text: string): string[] {
     .filter(row => row['fwmark'] !== undefined)
     .map(row => {
       const [mark, mask, table] = ['fwmark', 'fwmask', 'table'].map(key => string(row[key]))
-      return `${number(row['priority'])} ${mark}/${mask} ${table}`
+      const source = row['srclen'] ? ` from ${string(row['src'])}/${Number(row['srclen'])}` : ''
+      return `${number(row['priority'])} ${mark}/${mask} ${table}${source}`
     })
 }
 

@@ -34,5 +34,13 @@ function tunnelFrameOf({ tunnel }: DataPlanePlan): unknown {
  * created.
  */
 function frameOf({ ingress, ...rest }: NetworkPlan): unknown {
-  return { ...rest, stations: [], virtual: [], own: [], renamed: [], isOccupied: ingress?.occupied }
+  return {
+    ...rest,
+    stations: [],
+    virtual: [],
+    own: [],
+    renamed: [],
+    isOccupied: ingress?.occupied,
+    isRetiring: ingress?.isRetiring,
+  }
 }

@@ -3,8 +3,7 @@ import { ClientIp } from '../../../proto/index.ts'
 import { isRelayed, type MeshPort } from '../plan/balance.ts'
 import { ENTRANCE_MARK, HOP_MAC, MARK, MARK_MASK, MASQUERADE_MARK } from '../plan/mesh.ts'
 import { chain, backendChain, hex, map, set, type NftChain, type NftObject } from './text.ts'
-import type { Ingress } from '../plan/ingress.ts'
-import type { NetworkPlan } from '../plan/plan.ts'
+import { ingressPlans, type NetworkPlan } from '../plan/plan.ts'
 import { subnetsOn } from '../plan/subnets.ts'
 
 // Load-balancing rules that select a task for each connection. They only see the first packet;
@@ -40,10 +39,10 @@ export interface BalanceRules {
 }
 
 export function balanceRules(networks: readonly NetworkPlan[]): BalanceRules {
-  const ingress = networks.find(network => network.ingress !== undefined)
+  const [mesh] = ingressPlans(networks)
   const all = [
     ...(networks.some(network => network.virtual.length > 0) ? [virtualRules(networks)] : []),
-    ...(ingress?.ingress === undefined ? [] : [meshRules(networks, ingress, ingress.ingress)]),
+    ...(mesh === undefined ? [] : [meshRules(networks, mesh.ingress.ports)]),
   ]
   return {
     parts: all.flatMap(rules => rules.parts),
@@ -89,18 +88,15 @@ function virtualRules(networks: readonly NetworkPlan[]): BalanceRules {
   }
 }
 
-function meshRules(
-  networks: readonly NetworkPlan[],
-  { bridge, main, gateway }: NetworkPlan,
-  { ports, entrances }: Ingress,
-): BalanceRules {
+function meshRules(networks: readonly NetworkPlan[], ports: readonly MeshPort[]): BalanceRules {
+  const meshes = ingressPlans(networks)
+  const entrances = meshes.flatMap(({ ingress }) => ingress.entrances)
   // Ports without a backend are rejected, and relayed ports are handled by the agent's listeners.
   const served = ports.filter(port => port.backends.length > 0 && !isRelayed(port))
   const dnat = [
     'fib daddr type local ip daddr != @exempt ip daddr . meta l4proto . th dport vmap @ports_at',
     'fib daddr type local ip daddr != @exempt meta l4proto . th dport vmap @ports',
   ]
-  const toMesh = `ip daddr ${main.subnet} ${upper(MARK)}`
   const exempt = [...networks.flatMap(subnetsOn), OTHER_LOOPBACK]
   const marks = entrances.map(({ mac, mark }) => `${mac} : ${hex(mark)}`)
   return {
@@ -114,8 +110,12 @@ function meshRules(
       set('closed', 'inet_proto . inet_service', closed(ports, '')),
       set('closed_at', 'ipv4_addr . inet_proto . inet_service', closed(ports, 'at')),
       map('entrances', 'ether_addr : mark', marks),
-      chain('mesh', 'type filter hook prerouting priority mangle; policy accept;', [
-        `ct direction original iifname "${bridge}" ip saddr != @overlays ct mark set ether saddr map @entrances comment "connection entered through another node"`,
+      // Runs after the `mangle` chains, where Tailscale and others overwrite the whole packet mark.
+      chain('mesh', 'type filter hook prerouting priority mangle + 10; policy accept;', [
+        ...meshes.map(
+          ({ bridge }) =>
+            `ct direction original iifname "${bridge}" ip saddr != @overlays ct mark set ether saddr map @entrances comment "connection entered through another node"`,
+        ),
         `ct direction reply ${upper(ENTRANCE_MARK)} iifname "ovb*" meta mark set ct mark comment "route replies back through the entry node"`,
       ]),
       // Drop ICMP redirects, which would make a task route its replies directly to the dummy next
@@ -132,14 +132,14 @@ function meshRules(
       `fib daddr type local ip daddr != @exempt meta l4proto . th dport @closed ${rejection}`,
       `ip daddr . meta l4proto . th dport @closed_at ${rejection}`,
     ]),
-    snat: [
+    snat: meshes.flatMap(({ main, gateway }) => [
       `ip daddr ${main.subnet} ${upper(MASQUERADE_MARK)} snat to ${gateway} comment "published port with SNAT to this node"`,
       // Apply SNAT to the following clients, because replies to them would otherwise bypass this
       // node: a reply to a client on an overlay would go directly to that client, and a reply to
       // the task's own node would never leave that node.
-      `${toMesh} ip saddr @overlays snat to ${gateway} comment "client on an overlay"`,
-      `${toMesh} ip saddr @peers snat to ${gateway} comment "client is another node"`,
-    ],
+      `ip daddr ${main.subnet} ${upper(MARK)} ip saddr @overlays snat to ${gateway} comment "client on an overlay"`,
+      `ip daddr ${main.subnet} ${upper(MARK)} ip saddr @peers snat to ${gateway} comment "client is another node"`,
+    ]),
   }
 }
 
@@ -148,16 +148,24 @@ function meshRules(
  * connection entered the cluster.
  */
 export function meshParts(networks: readonly NetworkPlan[]): readonly NftObject[] {
-  const ingress = networks.find(network => network.ingress !== undefined)
-  if (ingress?.ingress === undefined) return []
-  const macs = ingress.ingress.entrances.map(({ mac, mark }) => `${hex(mark)} : ${mac}`)
+  const meshes = ingressPlans(networks).map(({ vxlan, ingress }) => ({
+    vxlan,
+    name: ingress.isRetiring ? 'retiring_entrances' : 'entrances',
+    macs: ingress.entrances.map(({ mac, mark }) => `${hex(mark)} : ${mac}`),
+  }))
+  if (meshes.length === 0) return []
   return [
-    map('entrances', 'mark : ether_addr', macs),
-    chain('postrouting', 'type filter hook postrouting priority 0; policy accept;', [
+    ...meshes.map(({ name, macs }) => map(name, 'mark : ether_addr', macs)),
+    chain(
+      'postrouting',
+      'type filter hook postrouting priority 0; policy accept;',
       // Clear the mark, or the tunnel's outer packet would be routed to the dummy next hop again,
       // causing a loop.
-      `ether daddr ${HOP_MAC} oifname "${ingress.vxlan}" ether daddr set meta mark map @entrances meta mark set 0`,
-    ]),
+      meshes.map(
+        ({ vxlan, name }) =>
+          `ether daddr ${HOP_MAC} oifname "${vxlan}" ether daddr set meta mark map @${name} meta mark set 0`,
+      ),
+    ),
   ]
 }
 

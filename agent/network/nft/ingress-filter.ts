@@ -1,8 +1,8 @@
 // Tasks of all stacks share the ingress network, where a task may talk only to the nodes' gateways.
 // @see docs/design/network.md#isolation
-import { ipToNumber, macOf } from '../../../services/net/ip.ts'
+import { macOf, parseCidr } from '../../../services/net/ip.ts'
 import { ENTRANCE_MARK, INTERNAL_MARK } from '../plan/mesh.ts'
-import type { NetworkPlan } from '../plan/plan.ts'
+import { ingressPlans, type NetworkPlan } from '../plan/plan.ts'
 import { upper } from './balance.ts'
 import { chain, set, type NftObject } from './text.ts'
 
@@ -16,16 +16,14 @@ export interface IngressFilter {
 }
 
 export function ingressFilter(networks: readonly NetworkPlan[]): IngressFilter {
-  const network = networks.find(({ ingress }) => ingress !== undefined)
-  if (network?.ingress === undefined) return { parts: [], forward: [], output: [], snat: [] }
-  const { bridge, gateway, main, ingress } = network
-  const addresses = ingress.proxied.map(({ address }) => address)
-  const targets = ingress.proxied.flatMap(({ address, ports }) =>
-    ports.map(port => `${address} . ${port}`),
-  )
+  const meshes = ingressPlans(networks)
+  if (meshes.length === 0) return { parts: [], forward: [], output: [], snat: [] }
+  const proxied = meshes.flatMap(({ ingress }) => ingress.proxied)
+  const addresses = proxied.map(({ address }) => address)
+  const targets = proxied.flatMap(({ address, ports }) => ports.map(port => `${address} . ${port}`))
   return {
     parts: [
-      set('gateways', 'ipv4_addr', gatewaysOf(network)),
+      set('gateways', 'ipv4_addr', meshes.flatMap(gatewaysOf)),
       set('proxied', 'ipv4_addr', addresses),
       set('proxied_ports', 'ipv4_addr . inet_service', targets),
       chain('to_ingress', '', [
@@ -36,14 +34,17 @@ export function ingressFilter(networks: readonly NetworkPlan[]): IngressFilter {
         'drop',
       ]),
     ],
-    forward: [`oifname "${bridge}" jump to_ingress`],
+    forward: meshes.map(({ bridge }) => `oifname "${bridge}" jump to_ingress`),
     output: [
       'ip daddr . tcp dport @proxied_ports accept',
       `${upper(INTERNAL_MARK)} accept comment "resets of stranded connections"`,
       'ip daddr @proxied meta l4proto != icmp drop comment "not a routed or published port"',
     ],
     // An engine without its userland proxy forwards host-mode ports from one task to another.
-    snat: [`ip saddr ${main.subnet} ip daddr ${main.subnet} ct status dnat snat to ${gateway}`],
+    snat: meshes.map(
+      ({ main, gateway }) =>
+        `ip saddr ${main.subnet} ip daddr ${main.subnet} ct status dnat snat to ${gateway}`,
+    ),
   }
 }
 
@@ -53,28 +54,30 @@ export function ingressFilter(networks: readonly NetworkPlan[]): IngressFilter {
  * match the bridge's name here, so the network is recognized by its IP and MAC address ranges.
  */
 export function ingressFrameParts(networks: readonly NetworkPlan[]): readonly NftObject[] {
-  const network = networks.find(({ ingress }) => ingress !== undefined)
-  if (network === undefined) return []
-  const { subnet, prefix } = network.main
-  const first = ipToNumber(subnet.slice(0, subnet.indexOf('/')))
-  const macs = `${macOf(first)}-${macOf(first + 2 ** (32 - prefix) - 1)}`
-  const gateways = gatewaysOf(network)
+  const meshes = ingressPlans(networks)
+  if (meshes.length === 0) return []
+  const ranges = meshes.map(({ main: { subnet } }) => {
+    const { base, size } = parseCidr(subnet)
+    return { subnet, macs: `${macOf(base)}-${macOf(base + size - 1)}` }
+  })
+  const gateways = meshes.flatMap(gatewaysOf)
   return [
     set('gateways', 'ipv4_addr', gateways),
     set('gateway_macs', 'ether_addr', gateways.map(macOf)),
     chain('from_containers', 'type filter hook prerouting priority dstnat - 10; policy accept;', [
       'iifname != "veth*" accept',
-      `ether daddr ${macs} ether daddr != @gateway_macs drop`,
-      `meta protocol ip ip daddr ${subnet} ip daddr != @gateways drop`,
-      `ether saddr ${macs} ether saddr @gateway_macs drop`,
-      `meta protocol ip ip saddr ${subnet} ip saddr @gateways drop`,
+      ...ranges.flatMap(({ subnet, macs }) => [
+        `ether daddr ${macs} ether daddr != @gateway_macs drop`,
+        `meta protocol ip ip daddr ${subnet} ip daddr != @gateways drop`,
+        `ether saddr ${macs} ether saddr @gateway_macs drop`,
+        `meta protocol ip ip saddr ${subnet} ip saddr @gateways drop`,
+      ]),
       // Receivers ignore a tag for VLAN 0, but it would hide a broadcast from the other rules.
       '@ll,7,1 1 @ll,96,16 { 0x8100, 0x88a8 } @ll,116,12 0 drop',
       'meta protocol ip accept',
       'meta protocol arp arp saddr ip @gateways drop',
       'meta protocol arp accept',
-      `ether saddr ${macs} drop`,
-      `ether daddr ${macs} drop`,
+      ...ranges.flatMap(({ macs }) => [`ether saddr ${macs} drop`, `ether daddr ${macs} drop`]),
     ]),
   ]
 }

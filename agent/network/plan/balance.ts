@@ -15,6 +15,7 @@ import {
 } from '../../../services/model/port.ts'
 import { ipToNumber, tryIpToNumber, canonicalIp } from '../../../services/net/ip.ts'
 import { PROTOCOLS } from '../../../services/format/ports.ts'
+import type { MeshMembers } from '../../../services/net/ingress.ts'
 
 // Selects the tasks that receive new connections to a service, which are those in the READY state.
 // Established connections stay with their task, because the kernel only consults these lists for
@@ -65,7 +66,7 @@ export function virtualServices(table: NetworkTable, nodeId: string): VirtualSer
  * address within that CIDR
  */
 export function meshPorts(
-  table: NetworkTable,
+  table: MeshMembers,
   nodeId: string,
   own: readonly string[] = [],
 ): MeshPort[] {
@@ -94,7 +95,7 @@ export function meshPorts(
 /** A port whose connections the agent relays itself. `hostIp` may be a network in CIDR form. */
 export type RelayedPort = Pick<MeshPort, 'published' | 'hostIp' | 'backends'>
 
-export function relayedPorts(table: NetworkTable, nodeId: string): RelayedPort[] {
+export function relayedPorts(table: MeshMembers, nodeId: string): RelayedPort[] {
   const services = table.services.filter(({ ports }) => ports.some(isRelayed))
   if (services.length === 0) return []
   const ready = readyByService(table, nodeId)
@@ -151,7 +152,7 @@ type ReadyTasks = ReadonlyMap<string, readonly EndpointEntry[]>
  * If a service has no READY task, this node's UNREPLACED task is used rather than refusing
  * connections. Should the agent exit before it stops that task, nothing could add it back.
  */
-function readyByService({ endpoints }: NetworkTable, nodeId: string): ReadyTasks {
+function readyByService({ endpoints }: MeshMembers, nodeId: string): ReadyTasks {
   const ready = new Map<string, EndpointEntry[]>()
   const unreplaced: EndpointEntry[] = []
   for (const entry of endpoints) {

@@ -3,10 +3,13 @@ import { canonicalIp, ipToNumber, numberToIp } from '../../../services/net/ip.ts
 import type { NetworkState } from '../types.ts'
 import { isPort, isRelayed, meshPorts, type MeshPort } from './balance.ts'
 import { entryNodeOf, type MeshEntryNode } from './mesh.ts'
+import { meshMembers } from '../../../services/net/ingress.ts'
 
 /** The cluster's published ports on this node. */
 export interface Ingress {
-  /** Published ports, sorted by port number. */
+  /** See Network.retiring. */
+  readonly isRetiring?: true
+  /** Published ports, sorted by port number. They are the same for both ingress networks. */
   readonly ports: readonly MeshPort[]
   /** The other nodes of the ingress network, sorted by address. */
   readonly entrances: readonly MeshEntryNode[]
@@ -31,10 +34,11 @@ export function ingressOf(
   own: readonly string[],
 ): Ingress {
   const { nodeId } = state
-  const ports = meshPorts(table, nodeId, own)
+  const ports = meshPorts(meshMembers(state.networks, nodeId), nodeId, own)
   const others = table.gateways.filter(gateway => gateway.nodeId !== nodeId)
   return {
     ports,
+    ...(table.retiring && { isRetiring: true }),
     proxied: proxiedTasks(holders, ports, state),
     entrances: others
       .map(({ address }) => ipToNumber(address))

@@ -33,6 +33,8 @@ export const HOP_ADDRESS = '169.254.47.90'
 export const HOP_MAC = macOf(ipToNumber(HOP_ADDRESS))
 /** Routing table for mesh replies. Also the priority of the policy rule that selects the table. */
 export const MESH_TABLE = 4790
+/** The same for replies from a retiring ingress network. */
+export const RETIRING_TABLE = 4789
 
 /**
  * Another node on the ingress network, through which connections to published ports can enter the

@@ -128,6 +128,13 @@ export interface DataPlanePlan {
   readonly warnings: readonly string[]
 }
 
+export type IngressPlan = NetworkPlan & { readonly ingress: Ingress }
+
+/** Returns the ingress networks, of which there are two while one is retiring. */
+export function ingressPlans(networks: readonly NetworkPlan[]): readonly IngressPlan[] {
+  return networks.filter((network): network is IngressPlan => network.ingress !== undefined)
+}
+
 export function bridgeName(vni: number): string {
   return BRIDGE_PREFIX + vni.toString(16)
 }

@@ -2,6 +2,7 @@ import type { EndpointEntry, NetworkTable, ServiceEntry } from '../../../proto/i
 import { portKey } from '../../../services/model/port.ts'
 import { hasSameFrame, type EndpointTableDiff, tableChanges } from '../../tables/changes.ts'
 import type { NetworkState } from '../types.ts'
+import { ingressTables } from '../../../services/net/ingress.ts'
 
 /**
  * Reduces the old and new network states to the parts that a change affects. Diffing the plans of
@@ -21,6 +22,8 @@ export function touched(
     old.set(table.networkId, parts[0])
     now.set(table.networkId, parts[1])
   }
+  // A published port can have tasks on both ingress networks.
+  if (ingressTables(after.networks).length > 1) return [before, after]
   // A change to the list of peer nodes affects every network.
   if (!hasSame(before.peers, after.peers)) return [before, after]
   if (before.authPorts !== after.authPorts || before.openToHost !== after.openToHost)

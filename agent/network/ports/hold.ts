@@ -227,7 +227,7 @@ export async function holdPorts(
   nodeName: string,
   plan: DataPlanePlan,
 ): Promise<{ readonly plan: DataPlanePlan; readonly kept: readonly string[] }> {
-  const ports = plan.networks.flatMap(network => network.ingress?.ports ?? [])
+  const ports = plan.networks.find(({ ingress }) => ingress)?.ingress?.ports ?? []
   const rejected = await holder.hold(ports)
   if (rejected.size === 0) return { plan, kept: [] }
   const networks = plan.networks.map(network => {

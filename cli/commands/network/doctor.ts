@@ -11,6 +11,7 @@ import {
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { renderObjects } from '../../output/object.ts'
+import { overlapWarnings } from '../../../services/net/overlaps.ts'
 
 interface DoctorFlags {
   readonly format?: string
@@ -43,8 +44,9 @@ export function command(context: CommandContext): Command {
     .option('--format <format>', 'output format: table, json or a Go template')
     .action(async (networks: readonly string[], flags: DoctorFlags) => {
       const api = await context.connect()
-      const [{ nodes }, checked] = await Promise.all([
+      const [{ nodes }, all, checked] = await Promise.all([
         api.control.listNodes({}),
+        api.control.listNetworks({}),
         api.control.checkNetworks({ networks: [...networks], nodes: [...(flags.node ?? [])] }),
       ])
       const names = new NodeNameLookup(nodes)
@@ -58,6 +60,8 @@ export function command(context: CommandContext): Command {
             )
           : renderList(rows, FIELDS, flags),
       )
+      for (const warning of overlapWarnings(all.networks, nodes))
+        context.stderr.write(`${warning}\n`)
       if (findings.length === 0) return
       throw new Failure(`problems found: ${findings.length}`, {
         why: findings.map(({ what }) => what),

@@ -22,6 +22,7 @@ import {
 } from '../../../services/net/usage.ts'
 import { subnetsOf } from '../../../services/net/subnets.ts'
 import { addListOptions, labelsText, type ListFlags } from '../list-options.ts'
+import { overlapWarnings } from '../../../services/net/overlaps.ts'
 
 const FILTERS = ['dangling', 'driver', 'id', 'label', 'name', 'scope', 'type'] as const
 
@@ -39,11 +40,12 @@ export function command(context: CommandContext): Command {
       const filters = parseFilters(flags.filter, FILTERS)
       requireValidValues(filters, 'dangling', TRUTHS)
       const api = await context.connect()
-      const [{ networks }, { tasks }, { services }, { containers }] = await Promise.all([
+      const [{ networks }, { tasks }, { services }, { containers }, { nodes }] = await Promise.all([
         api.control.listNetworks({}),
         api.control.listTasks({}),
         api.control.listServices({}),
         filters.has('dangling') ? api.control.listContainers({}) : { containers: [] },
+        api.control.listNodes({}),
       ])
       const uses = networkUses(networks, tasks, services)
       const inUse = networksInUse({ services, containers, tasks })
@@ -64,6 +66,7 @@ export function command(context: CommandContext): Command {
       context.stdout.write(
         renderList(shown, networkFields(!flags.trunc, flags.usage === true, uses), flags),
       )
+      for (const warning of overlapWarnings(shown, nodes)) context.stderr.write(`${warning}\n`)
       for (const network of shown) {
         const { used, capacity } = uses.get(network.id) ?? NO_USE
         if (used >= capacity * NEARLY_FULL && used > 0)
@@ -76,7 +79,7 @@ export function command(context: CommandContext): Command {
 
 function remedyFor(network: Network): string {
   return network.spec?.ingress === true
-    ? 'recreate the ingress network with a larger --subnet'
+    ? `to move it to a larger subnet, run: skein network update ${nameOf(network)} --subnet CIDR`
     : `to add a subnet, run: skein network update ${nameOf(network)} --add-subnet CIDR`
 }
 

@@ -4,15 +4,16 @@ import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { getNetwork } from '../get.ts'
 import { ipamOf, type SubnetFlags } from './create.ts'
+import { renumber, type RenumberFlags } from './renumber.ts'
 
-interface UpdateFlags extends SubnetFlags {
+interface UpdateFlags extends Omit<SubnetFlags, 'subnet'>, RenumberFlags {
+  readonly subnet?: string
   readonly addSubnet?: readonly string[]
 }
 
-/** `network update --add-subnet` adds subnets to a network without disrupting its containers. */
 export function command(context: CommandContext): Command {
   return new Command('update')
-    .description('Add subnets to a network without disrupting its containers')
+    .description('Add subnets to a network, or move the ingress network to another subnet')
     .argument('<network>', 'name or ID')
     .option(
       '--add-subnet <cidr>',
@@ -30,8 +31,23 @@ export function command(context: CommandContext): Command {
       'reserve an address in a new subnet so that it is never assigned to a task (repeatable)',
       collect,
     )
-    .action(async (name: string, { addSubnet, ...flags }: UpdateFlags) => {
-      if (addSubnet === undefined) throw usage('nothing to update; specify --add-subnet CIDR')
+    .option(
+      '--subnet <cidr>',
+      'move the ingress network to this subnet, and restart its services one at a time',
+    )
+    .option(
+      '--no-restart',
+      'with --subnet, leave tasks in the previous subnet until they are next replaced',
+    )
+    .option('-y, --yes', 'with --subnet, do not prompt before restarting services')
+    .action(async (name: string, { addSubnet, subnet, ...flags }: UpdateFlags) => {
+      if (subnet !== undefined) {
+        if (addSubnet ?? flags.gateway ?? flags.ipRange ?? flags.auxAddress)
+          throw usage('--subnet cannot be combined with other changes')
+        return renumber(context, name, subnet, flags)
+      }
+      if (addSubnet === undefined)
+        throw usage('nothing to update; specify --add-subnet CIDR or --subnet CIDR')
       const subnets = ipamOf({ ...flags, subnet: addSubnet })
       const api = await context.connect()
       const { id } = await getNetwork(api, name)

@@ -28,6 +28,7 @@ import {
 } from '../../filters.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
+import { overlapWarnings } from '../../../services/net/overlaps.ts'
 
 const FILTERS = ['id', 'label', 'node.label', 'membership', 'name', 'role'] as const
 
@@ -40,15 +41,17 @@ export function command(context: CommandContext): Command {
       requireValidValues(filters, 'role', ['manager', 'worker'])
       requireValidValues(filters, 'membership', ['accepted', 'pending'])
       const api = await context.connect()
-      const [{ nodes, self }, { cluster }] = await Promise.all([
+      const [{ nodes, self }, { cluster }, { networks }] = await Promise.all([
         api.control.listNodes({}),
         api.control.getCluster({}),
+        api.control.listNetworks({}),
       ])
       const shown = nodes
         .filter(node => isWanted(node, filters))
         .toSorted((a, b) => naturalCompare(nodeName(a), nodeName(b)))
       const fields = nodeFields(self, newestRoot(cluster), brokenPaths(nodes))
       context.stdout.write(renderList(shown, fields, flags))
+      for (const warning of overlapWarnings(networks, shown)) context.stderr.write(`${warning}\n`)
     })
 }
 

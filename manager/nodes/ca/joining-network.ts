@@ -53,7 +53,7 @@ function networkConflicts(network: Network, routes: readonly string[]): readonly
   if (network.vni === 0) return []
   const added = network.spec?.ipam.slice(1).map(({ subnet }) => subnet) ?? []
   const effect = network.spec?.ingress
-    ? 'published ports cannot work on this node; remove the route, or recreate the ingress network with another --subnet'
+    ? `published ports cannot work on this node; remove the route, or move the network with "skein network update ${displayName(network)} --subnet CIDR"`
     : 'tasks on that network cannot run on this node; remove the route, or recreate the network'
   return [network.subnet, ...added].flatMap(subnet =>
     overlappingRoutes(subnet, routes)

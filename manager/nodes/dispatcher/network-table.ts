@@ -67,6 +67,7 @@ export function tableOf(
     ipv6Subnet: network.ipv6Subnet,
     ipv6Gateway: network.ipv6Gateway,
     sharedGateway: network.gateway,
+    ...(network.retiring && { retiring: true }),
   }
 }
 

@@ -114,7 +114,7 @@ export function checkFree(tx: ReadTx, spec: NetworkSpec, name: string): void {
 }
 
 /** @throws StatusError InvalidArgument if a subnet overlaps another network or a route on a host */
-function checkSubnets(
+export function checkSubnets(
   tx: ReadTx,
   requested: readonly IpamConfig[],
   name: string,

@@ -209,9 +209,16 @@ t.test(
 t.test('the managers receive the host’s MTU and routes', async t => {
   const { kernel } = new World()
   kernel.routes.push({ dst: '10.8.0.0/16', dev: 'tun0' }, { dst: '10.5.0.0/24', dev: 'ovb1005' })
+  kernel.routes.push(
+    { dst: '10.9.0.0/16', dev: 'tailscale0', table: '52' },
+    { dst: '10.10.0.0/16', dev: '', table: '52', type: 'throw' },
+    { dst: '127.0.0.0/8', dev: 'lo', table: 'local', type: 'local' },
+    { dst: '0.0.0.0/1', dev: 'tun0' },
+  )
   t.strictSame(await readHostFacts(kernel, '192.0.2.1'), {
     underlayMtu: 1500,
     hostRoutes: ['10.8.0.0/16', '192.0.2.0/24'],
+    policyRoutes: ['10.9.0.0/16'],
   })
   await t.rejects(readHostFacts(kernel, '192.0.2.9'), { code: 'FailedPrecondition' })
   t.equal(nameTables('h1', []).networks.length, 0)
@@ -246,8 +253,8 @@ t.test('unchanged host facts are cached for a while', async t => {
   t.equal(await asked(), 0)
   addresses += ', tun0 10.8.0.1'
   t.equal(await asked(), once, 'a new address invalidates the cache')
-  clock.advance(300_000)
-  t.equal(await asked(), once, 'the cache expires after five minutes')
+  clock.advance(20_000)
+  t.equal(await asked(), once, 'the cache expires')
 })
 
 t.test('a node without networks runs no commands until it has one', async t => {

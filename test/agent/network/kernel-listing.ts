@@ -55,7 +55,7 @@ export function listed(kernel: KernelModel, what: string, isIpv6 = false): unkno
       const [dev, dst = ''] = key.split(' ')
       return isListed(dst) ? [{ dst, dev, lladdr, state: ['PERMANENT'] }] : []
     })
-  if (what === 'route show') return kernel.routes.filter(({ dst }) => isListed(dst))
+  if (what === 'route show table all') return kernel.routes.filter(({ dst }) => isListed(dst))
   if (what === 'route show table all proto 79')
     // iproute2 omits the table name for routes in the main table.
     return [...kernel.ownRoutes.values()].map(({ table, ...route }) =>
@@ -63,9 +63,10 @@ export function listed(kernel: KernelModel, what: string, isIpv6 = false): unkno
     )
   if (what === 'rule show')
     return [...kernel.rules].map(rule => {
-      const [, priority = '', , marks = '', , table] = rule.split(' ')
+      const [, priority = '', , marks = '', , table, , from = 'all'] = rule.split(' ')
+      const [src, srclen] = from.split('/')
       const [fwmark, fwmask] = marks.split('/')
-      return { priority: Number(priority), fwmark, fwmask, table }
+      return { priority: Number(priority), fwmark, fwmask, table, src, srclen }
     })
   throw new Error(`unknown: ${what}`)
 }

@@ -38,7 +38,7 @@ export class KernelModel implements Commands {
     ['net.ipv4.ip_forward', '0'],
     ['net.bridge.bridge-nf-call-iptables', '0'],
   ])
-  readonly routes: { dst: string; dev: string }[] = []
+  readonly routes: { dst: string; dev: string; table?: string; type?: string }[] = []
   /** Routes in container network namespaces, by PID. */
   readonly inside = new Map<number, { dst: string; dev: string }[]>()
   /** Routes added by Skein, keyed by `table destination`. */

@@ -123,6 +123,13 @@ const HANDLERS: {
     return (await site.attempt(site.manager, 'skein volume prune --all --force')).code === 0
   },
 
+  async renumber({ site, episode }) {
+    const isMoved = (await site.run(site.manager, 'skein network ls --usage')).includes('198.18.')
+    const command = `skein network update ingress --subnet 198.${isMoved ? 19 : 18}.0.0/16 --yes`
+    for (const app of episode.before) if (app.hasRoute || app.port > 0) episode.changed.add(app.id)
+    return (await site.attempt(site.manager, command)).code === 0
+  },
+
   async drain({ site, episode, oracle, app }) {
     const node = oracle.containers.nodeOf(app.id)
     episode.drained = node

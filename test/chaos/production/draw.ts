@@ -50,6 +50,7 @@ const PARAMETERS: {
   scale: () => ({}),
   'remove-and-redeploy': (_, choose) => ({ from: choose(...ORIGINS) }),
   prune: () => ({}),
+  renumber: () => ({}),
   drain: () => ({}),
   move: app => hasVolume(app) && {},
   'back-up': app => hasVolume(app) && {},

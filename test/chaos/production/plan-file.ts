@@ -41,6 +41,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   scale: {},
   'remove-and-redeploy': { from },
   prune: {},
+  renumber: {},
   drain: {},
   move: {},
   'back-up': {},

@@ -50,6 +50,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'scale' }
   | { readonly do: 'remove-and-redeploy'; readonly from: Origin }
   | { readonly do: 'prune' }
+  | { readonly do: 'renumber' }
   | { readonly do: 'drain' }
   | { readonly do: 'move' }
   | { readonly do: 'back-up' }
