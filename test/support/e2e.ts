@@ -21,6 +21,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   commands: '10.80.61',
   manual: '10.80.9',
   backup: '10.80.10',
+  wireguard: '10.80.224',
   maintain: '10.80.223',
   chaos: '10.80.11',
   production: '10.80.230',
