@@ -78,8 +78,8 @@ export async function checkFirewall(
 }
 
 /**
- * Returns the interfaces on which traffic arrives, as far as they are known. A host that is not in a
- * cluster is assumed to use the interface of its default route.
+ * Returns the interfaces on which traffic arrives, as far as they are known. A host that is not in
+ * a cluster is assumed to use the interface of its default route.
  */
 async function arrivalDevices(
   dataDir: string,

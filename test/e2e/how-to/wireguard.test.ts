@@ -1,5 +1,5 @@
-// Goal: the WireGuard page works as typed, and the cluster copes with what VPNs do to a host: routes
-// in other tables, which renumbering resolves, and rules that overwrite packet marks.
+// Goal: the WireGuard page works as typed, and the cluster copes with what VPNs do to a host:
+// routes in other tables, which renumbering resolves, and rules that overwrite packet marks.
 // Method: follows the page on two hosts. An outside client calls h1, and the tasks run on h2.
 import { resolve } from 'node:path'
 import t from 'tap'
