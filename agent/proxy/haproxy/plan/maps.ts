@@ -4,6 +4,7 @@ import type { HaproxyMap, HaproxyPlan } from '../types.ts'
 import { addressRange } from './addresses.ts'
 import {
   AUTH_SERVERS_MAP,
+  AWAITED_MAP,
   CHALLENGES_MAP,
   CONDITIONS_ACL,
   LAST_RESORTS_MAP,
@@ -15,7 +16,7 @@ import {
 import { authServersKey } from './policy.ts'
 import { reuseMap } from './reuse.ts'
 import type { CompiledRoute } from './routes.ts'
-import { isPort, lastResortsOf } from './servers.ts'
+import { awaitedBackends, isPort, lastResortsOf } from './servers.ts'
 
 /** Keeps the list of an authentication service's servers within one socket command. */
 const MAX_AUTH_SERVERS = 64
@@ -48,6 +49,7 @@ export function planMaps(
     file(CHALLENGES_MAP, 'map', challengeEntries(frame)),
     file(AUTH_SERVERS_MAP, 'map', authServerEntries(routes, endpoints)),
     file(LAST_RESORTS_MAP, 'map', lastResortsOf(backends)),
+    file(AWAITED_MAP, 'map', awaitedBackends(backends, endpoints)),
     file(POLICIES_MAP, 'map', new Map(routes.flatMap(({ policy }) => policy.chunks))),
     file(ROUTES_MAP, 'map', routing),
   ])

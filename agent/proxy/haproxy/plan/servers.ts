@@ -98,6 +98,26 @@ export function lastResortsOf(
   return names
 }
 
+/**
+ * Returns the backends that have no ready task but expect one, with the ADDRESS:PORT of their last
+ * resort or "-". Their requests are held for longer.
+ */
+export function awaitedBackends(
+  backends: ReadonlyMap<string, HaproxyBackend>,
+  endpoints: ReadonlyMap<string, readonly EndpointEntry[]>,
+): ReadonlyMap<string, string> {
+  const isStarting = ({ state, weight }: EndpointEntry): boolean =>
+    state === EndpointState.ENDPOINT_STARTING && weight > 0
+  const awaited = new Map<string, string>()
+  for (const [backend, { ownerId = '', servers }] of backends) {
+    const ready = [...servers.values()].find(({ isReady }) => isReady)
+    if (ready?.options.endsWith(LAST_RESORT_OPTIONS))
+      awaited.set(backend, `${ready.address}:${ready.port}`)
+    else if (!ready && endpoints.get(ownerId)?.some(isStarting)) awaited.set(backend, '-')
+  }
+  return awaited
+}
+
 /** The name is the value of sticky cookies, so it is opaque and the same on every node. */
 function serverOf(
   { taskId, address, state }: EndpointEntry,

@@ -1,8 +1,6 @@
 // Lua: the actions that ../backend-rules.ts calls.
 
 export const ACTIONS_LUA = String.raw`
-local SERVER_WAIT_MS = 5000
-
 -- Returns the client's address in the form of ../addresses.ts. IPv4-mapped addresses become IPv4.
 local function client_address(txn)
   return (txn:get_var('req.client_hex'):gsub('^00000000000000000000FFFF', ''))
@@ -86,11 +84,5 @@ core.register_service('reply', 'http', function(applet)
   applet:add_header('content-length', tostring(#reply.body))
   applet:start_response()
   if applet.method ~= 'HEAD' then applet:send(reply.body) end
-end)
-
-core.register_action('wait_for_server', { 'http-req' }, function(txn)
-  txn:set_var('txn.waited', 1)
-  local backend, deadline = txn.sf:be_name(), now_ms() + SERVER_WAIT_MS
-  while txn.c:nbsrv(backend) == 0 and now_ms() < deadline do core.msleep(100) end
 end)
 `

@@ -7,6 +7,7 @@ import { CORS_LUA } from './cors.ts'
 import { PATHS_LUA } from './paths.ts'
 import { POLICIES_LUA } from './policies.ts'
 import { RELAY_LUA } from './relay.ts'
+import { HOLD_LUA } from './hold.ts'
 
 let script: string | undefined
 
@@ -19,6 +20,7 @@ export function luaScript(): string {
     CORS_LUA,
     PATHS_LUA,
     ACTIONS_LUA,
+    HOLD_LUA,
   ].join('')
   return script
 }

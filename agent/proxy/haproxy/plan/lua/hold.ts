@@ -1,0 +1,63 @@
+// Lua: holds a request while its route has no ready task.
+import { AWAITED_MAP } from '../names.ts'
+
+export const HOLD_LUA = String.raw`
+local SHORT_HOLD_MS, MAX_HOLD_MS = 5000, 30000
+local MAX_HELD_PER_ROUTE, MAX_HELD = 1000, 5000
+local awaited_backends = Map.new(directory .. '/${AWAITED_MAP}', Map._str)
+
+-- Held requests are counted anew every second, because an aborted action cannot uncount itself.
+local held = { second = 0, current = {}, previous = {} }
+
+local function held_second()
+  local second = now_ms() // 1000
+  if second ~= held.second then
+    held = { second = second, current = {}, previous = second == held.second + 1 and held.current or {} }
+  end
+  return second
+end
+
+local function held_count(key) return math.max(held.current[key] or 0, held.previous[key] or 0) end
+
+local function count_held(counts, backend)
+  counts[backend], counts.all = (counts[backend] or 0) + 1, (counts.all or 0) + 1
+end
+
+-- Tells a task whose stop has stalled from one that is shutting down. Requests share the result.
+local connection_checks = new_cache(256)
+local function accepts_connections(server)
+  local check = connection_checks.get(server)
+  if check and now_ms() < check.until_ms then return check.accepts end
+  check = { accepts = false, until_ms = now_ms() + 2000 }
+  connection_checks.set(server, check)
+  local address, port = server:match('^(.*):(%d+)$')
+  local socket = core.tcp()
+  socket:settimeout(1)
+  check.accepts = socket:connect(address, tonumber(port)) ~= nil
+  check.until_ms = now_ms() + 500
+  socket:close()
+  return check.accepts
+end
+
+core.register_action('wait_for_server', { 'http-req' }, function(txn)
+  txn:set_var('txn.waited', 1)
+  local backend, since, counted = txn.sf:be_name(), now_ms(), held_second()
+  if held_count(backend) >= MAX_HELD_PER_ROUTE or held_count('all') >= MAX_HELD then return end
+  count_held(held.current, backend)
+  count_held(held.previous, backend)
+  local deadline = since + SHORT_HOLD_MS
+  while txn.c:nbsrv(backend) == 0 and now_ms() < deadline do
+    if held_second() ~= counted then
+      counted = held.second
+      count_held(held.current, backend)
+    end
+    local last_resort = awaited_backends:lookup(backend)
+    if last_resort then
+      deadline = math.min(now_ms() + SHORT_HOLD_MS, since + MAX_HOLD_MS)
+      local is_due = last_resort ~= '-' and now_ms() >= since + SHORT_HOLD_MS
+      if is_due and accepts_connections(last_resort) then return end
+    end
+    core.msleep(100)
+  end
+end)
+`
