@@ -4,7 +4,7 @@ import { observedState } from './task.ts'
 import { equal } from '../../runtime/equal.ts'
 import { withoutBindVolumes } from './bound-volume.ts'
 import { nodeMatches } from './task-constraints.ts'
-import { routePortsOf } from '../routes/servers.ts'
+import { hasRoutePorts } from '../routes/servers.ts'
 import { hasFailedToListen } from './listening.ts'
 
 /**
@@ -22,7 +22,7 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   const [have, want] = [task.spec, service.spec?.task]
   if (!have || !want) return false
   if (!equal(task.endpoint?.spec ?? null, service.spec?.endpoint ?? null)) return true
-  if (!equal(task.routePorts, routePortsOf(service.spec?.routes ?? []))) return true
+  if (!hasRoutePorts(task, service.spec?.routes ?? [])) return true
   const state = observedState(task)
   const pulled = state >= TaskState.READY && state <= TaskState.RUNNING
   const same = { ...have, placement: want.placement }

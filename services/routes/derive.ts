@@ -1,6 +1,6 @@
 // Derives routes from a workload's labels, for clients that have no other way to specify them.
 import type { Port, ProxySettings, WebRoute } from '../../proto/index.ts'
-import { type FailValidation, within } from '../spec/check.ts'
+import { type FailValidation, failFor, within } from '../spec/check.ts'
 import { routeId } from './identity.ts'
 import { foreignRoutes } from './labels/foreign.ts'
 import { publishedTargets, withDefaultPort } from './address.ts'
@@ -9,6 +9,13 @@ import { validateRoute } from './validate.ts'
 
 /** The label that holds routes. Further routes go in labels named `skein.route.NAME`. */
 export const ROUTE_LABEL = 'skein.route'
+/** Lists the TCP ports of a compose file's `expose`, which has no field in a spec. */
+export const EXPOSE_LABEL = 'skein.expose'
+
+/** FTP, SSH, mail, DNS, brokers, databases and file sharing, often published beside a web interface. */
+const UNLIKELY_HTTP_PORTS = new Set([
+  21, 22, 25, 53, 1025, 1883, 2222, 3306, 5432, 5672, 6379, 6881, 22_000, 51_413,
+])
 
 /** The parts of a service or container from which routes are derived. */
 export interface RouteSource {
@@ -31,7 +38,7 @@ export function withDerivedRoutes(
 ): readonly WebRoute[] {
   const own = routes.filter(route => !route.fromLabels)
   const ids = new Set(own.map(routeId))
-  const targets = publishedTargets(source.ports)
+  const targets = candidatePorts(source)
   const labelled = derivedRoutes(source, fail)
   const readsForeign = source.settings?.readLabels && labelled.length === 0
   const derived = (readsForeign ? foreignRoutes(source.labels, source.env, fail).routes : labelled)
@@ -40,7 +47,40 @@ export function withDerivedRoutes(
   return [...own, ...derived]
 }
 
-function derivedRoutes({ labels }: RouteSource, fail: FailValidation): readonly WebRoute[] {
+export function isUnlikelyHttpPort(port: number): boolean {
+  return UNLIKELY_HTTP_PORTS.has(port)
+}
+
+/** Returns the IDs of the routes that labels or variables declare without a port. */
+export function portlessRouteIds(
+  labels: RouteSource['labels'],
+  env: RouteSource['env'],
+): readonly string[] {
+  const fail = failFor('labels')
+  try {
+    const own = derivedRoutes({ labels }, fail)
+    const routes = own.length > 0 ? own : foreignRoutes(labels, env, fail).routes
+    return routes.filter(route => route.port === 0 && route.redirectHost === '').map(routeId)
+  } catch {
+    // Admission rejects invalid labels, if the cluster reads them at all.
+    return []
+  }
+}
+
+/** A single published port takes precedence, because `expose` often lists only a metrics port. */
+function candidatePorts({ labels, ports }: RouteSource): readonly number[] {
+  const published = [...new Set(publishedTargets(ports))]
+  if (published.length === 1 && !published.some(isUnlikelyHttpPort)) return published
+  const exposed = (labels[EXPOSE_LABEL]?.match(/\d+/g) ?? [])
+    .map(Number)
+    .filter(port => !isUnlikelyHttpPort(port))
+  return exposed.length > 0 ? exposed : published
+}
+
+function derivedRoutes(
+  { labels }: Pick<RouteSource, 'labels'>,
+  fail: FailValidation,
+): readonly WebRoute[] {
   const routes: WebRoute[] = []
   const keys = Object.keys(labels).filter(key => `${key}.`.startsWith(`${ROUTE_LABEL}.`))
   for (const key of keys.toSorted()) {

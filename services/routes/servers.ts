@@ -13,6 +13,15 @@ export function hasSamePorts(a: ServiceSpec, b: ServiceSpec): boolean {
   return equal(a.endpoint, b.endpoint) && equal(routePortsOf(a.routes), routePortsOf(b.routes))
 }
 
+/** Whether a task serves the routes' ports. Specifying the port that it uses by default is no change. */
+export function hasRoutePorts(task: Task, routes: readonly WebRoute[]): boolean {
+  const ports = routePortsOf(routes)
+  return (
+    equal(task.routePorts, ports) ||
+    (equal(task.routePorts, [0]) && equal(ports, [onlyExposedPort(task)]))
+  )
+}
+
 /** Returns the TCP port that the task's container exposes, or 0 if it has none or several. */
 export function onlyExposedPort({ status }: Task): number {
   const [port = 0, ...others] = status?.container?.exposedPorts ?? []

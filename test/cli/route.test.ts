@@ -194,3 +194,20 @@ t.test("a user sees only their stacks' routes, and no credentials", async t => {
   t.notMatch(JSON.stringify(all), /HASH|VALUE/)
   t.same(await list('crm.test'), { routes: [], nodes: [] })
 })
+
+t.test('route why reports a closed port and a doubtful port', async t => {
+  const { skein, site, store } = await cluster(t)
+  await site('shop', { host: 'shop.test', port: 80 }, [])
+  await site('git', { host: 'git.test', port: 22 }, [22, 3000])
+  await store.update(tx => {
+    const status = make(v1.TaskStatus, {
+      state: TaskState.RUNNING,
+      container: { listeners: { ports: [8080] } },
+    })
+    tx.update('task', { ...tx.get('task', 'task-shop')!, status })
+  })
+  const { stdout } = await skein('route', 'why', 'shop.test')
+  t.match(stdout, 'not listening')
+  t.match(stdout, 'nothing listens on port 80; the container listens on port 8080')
+  t.match((await skein('route', 'why', 'git.test')).stdout, /port 22 .* also has port 3000/)
+})

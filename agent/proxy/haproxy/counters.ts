@@ -1,6 +1,6 @@
 // Accumulates request counters by route and task. HAProxy's own counters belong to backends and
 // servers, and are lost when it reloads or deletes a server.
-import type { RequestCounters, RouteCounters } from '../../../proto/index.ts'
+import type { RequestCounters, RouteCounters, TaskCounters } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { BACKEND_ROW, COUNTS, type HaproxyStatRow, type ProxyCounts } from './socket/stats.ts'
 import type { HaproxyBackend, HaproxyPlan } from './types.ts'
@@ -26,6 +26,8 @@ export class RouteLedger {
   readonly #routes = new Map<string, RouteTotals>()
   /** The latest rows of the current worker, by backend and server. */
   readonly #rows = new Map<string, Map<string, HaproxyStatRow>>()
+  /** The latest responses, by the totals that they were added to. */
+  readonly #latest = new WeakMap<ProxyCounts, { failureStreak: number; atMs: number }>()
   #backends: HaproxyPlan['backends'] = new Map()
 
   constructor(clock: Clock) {
@@ -59,6 +61,7 @@ export class RouteLedger {
 
   /** Adds the increase since the previous rows. */
   record(rows: readonly HaproxyStatRow[]): void {
+    const atMs = this.#clock.monotonic()
     for (const row of rows) {
       const latest = this.#rows.get(row.backend) ?? new Map<string, HaproxyStatRow>()
       const previous = latest.get(row.server)
@@ -68,6 +71,12 @@ export class RouteLedger {
       for (const key of COUNTS) {
         counts[key] = Math.max(before[key], row.counts[key])
         if (totals) totals[key] += counts[key] - before[key]
+      }
+      const responses = counts.requests - before.requests
+      if (totals && responses > 0) {
+        const streak = (this.#latest.get(totals)?.failureStreak ?? 0) + responses
+        const haveAllFailed = counts.status_5xx - before.status_5xx >= responses
+        this.#latest.set(totals, { failureStreak: haveAllFailed ? streak : 0, atMs })
       }
       this.#rows.set(row.backend, latest.set(row.server, { ...row, counts }))
     }
@@ -101,6 +110,7 @@ export class RouteLedger {
     const route = this.#routes.get(routeId)
     if (!route) return undefined
     this.#expire(route)
+    const nowMs = this.#clock.monotonic()
     const rows = this.#rows.get(route.backend)
     const byTask = new Map([...route.tasks.keys()].map(id => [id, [] as HaproxyStatRow[]]))
     for (const [server, taskId] of route.servers) {
@@ -115,8 +125,16 @@ export class RouteLedger {
       tasks: [...route.tasks].map(([taskId, counts]) => ({
         taskId,
         counters: summarize(counts, byTask.get(taskId) ?? []),
+        ...this.#latestOf(counts, nowMs),
       })),
     }
+  }
+
+  #latestOf(counts: ProxyCounts, nowMs: number): Partial<TaskCounters> | undefined {
+    const latest = this.#latest.get(counts)
+    return (
+      latest && { failureStreak: latest.failureStreak, idleMs: Math.round(nowMs - latest.atMs) }
+    )
   }
 
   #track(name: string, { routeId, servers }: HaproxyBackend): void {

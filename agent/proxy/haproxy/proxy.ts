@@ -27,6 +27,8 @@ export type { HaproxyProxyDeps }
 export const CHECK_INTERVAL_MS = 2_000
 /** If HAProxy is busy for longer than this, a question is answered with the previous counters. */
 const COUNTERS_TIMEOUT_MS = 3_000
+/** Regular samples of the counters separate a route's recent responses from earlier ones. */
+const SAMPLE_INTERVAL_MS = 15_000
 const MAX_WAITING_QUESTIONS = 8
 
 type UsableInstallation = Extract<HaproxyInstallation, { kind: 'usable' }>
@@ -48,6 +50,7 @@ export class HaproxyProxy implements NodeProxy {
   /** False once it is known that there is no proxy to manage. */
   #mayExist = true
   #appliedRevision = 0
+  #sampledMs: number | undefined
   #condition: ProxyCondition | null = null
 
   constructor(deps: HaproxyProxyDeps) {
@@ -123,6 +126,20 @@ export class HaproxyProxy implements NodeProxy {
     const condition = await this.#withPasswordChecker(conditionOf(installation, status), state)
     this.#publish(isSettled ? state?.revision : undefined, condition)
     this.#loop.triggerIn(CHECK_INTERVAL_MS)
+    await this.#sampleCounters()
+  }
+
+  async #sampleCounters(): Promise<void> {
+    const { clock, log } = this.#deps
+    const nowMs = clock.monotonic()
+    if (!this.#inForce || nowMs - (this.#sampledMs ??= nowMs) < SAMPLE_INTERVAL_MS) return
+    this.#sampledMs = nowMs
+    const used = [...this.#inForce.plan.backends].filter(([, { servers }]) => servers.size > 0)
+    await this.#instance
+      ?.recordCounters(used.map(([name]) => name))
+      .catch((error: unknown) =>
+        log.debug('failed to sample proxy counters', { error: messageOf(error) }),
+      )
   }
 
   async #withPasswordChecker(

@@ -8,10 +8,11 @@ import {
 } from '../../../services/model/broken-paths.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { isDesired, isRunnable, isServing } from '../../../services/model/task.ts'
-import { onlyExposedPort, serverPort } from '../../../services/routes/servers.ts'
+import { awaitsPorts, portsText } from '../../../services/model/listening.ts'
 import type { RoutedWorkload } from '../../nodes/routed-workloads.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { closedPortProblem, doubtfulPortProblem, portOfTask, SET_PORT } from './ports.ts'
 
 const PATHS_MAX = 5
 
@@ -19,26 +20,33 @@ export interface RouteBackends {
   readonly port: number
   readonly readyTasks: number
   readonly tasks: number
+  readonly warnings?: readonly RouteProblem[]
   /** Set if the proxies have no task to forward to. */
   readonly failure?: { readonly state: string; readonly problem: RouteProblem }
 }
 
-export function backendsOf(tx: ReadTx, { workload, peers, route }: ResolvedRoute): RouteBackends {
+export function backendsOf(tx: ReadTx, resolved: ResolvedRoute): RouteBackends {
+  const { workload, peers, route } = resolved
   if (route.redirectHost !== '') return { port: 0, readyTasks: 0, tasks: 0 }
   const tasks = [workload, ...peers].flatMap(each => tasksOf(tx, each)).filter(isRunnable)
   const running = tasks.filter(
     task => isDesired(task) && isServing(task) && !isLostNode(tx.get('node', task.nodeId)),
   )
-  const ports = running.flatMap(
-    task =>
-      serverPort(route, { routePorts: task.routePorts, exposedPort: onlyExposedPort(task) }) ?? [],
-  )
+  const ports = running.flatMap(task => portOfTask(route, task) ?? [])
+  const ready = running.filter(task => portOfTask(route, task) && !closedPortProblem(route, task))
+  // A starting task has an error once its port has been closed for unusually long.
+  const late = tasks.filter(task => awaitsPorts(task) && task.status?.error)
+  const [closed] = [...running, ...late].flatMap(task => closedPortProblem(route, task) ?? [])
   const counts = {
     port: route.port || (ports[0] ?? 0),
-    readyTasks: ports.length,
+    readyTasks: ready.length,
     tasks: tasks.length,
   }
-  if (ports.length > 0) return counts
+  if (ready[0]) {
+    const warnings = [closed, doubtfulPortProblem(tx, resolved, ready[0])]
+    return { ...counts, warnings: warnings.flatMap(each => each ?? []) }
+  }
+  if (closed) return { ...counts, failure: { state: 'not listening', problem: closed } }
   const portless = running.find(task => route.port === 0 && task.routePorts.includes(0))
   const failure = portless
     ? { state: 'no port', problem: portProblem(workload, portless) }
@@ -67,11 +75,13 @@ function tasksOf(tx: ReadTx, { kind, id }: RoutedWorkload): readonly Task[] {
 
 function portProblem({ kind, name }: RoutedWorkload, { status }: Task): RouteProblem {
   const exposed = status?.container?.exposedPorts ?? []
+  const listeners = status?.container?.listeners
+  const open = listeners ? `; it listens on ${portsText(listeners.ports)}` : ''
   const found = exposed.length === 0 ? 'no TCP port' : `several ports (${exposed.join(', ')})`
   return {
     part: 'tasks',
-    reason: `the route has no port, and ${kind} ${name} exposes ${found}`,
-    next: "set the route's port to the one on which the application serves HTTP",
+    reason: `the route has no port, and ${kind} ${name} exposes ${found}${open}`,
+    next: SET_PORT,
   }
 }
 

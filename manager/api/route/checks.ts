@@ -1,6 +1,11 @@
 // The checks of routes that need the network: DNS, and what the nodes' proxies have in force.
 import pLimit from 'p-limit'
-import type { ProxyAnswer, RouteNodeStatus, RouteStatus } from '../../../proto/index.ts'
+import type {
+  ProxyAnswer,
+  RouteCounters,
+  RouteNodeStatus,
+  RouteStatus,
+} from '../../../proto/index.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { ANY_HOST } from '../../../services/routes/identity.ts'
@@ -45,25 +50,33 @@ export function withDns(route: RouteStatus, check: DnsCheck | undefined): RouteS
   }
 }
 
-/** Adds a problem to each serving node whose proxy lacks one of the routes or its certificate. */
-export function checkNodes(
+/**
+ * Adds a problem to each serving node whose proxy lacks one of the routes or its certificate, and
+ * collects the routes' counters.
+ */
+export async function checkNodes(
   deps: ControlDeps,
   nodes: readonly RouteNodeStatus[],
   routes: readonly RouteStatus[],
-): Promise<readonly RouteNodeStatus[]> {
+): Promise<{ nodes: readonly RouteNodeStatus[]; counters: readonly RouteCounters[] }> {
+  const ownerIds = [...new Set(routes.map(({ ownerId }) => ownerId))]
+  const counters: RouteCounters[] = []
   const serving = nodes.filter(({ state, problem }) => state === 'serving' && problem === '')
   const asked = new Set(serving.slice(0, NODES_MAX))
   const problemOf = async ({ nodeId }: RouteNodeStatus): Promise<string> => {
     try {
-      const answer = queryNodeProxy(deps, nodeId, { counters: false, ownerIds: [] })
-      return lackOf(deps, await withTimeout(deps.clock, CHECKS_MS, 'the request', answer), routes)
+      const query = queryNodeProxy(deps, nodeId, { counters: true, ownerIds })
+      const answer = await withTimeout(deps.clock, CHECKS_MS, 'the request', query)
+      counters.push(...answer.counters)
+      return lackOf(deps, answer, routes)
     } catch (error) {
       return `its proxy could not be queried: ${messageOf(error)}`
     }
   }
-  return Promise.all(
+  const checked = await Promise.all(
     nodes.map(async node => (asked.has(node) ? { ...node, problem: await problemOf(node) } : node)),
   )
+  return { nodes: checked, counters }
 }
 
 function lackOf(

@@ -9,6 +9,7 @@ import { checkHosts, checkNodes, withDns } from './checks.ts'
 import { nodeStatuses } from './nodes.ts'
 import { visibleRoutes } from './select.ts'
 import { nodeProblemOf, routeStatus } from './status.ts'
+import { withResponses } from './responses.ts'
 
 /** Reports on the selected routes of the workloads that the caller may view. */
 export async function listRoutes(
@@ -19,9 +20,15 @@ export async function listRoutes(
   const { routes, nodes } = deps.store.view(tx => storedStatus(deps, tx, request, caller))
   const [dns, checked] = await Promise.all([
     request.checkDns ? checkHosts(deps, routes) : undefined,
-    request.checkNodes ? checkNodes(deps, nodes, routes) : nodes,
+    request.checkNodes ? checkNodes(deps, nodes, routes) : { nodes, counters: [] },
   ])
-  return { routes: routes.map(route => withDns(route, dns?.get(route.host))), nodes: checked }
+  const observed = deps.store.view(tx =>
+    routes.map(route => withResponses(tx, route, checked.counters)),
+  )
+  return {
+    routes: observed.map(route => withDns(route, dns?.get(route.host))),
+    nodes: checked.nodes,
+  }
 }
 
 function storedStatus(

@@ -30,7 +30,7 @@ export interface RouteSurroundings {
 export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute): RouteStatus {
   const { entry, workload, peers } = resolved
   const route = entry.route ?? resolved.route
-  const { failure, ...backends } = backendsOf(around.tx, resolved)
+  const { failure, warnings = [], ...backends } = backendsOf(around.tx, resolved)
   const certificate = certificateOf(around, route)
   const closed = { part: 'route', reason: `the route is closed: ${route.closed}`, next: '' }
   const failures: readonly RouteBackends['failure'][] = [
@@ -54,6 +54,7 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
     state: failures.find(Boolean)?.state ?? 'serving',
     problems: [
       ...failures.flatMap(each => each?.problem ?? []),
+      ...warnings,
       ...sharedMiddlewareWarnings(around.tx, around.tx.get(workload.kind, workload.id)).map(
         reason => ({ part: 'route', reason, next: '' }),
       ),

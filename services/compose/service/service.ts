@@ -20,6 +20,7 @@ import { readMounts } from './mounts.ts'
 import { readNetworking } from './networking.ts'
 import { readPorts } from './ports.ts'
 import { readReferences } from './references.ts'
+import { exposeLabel } from '../x-skein/routes.ts'
 
 /** Converts one `services:` entry to a spec, without applying Skein's defaults. */
 export function readService(
@@ -48,6 +49,7 @@ export function readService(
       name: serviceName(context.stack, name),
       labels: {
         ...deploy?.labels,
+        ...exposeLabel(service, { ...container.labels, ...deploy?.labels }, container.env ?? []),
         [STACK_LABEL]: context.stack,
         [IMAGE_LABEL]: container.image,
       },

@@ -24,6 +24,7 @@ import { serviceName } from '../stack.ts'
 import { routeEntries } from '../write/routes.ts'
 import type { ComposeExtension } from './extension.ts'
 import { make } from '../../../proto/codec.ts'
+import { EXPOSE_LABEL, portlessRouteIds } from '../../routes/derive.ts'
 
 const ROUTE = keys(
   `host path exact port h2c strip_path redirect tls certificate allow_http headers allow basic_auth
@@ -149,6 +150,17 @@ function readForwardAuth(value: ComposeReader, context: ComposeContext): Forward
     : value.parsed(parseAuthAddress)
   const name = auth.service ?? ''
   return { ...auth, service: context.services?.has(name) ? serviceName(context.stack, name) : name }
+}
+
+/** Passes `expose` on to the managers, if a route from labels needs a default port. */
+export function exposeLabel(
+  service: ComposeReader,
+  labels: Readonly<Record<string, string>>,
+  env: readonly string[],
+): Readonly<Record<string, string>> {
+  if (!service.has('expose') || portlessRouteIds(labels, env).length === 0) return {}
+  const ports = exposedPorts(service.get('expose'))
+  return ports.length === 0 ? {} : { [EXPOSE_LABEL]: ports.join(',') }
 }
 
 /** Returns the TCP ports in `expose`. A range contributes both of its ends. */

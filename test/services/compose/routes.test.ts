@@ -3,15 +3,19 @@
 import t from 'tap'
 import { parseComposeFiles } from '../../../services/compose/parse.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
+import { withDerivedRoutes } from '../../../services/routes/derive.ts'
+import { failFor } from '../../../services/spec/check.ts'
 
-function routesOf(web: string, ...overrides: readonly string[]) {
+const routesOf = (web: string, ...overrides: readonly string[]) => specOf(web, ...overrides).routes
+
+function specOf(web: string, ...overrides: readonly string[]) {
   const texts = [
     `name: shop\nservices:\n  web: { image: web, ${web} }\n  auth: { image: auth }\nsecrets: { tls: { environment: PEM } }`,
     ...overrides.map(text => `services:\n  web: { ${text} }`),
   ]
   const files = texts.map((text, i) => ({ fileName: `${i}.yaml`, text }))
   const { services } = parseComposeFiles(files, { fileName: '0.yaml', env: { PEM: 'pem' } })
-  return withDefaults(services.get('web') ?? {}).routes
+  return withDefaults(services.get('web') ?? {})
 }
 
 t.test('the port defaults to the only declared one', async t => {
@@ -67,4 +71,22 @@ t.test('errors point at the route', async t => {
   ] as const
   for (const [routes, message] of cases)
     t.throws(() => routesOf(`x-skein: { routes: [${routes}] }`), message, routes)
+})
+
+t.test('routes from labels use expose, unless a published port may serve HTTP', async t => {
+  const portOf = (keys: string) => {
+    const { annotations, endpoint } = specOf(`${keys}, deploy: { labels: { skein.route: a.test } }`)
+    const source = {
+      labels: annotations?.labels ?? {},
+      env: [],
+      ports: endpoint?.ports ?? [],
+      settings: null,
+    }
+    return withDerivedRoutes([], source, failFor('web'))[0]?.port
+  }
+  t.equal(portOf('expose: [3000]'), 3000)
+  t.equal(portOf('expose: [3000], ports: ["2222:22"]'), 3000)
+  t.equal(portOf('expose: [9090], ports: ["8080:80"]'), 80)
+  t.equal(portOf('expose: [3000, 9090]'), 0)
+  t.notOk(specOf('expose: [3000]').annotations?.labels['skein.expose'])
 })

@@ -7,6 +7,10 @@ import { RetiredServers } from '../../../../agent/proxy/haproxy/retired.ts'
 import { type HaproxyStatRow, parseStats } from '../../../../agent/proxy/haproxy/socket/stats.ts'
 import type { HaproxyPlan } from '../../../../agent/proxy/haproxy/types.ts'
 import { SimClock } from '../../../../runtime/clock.ts'
+import { withResponses } from '../../../../manager/api/route/responses.ts'
+import type { ReadTx } from '../../../../manager/state/store/types.ts'
+import { make } from '../../../../proto/codec.ts'
+import { TaskState, v1 } from '../../../../proto/index.ts'
 
 /** Each line has a server's name, its requests in flight, its attempts and its 2xx responses. */
 const rows = (...lines: string[]): readonly HaproxyStatRow[] =>
@@ -60,4 +64,26 @@ t.test('a retired server waits until no request can refer to it', async t => {
   t.strictSame(deletable('old,0', 'recent,0', 'ready,3', 'BACKEND,3'), ['old'])
   t.strictSame(deletable('old,1', 'BACKEND,1'), [], 'it has a connection')
   t.strictSame(deletable('old,0', 'ready,3', 'BACKEND,4'), [], 'a request has no connection')
+})
+
+t.test('a route is failing while its latest responses are all errors', async t => {
+  const clock = new SimClock()
+  const nodes = [new RouteLedger(clock), new RouteLedger(clock)]
+  for (const ledger of nodes) ledger.assign(backends('r', 'task'))
+  const status = { state: TaskState.RUNNING, container: { listeners: { ports: [22, 3000] } } }
+  const tx = {
+    get: () => make(v1.Task, { desiredState: TaskState.RUNNING, status }),
+  } as unknown as ReadTx
+  const after = (node: number, good: number, bad: number) => {
+    clock.advance(15_000)
+    nodes[node]?.record(
+      parseStats(`# pxname,svname,stot,hrsp_2xx,eresp\nb,task,${good + bad},${good},${bad}`),
+    )
+    const counters = nodes.flatMap(ledger => ledger.countersOf('r') ?? [])
+    return withResponses(tx, make(v1.RouteStatus, { id: 'r', state: 'serving' }), counters)
+  }
+  t.equal(after(0, 10, 5).state, 'serving')
+  t.equal(after(0, 10, 6).state, 'serving')
+  t.match(after(0, 10, 9), { state: 'failing', problems: [{ reason: /last 4 .* ports 22, 3000/ }] })
+  t.equal(after(1, 1, 0).state, 'serving', 'a later success on any node ends it')
 })
