@@ -1,4 +1,4 @@
-// Watches whether a task listens on its routed and published ports (docs/design/tasks.md#readiness).
+// Watches whether a task listens on its routed and published ports.
 import { type Listeners, type Task, TaskState } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { KernelFiles } from '../../runtime/kernel-files.ts'

@@ -195,7 +195,7 @@ export function orchestrator(
           newId: () => newId(random),
           nextOrder: () => createdOrder(tx, made++),
           defaultLogDriver,
-          // A container that joins this one may be the listener, and starts only once this one runs.
+          // A joining container may be the listener, and starts only once this one runs.
           mayAwaitPorts: storesListeners && [...joining.of(nameOf(service))].length === 0,
           isServed: task => tables.isServed(task),
           roomFor: (task, predecessors) => {

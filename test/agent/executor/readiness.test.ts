@@ -1,4 +1,4 @@
-// Goal: a task becomes RUNNING as soon as it can serve and no sooner, and closed ports are reported.
+// Goal: a task runs as soon as it can serve and no sooner, and closed ports are reported.
 // Method: run the task manager and the controller against an in-memory engine and /proc, under
 // virtual time.
 import { createServer, type AddressInfo } from 'node:net'
