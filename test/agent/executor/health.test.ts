@@ -40,6 +40,7 @@ async function paused(t: Test, state: TaskState) {
       NetworkSettings: { Ports: {} },
     }),
     unpause: async () => calls.push('unpause'),
+    succeeds: async () => false,
     async stop() {
       calls.push('stop')
       Object.assign(State, { Status: 'exited', Running: false })
