@@ -1,5 +1,5 @@
-// Translates Traefik's `redirectregex` and `replacepathregex` middlewares into fixed prefixes. Users'
-// expressions are never executed, because one could stall the proxy that all stacks share.
+// Translates Traefik's `redirectregex` and `replacepathregex` middlewares into fixed prefixes.
+// The expressions are never executed, because one could stall the proxy that all stacks share.
 //
 // A prefix matches less than its expression does (for example, "." matches only a dot). That is
 // safe only where a redirect protects nothing, so only the paths in /.well-known are supported.

@@ -145,3 +145,23 @@ testEachVersion(t, 'never drops a header from forward auth', async (t, version) 
   const headers = { 'x-size': 28_000, cookie: 'x'.repeat(29_000) }
   t.equal(await proxy.reach('http://full.test', { headers }), 431)
 })
+
+testEachVersion(t, 'forwards no request that is abandoned during auth', async (t, version) => {
+  const received: unknown[] = []
+  const app = http.createServer(({ url }, response) => response.end(`${received.push(url)}`))
+  const auth = http.createServer(({ headers }, response) => headers.cookie && response.end())
+  const proxy = await startProxy(t, version, {
+    routes: [routeEntry('web', parseRoute('a.test,tls=off,forward_auth=auth'), 'auth')],
+    endpoints: [
+      endpointEntry('web', await listen(t, app)),
+      endpointEntry('auth', await listen(t, auth)),
+    ],
+  })
+  for (let count = 0; count < 10; count++) {
+    const client = http.get(`http://127.0.0.1:${proxy.httpPort}`, { headers: { host: 'a.test' } })
+    await once(auth, 'request')
+    client.on('error', () => {}).destroy()
+  }
+  t.equal(await proxy.reach('http://a.test/last', { headers: { cookie: 'id=1' } }), 200)
+  t.strictSame(received, ['/last'])
+})
