@@ -32,7 +32,7 @@ export async function renumberIngress(
     if (!old?.spec?.annotations)
       throw new StatusError(
         'NotFound',
-        `the cluster has no ingress network; to create one, run: skein network create ingress --ingress --subnet ${subnet}`,
+        `the cluster has no ingress network; to create one, run: skein network create --ingress --subnet ${subnet} NAME`,
       )
     if (old.subnet === subnet) return
     const spec = replacementSpec(tx, old, old.spec, subnet)
