@@ -24,7 +24,7 @@ export const DEPENDS = [
 ]
 /**
  * Recommended packages: Docker Engine, rsync for volume moves, restic for volume backups, HAProxy
- * for routes, and arping for the floating address.
+ * for routes, arping for the floating address, and openssl for SHA-crypt password hashes.
  */
 export const RECOMMENDS = [
   'docker-ce | docker.io | moby-engine',
@@ -32,6 +32,7 @@ export const RECOMMENDS = [
   'restic',
   'haproxy',
   'iputils-arping',
+  'openssl',
 ]
 
 const SCRIPTS = ['preinst', 'postinst', 'prerm', 'postrm']
