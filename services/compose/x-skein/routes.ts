@@ -1,4 +1,5 @@
 import {
+  type AnnotationsInit,
   type BasicAuthInit,
   type CorsPolicyInit,
   type ForwardAuthInit,
@@ -155,9 +156,10 @@ function readForwardAuth(value: ComposeReader, context: ComposeContext): Forward
 /** Passes `expose` on to the managers, if a route from labels needs a default port. */
 export function exposeLabel(
   service: ComposeReader,
-  labels: Readonly<Record<string, string>>,
+  given: AnnotationsInit['labels'],
   env: readonly string[],
 ): Readonly<Record<string, string>> {
+  const { labels } = make(v1.Annotations, { labels: given })
   if (!service.has('expose') || portlessRouteIds(labels, env).length === 0) return {}
   const ports = exposedPorts(service.get('expose'))
   return ports.length === 0 ? {} : { [EXPOSE_LABEL]: ports.join(',') }
