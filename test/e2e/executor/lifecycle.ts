@@ -62,6 +62,16 @@ t.test('a task is RUNNING once it is healthy, and ends when it becomes unhealthy
   t.match(error, /^unhealthy container: health check failed 3 times: not yet/)
 })
 
+t.test('startup probes neither wait for the interval nor use up the retries', async t => {
+  // Fails the first time and passes the second time.
+  const test = ['CMD-SHELL', 'test -e /probed || { touch /probed; false; }']
+  const healthcheck = { test, intervalMs: 3_600_000, retries: 1 }
+  const one = task({ args: ['sleep', '1000'], stopSignal: 'SIGKILL', healthcheck })
+  agent.assign(one)
+  const { container } = await agent.until(one.id, TaskState.RUNNING)
+  t.equal(container?.health, 'healthy')
+})
+
 t.test('commands run in the container after its start and before its stop', async t => {
   const one = task({
     args: [
