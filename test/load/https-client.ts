@@ -1,5 +1,5 @@
-// Sends HTTPS requests at a fixed rate and keeps WebSockets open, and counts failures. It never
-// repeats a request. The argument is HttpsTargets as JSON.
+// Sends HTTPS requests at a fixed rate and keeps WebSockets open, and counts failures. It repeats
+// only an HTTP/2 stream that was refused. The argument is HttpsTargets as JSON.
 // Prints `begun` after the first response, and a ClientResult as JSON on SIGTERM.
 import { type ClientHttp2Session, connect } from 'node:http2'
 import { Agent, request } from 'node:https'
@@ -42,9 +42,24 @@ function http1(agent: Agent, address: string, method: string): Promise<number | 
   })
 }
 
-function http2(address: string, method: string): Promise<number | undefined> {
+/**
+ * A stream that crosses the GOAWAY frame of a reloading proxy is refused unprocessed. Browsers send
+ * it again on a new connection (RFC 9113, section 8.7).
+ */
+async function http2(address: string, method: string): Promise<number | undefined> {
+  const session = sessionFor(address)
+  try {
+    return await http2Stream(session, method)
+  } catch (error) {
+    const isClosing = session.closed || session.destroyed
+    if (!isClosing || !(error as Error).message.includes('REFUSED_STREAM')) throw error
+    return http2Stream(sessionFor(address), method)
+  }
+}
+
+function http2Stream(session: ClientHttp2Session, method: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
-    const stream = sessionFor(address).request({ ':method': method, ':authority': site })
+    const stream = session.request({ ':method': method, ':authority': site })
     let status: number | undefined
     stream.setTimeout(TIMEOUT_MS, () => stream.destroy(new Error('no response')))
     stream.on('response', headers => (status = headers[':status']))
