@@ -14,7 +14,7 @@ import { runVolumes } from './volumes.ts'
 const USAGE = `usage: npm run chaos -- [--scenario NAME] [--seed S] [--seconds N] [--lab NAME]
   managers       (default) kills, pauses and partitions managers, fills a disk and shifts clocks
   production     checks the five promises while two teams use a cluster and faults occur
-                 [--steps N] [--only KIND,...] [--replay FILE] [--strict] [--keep]
+                 [--steps N] [--only KIND,...] [--replay FILE] [--keep]
   idle           leaves connections to a service idle, by default for 35 minutes
   schedule       runs a job every five seconds while leaders are killed
   volumes        measures the downtime of PostgreSQL under pgbench load while its volume moves
@@ -76,7 +76,7 @@ const SCENARIOS: Readonly<Record<string, () => Promise<void>>> = {
   async production() {
     const plan = orReject(() => planOf(seed, values))
     const report = await runProduction(plan, { ...values, log })
-    finish(describeProduction(report, values.strict), report.failures)
+    finish(describeProduction(report), report.failures)
   },
   async idle() {
     const failures = await runIdle(lasting('2100'))

@@ -7,7 +7,6 @@ export const PRODUCTION_FLAGS = {
   steps: { type: 'string', default: '20' },
   only: { type: 'string' },
   replay: { type: 'string' },
-  strict: { type: 'boolean', default: false },
   keep: { type: 'boolean', default: false },
 } as const
 

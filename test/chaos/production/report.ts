@@ -2,7 +2,6 @@
 import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describeKnownFailures } from './known-failures.ts'
 import { CHECKS, type Container, type Request, timeOf, type Violation } from './oracle/episode.ts'
 import { isFault, type Plan, serviceOf, type Step } from './plan.ts'
 import type { Site } from './site.ts'
@@ -19,8 +18,6 @@ export interface ProductionReport extends Activity {
   readonly played: number
   /** Empty if the run passed. */
   readonly failures: readonly string[]
-  /** The ID of a known failure for each time that it occurred. */
-  readonly known: readonly string[]
   readonly containers: readonly Container[]
   readonly journal: readonly string[]
   readonly evidenceDir?: string
@@ -44,30 +41,26 @@ export function shortfallsOf({ apps, steps }: Plan, activity: Activity): readonl
   return reasons.flatMap(reason => (reason ? [`too little happened: ${reason}`] : []))
 }
 
-export function describeFinding(step: number, violation: Violation, known?: string): string {
+export function describeFinding(step: number, violation: Violation): string {
   const { check, app, evidence } = violation
   const title = `"${CHECKS[check]}" is broken for ${serviceOf(app)} in step ${step}`
-  return `${title} (${check}${known ? `, known: ${known}` : ''})\n${evidence.replaceAll(/^/gm, '  ')}`
+  return `${title} (${check})\n${evidence.replaceAll(/^/gm, '  ')}`
 }
 
-export function describeProduction(report: ProductionReport, strict = false): string {
-  const { outcomes, requests, verified, failures, known, evidenceDir } = report
+export function describeProduction(report: ProductionReport): string {
+  const { outcomes, requests, verified, failures, evidenceDir } = report
   const served = requests.filter(({ error }) => error === '').length
   const records = [...verified.values()].reduce((sum, count) => sum + count, 0)
   const rejected = outcomes.filter(({ isDone }) => !isDone).length
-  const summary = [
-    describeKnownFailures(),
-    `known failures in this run: ${[...new Set(known)].join(', ') || 'none'}`,
-    `${outcomes.length} steps, ${rejected} rejected; ${served} of ${requests.length} requests served; ${records} records read back`,
-  ]
-  if (failures.length === 0) return summary.join('\n')
+  const summary = `${outcomes.length} steps, ${rejected} rejected; ${served} of ${requests.length} requests served; ${records} records read back`
+  if (failures.length === 0) return summary
   return [
     ...report.journal,
     '',
-    ...summary,
+    summary,
     ...failures.map(failure => `FAILED: ${failure}`),
     `command output, events and logs: ${evidenceDir}`,
-    `replay: npm run chaos -- --scenario production --replay ${evidenceDir}/plan.json${strict ? ' --strict' : ''}`,
+    `replay: npm run chaos -- --scenario production --replay ${evidenceDir}/plan.json`,
   ].join('\n')
 }
 

@@ -5,7 +5,6 @@ import { Lab } from '../../lab/lab.ts'
 import { postgresPath } from '../postgres.ts'
 import { perform } from './actions.ts'
 import { inject } from './faults.ts'
-import { knownFailureOf } from './known-failures.ts'
 import { Episode } from './oracle/episode.ts'
 import { Oracle } from './oracle/oracle.ts'
 import { type App, isFault, NODES, type Plan, STACKS, type Step } from './plan.ts'
@@ -26,8 +25,6 @@ const PRODUCTION_PACKAGES = [
 export interface ProductionOptions {
   readonly lab: string
   readonly subnet?: string
-  /** Whether known failures fail the run. */
-  readonly strict?: boolean
   /** Whether to leave the lab running if the run fails. */
   readonly keep?: boolean
   readonly log: (line: string) => void
@@ -55,11 +52,7 @@ export async function runProduction(
   }
 }
 
-async function play(
-  plan: Plan,
-  site: Site,
-  { strict, log }: ProductionOptions,
-): Promise<ProductionReport> {
+async function play(plan: Plan, site: Site, { log }: ProductionOptions): Promise<ProductionReport> {
   const teams = STACKS.filter(stack => plan.apps.some(app => app.stack === stack)).map(
     stack => new Team(site, stack, plan.stacks[stack].isGit),
   )
@@ -67,7 +60,6 @@ async function play(
   const clients = { outside: site.cluster.lab.client, nodes: site.nodes, apps }
   const oracle = new Oracle(clients, command => site.query(command))
   const failures: string[] = []
-  const known: string[] = []
   const outcomes: { step: Step; isDone: boolean }[] = []
   let played = 0
   try {
@@ -88,16 +80,8 @@ async function play(
       const outcome = outcomes.at(-1)?.isDone === false ? 'rejected' : 'done'
       log(`  ${seconds} s, ${outcome}; ${failed} requests failed, including permitted failures`)
       if (outcome === 'rejected') log(site.journal.slice(journalStart).join('\n'))
-      for (const violation of violations) {
-        const id = knownFailureOf(violation, episode)
-        const finding = describeFinding(number, violation, id)
-        if (!id || !known.includes(id)) log(finding)
-        if (id) known.push(id)
-        if (!id || strict) failures.push(finding)
-      }
-      // Later steps would report the same broken application again.
-      const isBroken = violations.some(({ check }) => /not-recovered|wrong-version/.test(check))
-      if (isBroken || (failures.length > 0 && !strict)) break
+      failures.push(...violations.map(violation => describeFinding(number, violation)))
+      if (failures.length > 0) break
     }
   } catch (error) {
     failures.push(`step ${played} could not be completed: ${(error as Error).message}`)
@@ -108,7 +92,7 @@ async function play(
   const activity = { outcomes, requests: oracle.clients.requests, verified, connections }
   if (failures.length === 0) failures.push(...shortfallsOf(plan, activity))
   const containers = oracle.containers.all
-  return { ...activity, containers, played, failures, known, journal: site.journal }
+  return { ...activity, containers, played, failures, journal: site.journal }
 }
 
 async function deployAll(

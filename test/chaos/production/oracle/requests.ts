@@ -18,7 +18,7 @@ import {
 const FAULT_GRACE_MS = 10_000
 /** Time for a replica to pass its health check, or to be drained before it stops. */
 const TRANSITION_MS = 8_000
-/** A route holds requests for 5 s. */
+/** A route holds requests for at least 5 s. */
 const HELD_MS = 4_500
 
 export function checkRequests(

@@ -15,7 +15,7 @@ export type Query = <T = Record<string, string>>(command: string) => Promise<T[]
 interface Why {
   readonly Service: { readonly BrokenPaths: readonly object[] } | null
   readonly Slots: readonly {
-    readonly Task: { readonly State: string } | null
+    readonly Task: { readonly State: string; readonly Error?: string } | null
     readonly EarlierFailure: object | null
   }[]
   readonly Routes: readonly { readonly Problems: readonly { readonly Part: string }[] }[]
@@ -70,7 +70,9 @@ export async function checkReports(
 function givesCause({ Service, Slots, Routes }: Why): boolean {
   return (
     (Service?.BrokenPaths.length ?? 0) > 0 ||
-    Slots.some(({ Task, EarlierFailure }) => EarlierFailure || Task?.State !== 'running') ||
+    Slots.some(
+      ({ Task, EarlierFailure }) => EarlierFailure || Task?.Error || Task?.State !== 'running',
+    ) ||
     // The lab has no DNS records for the routes.
     Routes.some(({ Problems }) => Problems.some(({ Part }) => Part !== 'dns'))
   )
