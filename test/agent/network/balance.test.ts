@@ -78,6 +78,21 @@ t.test('a node uses its own unreplaced task instead of refusing connections', t 
   t.end()
 })
 
+t.test('a virtual IP prefers tasks that listen, and otherwise uses those that do not yet', t => {
+  const backends = (...weights: number[]) => {
+    const services = [{ serviceId: 'web', virtualIp: '10.5.0.200' }]
+    const endpoints = weights.map((weight, i) =>
+      aTask(`t${i}`, `10.5.0.${i + 2}`, 'h1', { ...web, weight }),
+    )
+    return plan(
+      aTable(5, ['h1'], { services, endpoints }),
+    ).networks[0]?.virtual[0]?.backends.toSorted()
+  }
+  t.strictSame(backends(1, 0, 1), ['10.5.0.2', '10.5.0.4'])
+  t.strictSame(backends(0, 0), ['10.5.0.2', '10.5.0.3'])
+  t.end()
+})
+
 t.test('the backends of a virtual IP are the READY tasks of its service', t => {
   const [network] = plan(vipTable).networks
   t.equal(network?.balanced, true)
