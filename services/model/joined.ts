@@ -1,4 +1,5 @@
 import { type ContainerSpec, type Task, TaskState } from '../../proto/index.ts'
+import { awaitsPorts } from './listening.ts'
 import { isDesired, observedState } from './task.ts'
 
 // A service's containers can join the network, PID or IPC namespace of another service's containers
@@ -27,6 +28,15 @@ export function joinedService(container: ContainerSpec | null | undefined): stri
   return serviceOfMode(networkMode) ?? serviceOfMode(pidMode) ?? serviceOfMode(ipcMode)
 }
 
+/** A task that only awaits its ports can be joined, because the joining container may open them. */
+export function isJoinable(task: Task): boolean {
+  return observedState(task) === TaskState.RUNNING || awaitsPorts(task)
+}
+
+export function isSameSlot(task: Task, other: Task): boolean {
+  return other.slot === task.slot && (task.slot !== 0 || other.nodeId === task.nodeId)
+}
+
 /**
  * Finds the task in the other service whose namespaces `task` joins. Returns undefined if no such
  * task is running.
@@ -34,9 +44,8 @@ export function joinedService(container: ContainerSpec | null | undefined): stri
 export function joinedTask(task: Task, others: readonly Task[]): Task | undefined {
   let newest: Task | undefined
   for (const other of others) {
-    const isSameSlot = other.slot === task.slot && (task.slot !== 0 || other.nodeId === task.nodeId)
-    const runs = isDesired(other) && observedState(other) === TaskState.RUNNING
-    if (isSameSlot && runs && other.createdOrder > (newest?.createdOrder ?? -1)) newest = other
+    const isTarget = isSameSlot(task, other) && isDesired(other) && isJoinable(other)
+    if (isTarget && other.createdOrder > (newest?.createdOrder ?? -1)) newest = other
   }
   return newest
 }

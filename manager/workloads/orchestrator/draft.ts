@@ -23,7 +23,7 @@ import { isLostNode } from '../../../services/model/node.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
-import { portWaitOf, precedentOf } from './port-wait.ts'
+import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
 
 /** The input to one reconciliation: a service, its tasks, the nodes and the current time. */
 export interface ReconcileInput {
@@ -65,6 +65,8 @@ export interface ReconcileInput {
   hasStaleSender?(task: Task): boolean
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
+  /** The tasks of each service that joins this one. */
+  readonly sidecars?: readonly (readonly Task[])[]
   /** The cluster's default log driver, for tasks whose service does not specify one. */
   readonly defaultLogDriver: LogDriver | null
 }
@@ -217,7 +219,12 @@ export class PlanDraft {
       },
     }
     this.#precedent ??= { task: precedentOf(input.tasks) }
-    const portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
+    let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
+    if (portWait && input.sidecars?.length)
+      portWait = sidecarWait(portWait, blank, this.#precedent.task, {
+        own: this.tasks,
+        sidecars: input.sidecars.flat(),
+      })
     const task = withKeptVolumes(portWait ? { ...blank, portWait } : blank, service)
     this.#tasks.set(task.id, task)
     this.#created.add(task.id)

@@ -195,8 +195,8 @@ export function orchestrator(
           newId: () => newId(random),
           nextOrder: () => createdOrder(tx, made++),
           defaultLogDriver,
-          // A joining container may be the listener, and starts only once this one runs.
-          mayAwaitPorts: storesListeners && [...joining.of(nameOf(service))].length === 0,
+          mayAwaitPorts: storesListeners,
+          sidecars: Array.from(joining.of(nameOf(service)), each => tx.tasksOfService(each)),
           isServed: task => tables.isServed(task),
           roomFor: (task, predecessors) => {
             const known = rooms.get(task.id) ?? capacityOutlook(task, predecessors, tx)

@@ -7,9 +7,10 @@ import {
   TaskState,
   UpdateFailureAction,
 } from '../../../proto/index.ts'
+import { isSameSlot } from '../../../services/model/joined.ts'
 import { publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
-import { isJobTask, observedState } from '../../../services/model/task.ts'
+import { isDesired, isJobTask, observedState } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
 
 /** How long a task waits for a routed port if no earlier task has listened. */
@@ -49,6 +50,24 @@ export function portWaitOf(
     limitMs: Math.max(LIMIT_MS, monitorMs),
     required: mayFail && isDirty(precedent, service, undefined),
   }
+}
+
+/**
+ * Narrows the wait of a task that sidecars join. They may be the listeners, so the task waits only
+ * for what they can do before it is RUNNING, and their failure does not fail its update.
+ */
+export function sidecarWait(
+  wait: PortWait,
+  task: Task,
+  precedent: Task | undefined,
+  { own, sidecars }: Readonly<Record<'own' | 'sidecars', readonly Task[]>>,
+): PortWait | null {
+  const sharesSlot = (other: Task): boolean => isDesired(other) && isSameSlot(task, other)
+  // A sidecar stays with the slot's old task until that task is told to stop.
+  if (!precedent || own.some(sharesSlot) || !sidecars.some(sharesSlot)) return null
+  // The revision that opens a new port may depend on this task.
+  const ports = wait.ports.filter(port => listensOn(precedent, port))
+  return ports.length === 0 ? null : { ...wait, ports, required: false }
 }
 
 function declaredPorts(task: Task): readonly number[] {

@@ -1,6 +1,6 @@
 import { SetMap } from '../../../runtime/collections.ts'
 import { type Task, TaskState } from '../../../proto/index.ts'
-import { joinedService } from '../../../services/model/joined.ts'
+import { isJoinable, joinedService } from '../../../services/model/joined.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
 import { NO_RESOURCES } from '../../../services/resource/resource.ts'
@@ -193,8 +193,8 @@ export class PendingQueue {
    * @returns whether any task was woken
    */
   #wakeJoining(before: Task | undefined, after: Task): boolean {
-    if (this.#joining.size === 0 || observedState(after) !== TaskState.RUNNING) return false
-    if (before && observedState(before) === TaskState.RUNNING) return false
+    if (this.#joining.size === 0 || !isJoinable(after)) return false
+    if (before && isJoinable(before)) return false
     const ids = [...(this.#joining.get(after.serviceName) ?? [])]
     for (const id of ids) this.wake(id)
     return ids.length > 0
