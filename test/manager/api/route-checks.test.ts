@@ -20,7 +20,7 @@ t.test('reports the nodes that lack a route or do not respond', async t => {
     checkNodes(deps, nodes, [aRoute('a.test')]),
     w.run(6 * SECOND),
   ])
-  t.match(checked, [
+  t.match(checked.nodes, [
     { problem: /route a.test is not in force/ },
     { problem: /could not be queried/ },
   ])
