@@ -13,7 +13,7 @@ import {
   VOLUME_OPTIONS,
 } from './common.ts'
 import { each, type FieldPolicy, host, list, message, PLAIN_MAP, plain, secret } from './field.ts'
-import { isTimeZoneMount } from '../model/time-zone.ts'
+import { isTimeZoneMount, timeZoneHostAccess } from '../model/time-zone.ts'
 import { serviceOfMode } from '../model/joined.ts'
 
 const MOUNT_FIELDS = message<P.Mount>({
@@ -37,7 +37,7 @@ const MOUNT: FieldPolicy<P.Mount> = {
   hostAccess: mount =>
     CONFINED_MOUNTS.includes(mount.type) || (isTimeZoneMount(mount) && mount.bindVolume === '')
       ? (MOUNT_FIELDS.hostAccess?.(mount) ?? [])
-      : [`host path ${mount.source}`],
+      : [timeZoneHostAccess(mount.source) ?? `host path ${mount.source}`],
   references(mount) {
     const { type, source, volumeDriver: driver, volumeOptions: options } = mount
     // A template can expand to any name that starts with its literal prefix, so replace the rest

@@ -16,7 +16,7 @@ import {
   struct,
   text,
 } from './docker-field.ts'
-import { timeZoneFileOf } from '../model/time-zone.ts'
+import { timeZoneFileOf, timeZoneHostAccess } from '../model/time-zone.ts'
 
 /** Agents, engines and monitoring tools identify containers and volumes by these labels. */
 const RESERVED_LABEL = /^(?:com\.docker\.swarm\.|io\.skein\.(?!exclusive$|depends_on$))/
@@ -49,7 +49,7 @@ const networkMode = (mode: string): string | false =>
 
 const MOUNT = struct({
   Type: hostIf(type => !/^(?:volume|tmpfs|image)$/.test(type) && 'a host path'),
-  Source: plain,
+  Source: hostIf(source => timeZoneHostAccess(source) ?? false),
   Target: plain,
   ReadOnly: plain,
   Consistency: plain,
@@ -137,7 +137,7 @@ export const HOST_CONFIG: DockerField = struct({
     bind =>
       !/^[a-z0-9][\w.-]*:/i.test(bind) &&
       !timeZoneFileOf(bind) &&
-      `host path ${bind.split(':')[0]}`,
+      (timeZoneHostAccess(bind.split(':')[0]) ?? `host path ${bind.split(':')[0]}`),
   ),
   CapAdd: like(common.CAPABILITIES, strings),
   CapDrop: plain,

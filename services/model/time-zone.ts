@@ -24,6 +24,12 @@ export function timeZoneFileOf(item: unknown): string | undefined {
   return TIME_ZONE_FILES.find(path => path === source)
 }
 
+/** If the path is a time zone file, describes its mount's host access and how to avoid it. */
+export function timeZoneHostAccess(source: unknown): string | undefined {
+  const file = TIME_ZONE_FILES.find(path => path === source)
+  return file && `host path ${file}, which is allowed if mounted read-only with just ":ro"`
+}
+
 function readOnlySource(item: unknown): unknown {
   const { Type, Source, ReadOnly, BindOptions, Target: _target, ...rest } = asObject(item)
   const { CreateMountpoint: _creates, ...options } = asObject(BindOptions)

@@ -36,8 +36,13 @@ t.test('the time zone files can be mounted read-only', async t => {
   ]
   for (const source of ['/etc/localtime', '/etc/timezone']) {
     for (const mount of ways(source, true)) await t.resolves(mount())
-    for (const mount of [...ways(source, false), ...ways(`${source}/../shadow`, true)])
-      await t.rejects(mount(), DENIED)
+    for (const mount of ways(source, false))
+      await t.rejects(mount(), { ...DENIED, message: /":ro".*"host" permission/ })
+    for (const mount of ways(`${source}/../shadow`, true))
+      await t.rejects(mount(), {
+        ...DENIED,
+        message: /(?:shadow|a host path)\) requires the "host"/,
+      })
   }
   await t.rejects(run({ Binds: ['/etc/localtime:/t:ro,Z'] }), DENIED, 'Z relabels the file')
 })
