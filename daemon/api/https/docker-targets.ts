@@ -14,9 +14,9 @@ import { containerAccessOf } from '../../../manager/access/container-access.ts'
 import { ownerOf } from '../../../manager/state/owner.ts'
 import type { Store } from '../../../manager/state/store/types.ts'
 import { TaskState } from '../../../proto/index.ts'
-import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { StatusError, hasCode, ignoreCodes } from '../../../runtime/errors.ts'
 import type { Json } from '../../../services/docker/json.ts'
-import { EXEC_CREATE } from '../../../services/fields/docker-container.ts'
+import { EXEC_CREATE, JOINED_CONTAINER } from '../../../services/fields/docker-container.ts'
 import { hidden, hostAccessOf, text } from '../../../services/fields/docker-field.ts'
 import { VOLUME } from '../../../services/fields/docker-requests.ts'
 import { specName } from '../../../services/model/object-names.ts'
@@ -100,6 +100,10 @@ export const ROUTE_TARGETS = {
     const { id, method } = context.call
     const isLink = method === 'DELETE' && context.call.flag('link')
     return container(context, isLink ? (id.replace(/^\//, '').split('/')[0] ?? '') : id)
+  },
+  'new container': async context => {
+    await managers(context)
+    return { call: await withJoinedContainerId(context) }
   },
   'entered container': context => container(context, context.call.id, 'enters'),
   /**
@@ -218,6 +222,26 @@ async function container(
     owner,
     call: call.with({ scope: { ...call.scope, container: { ...found, reference } } }),
   }
+}
+
+/**
+ * Replaces the name or ID prefix in `--network container:NAME` with the full ID, so that the engine
+ * joins the container that admission checked. A reference that the user cannot resolve is left
+ * unchanged, and requires the `host` permission.
+ */
+async function withJoinedContainerId({ call, backend }: DockerAuthContext): Promise<DockerApiCall> {
+  const body = asObject(call.parsed?.body)
+  const host = asObject(body['HostConfig'])
+  const mode = host['NetworkMode']
+  if (!call.scope.hidesForeign || typeof mode !== 'string' || JOINED_CONTAINER.test(mode))
+    return call
+  const reference = /^container:(.+)$/.exec(mode)?.[1]
+  if (reference === undefined) return call
+  const found = await getManagedContainer(backend, call, reference).catch(ignoreCodes('NotFound'))
+  const id = found?.task?.status?.container?.containerId
+  return id
+    ? call.withJson({ ...body, HostConfig: { ...host, NetworkMode: `container:${id}` } })
+    : call
 }
 
 /**

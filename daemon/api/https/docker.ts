@@ -95,7 +95,8 @@ export class RemoteDockerApi {
     const call = await parseCall(route, given)
     // Requests that the managers serve need no leader check here, because the managers return no
     // data when there is no leader.
-    const hasLeader = target === 'managers' ? undefined : this.#deps.hasLeader
+    const hasLeader =
+      target === 'managers' || target === 'new container' ? undefined : this.#deps.hasLeader
     const lease = new PermissionLease({ store: store(), clock, hasLeader }, caller)
     const context = { person: lease.person, right: permission, call, store: store(), backend: own }
     const result = await authorizeFields(route, context, ROUTE_TARGETS[target])

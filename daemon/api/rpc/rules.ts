@@ -176,6 +176,7 @@ export type RouteTarget =
   | 'managers'
   | 'everything'
   | 'container'
+  | 'new container'
   | 'entered container'
   | 'attached container'
   | 'committed container'
@@ -259,7 +260,7 @@ export const ROUTES: Readonly<Record<string, RouteRule>> = {
   'POST /networks/none/disconnect': ['deploy', 'container in the body'],
 
   'GET /containers/json': ['view', 'containers'],
-  'POST /containers/create': ['deploy', 'managers'],
+  'POST /containers/create': ['deploy', 'new container'],
   'POST /containers/prune': ['deploy', 'pruned'],
   'GET /containers/{id+}/json': ['view', 'container'],
   'GET /containers/{id+}/changes': ['view', 'container'],
