@@ -3,8 +3,9 @@
 // Method: run the CLI against the real control API, with a fake resolver and no agents.
 import t, { type Test } from 'tap'
 import type { InternetClient } from '../../manager/certificates/internet.ts'
+import { taskOf } from '../../manager/workloads/containers/reconcile.ts'
 import { type InitOf, make } from '../../proto/codec.ts'
-import { CertificateIssuer, NodeState, TaskState, v1 } from '../../proto/index.ts'
+import { CertificateIssuer, NodeState, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { routePortsOf } from '../../services/routes/servers.ts'
 import { aNode, aSpec, caller } from '../manager/api/fixture.ts'
@@ -124,6 +125,47 @@ t.test('route why names each cause and its next step', async t => {
     '    next: install the haproxy package',
   ])
   t.match(await skein('route', 'why', 'other.test'), { code: 1, stderr: /no route matches/ })
+})
+
+t.test('the state of a target on a node that is down is unknown', async t => {
+  const { skein, site, node, store } = await cluster(t)
+  await node('gone', RUNNING, NodeState.DOWN)
+  await site('shop', { host: 'shop.test' }, [80])
+  const change = (id: string, fields: Partial<Task>) =>
+    store.update(tx => tx.update('task', { ...tx.resolve('task', id), ...fields }))
+  const statusOf = (state: string) =>
+    make(v1.TaskStatus, { state: TaskState.RUNNING, container: { state } })
+  const why = async (host: string) => (await skein('route', 'why', host)).stdout
+  await store.update(tx => {
+    const spec = {
+      annotations: { name: 'crm' },
+      routes: [{ host: 'crm.test', path: '/', port: 80 }],
+    }
+    const container = make(v1.StandaloneContainer, { id: 'id-crm', taskId: 'task-crm', spec })
+    tx.create('container', container)
+    tx.create('task', {
+      ...taskOf(container, 'task-crm', 1),
+      nodeId: 'gone',
+      status: statusOf('running'),
+    })
+  })
+  const unknown =
+    /test {2}unknown\n.*is unknown because node gone is unreachable.*\n {2}next: skein node inspect --pretty gone/s
+  t.match(await why('crm.test'), unknown)
+  t.notMatch(await why('crm.test'), /503|docker start/)
+  t.match(await skein('route', 'ls', '-q', '-f', 'state=unknown'), { stdout: /^crm.test\n$/ })
+  await change('task-crm', { status: statusOf('exited') })
+  t.match(await why('crm.test'), /no task\n.*node gone is unreachable.*503/s)
+  await change('task-crm', { nodeId: 'm1' })
+  t.match(await why('crm.test'), /docker start crm/)
+
+  await change('task-shop', { nodeId: 'gone' })
+  t.match(await why('shop.test'), unknown)
+  const { leaving } = make(v1.Task, { leaving: { fallback: true } })
+  await change('task-shop', { desiredState: TaskState.SHUTDOWN, leaving })
+  t.match(await why('shop.test'), unknown, 'an evicted task serves until it is replaced')
+  await change('task-shop', { leaving: null })
+  t.match(await why('shop.test'), /no task\n.*503/s)
 })
 
 t.test('why explains the routes of a service or a host name', async t => {

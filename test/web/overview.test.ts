@@ -35,6 +35,7 @@ t.test('a domain counts once, and needs attention only if a problem is listed', 
     routeProblemsOf(routes).map(({ subject, text }) => `${subject} ${text}`),
     ['a/api, a/admin are unavailable: no task is ready'],
   )
+  t.match(routeProblemsOf([route('d', 'unknown', 'why')]), [{ text: 'may be unavailable: why' }])
 })
 
 t.test('items that need attention come first, in their original order', async t => {

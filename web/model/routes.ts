@@ -53,7 +53,7 @@ export function routeProblemsOf(
       look: 'failed',
       subject: namesText(alike.map(({ id }) => id)),
       href: '#/domains',
-      text: `${alike.length === 1 ? 'is' : 'are'} unavailable: ${plain(reason)}`,
+      text: `${alike[0]?.state === 'unknown' ? 'may be' : alike.length === 1 ? 'is' : 'are'} unavailable: ${plain(reason)}`,
       atMs: 0,
     }),
   )

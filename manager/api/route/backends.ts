@@ -6,7 +6,9 @@ import {
   brokenPathText,
   pathsToTasks,
 } from '../../../services/model/broken-paths.ts'
-import { isLostNode } from '../../../services/model/node.ts'
+import { isLostNode, nodeReference } from '../../../services/model/node.ts'
+import { nodeName } from '../../../services/model/object-names.ts'
+import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
 import { isDesired, isRunnable, isServing } from '../../../services/model/task.ts'
 import { awaitsPorts, portsText } from '../../../services/model/listening.ts'
 import type { RoutedWorkload } from '../../nodes/routed-workloads.ts'
@@ -28,7 +30,8 @@ export interface RouteBackends {
 export function backendsOf(tx: ReadTx, resolved: ResolvedRoute): RouteBackends {
   const { workload, peers, route } = resolved
   if (route.redirectHost !== '') return { port: 0, readyTasks: 0, tasks: 0 }
-  const tasks = [workload, ...peers].flatMap(each => tasksOf(tx, each)).filter(isRunnable)
+  const all = [workload, ...peers].flatMap(each => tasksOf(tx, each))
+  const tasks = all.filter(isRunnable)
   const running = tasks.filter(
     task => isDesired(task) && isServing(task) && !isLostNode(tx.get('node', task.nodeId)),
   )
@@ -50,7 +53,10 @@ export function backendsOf(tx: ReadTx, resolved: ResolvedRoute): RouteBackends {
   const portless = running.find(task => route.port === 0 && task.routePorts.includes(0))
   const failure = portless
     ? { state: 'no port', problem: portProblem(workload, portless) }
-    : { state: 'no task', problem: taskProblem(workload, tasks.length) }
+    : (lostNodeFailure(tx, workload, all) ?? {
+        state: 'no task',
+        problem: taskProblem(workload, tasks.length),
+      })
   return { ...counts, failure }
 }
 
@@ -82,6 +88,37 @@ function portProblem({ kind, name }: RoutedWorkload, { status }: Task): RoutePro
     part: 'tasks',
     reason: `the route has no port, and ${kind} ${name} exposes ${found}${open}`,
     next: SET_PORT,
+  }
+}
+
+/** A DOWN node may have lost only its daemon, so the proxies keep trying the tasks that ran there. */
+function lostNodeFailure(
+  tx: ReadTx,
+  { kind }: RoutedWorkload,
+  tasks: readonly Task[],
+): RouteBackends['failure'] {
+  const lost = tasks.flatMap(task => {
+    const node = tx.get('node', task.nodeId)
+    return node && isLostNode(node) ? { task, node } : []
+  })
+  const tried = lost.find(
+    ({ task }) => (isDesired(task) && isServing(task)) || isFallbackTask(task),
+  )
+  // `docker start` is no remedy for a stopped container until its node returns.
+  const found =
+    tried ?? (kind === 'container' && lost.length === tasks.length ? lost[0] : undefined)
+  if (!found) return undefined
+  const { task, node } = found
+  const effect = tried
+    ? 'it was last seen running, and may still serve requests'
+    : 'it was not running when last seen, so requests get status 503'
+  return {
+    state: tried ? 'unknown' : 'no task',
+    problem: {
+      part: 'tasks',
+      reason: `the state of ${kind} ${task.serviceName} is unknown because node ${nodeName(node)} is unreachable; ${effect}`,
+      next: `skein node inspect --pretty ${nodeReference(node, tx.list('node'))}`,
+    },
   }
 }
 
