@@ -1,6 +1,6 @@
 // Passes the events of a simulated cluster to the checkers of the five promises.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
-import type { PromiseName } from '../../chaos/production/known-failures.ts'
+import type { PromiseName } from '../../chaos/production/oracle/episode.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 import { DataIsKept } from './data.ts'

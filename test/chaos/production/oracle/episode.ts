@@ -87,6 +87,7 @@ export const CHECKS = {
   'unreported-failure': 'status is true',
   'undeclared-connection': 'stacks are isolated',
 } as const
+export type PromiseName = (typeof CHECKS)[keyof typeof CHECKS]
 
 export interface Violation {
   readonly check: keyof typeof CHECKS
