@@ -40,7 +40,7 @@ const CHECKS: readonly HostCheck[] = [
     const listen = [config.listen, config.metricsListen, config.volumeListen]
     return isDaemonRunning
       ? checkPortOwners(listen, socketPath(config.runDir), run)
-      : checkPorts(listen)
+      : checkPorts(listen, run)
   },
   ({ config, run, isRoot }) => (isRoot ? checkFirewall(config, run) : []),
   ({ config, run }) => checkProxy(config.haproxy, run),

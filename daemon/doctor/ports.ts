@@ -1,6 +1,7 @@
 // Checks that no other process uses the daemon's ports.
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
+import { VXLAN_PREFIX } from '../../agent/network/plan/plan.ts'
 import { splitAddress } from '../../runtime/address.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
@@ -12,7 +13,10 @@ const CHANGE_PORT = 'choose another port in /etc/skein/skein.yml'
  * Checks whether the daemon's ports are available.
  * @param listen the `host:port` address of each TCP listener
  */
-export async function checkPorts(listen: readonly string[]): Promise<readonly HostFinding[]> {
+export async function checkPorts(
+  listen: readonly string[],
+  run: RunProgram,
+): Promise<readonly HostFinding[]> {
   const results = await Promise.all([
     ...listen.map(async address => {
       const { host, port } = splitAddress(address)
@@ -22,10 +26,7 @@ export async function checkPorts(listen: readonly string[]): Promise<readonly Ho
       })
       return { name: `${port}/tcp`, error }
     }),
-    bindError(done => {
-      const socket = createSocket('udp4').on('error', done)
-      socket.bind(VXLAN_PORT, () => socket.close(() => done()))
-    }).then(error => ({ name: `${VXLAN_PORT}/udp`, error })),
+    checkVxlanPort(run),
   ])
   const taken = results.filter(({ error }) => error !== undefined)
   if (taken.length === 0)
@@ -37,6 +38,21 @@ export async function checkPorts(listen: readonly string[]): Promise<readonly Ho
         : `find the process with ss -lntp, or ${CHANGE_PORT}`
     return { part: 'ports', verdict: 'fault', text: `${name} is not available: ${error}`, next }
   })
+}
+
+/** Skein's VXLAN devices outlive the daemon, and keep the port bound while they are up. */
+async function checkVxlanPort(
+  run: RunProgram,
+): Promise<{ readonly name: string; readonly error: string | undefined }> {
+  const name = `${VXLAN_PORT}/udp`
+  const { output } = await run(['ip', '-d', '-o', 'link', 'show', 'up', 'type', 'vxlan'])
+  if (new RegExp(`^\\d+: ${VXLAN_PREFIX}.* dstport ${VXLAN_PORT} `, 'm').test(output))
+    return { name: `${name} (in use by Skein's networks)`, error: undefined }
+  const error = await bindError(done => {
+    const socket = createSocket('udp4').on('error', done)
+    socket.bind(VXLAN_PORT, () => socket.close(() => done()))
+  })
+  return { name, error }
 }
 
 function bindError(open: (done: (error?: Error) => void) => void): Promise<string | undefined> {

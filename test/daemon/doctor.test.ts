@@ -79,9 +79,21 @@ const LINK = 'x dev lo mtu 1500 '
 
 t.test('reports a port that is in use by another process', async t => {
   const { port } = await listening(t)
-  t.match(await checkPorts([`127.0.0.1:${port}`]), [
+  t.match(await checkPorts([`127.0.0.1:${port}`], async () => ({ code: 0, output: '' })), [
     { verdict: 'fault', text: new RegExp(`^${port}/tcp`) },
   ])
+})
+
+t.test('recognizes the VXLAN devices that a stopped daemon leaves in place', async t => {
+  const withDevice = (name: string, port: number) =>
+    checkPorts([], async () => ({
+      code: 0,
+      output: `2: ${name}: <UP> mtu 1450 \\    vxlan id 1 srcport 0 0 dstport ${port} ttl 64\n`,
+    }))
+  const own = [{ verdict: 'ok', text: "4790/udp (in use by Skein's networks)" }]
+  t.match(await withDevice('ovx1001', 4790), own)
+  t.notMatch(await withDevice('ovx1001', 4791), own)
+  t.notMatch(await withDevice('vxlan0', 4790), own)
 })
 
 t.test('distinguishes the ports of a running daemon from those of other processes', async t => {
