@@ -7,6 +7,9 @@ import { normalizeHost, normalizePath } from './address.ts'
 /** The name of the cookie of a sticky route, unless the route specifies another. */
 export const STICKY_COOKIE = 'skein-task'
 
+const CORS_METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE']
+const CORS_HEADERS = ['Content-Type', 'Authorization']
+
 const SCHEME = /^https?:\/\//i
 
 /** Fills in a route's defaults and converts its values to canonical form. Idempotent. */
@@ -44,6 +47,18 @@ export function normalizeRoute(init: WebRouteInit | WebRoute): WebRoute {
       responseHeaders: forwardAuth.responseHeaders.map(name => name.trim().toLowerCase()),
     },
   }
+}
+
+/**
+ * Fills in the defaults of Skein's own `cors` option. This is separate from normalizeRoute(),
+ * because Traefik's labels have no such defaults.
+ */
+export function withCorsDefaults(route: WebRoute): WebRoute {
+  const { cors } = route
+  if (!cors) return route
+  const methods = cors.methods.length > 0 ? cors.methods : CORS_METHODS
+  const headers = cors.headers.length > 0 ? cors.headers : CORS_HEADERS
+  return { ...route, cors: { ...cors, methods, headers } }
 }
 
 /** Accepts a URL, or a host name followed by a path, in place of a host name. */

@@ -9,7 +9,7 @@ import {
 import { splitCsv } from '../format/csv.ts'
 import { nearest } from '../format/suggest.ts'
 import { parseAddress, portOf, reject } from './address.ts'
-import { normalizeRoute, STICKY_COOKIE } from './normalize.ts'
+import { normalizeRoute, STICKY_COOKIE, withCorsDefaults } from './normalize.ts'
 
 /** The values of `tls`. A route with a certificate needs none. */
 export const TLS_CHOICES: Readonly<Record<string, RouteTls>> = {
@@ -83,7 +83,7 @@ export function parseRoute(text: string): WebRoute {
       ...(isAddress ? parseAddress(field) : (read ?? unknownOption(key))(value, route)),
     }
   }
-  return normalizeRoute(route)
+  return withCorsDefaults(normalizeRoute(route))
 }
 
 /**

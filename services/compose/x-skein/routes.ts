@@ -10,7 +10,7 @@ import {
   type WebRouteInit,
 } from '../../../proto/index.ts'
 import { publishedTargets, withDefaultPort, parseAddress } from '../../routes/address.ts'
-import { normalizeRoute } from '../../routes/normalize.ts'
+import { normalizeRoute, withCorsDefaults } from '../../routes/normalize.ts'
 import {
   corsMaxAgeOf,
   parseAuthAddress,
@@ -66,7 +66,7 @@ export function certificateKeys(services: ComposeReader | undefined): readonly s
 }
 
 function readRoute(item: ComposeReader, context: ComposeContext): WebRoute {
-  if (item.isMap) return normalizeRoute(longForm(item.only(ROUTE), context))
+  if (item.isMap) return withCorsDefaults(normalizeRoute(longForm(item.only(ROUTE), context)))
   const route = item.parsed(parseRoute)
   // These options refer to other objects, whose names in a compose file are relative to the stack.
   if (route.certificate.length > 0 || route.forwardAuth)

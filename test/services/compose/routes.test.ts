@@ -1,6 +1,8 @@
 // Goal: `x-skein.routes` gives a service its routes, with default ports and stack-relative names.
 // Method: parse small compose files. write.test.ts covers every key and the export.
 import t from 'tap'
+import { make } from '../../../proto/codec.ts'
+import { v1 } from '../../../proto/index.ts'
 import { parseComposeFiles } from '../../../services/compose/parse.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { withDerivedRoutes } from '../../../services/routes/derive.ts'
@@ -54,6 +56,25 @@ t.test('an override file replaces the route with the same host and path', async 
     routes.map(({ host, path, port }) => `${host}${path} ${port}`),
     ['a.example/ 0', 'a.example/api 81', 'b.example/ 0'],
   )
+})
+
+t.test('cors allows JSON requests by default, unless it comes from Traefik labels', async t => {
+  const allowed = (keys: string) => {
+    const spec = specOf(keys)
+    const settings = make(v1.ProxySettings, { readLabels: true })
+    const source = { labels: spec.annotations?.labels ?? {}, env: [], ports: [], settings }
+    const cors = withDerivedRoutes(spec.routes, source, failFor('web'))[0]?.cors
+    return `${cors?.methods.join()} ${cors?.headers.join()}`
+  }
+  const own = (route: string) => allowed(`x-skein: { routes: [${route}] }`)
+  const defaults = 'GET,HEAD,POST,PUT,PATCH,DELETE Content-Type,Authorization'
+  t.equal(own('{ host: a.example, cors: ["*"] }'), defaults)
+  t.equal(own('"a.example,cors_origin=*"'), defaults)
+  t.equal(own('"a.example,cors_origin=*,cors_method=GET,cors_header=X-A"'), 'GET X-A')
+  const labels = `deploy: { labels: ["traefik.enable=true",
+    "traefik.http.routers.a.rule=Host(\`a.example\`)", "traefik.http.routers.a.middlewares=m",
+    "traefik.http.middlewares.m.headers.accesscontrolalloworiginlist=*"] }`
+  t.equal(allowed(labels), ' ')
 })
 
 t.test('errors point at the route', async t => {
