@@ -2,7 +2,7 @@
 // Method: run CLI commands over gRPC against the real control API with an in-memory store.
 import t, { type Test } from 'tap'
 import { make } from '../../proto/codec.ts'
-import { TaskState, v1 } from '../../proto/index.ts'
+import { RolloutStage, TaskState, v1 } from '../../proto/index.ts'
 import { realControl } from './real-control.ts'
 
 async function aCluster(t: Test, logFormat = 6) {
@@ -25,6 +25,7 @@ async function aCluster(t: Test, logFormat = 6) {
   })
   return {
     skein,
+    store,
     move: (...args: string[]) => skein('network', 'update', 'ingress', '--subnet', ...args),
     ingress: () => store.view(tx => tx.byName('network', 'ingress')[0]),
   }
@@ -53,6 +54,23 @@ t.test('nothing changes without a usable subnet and a confirmation', async t => 
   t.equal(ingress()?.id, 'first')
   const upgrading = await aCluster(t, 5)
   t.match((await upgrading.move('10.60.0.0/16', '--yes')).stderr, 'upgrade --finish')
+})
+
+t.test('a service that is being updated is listed before the confirmation', async t => {
+  const { skein, store, move } = await aCluster(t)
+  await skein('service', 'create', '-d', '--name', 'api', '-p', '81:80', 'nginx:1')
+  await store.update(tx => {
+    const api = tx.resolve('service', 'api')
+    const rollout = make(v1.Rollout, { stage: RolloutStage.STAGE_UPDATING })
+    tx.update('service', { ...api, rollout })
+    const networks = [{ networkId: 'first', address: '10.0.0.3' }]
+    const task = { id: 'u', serviceId: api.id, networks, desiredState: TaskState.RUNNING }
+    tx.create('task', make(v1.Task, task))
+  })
+  t.match(await move('10.60.0.0/16'), {
+    code: 1,
+    stdout: /will not be restarted.*\n {2}service api, until you repeat this command/,
+  })
 })
 
 t.test('a change keeps encryption, can be repeated, and must finish before the next', async t => {

@@ -42,9 +42,13 @@ export async function renumber(
   await api.control.renumberIngress({ subnet, dryRun: true })
   const command = `skein network update ${name} --subnet ${subnet}`
   const old = network.subnet === canonicalCidr(subnet) ? await retiringNetwork(api) : network
-  const { services } = await planRestarts(api, old, flags)
+  const { services, staying: skipped } = await planRestarts(api, old, flags)
   if (services.length > 0) {
     context.stdout.write(announcement(services, subnet))
+    if (skipped.length > 0)
+      context.stdout.write(
+        `These will not be restarted, and stay in ${old?.subnet}:\n${indented(skipped)}`,
+      )
     if (flags.yes !== true) await confirm(context, command)
   }
   await api.control.renumberIngress({ subnet })
@@ -86,7 +90,7 @@ async function planRestarts(
     if (service.spec && isJob(service.spec)) return 'its run has finished'
     // A restart would resume a paused update, and replace the spec that a rollback returns to.
     if (isPaused(service) || isUpdating(service))
-      return 'it is restarted after its unfinished update'
+      return 'you repeat this command after its update has finished'
     return restart ? undefined : 'its tasks are replaced'
   }
   return {
