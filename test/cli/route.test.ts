@@ -253,3 +253,22 @@ t.test('route why reports a closed port and a doubtful port', async t => {
   t.match(stdout, 'nothing listens on port 80; the container listens on port 8080')
   t.match((await skein('route', 'why', 'git.test')).stdout, /port 22 .* also has port 3000/)
 })
+
+t.test('route why reports an auth service that cannot be asked', async t => {
+  const { skein, site } = await cluster(t)
+  await site('sso', { host: 'sso.test', port: 3000 }, [])
+  await site('exposing', { host: 'exposing.test' }, [3000])
+  await site('idle', { host: 'idle.test', port: 3000 })
+  const why = async (name: string, service: string, port: number): Promise<string> => {
+    await site(name, { host: `${name}.test`, port: 80, forwardAuth: { service, port } }, [])
+    return (await skein('route', 'why', `${name}.test`)).stdout
+  }
+  t.match(await why('a', 'sso', 0), /sso exposes none or several.*forward_auth=sso:PORT/s)
+  t.match(await why('b', 'idle', 3000), /service idle has no tasks.*skein why idle/s)
+  t.notMatch(await why('c', 'sso', 3000), '503')
+  t.notMatch(await why('d', 'exposing', 0), '503')
+  t.match(
+    (await skein('route', 'ls')).stdout,
+    /a:80 +no port.*b:80 +no task.*c:80 +serving.*d:80 +serving/s,
+  )
+})

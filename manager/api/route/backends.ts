@@ -1,5 +1,5 @@
 // Determines which tasks receive a route's requests, and why none does.
-import type { RouteProblem, Task } from '../../../proto/index.ts'
+import type { RouteEntry, RouteProblem, Task } from '../../../proto/index.ts'
 import {
   type BrokenPath,
   brokenPathRemedy,
@@ -11,12 +11,15 @@ import { nodeName } from '../../../services/model/object-names.ts'
 import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
 import { isDesired, isRunnable, isServing } from '../../../services/model/task.ts'
 import { awaitsPorts, portsText } from '../../../services/model/listening.ts'
+import { onlyExposedPort } from '../../../services/routes/servers.ts'
 import type { RoutedWorkload } from '../../nodes/routed-workloads.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { closedPortProblem, doubtfulPortProblem, portOfTask, SET_PORT } from './ports.ts'
 
 const PATHS_MAX = 5
+
+type Workload = Pick<RoutedWorkload, 'kind' | 'id' | 'name'>
 
 export interface RouteBackends {
   readonly port: number
@@ -32,9 +35,7 @@ export function backendsOf(tx: ReadTx, resolved: ResolvedRoute): RouteBackends {
   if (route.redirectHost !== '') return { port: 0, readyTasks: 0, tasks: 0 }
   const all = [workload, ...peers].flatMap(each => tasksOf(tx, each))
   const tasks = all.filter(isRunnable)
-  const running = tasks.filter(
-    task => isDesired(task) && isServing(task) && !isLostNode(tx.get('node', task.nodeId)),
-  )
+  const running = tasks.filter(task => isUp(tx, task))
   const ports = running.flatMap(task => portOfTask(route, task) ?? [])
   const ready = running.filter(task => portOfTask(route, task) && !closedPortProblem(route, task))
   // A starting task has an error once its port has been closed for unusually long.
@@ -60,6 +61,42 @@ export function backendsOf(tx: ReadTx, resolved: ResolvedRoute): RouteBackends {
   return { ...counts, failure }
 }
 
+/**
+ * Returns why the proxies cannot ask the route's auth service. The caller may have no access to
+ * that service's stack, so this reveals neither its ports nor its nodes.
+ */
+export function authFailure(
+  tx: ReadTx,
+  { route, authOwnerId: id }: RouteEntry,
+): RouteBackends['failure'] {
+  if (!route?.forwardAuth || id === '') return undefined
+  const { service, port, path } = route.forwardAuth
+  const kind = tx.get('service', id) ? 'service' : 'container'
+  const workload: Workload = {
+    kind,
+    id,
+    name: tx.get(kind, id)?.spec?.annotations?.name ?? service,
+  }
+  const all = tasksOf(tx, workload)
+  const running = all.filter(task => isUp(tx, task))
+  if (running.some(task => port || onlyExposedPort(task))) return undefined
+  const subject = `${kind} ${workload.name}`
+  const failure = (state: string, cause: string, next: string): RouteBackends['failure'] => ({
+    state,
+    problem: { part: 'tasks', reason: `forward authentication: ${cause}`, next },
+  })
+  if (running.length > 0)
+    return failure(
+      'no port',
+      `no port is set, and ${subject} exposes none or several, so requests get status 503`,
+      `add the auth service's port to the route, as in forward_auth=${service}:PORT${path}`,
+    )
+  if (lostNodeFailure(tx, workload, all)?.state === 'unknown')
+    return failure('unknown', `${subject} is on an unreachable node`, `skein why ${workload.name}`)
+  const { reason, next } = taskProblem(workload, all.filter(isRunnable).length)
+  return failure('no task', reason, next)
+}
+
 /** Describes the broken paths that lead to the route's tasks. */
 export function pathProblems(
   tx: ReadTx,
@@ -73,7 +110,11 @@ export function pathProblems(
     .map(path => ({ part: 'network', reason: brokenPathText(path), next: brokenPathRemedy(path) }))
 }
 
-function tasksOf(tx: ReadTx, { kind, id }: RoutedWorkload): readonly Task[] {
+function isUp(tx: ReadTx, task: Task): boolean {
+  return isDesired(task) && isServing(task) && !isLostNode(tx.get('node', task.nodeId))
+}
+
+function tasksOf(tx: ReadTx, { kind, id }: Workload): readonly Task[] {
   if (kind === 'service') return tx.tasksOfService(id)
   const task = tx.get('task', tx.get('container', id)?.taskId ?? '')
   return task ? [task] : []
@@ -94,7 +135,7 @@ function portProblem({ kind, name }: RoutedWorkload, { status }: Task): RoutePro
 /** A DOWN node may have lost only its daemon, so the proxies keep trying the tasks that ran there. */
 function lostNodeFailure(
   tx: ReadTx,
-  { kind }: RoutedWorkload,
+  { kind }: Workload,
   tasks: readonly Task[],
 ): RouteBackends['failure'] {
   const lost = tasks.flatMap(task => {
@@ -122,7 +163,7 @@ function lostNodeFailure(
   }
 }
 
-function taskProblem({ kind, name }: RoutedWorkload, tasks: number): RouteProblem {
+function taskProblem({ kind, name }: Workload, tasks: number): RouteProblem {
   const effect = 'so requests get status 503'
   if (kind === 'container')
     return {

@@ -14,7 +14,7 @@ import { routeUrl } from '../../../services/routes/url.ts'
 import type { WantedCertificate } from '../../certificates/wanted.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { type RouteBackends, backendsOf, pathProblems } from './backends.ts'
+import { type RouteBackends, authFailure, backendsOf, pathProblems } from './backends.ts'
 import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
 
 /** The facts that all routes share. */
@@ -37,6 +37,7 @@ export function routeStatus(around: RouteSurroundings, resolved: ResolvedRoute):
     route.closed === '' ? undefined : { state: 'closed', problem: closed },
     around.nodeProblem && { state: 'no node', problem: around.nodeProblem },
     failure,
+    authFailure(around.tx, entry),
   ]
   return {
     id: entry.id,
