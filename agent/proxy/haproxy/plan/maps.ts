@@ -16,7 +16,7 @@ import {
 import { authServersKey } from './policy.ts'
 import { reuseMap } from './reuse.ts'
 import type { CompiledRoute } from './routes.ts'
-import { awaitedBackends, isPort, lastResortsOf } from './servers.ts'
+import { awaitedBackends, isPort, isStartingEndpoint, lastResortsOf } from './servers.ts'
 
 /** Keeps the list of an authentication service's servers within one socket command. */
 const MAX_AUTH_SERVERS = 64
@@ -42,14 +42,15 @@ export function planMaps(
     const entries = reuseMap(next, before?.entries)
     return [name, before?.entries === entries ? before : { kind, entries }]
   }
+  const auth = authEntries(routes, endpoints)
   const maps = new Map([
     file(CONDITIONS_ACL, 'acl', new Map(frame.draining ? [['draining', '']] : [])),
     file(TRUSTED_PROXIES_ACL, 'acl', cidrEntries(frame.trustedProxies)),
     file(PROXY_PROTOCOL_ACL, 'acl', cidrEntries(frame.proxyProtocolSources)),
     file(CHALLENGES_MAP, 'map', challengeEntries(frame)),
-    file(AUTH_SERVERS_MAP, 'map', authServerEntries(routes, endpoints)),
+    file(AUTH_SERVERS_MAP, 'map', auth.ready),
     file(LAST_RESORTS_MAP, 'map', lastResortsOf(backends)),
-    file(AWAITED_MAP, 'map', awaitedBackends(backends, endpoints)),
+    file(AWAITED_MAP, 'map', new Map([...awaitedBackends(backends, endpoints), ...auth.awaited])),
     file(POLICIES_MAP, 'map', new Map(routes.flatMap(({ policy }) => policy.chunks))),
     file(ROUTES_MAP, 'map', routing),
   ])
@@ -68,12 +69,16 @@ function challengeEntries({ challenges }: ProxyFrame): Entries {
   return new Map(valid.map(({ token, keyAuthorization }) => [token, keyAuthorization]))
 }
 
-/** Lists the ready servers of each authentication service as "ADDRESS:PORT,...". */
-function authServerEntries(
+/**
+ * Lists the ready servers of each authentication service as "ADDRESS:PORT,...", and the services
+ * that expect one in the format of awaitedBackends().
+ */
+function authEntries(
   routes: MapSources['routes'],
   endpoints: MapSources['endpoints'],
-): Entries {
-  const entries = new Map<string, string>()
+): { readonly ready: Entries; readonly awaited: Entries } {
+  const ready = new Map<string, string>()
+  const awaited = new Map<string, string>()
   const seen = new Set<string>()
   for (const { entry, route, action } of routes) {
     if (!route.forwardAuth || action === 'closed') continue
@@ -81,15 +86,17 @@ function authServerEntries(
     const service = `${entry.authOwnerId} ${port}`
     if (seen.has(service)) continue
     seen.add(service)
-    const servers = (endpoints.get(entry.authOwnerId) ?? [])
-      .filter(
-        ({ state, exposedPort }) =>
-          state === EndpointState.ENDPOINT_READY && isPort(port || exposedPort),
-      )
-      .map(({ address, exposedPort }) => `${address}:${port || exposedPort}`)
-      .toSorted()
-      .slice(0, MAX_AUTH_SERVERS)
-    if (servers.length > 0) entries.set(authServersKey(entry.authOwnerId, port), servers.join(','))
+    const key = authServersKey(entry.authOwnerId, port)
+    const tasks = endpoints.get(entry.authOwnerId) ?? []
+    const serversIn = (wanted: EndpointState): readonly string[] =>
+      tasks
+        .filter(({ state, exposedPort }) => state === wanted && isPort(port || exposedPort))
+        .map(({ address, exposedPort }) => `${address}:${port || exposedPort}`)
+        .toSorted()
+    const servers = serversIn(EndpointState.ENDPOINT_READY)
+    const [lastResort] = serversIn(EndpointState.ENDPOINT_UNREPLACED)
+    if (servers.length > 0) ready.set(key, servers.slice(0, MAX_AUTH_SERVERS).join(','))
+    else if (lastResort || tasks.some(isStartingEndpoint)) awaited.set(key, lastResort ?? '-')
   }
-  return entries
+  return { ready, awaited }
 }

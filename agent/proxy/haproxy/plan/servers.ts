@@ -29,6 +29,10 @@ export function isPort(port: number): boolean {
   return Number.isInteger(port) && port >= 1 && port <= 65_535
 }
 
+export function isStartingEndpoint({ state, weight }: EndpointEntry): boolean {
+  return state === EndpointState.ENDPOINT_STARTING && weight > 0
+}
+
 export function endpointsByOwner(
   endpoints: readonly EndpointEntry[],
 ): ReadonlyMap<string, readonly EndpointEntry[]> {
@@ -106,14 +110,12 @@ export function awaitedBackends(
   backends: ReadonlyMap<string, HaproxyBackend>,
   endpoints: ReadonlyMap<string, readonly EndpointEntry[]>,
 ): ReadonlyMap<string, string> {
-  const isStarting = ({ state, weight }: EndpointEntry): boolean =>
-    state === EndpointState.ENDPOINT_STARTING && weight > 0
   const awaited = new Map<string, string>()
   for (const [backend, { ownerId = '', servers }] of backends) {
     const ready = [...servers.values()].find(({ isReady }) => isReady)
     if (ready?.options.endsWith(LAST_RESORT_OPTIONS))
       awaited.set(backend, `${ready.address}:${ready.port}`)
-    else if (!ready && endpoints.get(ownerId)?.some(isStarting)) awaited.set(backend, '-')
+    else if (!ready && endpoints.get(ownerId)?.some(isStartingEndpoint)) awaited.set(backend, '-')
   }
   return awaited
 }

@@ -43,8 +43,11 @@ local function auth_candidates(key)
   return table.move(failed, 1, #failed, #healthy + 1, healthy)
 end
 
-local function query_auth_service(key, request)
-  local servers = auth_candidates(key)
+local function has_auth_server(key) return auth_servers:lookup(key) ~= nil end
+
+local function query_auth_service(txn, key, request)
+  local last_resort = not has_auth_server(key) and hold(txn, key, has_auth_server)
+  local servers = last_resort and { last_resort } or auth_candidates(key)
   -- A single server is tried twice, because it may just have closed a pooled connection.
   if #servers == 1 then servers[2] = servers[1] end
   for attempt = 1, math.min(AUTH_ATTEMPTS, #servers) do
@@ -74,7 +77,7 @@ end
 local function forward_auth(txn, policy, added)
   local key, host, path = table.unpack(policy.auth[1])
   local headers = txn.http:req_get_headers()
-  local response = query_auth_service(key, auth_request(txn, headers, host, path))
+  local response = query_auth_service(txn, key, auth_request(txn, headers, host, path))
   if not response then return 'no-auth' end
   if response.status >= 300 then return 'reply', response end
   local copied = {}

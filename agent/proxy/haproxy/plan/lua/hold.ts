@@ -1,10 +1,10 @@
-// Lua: holds a request while its route has no ready task.
+// Lua: holds a request while its route or auth service has no ready task.
 import { AWAITED_MAP } from '../names.ts'
 
 export const HOLD_LUA = String.raw`
 local SHORT_HOLD_MS, MAX_HOLD_MS = 5000, 30000
 local MAX_HELD_PER_ROUTE, MAX_HELD = 1000, 5000
-local awaited_backends = Map.new(directory .. '/${AWAITED_MAP}', Map._str)
+local awaited = Map.new(directory .. '/${AWAITED_MAP}', Map._str)
 
 -- Held requests are counted anew every second, because an aborted action cannot uncount itself.
 local held = { second = 0, current = {}, previous = {} }
@@ -39,25 +39,30 @@ local function accepts_connections(server)
   return check.accepts
 end
 
-core.register_action('wait_for_server', { 'http-req' }, function(txn)
+-- Waits until is_ready(key), within the limits. Returns the last resort if it is to be used instead.
+local function hold(txn, key, is_ready)
   txn:set_var('txn.waited', 1)
   local backend, since, counted = txn.sf:be_name(), now_ms(), held_second()
   if held_count(backend) >= MAX_HELD_PER_ROUTE or held_count('all') >= MAX_HELD then return end
   count_held(held.current, backend)
   count_held(held.previous, backend)
   local deadline = since + SHORT_HOLD_MS
-  while txn.c:nbsrv(backend) == 0 and now_ms() < deadline do
+  while not is_ready(key) and now_ms() < deadline do
     if held_second() ~= counted then
       counted = held.second
       count_held(held.current, backend)
     end
-    local last_resort = awaited_backends:lookup(backend)
+    local last_resort = awaited:lookup(key)
     if last_resort then
       deadline = math.min(now_ms() + SHORT_HOLD_MS, since + MAX_HOLD_MS)
       local is_due = last_resort ~= '-' and now_ms() >= since + SHORT_HOLD_MS
-      if is_due and accepts_connections(last_resort) then return end
+      if is_due and accepts_connections(last_resort) then return last_resort end
     end
     core.msleep(100)
   end
+end
+
+core.register_action('wait_for_server', { 'http-req' }, function(txn)
+  hold(txn, txn.sf:be_name(), function(backend) return txn.c:nbsrv(backend) > 0 end)
 end)
 `

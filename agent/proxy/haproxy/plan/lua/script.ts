@@ -16,11 +16,11 @@ export function luaScript(): string {
     POLICIES_LUA,
     BASIC_AUTH_LUA,
     RELAY_LUA,
+    HOLD_LUA,
     FORWARD_AUTH_LUA,
     CORS_LUA,
     PATHS_LUA,
     ACTIONS_LUA,
-    HOLD_LUA,
   ].join('')
   return script
 }

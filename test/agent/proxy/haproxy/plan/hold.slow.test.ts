@@ -1,8 +1,11 @@
-// Goal: requests wait for a task that is on its way, and only for such a task.
+// Goal: requests wait for a task of their route or its auth service only if it is on its way.
 // Method: run real HAProxy, and add servers only after the short wait of other routes has ended.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { EndpointState, RouteTls } from '../../../../../proto/index.ts'
+import { AUTH_SERVERS_MAP } from '../../../../../agent/proxy/haproxy/plan/names.ts'
+import { authServersKey } from '../../../../../agent/proxy/haproxy/plan/policy.ts'
+import { make } from '../../../../../proto/codec.ts'
+import { EndpointState, RouteTls, v1 } from '../../../../../proto/index.ts'
 import { echoApp, startProxy, testEachVersion } from './fixture.ts'
 import { endpointEntry, routeEntry } from '../../states.ts'
 
@@ -12,8 +15,13 @@ const STOPPING = { state: EndpointState.ENDPOINT_UNREPLACED }
 testEachVersion(t, 'holds requests until the replacement is ready', async (t, version) => {
   const [old, next] = [await echoApp(t, 'old'), await echoApp(t, 'new')]
   const apps = ['slow', 'closing', 'stalled', 'crashing']
+  const forwardAuth = make(v1.ForwardAuth, { service: 'auth' })
+  const tls = RouteTls.TLS_OFF
   const proxy = await startProxy(t, version, {
-    routes: apps.map(app => routeEntry(app, { host: `${app}.test`, tls: RouteTls.TLS_OFF })),
+    routes: [
+      ...apps.map(app => routeEntry(app, { host: `${app}.test`, tls })),
+      ...apps.map(app => routeEntry('site', { host: `${app}.site.test`, tls, forwardAuth }, app)),
+    ],
     endpoints: [
       ...apps.map(app =>
         endpointEntry(app, next, { ...STARTING, weight: Number(app !== 'crashing') }),
@@ -21,12 +29,16 @@ testEachVersion(t, 'holds requests until the replacement is ready', async (t, ve
       // The application listens only on 127.0.0.1.
       endpointEntry('closing', old, { ...STOPPING, address: '127.0.0.2' }),
       endpointEntry('stalled', old, STOPPING),
+      endpointEntry('site', await echoApp(t, 'site')),
     ],
   })
   const held = Promise.all([
     proxy.reach('http://slow.test', { method: 'POST', body: 'x' }),
     proxy.reach('http://closing.test'),
   ])
+  const guarded = Promise.all(
+    apps.map(app => proxy.reach(`http://${app}.site.test`, { method: 'POST', body: 'x' })),
+  )
   const crashing = proxy.get('http://crashing.test')
   t.equal(await proxy.reach('http://stalled.test'), 'old')
   t.equal((await crashing).status, 503)
@@ -34,4 +46,10 @@ testEachVersion(t, 'holds requests until the replacement is ready', async (t, ve
   for (const server of ['route0/new', 'route1/new'])
     await proxy.command(`add server ${server} 127.0.0.1:${next}; set server ${server} state ready`)
   t.strictSame(await held, ['new', 'new'])
+  for (const app of ['slow', 'closing'])
+    await proxy.command(
+      `add map ${proxy.dir}/${AUTH_SERVERS_MAP} ${authServersKey(app, 0)} 127.0.0.1:${next}`,
+    )
+  t.strictSame(await guarded, ['site', 'site', 'site', 503])
+  t.notMatch(proxy.output(), /Lua/)
 })
