@@ -2,6 +2,7 @@
 // servers, and are lost when it reloads or deletes a server.
 import type { RequestCounters, RouteCounters, TaskCounters } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { serverOutcomes } from './outcomes.ts'
 import { BACKEND_ROW, COUNTS, type HaproxyStatRow, type ProxyCounts } from './socket/stats.ts'
 import type { HaproxyBackend, HaproxyPlan } from './types.ts'
 
@@ -62,21 +63,21 @@ export class RouteLedger {
   /** Adds the increase since the previous rows. */
   record(rows: readonly HaproxyStatRow[]): void {
     const atMs = this.#clock.monotonic()
+    const outcomes = serverOutcomes(rows, row => this.#previousOf(row))
+    for (const { row, successes, failures } of outcomes) {
+      const totals = this.#totalsOf(row)
+      if (!totals || successes + failures === 0) continue
+      const streak = (this.#latest.get(totals)?.failureStreak ?? 0) + failures
+      this.#latest.set(totals, { failureStreak: successes > 0 ? 0 : streak, atMs })
+    }
     for (const row of rows) {
       const latest = this.#rows.get(row.backend) ?? new Map<string, HaproxyStatRow>()
-      const previous = latest.get(row.server)
-      const before = previous && previous.attempts <= row.attempts ? previous.counts : noCounts()
+      const before = this.#previousOf(row)?.counts ?? noCounts()
       const totals = this.#totalsOf(row)
       const counts = noCounts()
       for (const key of COUNTS) {
         counts[key] = Math.max(before[key], row.counts[key])
         if (totals) totals[key] += counts[key] - before[key]
-      }
-      const responses = counts.requests - before.requests
-      if (totals && responses > 0) {
-        const streak = (this.#latest.get(totals)?.failureStreak ?? 0) + responses
-        const haveAllFailed = counts.status_5xx - before.status_5xx >= responses
-        this.#latest.set(totals, { failureStreak: haveAllFailed ? streak : 0, atMs })
       }
       this.#rows.set(row.backend, latest.set(row.server, { ...row, counts }))
     }
@@ -128,6 +129,12 @@ export class RouteLedger {
         ...this.#latestOf(counts, nowMs),
       })),
     }
+  }
+
+  /** Returns undefined if the counters are new or have been reset. */
+  #previousOf({ backend, server, attempts }: HaproxyStatRow): HaproxyStatRow | undefined {
+    const previous = this.#rows.get(backend)?.get(server)
+    return previous && previous.attempts <= attempts ? previous : undefined
   }
 
   #latestOf(counts: ProxyCounts, nowMs: number): Partial<TaskCounters> | undefined {

@@ -32,8 +32,8 @@ export function withResponses(
   const ports = listeners ? `; the container listens on ${portsText(listeners.ports)}` : ''
   const problem = {
     part: 'tasks',
-    reason: `the last ${failures} requests to port ${route.port} all failed with status 502 or another 5xx status${ports}`,
-    next: "check the application's logs, and that the port serves the route's protocol",
+    reason: `the last ${failures} requests to port ${route.port} all got a 5xx status or no response${ports}`,
+    next: "check the application's logs, and that the port serves the route's protocol (HTTPS requires backend_tls)",
   }
   return { ...route, state: 'failing', problems: [problem, ...route.problems] }
 }

@@ -23,6 +23,7 @@ export interface HaproxyStatRow {
   readonly server: string
   /** The number of attempts. It decreases only if the counters are reset. */
   readonly attempts: number
+  readonly clientAborts: number
   readonly counts: ProxyCounts
   readonly inFlight: number
   readonly meanResponseMs: number
@@ -53,6 +54,7 @@ export function parseStats(csv: string): readonly HaproxyStatRow[] {
       backend,
       server,
       attempts: value('stot'),
+      clientAborts: value('cli_abrt'),
       counts: countsOf(value, server === BACKEND_ROW ? 0 : failuresOf(value)),
       inFlight: value('scur'),
       meanResponseMs: value('rtime'),
