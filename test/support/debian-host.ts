@@ -45,7 +45,7 @@ export class DebianHost {
    * Boots the installation. It runs until the lab host is powered off.
    * @param root the directory returned by debianRoot()
    * @param packages directory of package files to make available in /root
-   * @param withEngineData whether the daemon can read the engine's data, as volume backups require
+   * @param withEngineData whether the daemon and the engine see each other's data directories
    */
   static async on(
     host: Host,
@@ -70,6 +70,7 @@ export class DebianHost {
       await system.outside(`mkdir -p ${dir}/files${data}; mount --bind ${data} ${dir}/files${data}`)
     await system.write('/usr/local/sbin/lab-engine', engineScript(host))
     system.#enter = (await bootSystemd(host, system.files)).join(' ')
+    if (withEngineData) await system.run(shareDataDirectory(system.files))
     await system.run('systemctl start docker || { journalctl -n 20; false; }')
     return system
   }
@@ -141,4 +142,21 @@ export class DebianHost {
     const places = '/etc /lib/systemd /usr/bin /usr/lib /usr/local /usr/share /var/lib /run/skein'
     return this.run(`find ${places} -name "*skein*" -not -path "*/dpkg/*" 2>/dev/null || true`)
   }
+}
+
+/**
+ * Returns a script that lets the engine mount files from the installation's /var/lib/skein. It
+ * rebuilds /var/lib in the engine's mount namespace, so that nothing is created on this machine.
+ */
+function shareDataDirectory(files: string): string {
+  const script = `mkdir /run/lab-lib
+    ln -s ${files}/var/lib/skein /run/lab-lib/skein
+    cd /var/lib
+    for dir in */; do
+      [ "$dir" != skein/ ] || continue
+      mkdir "/run/lab-lib/$dir"
+      mount --rbind "$dir" "/run/lab-lib/$dir"
+    done
+    mount --rbind /run/lab-lib /var/lib`
+  return `nsenter --target "$(cat /run/lab-files.pid)" --mount -- sh -ec ${quoted(script)}`
 }
