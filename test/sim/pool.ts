@@ -43,8 +43,8 @@ const MALLOC = {
 }
 /** Workers are replaced after this many seeds, which bounds their memory in a run of any length. */
 const SEEDS_PER_WORKER = 100
-/** A seed normally takes seconds. The timeout allows for a busy machine. */
-const SEED_TIMEOUT_MS = 600_000
+/** A seed normally takes seconds. It runs on idle CPU time, of which labs can leave none. */
+const SEED_TIMEOUT_MS = 1_800_000
 /** The year runs on idle CPU time, so it may take almost as long as the whole slow tier. */
 const YEAR_TIMEOUT_MS = 2_900_000
 
