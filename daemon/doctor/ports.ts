@@ -69,14 +69,15 @@ export async function checkPortOwners(
   controlSocket: string,
   run: RunProgram,
 ): Promise<readonly HostFinding[]> {
-  const [daemon] = await listeners(run, '-x', 'src', controlSocket)
-  if (daemon === undefined)
+  // A child that the daemon has just forked briefly shares its sockets.
+  const daemon = new Set((await listeners(run, '-x', 'src', controlSocket)).filter(Boolean))
+  if (daemon.size === 0)
     return [{ part: 'ports', verdict: 'ok', text: "not checked while Skein's daemon is running" }]
   const ports = listen.map(address => splitAddress(address).port)
   const findings: HostFinding[] = []
   for (const port of ports) {
     const owners = await listeners(run, '-t', 'sport', `:${port}`)
-    if (owners.length === 0 || owners.includes(daemon)) continue
+    if (owners.length === 0 || owners.some(owner => daemon.has(owner))) continue
     const text = `${port}/tcp is in use by ${owners[0] ?? 'another process'}`
     findings.push({ part: 'ports', verdict: 'note', text, next: CHANGE_PORT })
   }
@@ -85,8 +86,8 @@ export async function checkPortOwners(
 }
 
 /**
- * Returns the owner of each matching socket. The owner is unknown to users other than root, and if
- * it is outside this process's container.
+ * Returns the owners of the matching sockets. An owner is unknown to users other than root, and
+ * if it is outside this process's container.
  */
 async function listeners(
   run: RunProgram,
@@ -96,8 +97,8 @@ async function listeners(
   return output
     .split('\n')
     .filter(line => line.includes('LISTEN'))
-    .map(line => {
-      const [, name, pid] = /\("([^"]*)",pid=(\d+),/.exec(line) ?? []
-      return pid && `${name} (pid ${pid})`
+    .flatMap((line): readonly (string | undefined)[] => {
+      const owners = [...line.matchAll(/\("([^"]*)",pid=(\d+),/g)]
+      return owners.length > 0 ? owners.map(([, name, pid]) => `${name} (pid ${pid})`) : [undefined]
     })
 }

@@ -98,7 +98,8 @@ t.test('recognizes the VXLAN devices that a stopped daemon leaves in place', asy
 
 t.test('distinguishes the ports of a running daemon from those of other processes', async t => {
   const owners: Record<string, string> = {
-    '/run/skein/control.sock': 'u_str LISTEN 0 511 * 0 users:(("node-MainThread",pid=868,fd=25))',
+    '/run/skein/control.sock':
+      'u_str LISTEN 0 511 * 0 users:(("node-MainThread",pid=901,fd=25),("node-MainThread",pid=868,fd=25))',
     ':2377': 'LISTEN 0 4096 *:2377 *:* users:(("dockerd",pid=74,fd=31))',
     ':2378': 'LISTEN 0 4096 *:2378 *:*',
     ':9477': 'LISTEN 0 511 0.0.0.0:9477 0.0.0.0:* users:(("node-MainThread",pid=868,fd=26))',
