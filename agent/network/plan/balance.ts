@@ -48,7 +48,7 @@ export interface PortBackend {
 
 /** Returns a network's virtual IPs, sorted by address. */
 export function virtualServices(table: NetworkTable, nodeId: string): VirtualService[] {
-  const ready = readyByService(table, nodeId)
+  const ready = readyByService(table)
   return table.services
     .filter(({ virtualIp }) => tryIpToNumber(virtualIp) !== undefined)
     .map(({ serviceId, virtualIp }) => ({
@@ -70,7 +70,7 @@ export function meshPorts(
   nodeId: string,
   own: readonly string[] = [],
 ): MeshPort[] {
-  const ready = readyByService(table, nodeId)
+  const ready = readyByService(table)
   const ports = new Map<string, MeshPort>()
   for (const service of table.services)
     for (const port of service.ports) {
@@ -98,7 +98,7 @@ export type RelayedPort = Pick<MeshPort, 'published' | 'hostIp' | 'backends'>
 export function relayedPorts(table: MeshMembers, nodeId: string): RelayedPort[] {
   const services = table.services.filter(({ ports }) => ports.some(isRelayed))
   if (services.length === 0) return []
-  const ready = readyByService(table, nodeId)
+  const ready = readyByService(table)
   return services.flatMap(service =>
     service.ports.filter(isRelayed).flatMap(port => {
       const mesh = meshPort(ready, service, port, nodeId)
@@ -149,16 +149,15 @@ function meshPort(
 type ReadyTasks = ReadonlyMap<string, readonly EndpointEntry[]>
 
 /**
- * If a service has no READY task, this node's UNREPLACED task is used rather than refusing
- * connections. Should the agent exit before it stops that task, nothing could add it back.
+ * If a service has no READY task, its UNREPLACED tasks are used rather than refusing connections.
+ * They keep running if their agent exits or their engine freezes before they are stopped.
  */
-function readyByService({ endpoints }: MeshMembers, nodeId: string): ReadyTasks {
+function readyByService({ endpoints }: MeshMembers): ReadyTasks {
   const ready = new Map<string, EndpointEntry[]>()
   const unreplaced: EndpointEntry[] = []
   for (const entry of endpoints) {
     if (entry.state === EndpointState.ENDPOINT_READY) addTo(ready, entry.serviceId, entry)
-    if (entry.state === EndpointState.ENDPOINT_UNREPLACED && entry.nodeId === nodeId)
-      unreplaced.push(entry)
+    if (entry.state === EndpointState.ENDPOINT_UNREPLACED) unreplaced.push(entry)
   }
   for (const entry of unreplaced.filter(({ serviceId }) => !ready.has(serviceId)))
     addTo(ready, entry.serviceId, entry)

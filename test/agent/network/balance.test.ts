@@ -65,7 +65,7 @@ const ingressTable = aTable(7, ['h1', 'h2', 'h3'], {
   ],
 })
 
-t.test('a node uses its own unreplaced task instead of refusing connections', t => {
+t.test('a node uses unreplaced tasks instead of refusing connections', t => {
   const unreplaced = { ...web, state: EndpointState.ENDPOINT_UNREPLACED }
   const own = aTask('a', '10.5.0.2', 'h1', unreplaced)
   const backends = (other: typeof own) => {
@@ -73,7 +73,10 @@ t.test('a node uses its own unreplaced task instead of refusing connections', t 
     const table = aTable(5, ['h1', 'h2'], { services, endpoints: [own, other] })
     return plan(table).networks[0]?.virtual[0]?.backends
   }
-  t.strictSame(backends(aTask('b', '10.5.0.3', 'h2', unreplaced)), ['10.5.0.2'])
+  t.strictSame(backends(aTask('b', '10.5.0.3', 'h2', unreplaced))?.toSorted(), [
+    '10.5.0.2',
+    '10.5.0.3',
+  ])
   t.strictSame(backends(aTask('b', '10.5.0.3', 'h2', web)), ['10.5.0.3'])
   t.end()
 })

@@ -50,8 +50,8 @@ export class Traffic {
   readonly #sessions = new Map<string, ReadonlyMap<string, string>>()
   /** IDs of the tasks that were not replaced yet when their node failed. */
   readonly #fallbacks = new Set<string>()
-  /** IDs of the tasks that were asked to stop before they had a replacement. */
-  readonly #unreplaced = new Set<string>()
+  /** The places of the tasks that were asked to stop before they had a replacement, by task ID. */
+  readonly #unreplaced = new Map<string, readonly string[]>()
   /** Number of tasks that were removed from every load balancer before they stopped. */
   withdrawn = 0
 
@@ -66,7 +66,7 @@ export class Traffic {
       for (const place of placesOf(after)) this.#left.delete(place)
     const { leaving } = after
     this.#noteFallback(after)
-    if (leaving?.fallback) this.#unreplaced.add(after.id)
+    if (leaving?.fallback) this.#unreplaced.set(after.id, placesOf(after))
     const isStopped = isRunning(before) && isDesired(before) && !isDesired(after)
     // Migrations and standalone containers are not load balanced, so they are stopped immediately.
     const isBalanced = !isMigration(after) && !isStandalone(after)
@@ -158,9 +158,13 @@ export class Traffic {
     )
   }
 
-  /** A node may use its own unreplaced task in place of refusing connections. */
+  /** A node may use an unreplaced task only in place of refusing connections. */
   #isLastResort(host: Host, task: Task, place: string): boolean {
-    return task.nodeId === host.id && host.balancer.leadsTo(place) && this.#unreplaced.has(task.id)
+    if (!this.#unreplaced.has(task.id)) return false
+    const unreplaced = new Set([...this.#unreplaced.values()].flat())
+    return [...host.balancer.read().values()].some(
+      places => places.includes(place) && places.every(each => unreplaced.has(each)),
+    )
   }
 
   /** Whether another task in the same slot now has the address. */
