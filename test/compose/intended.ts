@@ -146,6 +146,11 @@ const DIFFERENCES: readonly Intended[] = [
     when: each => isLeftOut(each) && referredTo(each.owner).includes(each.names[1] ?? ''),
   },
   {
+    why: 'A label records the exposed ports, from which a route that labels declare takes its port.',
+    key: /^services\.deploy\.labels$/,
+    when: ({ names, owner }) => names[1] === 'skein.expose' && owner['expose'] !== undefined,
+  },
+  {
     why: 'An optional dependency on an inactive service is dropped.',
     key: /^services\.depends_on$/,
     when: each => isLeftOut(each) && !each.services.has(each.names[1] ?? ''),
