@@ -1,5 +1,6 @@
 // Declares the daemon's options. `daemon/config.ts` derives a flag, a configuration file key and an
-// environment variable from each declaration, and docs/configuration.md is generated from them.
+// environment variable from each declaration, and docs/reference/configuration.md is generated from
+// them.
 import { hostname } from 'node:os'
 import { splitAddress } from '../runtime/address.ts'
 import type { Level } from '../runtime/log.ts'

@@ -1,4 +1,5 @@
-// Lists every daemon resource that has a limit. `npm run docs` writes this table to docs/limits.md.
+// Lists every daemon resource that has a limit. `npm run docs` writes this table to
+// docs/reference/limits.md.
 
 const MIB = 1024 * 1024
 

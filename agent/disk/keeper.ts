@@ -1,5 +1,5 @@
 // Measures the engine's disk, reports disk pressure, and starts collections.
-// @see docs/disk.md
+// @see docs/operations/disk.md
 import type { Registry } from 'prom-client'
 import { RemovalVerdict } from '../../proto/index.ts'
 import type { Fs } from '../../runtime/fs.ts'

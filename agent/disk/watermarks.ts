@@ -1,5 +1,5 @@
 // Converts the configured percentages to amounts of free space. This module performs no I/O.
-// @see docs/disk.md
+// @see docs/operations/disk.md
 import { humanSize } from '../../services/format/size.ts'
 
 export interface DiskSettings {

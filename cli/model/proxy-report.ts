@@ -1,4 +1,4 @@
-// The report of `proxy status`. Its JSON shape is documented in docs/json-output.md.
+// The report of `proxy status`. Its JSON shape is documented in docs/reference/json-output.md.
 import type { Cluster, Node, ProxySettings } from '../../proto/index.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { matchesAll } from '../../services/constraint/match.ts'

@@ -1,5 +1,5 @@
 // The routes in the output of `route why --format json` and `why --format json`. See
-// docs/json-output.md.
+// docs/reference/json-output.md.
 import type { ListRoutesResponse, RouteCertificateStatus } from '../../proto/index.ts'
 import { ROUTE_ISSUERS } from '../../services/format/route-status.ts'
 import { timeReport } from '../output/report.ts'

@@ -1,4 +1,4 @@
-// The output of `why --format json`. See docs/json-output.md.
+// The output of `why --format json`. See docs/reference/json-output.md.
 import pLimit from 'p-limit'
 import type { Explanation, Node, NodeVerdict, Service, Task } from '../../proto/index.ts'
 import { brokenPaths, pathsToTasks, sortedNodeNames } from '../../services/model/broken-paths.ts'

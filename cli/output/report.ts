@@ -1,5 +1,5 @@
 // The `--format` flag of commands that print one report, such as a plan or a diff. The JSON shapes
-// are a released interface, documented in docs/json-output.md.
+// are a released interface, documented in docs/reference/json-output.md.
 import { Option } from 'commander'
 import type { SpecChange } from '../../services/spec/diff.ts'
 import { usage } from '../failure.ts'

@@ -19,7 +19,7 @@ export function planLines(plan: RebalanceResponse, names: NodeNameLookup): reado
   return rows.map(([name, text]) => `${name}${' '.repeat(widest - width(name))}  ${text}`)
 }
 
-/** Converts a plan for `--format json`. See docs/json-output.md. */
+/** Converts a plan for `--format json`. See docs/reference/json-output.md. */
 export function planReport(plan: RebalanceResponse, names: NodeNameLookup): object {
   const moveReport = (move: PlannedMove): object => ({
     Task: move.name,

@@ -34,7 +34,7 @@ export function stepLines(steps: readonly StackStep[]): readonly string[] {
   })
 }
 
-/** Converts the deploy steps for `--format json`. See docs/json-output.md. */
+/** Converts the deploy steps for `--format json`. See docs/reference/json-output.md. */
 export function stepReports(steps: readonly StackStep[]): readonly object[] {
   return inOrder(steps).map(step => ({
     Kind: step.kind,

@@ -1,6 +1,6 @@
 // Determines which image names a user without the `images` permission may build, tag, push and
 // remove.
-// @see docs/access.md#build-images
+// @see docs/operations/access.md#build-images
 import { make } from '../../proto/codec.ts'
 import { type ImageVersion, MountType, type Task, v1 } from '../../proto/index.ts'
 import type { StatusError } from '../../runtime/errors.ts'

@@ -1,4 +1,4 @@
-// Admission of published ports (see docs/ports.md#reserved-ports).
+// Admission of published ports (see docs/reference/ports.md#reserved-ports).
 import {
   type Port,
   PublishMode,

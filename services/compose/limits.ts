@@ -2,8 +2,8 @@ const MIB = 1024 * 1024
 
 /**
  * Limits that bound the time and memory needed to read compose files. Aliases, variables, `extends`
- * and `include` can make small files expand exponentially. docs/limits.md is generated from this
- * table.
+ * and `include` can make small files expand exponentially. docs/reference/limits.md is generated
+ * from this table.
  */
 export const COMPOSE_LIMITS = {
   fileBytes: { most: 4 * MIB, what: 'size of one compose file or env file' },

@@ -1,5 +1,5 @@
-// Formats the usage examples that appear in `--help` and in docs/commands.md. Both the CLI and the
-// daemon use this module.
+// Formats the usage examples that appear in `--help` and in docs/reference/commands.md. Both the
+// CLI and the daemon use this module.
 import { CLUSTER_EXAMPLES } from './cluster-examples.ts'
 import type { ExampleTable } from './example.ts'
 import { PROXY_EXAMPLES } from './proxy-examples.ts'

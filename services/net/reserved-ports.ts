@@ -1,4 +1,5 @@
-// The ports that Skein itself uses on a node, which no workload may publish (see docs/ports.md).
+// The ports that Skein itself uses on a node, which no workload may publish (see
+// docs/reference/ports.md).
 import {
   ClientIp,
   type Node,

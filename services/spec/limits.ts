@@ -7,7 +7,7 @@ const KIB = 1024
 /**
  * Size limits that the managers enforce. Each limit allows for everything that is stored with the
  * object; for example, a service and its previous spec must fit in one transaction of at most 1.5
- * MiB. docs/limits.md is generated from this table.
+ * MiB. docs/reference/limits.md is generated from this table.
  */
 export const LIMITS = {
   specBytes: {

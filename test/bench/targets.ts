@@ -1,6 +1,6 @@
 // Limits for `--check`. Limits on times, rates and memory sizes are relative to the comparison
 // system or to a reference measured in the same run, so a slower machine gives the same result.
-// Each limit is the ratio in docs/performance.md plus a margin.
+// Each limit is the ratio in docs/reference/performance.md plus a margin.
 import { type Base, median, type Row, type Target } from './report.ts'
 
 /** Reference values that are measured or configured in the same run as the benchmark. */
@@ -33,7 +33,7 @@ export const MARGIN = {
 
 const MIB = 1_048_576
 
-/** Reference values measured on the machine described in docs/performance.md. */
+/** Reference values measured on the machine described in docs/reference/performance.md. */
 const RECORDED: References = {
   workSeconds: 0.85,
   idleNodeBytes: 51 * MIB,
@@ -72,7 +72,7 @@ export function rateVsPeer(ratio: number, margin: number = MARGIN.time): Target 
 /**
  * Returns a target for a measurement that has no other system to compare against. Memory is
  * compared with an idle Node process, and times and rates are compared with the reference workload.
- * @param recorded the value measured on the machine described in docs/performance.md
+ * @param recorded the value measured on the machine described in docs/reference/performance.md
  */
 export function vsReference(recorded: number, unit: Row['unit'], margin?: number): Target {
   const base = unit in BYTES ? 'idle Node' : 'reference work'

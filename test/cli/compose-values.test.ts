@@ -1,4 +1,5 @@
-// Goal: a deploy treats the values that docs/compose.md lists as restricted as the page says.
+// Goal: a deploy treats the values that docs/reference/compose.md lists as restricted as the page
+// says.
 // Method: deploy an example of each value against the real control API.
 import t from 'tap'
 import { RESTRICTED_VALUES } from '../manual/compose-values.ts'

@@ -7,7 +7,10 @@ import { realControl } from './real-control.ts'
 
 t.test('a word that looks like a subcommand is rejected in place of a file', async t => {
   const { skein } = await realControl(t)
-  const reference = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8')
+  const reference = readFileSync(
+    new URL('../../docs/reference/commands.md', import.meta.url),
+    'utf8',
+  )
   const commands = [...reference.matchAll(/^#+ skein ([a-z -]+) \\?[[<](?:file|path|dir)/gm)].map(
     ([, command = '']) => command,
   )

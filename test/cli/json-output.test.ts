@@ -1,4 +1,5 @@
-// Goal: plans, diffs and `why` print the JSON that docs/json-output.md describes, and nothing else.
+// Goal: plans, diffs and `why` print the JSON that docs/reference/json-output.md describes, and
+// nothing else.
 // Method: run CLI commands against the real control API or a fake daemon, and parse their output.
 import { join } from 'node:path'
 import protobuf from 'protobufjs'

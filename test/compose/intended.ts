@@ -32,7 +32,7 @@ interface Intended {
 
 /**
  * Keys that Skein honors but that cannot be compared, identified by their location in
- * docs/compose.md.
+ * docs/reference/compose.md.
  */
 export const NOT_COMPARED: Readonly<Record<string, string>> = {
   'x-skein': 'Only Skein reads these keys, at any location.',
@@ -298,8 +298,8 @@ export function isIntendedRejection(line: string): boolean {
 }
 
 /**
- * Builds a pattern for Difference.key that matches these keys from docs/compose.md and their
- * children.
+ * Builds a pattern for Difference.key that matches these keys from docs/reference/compose.md and
+ * their children.
  */
 function anyOf(keys: readonly string[]): RegExp {
   const patterns = keys.map(key => key.replaceAll(/\.NAME|\[\]/g, '').replaceAll('.', '\\.'))

@@ -1,6 +1,6 @@
 // npm run place -- FILE[,OVERRIDE…]…
 // Deploys the paths and volumes of compose projects on three simulated nodes, and prints the tasks
-// that stay pending. @see docs/guides/host-paths.md
+// that stay pending. @see docs/workloads/host-paths.md
 import { resolve } from 'node:path'
 import { findPath } from '../../cli/find-path.ts'
 import { messageOf } from '../../runtime/errors.ts'

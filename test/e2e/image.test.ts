@@ -11,7 +11,7 @@ import { labFor } from '../support/e2e.ts'
 import { ManualPage } from '../support/manual-page.ts'
 import { builtPackages } from '../support/packages.ts'
 
-const page = new ManualPage('docs/install.md')
+const page = new ManualPage('docs/start/install.md')
 const START =
   'docker run -d --name skein --restart always --privileged --network host --pid host --cgroupns host -v /run:/run -v /etc/skein:/etc/skein -v /var/lib/skein:/var/lib/skein -v /var/lib/docker/volumes:/var/lib/docker/volumes skein'
 

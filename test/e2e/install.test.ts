@@ -18,7 +18,7 @@ import { builtPackages } from '../support/packages.ts'
 
 const ROOT = resolve(import.meta.dirname, '../..')
 const INSTALL_LIMIT_MS = 500_000
-const page = new ManualPage('docs/install.md')
+const page = new ManualPage('docs/start/install.md')
 
 const isCheckout = existsSync(join(ROOT, '.git'))
 t.test(

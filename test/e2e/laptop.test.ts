@@ -1,4 +1,5 @@
-// Goal: every command in docs/remote.md works as printed, on a machine without a daemon or engine.
+// Goal: every command in docs/operations/remote.md works as printed, on a machine without a daemon
+// or engine.
 // Method: one manager with a real engine and an SSH server. The npm package's launcher, ssh and
 // docker run on the lab's external client host. Prompts are answered through a pseudo-terminal.
 import { spawn } from 'node:child_process'
@@ -27,7 +28,7 @@ CMD ["httpd", "-f", "-p", "80", "-h", "/site"]
 `
 
 await ensurePackages(['openssh-client', 'openssh-server'])
-const page = new ManualPage('docs/remote.md')
+const page = new ManualPage('docs/operations/remote.md')
 const cluster = await clusterFor(t, 'laptop', { hosts: 1 })
 const h1 = cluster.lab.host('h1')
 const { client } = cluster.lab

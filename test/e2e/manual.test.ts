@@ -14,14 +14,14 @@ const ROOT = resolve(import.meta.dirname, '../..')
  */
 const PAGES = [
   'README.md',
-  'docs/services.md',
-  'docs/guides/rollouts.md',
-  'docs/guides/jobs.md',
-  'docs/networking.md',
-  'docs/secrets.md',
-  'docs/monitoring.md',
-  'docs/coming-from-docker.md',
-  'docs/security.md',
+  'docs/workloads/services.md',
+  'docs/workloads/rollouts.md',
+  'docs/workloads/jobs.md',
+  'docs/workloads/networking.md',
+  'docs/workloads/secrets.md',
+  'docs/operations/monitoring.md',
+  'docs/start/coming-from-docker.md',
+  'docs/operations/security.md',
 ]
 /** The tutorial's test runs this command against a certificate authority of its own. */
 const NEEDS_INTERNET = /skein certificate enable/

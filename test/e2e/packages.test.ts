@@ -22,7 +22,7 @@ const NEWER = '0.99.0'
  * releases.
  */
 const NODE_VERSIONS = ['22.24.0', '24.23.0', '26.15.1']
-const page = new ManualPage('docs/install.md', ['As a container', 'More hosts by ssh'])
+const page = new ManualPage('docs/start/install.md', ['As a container', 'More hosts by ssh'])
 const UNIT_STATE = 'systemctl is-active skein && systemctl is-enabled skein'
 const PROXY_PID = 'systemctl show skein-proxy -p MainPID --value'
 // A task is reported as running slightly before its server is listening.

@@ -24,8 +24,8 @@ ExecStart=/usr/bin/env skein daemon --log-level warn
 WantedBy=multi-user.target
 `
 
-const installing = new ManualPage('docs/install.md')
-const page = new ManualPage('docs/upgrade.md')
+const installing = new ManualPage('docs/start/install.md')
+const page = new ManualPage('docs/operations/upgrade.md')
 const root = await debianRoot([...DEPENDS, ...RECOMMENDS], line => t.comment(line))
 const packages = await builtPackages()
 const lab = await labFor(t, 'remote', 3)

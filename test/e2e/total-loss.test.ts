@@ -12,7 +12,7 @@ import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
 
 const GUIDE = readFileSync(
-  resolve(import.meta.dirname, '../../docs/guides/backup-and-restore.md'),
+  resolve(import.meta.dirname, '../../docs/operations/backup-and-restore.md'),
   'utf8',
 )
 const KEYS = {

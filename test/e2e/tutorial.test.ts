@@ -1,5 +1,5 @@
-// Goal: docs/tutorial.md works as typed, from fresh hosts to a site that survives the loss of the
-// host that has its database.
+// Goal: docs/start/tutorial.md works as typed, from fresh hosts to a site that survives the loss of
+// the host that has its database.
 // Method: three fresh Debian systems install the package. Pebble replaces Let's Encrypt and the
 // name servers, and locally built images replace the public ones. The laptop is the lab's
 // client host, whose curl verifies the site's certificate.
@@ -160,7 +160,7 @@ t.test('the tutorial works as typed', { timeout: 0 }, async t => {
         async () => (await terminals.h1.type('skein why blog_db')).output,
       ),
   }
-  await followPage(t, 'docs/tutorial.md', {
+  await followPage(t, 'docs/start/tutorial.md', {
     subnet: subnetOf('tutorial'),
     terminals,
     events,

@@ -1,4 +1,4 @@
-// Generates docs/commands.md from the CLI's command and flag declarations.
+// Generates docs/reference/commands.md from the CLI's command and flag declarations.
 import type { Command, Option } from 'commander'
 import { EXIT_HELP } from '../../cli/failure.ts'
 import { groupOptions } from '../../cli/tree/option-groups.ts'
@@ -29,9 +29,12 @@ ${table(
   [
     [
       '`-H`, `--host <address>`',
-      'daemon to connect to: `unix://`, [`https://` or `ssh://`](remote.md) (default: the current context, or `unix:///run/skein/control.sock`)',
+      'daemon to connect to: `unix://`, [`https://` or `ssh://`](../operations/remote.md) (default: the current context, or `unix:///run/skein/control.sock`)',
     ],
-    ['`-c`, `--context <name>`', '[context](remote.md#contexts) to use instead of the current one'],
+    [
+      '`-c`, `--context <name>`',
+      '[context](../operations/remote.md#contexts) to use instead of the current one',
+    ],
     ['`--color <when>`', 'when to use colored output: `auto`, `always` or `never`'],
     ['`--progress <mode>`', 'progress output: `auto`, `tty`, `plain` or `quiet`'],
     ['`--debug`', 'print stack traces for errors'],

@@ -1,5 +1,5 @@
-// Compose keys that are supported, but not with every value. docs/compose.md lists them, and
-// test/cli/compose-values.test.ts deploys each example.
+// Compose keys that are supported, but not with every value. docs/reference/compose.md lists them,
+// and test/cli/compose-values.test.ts deploys each example.
 
 export interface RestrictedValue {
   /** The key and the value, in Markdown. */

@@ -1,5 +1,5 @@
-// Generates docs/compose.md from the parser's key tables. The page lists how well each Compose key
-// is supported.
+// Generates docs/reference/compose.md from the parser's key tables. The page lists how well each
+// Compose key is supported.
 import * as tables from '../../services/compose/keys.ts'
 import type { KeySupport, ComposeKeyTable } from '../../services/compose/key-support.ts'
 import { EXTENSION_KEYS, EXTENSIONS } from '../../services/compose/x-skein/extensions.ts'
@@ -96,11 +96,11 @@ Plan for shop
 
 ## Start order
 As in \`docker compose\`, a service waits for the services in its \`depends_on\` until they have started, are healthy or have completed. All
-other services start concurrently. The order applies to deploys, not to restarts; see [dependencies](guides/rollouts.md#dependencies).
+other services start concurrently. The order applies to deploys, not to restarts; see [dependencies](../workloads/rollouts.md#dependencies).
 
 ## Local files
 A relative path that is mounted with \`:ro\` holds project files, which belong to the revision and are available on every node. Other bind
-mounts are data, and tie the service to the node that holds it. \`x-skein.paths\` overrides this. See [host paths](guides/host-paths.md).
+mounts are data, and tie the service to the node that holds it. \`x-skein.paths\` overrides this. See [host paths](../workloads/host-paths.md).
 
 ## Values and overrides
 Files are interpreted as in Docker Compose 2.40. They can be UTF-8 or UTF-16, with any line endings. There are
@@ -142,7 +142,7 @@ deploy prints the resulting name. Other services can still reach the service by 
 anonymous volume that is shared in this way becomes a named volume of the stack, such as \`shop_app-3f0a71c2-1\`, which persists across
 updates and \`skein stack rm\`. A \`VOLUME\` declared in an image is shared only if its service lists the path under \`volumes:\`.
 
-Other [anonymous volumes](guides/volumes.md#anonymous-volumes) belong to one replica. To avoid losing their data, a deploy does not replace running tasks just to
+Other [anonymous volumes](../workloads/volumes.md#anonymous-volumes) belong to one replica. To avoid losing their data, a deploy does not replace running tasks just to
 share their anonymous volumes, and prints a warning instead.
 
 ## Ports

@@ -1,4 +1,4 @@
-// Generates docs/configuration.md from the daemon's option declarations.
+// Generates docs/reference/configuration.md from the daemon's option declarations.
 import { CONFIG_FILE, daemonCommand } from '../../daemon/config.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { cell, table } from './table.ts'

@@ -1,4 +1,4 @@
-// Generates docs/limits.md from the limit tables that the managers enforce.
+// Generates docs/reference/limits.md from the limit tables that the managers enforce.
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { COMPOSE_LIMITS } from '../../services/compose/limits.ts'
 import { BUNDLE_LIMITS } from '../../services/model/bundle.ts'
@@ -45,11 +45,11 @@ Unless a limit mentions a single file, it applies to all files of a deploy combi
 
 ${table(['quantity', 'limit'], compose)}
 
-[Project files](guides/host-paths.md#relative-paths) are limited to ${BUNDLE_LIMITS.bytes / 2 ** 30} GiB and ${BUNDLE_LIMITS.entries.toLocaleString('en-US')} entries per path. A larger path is data.
+[Project files](../workloads/host-paths.md#relative-paths) are limited to ${BUNDLE_LIMITS.bytes / 2 ** 30} GiB and ${BUNDLE_LIMITS.entries.toLocaleString('en-US')} entries per path. A larger path is data.
 
 ## Open connections, streams and queues
 Each daemon reports these resources as \`skein_resource_in_use{resource}\` and \`skein_resource_limit{resource}\`. If a limit applies to each
-listener, agent or network separately, the gauge shows the highest usage. The [alert](monitoring.md#alerts) \`SkeinResourceNearLimit\` fires when
+listener, agent or network separately, the gauge shows the highest usage. The [alert](../operations/monitoring.md#alerts) \`SkeinResourceNearLimit\` fires when
 usage stays above 80% of a limit for 10 minutes, except for the backup, copy and container start queues, which are full in normal use. Usage
 that keeps growing on an idle cluster indicates a leak. For resources that reject or drop work when they are full, you can change the limit with the daemon option [\`resource-limits\`](configuration.md).
 

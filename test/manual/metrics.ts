@@ -1,4 +1,4 @@
-// Generates docs/metrics.md from the metric registries.
+// Generates docs/reference/metrics.md from the metric registries.
 import { Registry } from 'prom-client'
 import { collectorMetrics } from '../../agent/disk/metrics.ts'
 import { AgentMetrics } from '../../agent/metrics.ts'
@@ -35,7 +35,7 @@ export interface MetricRow {
 const LEFT_OUT = [
   [
     'CPU, memory and network usage per container',
-    'Agents sample these every 5 seconds and keep one hour in memory for the [console](console.md), but do not export them. For a longer history, run cAdvisor as a global service, and identify each task by its `io.skein.*` container labels',
+    'Agents sample these every 5 seconds and keep one hour in memory for the [console](../operations/console.md), but do not export them. For a longer history, run cAdvisor as a global service, and identify each task by its `io.skein.*` container labels',
   ],
   [
     'encoded size of the store',
@@ -109,7 +109,7 @@ export async function metricsPage(): Promise<string> {
   const { node, cluster } = await metricRows()
   return `# Metrics
 
-[Monitoring](monitoring.md) explains how to collect these metrics and which ones to alert on.
+[Monitoring](../operations/monitoring.md) explains how to collect these metrics and which ones to alert on.
 
 ## \`/metrics\`: the node
 Managers also export Raft and store metrics. Control loop metrics appear once a manager has been the leader. The \`process_\` and \`nodejs_\`

@@ -8,11 +8,11 @@ import { metricsPage } from './metrics.ts'
 
 /** The generated files, indexed by their path relative to docs/. */
 export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
-  'commands.md': commandsPage,
-  'compose.md': composePage,
-  'configuration.md': configurationPage,
-  'limits.md': limitsPage,
-  'metrics.md': metricsPage,
+  'reference/commands.md': commandsPage,
+  'reference/compose.md': composePage,
+  'reference/configuration.md': configurationPage,
+  'reference/limits.md': limitsPage,
+  'reference/metrics.md': metricsPage,
   '../deploy/grafana/skein.json': dashboard,
 }
 

@@ -1,4 +1,4 @@
-// Goal: every metric is listed in docs/metrics.md and follows the rules in
+// Goal: every metric is listed in docs/reference/metrics.md and follows the rules in
 // docs/contributing/add-a-metric.md.
 // Method: compare the daemon's registries with the metric names in the source.
 import t from 'tap'

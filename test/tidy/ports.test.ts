@@ -1,5 +1,5 @@
-// Goal: docs/ports.md is the only list of ports, and agrees with the code and the firewall
-// profiles.
+// Goal: docs/reference/ports.md is the only list of ports, and agrees with the code and the
+// firewall profiles.
 // Method: parse the page's tables, and compare them with the daemon's defaults, the constants of
 // the data plane and the files in deploy/firewall.
 import t from 'tap'
@@ -18,7 +18,7 @@ import {
 
 const root = resolve(import.meta.dirname, '../..')
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const page = read('docs/ports.md')
+const page = read('docs/reference/ports.md')
 const rows = [...page.matchAll(/^\| (\d+\/(?:tcp|udp)) \|.*$/gm)].map(([text, port = '']) => ({
   port,
   text,
@@ -65,12 +65,12 @@ t.test('the firewall profiles open the ports that the page assigns to them', asy
 t.test('no other page lists the ports between nodes', async t => {
   const numbers = PROFILE_PORTS.map(port => new RegExp(`\\b${Number.parseInt(port, 10)}\\b`))
   const copies = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter(file => file.endsWith('.md') && file !== 'ports.md')
+    .filter(file => file.endsWith('.md') && file !== 'reference/ports.md')
     .filter(file => {
       const text = read(join('docs', file))
       return numbers.filter(number => number.test(text)).length > 2
     })
-  t.same(copies, [], 'link to docs/ports.md instead')
+  t.same(copies, [], 'link to docs/reference/ports.md instead')
 })
 
 /** Returns the sorted ports of each profile. ufw writes them as `2377,2378/tcp|4790/udp`. */

@@ -5,7 +5,7 @@ import t from 'tap'
 import { join, resolve } from 'node:path'
 
 const root = resolve(import.meta.dirname, '../..')
-const manual = readFileSync(join(root, 'docs/commands.md'), 'utf8').split(/^### /m)
+const manual = readFileSync(join(root, 'docs/reference/commands.md'), 'utf8').split(/^### /m)
 const sectionOf = (command: string): string | undefined =>
   manual.find(section => section.startsWith(`${command} `) || section.startsWith(`${command}\n`))
 

@@ -1,6 +1,6 @@
 // The engine's default log driver, json-file, never rotates logs. Skein adds rotation to new
 // containers unless the container or the engine configures logging.
-// @see docs/disk.md
+// @see docs/operations/disk.md
 import { hasCode, messageOf } from '../../../runtime/errors.ts'
 import { asObject } from '../../../runtime/json.ts'
 import type { Log } from '../../../runtime/log.ts'

@@ -70,7 +70,7 @@ export function command(context: CommandContext): Command {
     })
 }
 
-/** Adds the measurements and findings to the cells of a row. See docs/json-output.md. */
+/** Adds the measurements and findings to the cells of a row. See docs/reference/json-output.md. */
 function rowReport(row: DoctorRow, findings: readonly NetworkFinding[]): object {
   const { probe } = row
   const own = findings.filter(

@@ -1,5 +1,5 @@
 // Copies local files into the volumes of a stack ("seeding").
-// @see docs/guides/volumes.md
+// @see docs/workloads/volumes.md
 import { statSync } from 'node:fs'
 import type { VolumeSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'

@@ -1,7 +1,7 @@
 // Authorizes requests that can change which image a name refers to. A user with the `images`
 // permission may use any name; other users may only use names that belong to their stacks. Builds
 // that access the host require the `host` permission.
-// @see docs/access.md#build-images
+// @see docs/operations/access.md#build-images
 import { requireImageName, requireUnusedByOthers } from '../../../manager/access/images.ts'
 import { type Principal, principalOf } from '../../../manager/access/principal.ts'
 import { permissionDenied } from '../../../manager/access/require.ts'

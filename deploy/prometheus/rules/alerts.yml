@@ -283,7 +283,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} is using {{ $value | humanizePercentage }} of its {{ $labels.resource }} limit"
-          next_step: "find the clients that are using the resource; docs/limits.md describes each resource"
+          next_step: "find the clients that are using the resource; docs/reference/limits.md describes each resource"
 
   - name: skein-proxy
     rules:

@@ -1,6 +1,6 @@
 // Decides whether each relative path is project files or data. The managers can overrule this in
 // one way only: a path that is already stored as data stays data.
-// @see docs/guides/host-paths.md
+// @see docs/workloads/host-paths.md
 import type { Service } from '../../../proto/index.ts'
 import { type StatusError, objectError } from '../../../runtime/errors.ts'
 import { isSystemPath, pathsOverlap } from '../../model/host-path.ts'

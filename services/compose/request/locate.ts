@@ -1,5 +1,5 @@
 // Asks the managers where a stack's data is stored, and converts its relative paths to mounts.
-// @see docs/guides/host-paths.md
+// @see docs/workloads/host-paths.md
 import type {
   LocatePathsRequest,
   LocatePathsResponse,

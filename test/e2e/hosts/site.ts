@@ -131,7 +131,7 @@ export async function siteFor(t: Test, { keep }: { readonly keep: boolean }): Pr
 
 /** Returns a new copy each time, because a page provides each command only once. */
 export function manual(): ManualPage {
-  return new ManualPage('docs/install.md')
+  return new ManualPage('docs/start/install.md')
 }
 
 /** @throws {LabError} if the text does not match */

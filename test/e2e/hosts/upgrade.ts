@@ -1,5 +1,5 @@
-// Upgrades a cluster from the previous release with apt, one host at a time, as docs/upgrade.md
-// describes.
+// Upgrades a cluster from the previous release with apt, one host at a time, as
+// docs/operations/upgrade.md describes.
 import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import type { Machine } from '../../lab/vm/machine.ts'

@@ -105,7 +105,7 @@ t.test('the static site', { timeout: TIMEOUT_MS }, async t => {
       expected.filter(({ file, literal }) => !pages.get(file)?.text.includes(literal)),
       [],
     )
-    t.notMatch(pages.get(`${BASE}tutorial.html`)?.text, '<!--', 'comments are hidden')
+    t.notMatch(pages.get(`${BASE}start/tutorial.html`)?.text, '<!--', 'comments are hidden')
   })
 
   await t.test('the sidebar and the search lead to pages', { timeout: TIMEOUT_MS }, async t => {
@@ -114,7 +114,7 @@ t.test('the static site', { timeout: TIMEOUT_MS }, async t => {
     await page.getByRole('heading', { name: 'Quorum' }).waitFor()
     await page.getByRole('button', { name: 'Search' }).click()
     await page.getByRole('searchbox').fill('move a volume')
-    await page.locator('.VPLocalSearchBox a[href$="guides/volumes.html#move-a-volume"]').click()
+    await page.locator('.VPLocalSearchBox a[href$="workloads/volumes.html#move-a-volume"]').click()
     await page.getByRole('heading', { name: 'Move a volume' }).first().waitFor()
     t.match(await page.locator('main').textContent(), '{{.Task.Slot}}')
     t.strictSame(faults, [], 'no errors, and no requests to other hosts')

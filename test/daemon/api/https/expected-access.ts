@@ -1,5 +1,5 @@
-// The permission that each method and route requires, transcribed from docs/access.md. This file
-// must not import the permission tables that it is used to check.
+// The permission that each method and route requires, transcribed from docs/operations/access.md.
+// This file must not import the permission tables that it is used to check.
 
 export const EXPECTED_PERMISSIONS = [
   'view',
