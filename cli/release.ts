@@ -3,7 +3,7 @@ import type { CommandContext } from './context.ts'
 /** Identifies the code that a program runs. */
 export interface ReleaseId {
   readonly version: string
-  /** Distinguishes builds of one version. Empty for 0.2 and earlier, which do not report it. */
+  /** Distinguishes builds of one version. */
   readonly build: string
 }
 

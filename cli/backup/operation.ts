@@ -7,10 +7,7 @@ import { type OperationState, percentOf, type WatchedOperation } from '../wait/o
 
 type BackupResult = Pick<VolumeBackup, 'snapshot' | 'repository' | 'totalBytes' | 'addedBytes'>
 
-/**
- * Watches a cluster backup. The result is a one-line summary.
- * @param runId empty if the manager runs an earlier release
- */
+/** Watches a cluster backup. The result is a one-line summary. */
 export function clusterBackup(
   api: Api,
   initial: VolumeBackup | null,
@@ -42,7 +39,7 @@ export function backupState(
 ): OperationState<BackupResult> {
   const failure = (why: string): Failure => new Failure(`failed to back up ${what}`, { why: [why] })
   if (!backup) throw failure('its backup settings were removed')
-  if (backup.runId === (runId || initial?.runId)) return progressOf(backup)
+  if (backup.runId === runId) return progressOf(backup)
   const request = backup.requests.find(({ id }) => id === runId)
   if (request?.ended === false) return { note: 'waiting for the current backup to finish' }
   if (!request && initial?.requests.some(({ id }) => id === runId) === true)

@@ -5,6 +5,7 @@ import { sanitizeLine } from '../../runtime/text.ts'
 import { auditDetails } from '../../services/format/audit-details.ts'
 import type { CommandContext } from '../context.ts'
 import { durationMs, wholeNumber } from '../flags/values.ts'
+import { plainFormatOption } from '../output/report.ts'
 
 interface AuditFlags {
   readonly since?: string
@@ -41,7 +42,7 @@ export function command(context: CommandContext): Command {
       'number of entries to show from the end of the log (maximum: 1000)',
       '100',
     )
-    .option('--format <format>', 'output format: json (one object per line)')
+    .addOption(plainFormatOption())
     .action(async (flags: AuditFlags) => {
       const limit = wholeNumber('--tail', flags.tail, 1, 1_000)
       const agoMs = durationMs('--since', flags.since)

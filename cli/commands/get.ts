@@ -44,8 +44,12 @@ export function getConfig(api: Api, id: string): Promise<Config> {
   return get(api, 'config', id, api.control.getConfig({ id }))
 }
 
-export async function getVolume(api: Api, reference: string): Promise<Volume> {
-  const { volumes } = await api.control.listVolumes({ askEngines: true })
+export async function getVolume(
+  api: Api,
+  reference: string,
+  { askEngines = true } = {},
+): Promise<Volume> {
+  const { volumes } = await api.control.listVolumes({ askEngines })
   const candidates = volumes.map(volume => ({ ...named(volume), volume }))
   return find(candidates, reference, 'volume').volume
 }

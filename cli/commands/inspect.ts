@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { renderObjects } from '../output/object.ts'
+import { inspectFormatOption } from '../output/report.ts'
 
 interface InspectFlags {
   readonly format?: string
@@ -27,7 +28,7 @@ export function inspectCommand<T>(context: CommandContext, inspection: Inspectio
   return new Command('inspect')
     .description(`Display detailed information on one or more ${kind}s`)
     .argument(`<${kind}...>`, argumentHelp)
-    .option('-f, --format <format>', 'output format: json or a Go template')
+    .addOption(inspectFormatOption())
     .option('--pretty', 'print the information in a human-readable format')
     .action(async (references: readonly string[], flags: InspectFlags) => {
       const api = await context.connect()

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import type { Config, Network, Secret } from '../../proto/index.ts'
 import { collect } from '../filters.ts'
 import type { ListOptions } from '../output/list.ts'
+import { listFormatOption } from '../output/report.ts'
 
 export interface ListFlags extends ListOptions {
   readonly filter?: readonly string[]
@@ -19,7 +20,7 @@ export function addListOptions(command: Command, filters: readonly string[] = []
     )
   }
   return command
-    .option('--format <format>', 'output format: table, json, a Go template, or "table TEMPLATE"')
+    .addOption(listFormatOption())
     .option('-q, --quiet', 'only display IDs, or names if the list has no IDs')
     .option('--no-trunc', 'do not truncate output')
 }

@@ -11,9 +11,11 @@ import { installSources, packageOption } from '../remote/sources.ts'
 import { checkHosts } from '../upgrade/hosts.ts'
 import { checkUpgrade, releaseOf, type UpgradeClusterState, upgradeOrder } from '../upgrade/plan.ts'
 import { requireNoBlockers, loadClusterState, upgradeNodes } from '../upgrade/run.ts'
+import { timeoutOption } from '../spec/options.ts'
+import { timeoutOf, type WaitFlags } from './wait.ts'
 
-interface UpgradeFlags extends ReportFlags {
-  readonly check?: boolean
+interface UpgradeFlags extends ReportFlags, WaitFlags {
+  readonly verify?: boolean
   readonly dryRun?: boolean
   readonly finish?: boolean
   readonly package?: readonly string[]
@@ -28,12 +30,15 @@ interface UpgradeFlags extends ReportFlags {
 export function command(context: CommandContext): Command {
   return new Command('upgrade')
     .description('Upgrade all nodes to this version of Skein over SSH, one node at a time')
-    .option(
-      '--check',
-      'verify that this version can read the cluster state, log in to each host, and report anything that blocks the upgrade',
-    )
     .option('--dry-run', 'show the order in which nodes would be upgraded, without upgrading them')
-    .addOption(formatOption('--dry-run or --check').conflicts('finish'))
+    .addOption(
+      new Option(
+        '--verify',
+        'with --dry-run: also verify that this version can read the cluster state, log in to each host, and report anything that blocks the upgrade',
+      ).implies({ dryRun: true }),
+    )
+    .addOption(new Option('--check').implies({ dryRun: true, verify: true }).hideHelp())
+    .addOption(formatOption('--dry-run').conflicts('finish'))
     .addOption(packageOption())
     .option('--ssh <command>', 'SSH command to use, including any options', 'ssh')
     .option(
@@ -45,10 +50,11 @@ export function command(context: CommandContext): Command {
       new Option(
         '--finish',
         'finalize the upgrade and enable new features; you cannot downgrade afterwards',
-      ).conflicts(['check', 'dryRun']),
+      ).conflicts('dryRun'),
     )
+    .addOption(timeoutOption('3m', 'each upgraded node to be ready'))
     .action(async (flags: UpgradeFlags) => {
-      requirePlanForFormat(flags, flags.dryRun ?? flags.check, '--dry-run or --check')
+      requirePlanForFormat(flags, flags.dryRun, '--dry-run')
       const api = await context.connect()
       if (flags.finish === true) return finish(context, api)
       if (flags.sshUser.startsWith('-')) throw usage('--ssh-user must not start with "-"')
@@ -58,21 +64,20 @@ export function command(context: CommandContext): Command {
       const { faults, notes } = checkUpgrade(input, context.version)
       // Standard output is reserved for the report, if there is one.
       const quiet = flags.format === undefined ? context : { ...context, stdout: context.stderr }
-      if (flags.check === true) await check(quiet, api)
-      const isOrderOnly = flags.dryRun === true && flags.check !== true
+      if (flags.verify === true) await check(quiet, api)
+      const isOrderOnly = flags.dryRun === true && flags.verify !== true
       const options = { ssh: flags.ssh, sshUser: flags.sshUser, sources, self: input.self }
       const targets = isOrderOnly ? [] : await checkHosts(quiet, outdated, options)
-      const isOnlyShown = flags.check === true || flags.dryRun === true
       const order = isOrderOnly ? outdated : targets.map(({ node }) => node)
       const blockers = [...faults, ...targets.flatMap(target => target.faults)]
       if (flags.format !== undefined) {
         const report = { ...orderReport(context, order), Blockers: blockers, Notes: notes }
         context.stdout.write(renderObject(report, flags.format))
-      } else if (isOnlyShown) showOrder(context, order)
+      } else if (flags.dryRun === true) showOrder(context, order)
       for (const note of notes) quiet.stdout.write(`Note: ${note}.\n`)
       requireNoBlockers(blockers)
-      if (isOnlyShown) return
-      await upgradeNodes(context, api, targets)
+      if (flags.dryRun === true) return
+      await upgradeNodes(context, api, targets, timeoutOf(flags))
       context.stdout.write(
         `All reachable nodes are running version ${context.version}. After you have verified the cluster, run: skein upgrade --finish\n`,
       )

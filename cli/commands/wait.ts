@@ -23,6 +23,17 @@ export function timeoutOf(flags: WaitFlags): number | undefined {
 }
 
 /**
+ * Starts a deadline that several consecutive waits share.
+ * @returns a function that returns the flags with the time that is left as their timeout
+ */
+export function countdown({ clock }: CommandContext, flags: WaitFlags): () => WaitFlags {
+  const timeoutMs = timeoutOf(flags)
+  if (timeoutMs === undefined) return () => flags
+  const endMs = clock.monotonic() + timeoutMs
+  return () => ({ ...flags, timeout: `${Math.max(0, Math.ceil(endMs - clock.monotonic()))}ms` })
+}
+
+/**
  * Waits until all services have converged, unless --detach is set.
  * @throws Failure if any service failed. The last failure is thrown, and the others are printed to
  * stderr.

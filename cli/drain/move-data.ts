@@ -7,6 +7,7 @@ import {
 } from '../../proto/index.ts'
 import { nodeReference } from '../../services/model/node.ts'
 import { nodeName } from '../../services/model/object-names.ts'
+import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
@@ -25,13 +26,18 @@ export async function waitForVolumes(
   display: Display,
   node: Node,
   plan: PlanDrainResponse,
+  left: () => WaitFlags,
 ): Promise<void> {
   const { nodes } = await api.control.listNodes({})
   const names = new NodeNameLookup(nodes)
   const wait = <Result>(name: string, poll: WatchedOperation<Result>['poll']): Promise<Result> => {
     const continues = `${nodeName(node)} will be drained once its volumes have moved`
     const next = [`skein node drain --cancel ${nodeReference(node, nodes)}`]
-    return waitForOperation(context, { name, continues, next, poll }, { display })
+    return waitForOperation(
+      context,
+      { name, continues, next, poll },
+      { display, timeoutMs: timeoutOf(left()) },
+    )
   }
   const stayed: string[] = []
   const follow = ({ volumeId, name }: DrainVolume): Promise<string> =>
@@ -48,19 +54,15 @@ export async function waitForVolumes(
     const line = volume.obstacle === '' ? await follow(volume) : ''
     if (line !== '') display.print(line)
   }
-  if (stayed.length > 0) throw volumesStayed(node, nodes, stayed)
+  if (stayed.length > 0)
+    throw new Failure(`failed to drain ${nodeName(node)}: some volumes could not be moved`, {
+      why: stayed,
+      next: [`skein node drain ${nodeReference(node, nodes)}`],
+    })
   const isDrained = await wait(nodeName(node), async () => {
     const { drain, spec } = (await api.control.getNode({ id: node.id })).node ?? {}
     if (drain?.failed === false) return { note: 'waiting for the drain to start' }
     return { result: spec?.availability === NodeAvailability.DRAIN }
   })
   if (!isDrained) throw new Failure(`the drain of ${nodeName(node)} was cancelled`)
-}
-
-/** @param why one line for each volume that is still on the node */
-export function volumesStayed(node: Node, nodes: readonly Node[], why: readonly string[]): Failure {
-  return new Failure(`failed to drain ${nodeName(node)}: some volumes could not be moved`, {
-    why,
-    next: [`skein node drain ${nodeReference(node, nodes)}`],
-  })
 }

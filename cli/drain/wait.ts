@@ -57,13 +57,16 @@ export async function waitUntilDrained(
   let [total, stuckSinceMs, isStuck] = [0, 0, false]
   const notEmpty = (passedMs: number): Failure => {
     const count = left.length === 1 ? '1 task is' : `${left.length} tasks are`
-    return new Failure(`${count} still on ${name} after ${elapsedText(passedMs)}`, {
-      exit: isStuck ? Exit.UNPLACEABLE : Exit.TIMEOUT,
-      why: left
-        .slice(0, 5)
-        .map(({ task, reason }) => `${taskName(task)}: ${reason || 'still stopping'}`),
-      next,
-    })
+    return new Failure(
+      `${count} still on ${name} after ${elapsedText(passedMs)}; the drain continues`,
+      {
+        exit: isStuck ? Exit.UNPLACEABLE : Exit.TIMEOUT,
+        why: left
+          .slice(0, 5)
+          .map(({ task, reason }) => `${taskName(task)}: ${reason || 'still stopping'}`),
+        next,
+      },
+    )
   }
   const polling: Polling = {
     periodMs: POLL_MS,

@@ -5,7 +5,6 @@ import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure, isTransient, unlessMissing } from '../failure.ts'
 import type { NodeNameLookup } from '../model/lookup.ts'
-import { elapsedText } from '../output/ago.ts'
 import type { Display } from '../output/progress.ts'
 import { DEFAULT_TIMEOUT_MS, poll, type Polling } from '../wait/poll.ts'
 import { moveText, planLines } from './plan.ts'
@@ -25,15 +24,10 @@ export async function moveAll(
   names: NodeNameLookup,
   options: { readonly isDetached: boolean; readonly timeoutMs: number | undefined },
 ): Promise<void> {
-  const next = ['skein rebalance --plan']
+  const next = ['skein rebalance --dry-run']
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
-    timedOut: passedMs =>
-      new Failure(`tasks are still moving after ${elapsedText(passedMs)}`, {
-        exit: Exit.TIMEOUT,
-        next,
-      }),
     continues: 'moves in progress will finish, but no new moves will start',
     next,
     tolerates: error => isTransient(error) || hasCode(error, 'Aborted'),

@@ -1,11 +1,11 @@
 // Waits for a node to become ready after a join or an upgrade. A node is ready when it can start
 // tasks and accepts traffic on published service ports.
 import { type Node, NodeState } from '../../proto/index.ts'
-import { sleep } from '../../runtime/clock.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
+import { expiryExit, poll, type Polling } from '../wait/poll.ts'
 
 const POLL_MS = 500
 
@@ -16,8 +16,10 @@ export interface ReadinessOptions {
    * An additional readiness check. Returns the reason the node is not ready, or an empty string if
    * it is.
    */
-  readonly notReadyReason?: (node: Node, nodes: readonly Node[]) => Promise<string>
+  readonly notReadyReason?: (node: Node) => Promise<string>
+  /** How long to wait unless --timeout is given. */
   readonly limitMs: number
+  readonly timeoutMs: number | undefined
   /** The error message to use on timeout. */
   readonly failure: string
 }
@@ -26,30 +28,32 @@ export interface ReadinessOptions {
  * Waits until a node is ready. Tolerates leader changes.
  * @throws Failure with the reason if the node is not ready within the timeout
  */
-export async function untilReady(
-  { clock, interrupt }: Pick<CommandContext, 'clock' | 'interrupt'>,
+export function untilReady(
+  context: CommandContext,
   api: Api,
-  { matches, notReadyReason, limitMs, failure }: ReadinessOptions,
+  { matches, notReadyReason, limitMs, timeoutMs, failure }: ReadinessOptions,
 ): Promise<Node> {
-  const endMs = clock.monotonic() + limitMs
-  for (;;) {
-    let reason = ''
+  let reason = ''
+  const next = ['skein node ls', 'skein network doctor']
+  const polling: Polling = {
+    periodMs: POLL_MS,
+    timeoutMs: timeoutMs ?? limitMs,
+    timedOut: () => new Failure(failure, { why: [reason], exit: expiryExit(timeoutMs), next }),
+    continues: 'the node is still starting',
+    next,
+  }
+  return poll(context, polling, async () => {
     try {
-      const { nodes } = await api.control.listNodes({})
-      const node = nodes.find(matches)
+      const node = (await api.control.listNodes({})).nodes.find(matches)
       // The additional check comes first, because it may show that the daemon has not restarted
       // yet, in which case the node's state describes the previous daemon.
-      if (node) reason = (await notReadyReason?.(node, nodes)) ?? ''
-      if (reason === '') reason = await stateOf(api, node)
-      if (node && reason === '') return node
+      reason = (node && (await notReadyReason?.(node))) || (await stateOf(api, node))
+      return reason === '' ? node : undefined
     } catch (error) {
       reason = messageOf(error)
+      return undefined
     }
-    interrupt.throwIfAborted()
-    if (clock.monotonic() > endMs)
-      throw new Failure(failure, { why: [reason], next: ['skein node ls', 'skein network doctor'] })
-    await sleep(clock, POLL_MS, interrupt)
-  }
+  })
 }
 
 /** Returns the reason the node is not ready, or an empty string if it is. */

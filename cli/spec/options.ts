@@ -272,9 +272,11 @@ export function addWaitOptions(
   return command
     .option('-d, --detach', 'exit immediately instead of waiting for the operation to finish')
     .option('-q, --quiet', 'suppress progress output')
-    .option(
-      '--timeout <duration>',
-      `maximum time to wait (default: ${defaultTimeout})`,
-      durationParser('--timeout'),
-    )
+    .addOption(timeoutOption(defaultTimeout))
+}
+
+/** @param purpose what the command waits for, if that is not the whole operation */
+export function timeoutOption(defaultTimeout: string, purpose = ''): Option {
+  const description = `maximum time to wait${purpose && ` for ${purpose}`} (default: ${defaultTimeout})`
+  return new Option('--timeout <duration>', description).argParser(durationParser('--timeout'))
 }

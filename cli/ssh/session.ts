@@ -8,7 +8,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import type { SshAddress } from '../contexts/address.ts'
-import { Exit, Failure } from '../failure.ts'
+import { Failure } from '../failure.ts'
 import { listenPrivately } from '../private-socket.ts'
 import { DIAL_COMMAND, READY, WINDOW_BYTES } from './protocol.ts'
 
@@ -123,13 +123,6 @@ function untilReady(child: ChildProcessWithoutNullStreams, address: SshAddress):
 
 function exitFailure(address: SshAddress, code: number | null, errors: string): Failure {
   const { host, user, port } = address
-  // An earlier release reports the unknown command as a usage error.
-  if (code === Exit.USAGE)
-    return cannotConnect(
-      address,
-      [`the version of Skein on ${host} does not support SSH connections`],
-      ['upgrade Skein on that host'],
-    )
   const lines = errors.split(/\r?\n/).filter(line => line.trim() !== '')
   const why = lines.length > 0 ? lines : [`ssh exited with code ${code}`]
   const login = `${port === undefined ? '' : `-p ${port} `}${user === undefined ? '' : `${user}@`}`

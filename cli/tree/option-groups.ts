@@ -54,8 +54,7 @@ const GROUPS_BY_COMMAND: Readonly<Record<string, FlagGroups>> = {
   join: JOIN,
   'swarm join': JOIN,
   'volume backup': {
-    [DEFAULT_HEADING]:
-      'to every keep copies secret replace remove cancel new-repository detach quiet',
+    [DEFAULT_HEADING]: 'to every keep copies secret replace remove cancel new-repository',
     'Consistency options': 'live pause stop before before-service',
   },
 }

@@ -34,10 +34,7 @@ export interface UpgradeTarget {
   readonly faults: readonly string[]
 }
 
-/**
- * Checks the host of each node. Omits hosts whose daemon already runs this release, which the
- * cluster does not know while a manager of an earlier release drops the reported builds.
- */
+/** Checks the host of each node. Omits hosts whose daemon already runs this release. */
 export async function checkHosts(
   context: CommandContext,
   nodes: readonly Node[],

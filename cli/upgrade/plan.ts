@@ -49,16 +49,6 @@ export const byUpgradeOrder = (a: Node, b: Node): number =>
 
 const rank = ({ manager }: Node): number => (manager === null ? 2 : manager.leader ? 1 : 0)
 
-/**
- * Whether a node reports `release`. A manager that predates build IDs drops them from the nodes
- * that it stores or forwards, so the version has to suffice while the cluster has such a manager.
- */
-export function reportsRelease(node: Node, nodes: readonly Node[], release: ReleaseId): boolean {
-  const { version, build } = releaseOf(node)
-  const mayBeDropped = nodes.some(each => each.manager !== null && releaseOf(each).build === '')
-  return version === release.version && (build === release.build || (build === '' && mayBeDropped))
-}
-
 /** Lists the managers that are unreachable or lagging. Restarting another one would risk quorum. */
 export function quorumFaults({ Managers }: GroupObject): readonly string[] {
   return Managers.flatMap(({ Hostname, Address, Reachable, Error, Lag }) => {

@@ -5,7 +5,7 @@ import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import { groupObject } from '../output/manager-status.ts'
-import { ownRelease, releaseText } from '../release.ts'
+import { isSameRelease, ownRelease, releaseText } from '../release.ts'
 import { install } from '../remote/install.ts'
 import { untilReady } from '../remote/ready.ts'
 import { runRemoteScript } from '../remote/shell.ts'
@@ -15,7 +15,6 @@ import {
   LAG_MAX,
   quorumFaults,
   releaseOf,
-  reportsRelease,
   type UpgradeClusterState,
 } from './plan.ts'
 
@@ -46,6 +45,7 @@ export async function upgradeNodes(
   context: CommandContext,
   api: Api,
   targets: readonly UpgradeTarget[],
+  timeoutMs: number | undefined,
 ): Promise<void> {
   let left = targets
   for (;;) {
@@ -59,7 +59,7 @@ export async function upgradeNodes(
     }
     const [next, ...rest] = left
     if (!next) return
-    await upgradeNode(context, api, next)
+    await upgradeNode(context, api, next, timeoutMs)
     left = rest
   }
 }
@@ -99,6 +99,7 @@ async function upgradeNode(
   context: CommandContext,
   api: Api,
   { node, shell, source }: UpgradeTarget,
+  timeoutMs: number | undefined,
 ): Promise<void> {
   const name = nodeName(node)
   const own = ownRelease(context)
@@ -108,11 +109,12 @@ async function upgradeNode(
   else await runRemoteScript(context, shell, 'systemctl restart skein', failure)
   await untilReady(context, api, {
     matches: ({ id }) => id === node.id,
-    notReadyReason: async (current, nodes) =>
-      reportsRelease(current, nodes, own)
+    notReadyReason: async current =>
+      isSameRelease(releaseOf(current), own)
         ? lagOf(api, node.id)
         : `the node still reports version ${releaseText(releaseOf(current))}`,
     limitMs: READY_LIMIT_MS,
+    timeoutMs,
     failure: `${name} was upgraded but did not become ready; the remaining nodes were not upgraded`,
   })
 }
@@ -134,6 +136,6 @@ export function requireNoBlockers(faults: readonly string[]): void {
   if (faults.length === 0) return
   throw new Failure('the cluster is not ready to be upgraded', {
     why: faults,
-    next: ['fix these problems, then run: skein upgrade --check'],
+    next: ['fix these problems, then run: skein upgrade --dry-run --verify'],
   })
 }

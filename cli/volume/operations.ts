@@ -38,7 +38,7 @@ export function volumeRestore(api: Api, initial: Volume): WatchedOperation<void>
   return {
     name,
     continues: `volume ${name} is still being restored`,
-    next: [`skein volume move --cancel ${name}`],
+    next: [`skein volume restore --cancel ${name}`],
     async poll() {
       const { move } = await currentVolume(api, initial)
       if (!move) return { result: undefined }
@@ -59,7 +59,7 @@ export function volumeReplacement(api: Api, initial: Volume): WatchedOperation<r
   return {
     name,
     continues: `volume ${name} is still being restored`,
-    next: [`skein volume move --cancel ${name}`],
+    next: [`skein volume restore --cancel ${name}`],
     async poll() {
       const { move, lastMove } = await currentVolume(api, initial)
       if (move?.id === id) return { note: 'restoring' }
@@ -86,10 +86,7 @@ export function volumeReplacement(api: Api, initial: Volume): WatchedOperation<r
   }
 }
 
-/**
- * Watches a volume backup. The result is a one-line summary.
- * @param runId empty if the manager runs an earlier release
- */
+/** Watches a volume backup. The result is a one-line summary. */
 export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedOperation<string> {
   const withRun = (volume: Volume): VolumeBackup | undefined =>
     backupsOf(volume).find(({ requests }) => requests.some(({ id }) => id === runId))

@@ -4,9 +4,8 @@ import { displayName } from '../../services/model/object-names.ts'
 import { observedState, taskName } from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { Exit, Failure, unlessMissing } from '../failure.ts'
+import { unlessMissing } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
-import { elapsedText } from '../output/ago.ts'
 import type { Display } from '../output/progress.ts'
 import { poll, type Polling, waitLimitMs } from './poll.ts'
 
@@ -40,11 +39,6 @@ export async function waitUntilGone(
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: waitLimitMs(context, timeoutMs),
-    timedOut: passedMs =>
-      new Failure(`tasks of service ${name} are still running after ${elapsedText(passedMs)}`, {
-        exit: Exit.TIMEOUT,
-        next: ['list them with: skein ps'],
-      }),
     continues: `service ${name} was removed, but its tasks are still stopping`,
     next: ['skein ps'],
   }

@@ -1,7 +1,6 @@
 // Shared code for waiting on an operation that the managers perform, such as a backup, restore,
 // move or job.
 import type { CommandContext } from '../context.ts'
-import { Exit, Failure } from '../failure.ts'
 import type { Display } from '../output/progress.ts'
 import { poll } from './poll.ts'
 
@@ -42,15 +41,7 @@ export async function waitForOperation<Result>(
   { display, timeoutMs = Infinity }: OperationWaitOptions = {},
 ): Promise<Result> {
   const { name, continues, next = [] } = operation
-  const timedOut = (): Failure => new Failure(continues, { exit: Exit.TIMEOUT, next })
-  const polling = {
-    periodMs: POLL_MS,
-    outageMs: UNAVAILABLE_MS,
-    timeoutMs,
-    timedOut,
-    continues,
-    next,
-  }
+  const polling = { periodMs: POLL_MS, outageMs: UNAVAILABLE_MS, timeoutMs, continues, next }
   const { result } = await poll(context, polling, async () => {
     const state = await operation.poll()
     if ('result' in state) return state

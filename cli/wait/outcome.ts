@@ -254,8 +254,8 @@ function ofSettling(
 
 /**
  * Returns how long the service must remain stable to count as converged. If the service has no
- * health check, the nodes confirm that its tasks are still running. Nodes on older releases do not
- * send this confirmation.
+ * health check, the nodes confirm that its tasks are still running. Tasks without a monitoring
+ * period get no such confirmation.
  */
 function settlingMs(slots: readonly SlotView[], { spec }: Service): number {
   if (spec !== null && (hasHealthcheck(spec) || isJob(spec))) return 0

@@ -10,9 +10,9 @@ export const DEFAULT_TIMEOUT_MS = 600_000
 export interface Polling {
   readonly periodMs: number
   readonly timeoutMs: number
-  /** Builds the error to throw on timeout. */
-  readonly timedOut: (passedMs: number) => Failure
-  /** Describes the work that continues after Ctrl-C, such as "volume db is still moving". */
+  /** Builds the error to throw on timeout, if there is more to report than `continues`. */
+  readonly timedOut?: (passedMs: number) => Failure
+  /** Describes the work that continues after the wait, such as "volume db is still moving". */
   readonly continues: string
   /** Commands that cancel the operation or show its status. */
   readonly next: readonly string[]
@@ -38,6 +38,11 @@ export function waitLimitMs(context: CommandContext, timeoutMs: number | undefin
   return timeoutMs ?? (canRedraw(context) ? Number.POSITIVE_INFINITY : DEFAULT_TIMEOUT_MS)
 }
 
+/** Returns the exit code of a wait whose built-in limit, unlike --timeout, is a plain failure. */
+export function expiryExit(timeoutMs: number | undefined): Exit {
+  return timeoutMs === undefined ? Exit.FAILED : Exit.TIMEOUT
+}
+
 /**
  * Calls `attempt` repeatedly until it returns a result. Tolerates leader changes.
  * @throws Failure on Ctrl-C or timeout. Errors from `attempt` that are not retried are rethrown.
@@ -54,6 +59,7 @@ export async function poll<T>(
     next,
     tolerates = isTransient,
     outageMs = 30_000,
+    timedOut = () => new Failure(`timed out: ${continues}`, { exit: Exit.TIMEOUT, next }),
   } = polling
   const startMs = clock.monotonic()
   let respondedMs = startMs
@@ -68,7 +74,7 @@ export async function poll<T>(
     }
     const passedMs = clock.monotonic() - startMs
     polling.check?.(passedMs)
-    if (passedMs >= timeoutMs) throw polling.timedOut(passedMs)
+    if (passedMs >= timeoutMs) throw timedOut(passedMs)
     const pauseMs = Math.min(periodMs, timeoutMs - passedMs)
     await scope.run(signal => sleep(clock, pauseMs, signal)).catch(() => undefined)
   } while (!interrupt.aborted)

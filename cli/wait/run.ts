@@ -165,7 +165,10 @@ function timedOut(name: string, last: ConvergenceProgress | undefined, passedMs:
   return new Failure(`${name} did not converge within ${elapsedText(passedMs)}${count}`, {
     exit: isStuck ? Exit.UNPLACEABLE : Exit.TIMEOUT,
     why: missing.map(line => `${line.name} ${line.text}`),
-    next: [`skein why ${name}`, `skein service ps ${name}`],
+    next: [
+      `the managers keep trying; for details, run: skein why ${name}`,
+      `skein service ps ${name}`,
+    ],
   })
 }
 

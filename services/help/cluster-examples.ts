@@ -19,7 +19,7 @@ export const CLUSTER_EXAMPLES: ExampleTable = {
     ],
   ],
   upgrade: [
-    ['Check whether the cluster is ready for this version', '--check'],
+    ['Check whether the cluster is ready for this version', '--dry-run --verify'],
     ['Upgrade all nodes', ''],
   ],
   audit: [['Show failed and denied requests from the last day', '--failed --since 24h']],
@@ -56,7 +56,7 @@ export const CLUSTER_EXAMPLES: ExampleTable = {
     ['Return a drained node to service', '--availability active node1'],
   ],
   'node drain': [
-    ['Preview what would happen to each task', '--plan node2'],
+    ['Preview what would happen to each task', '--dry-run node2'],
     ['Drain a node and move its volumes to other nodes', '--move-data node2'],
     ['Cancel a drain that is still moving volumes', '--cancel node2'],
   ],

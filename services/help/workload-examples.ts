@@ -28,7 +28,7 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
     ['Explain the state of a single task', 'web.2'],
   ],
   rebalance: [
-    ['Preview which tasks would move', '--plan'],
+    ['Preview which tasks would move', '--dry-run'],
     ['Rebalance the web service, two tasks at a time', '--max-moves 2 web'],
   ],
   'service create': [

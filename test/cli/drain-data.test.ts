@@ -1,5 +1,5 @@
-// Goal: `node drain` shows the leader's plan and follows its volume moves, and still works with
-// managers that cannot record a drain.
+// Goal: `node drain` shows the leader's plan and follows its volume moves, even while an
+// upgrade is unfinished.
 // Method: run the command against the real control API, and end the moves from the test.
 import t, { type Test } from 'tap'
 import { withMoveAborted, withMoveCommitted } from '../../manager/data/volumes/move/end.ts'
@@ -7,20 +7,19 @@ import { loopDeps } from '../../manager/loops/loop.ts'
 import { drainFinisher } from '../../manager/workloads/drain/loop.ts'
 import { make } from '../../proto/codec.ts'
 import { MountType, NodeAvailability, TaskState, v1 } from '../../proto/index.ts'
-import { DRAIN_FORMAT, VOLUMES_FORMAT } from '../../proto/log-format.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { aNode, aService, aTask } from './builders.ts'
 import { realControl } from './real-control.ts'
 
-/** @param error the result of every move */
-async function withDatabase(t: Test, logFormat: number, error = '') {
+/** @param error the result of every move, or null if moves never end */
+async function withDatabase(t: Test, error: string | null = '') {
   const made = await realControl(t)
   const { store } = made
   const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
   const spec = { task: { container: { image: 'db:1', mounts } } }
   const db = aService({ id: 'db', name: 'db', replicas: 1, spec })
   await store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat })
+    tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT - 1 })
     tx.delete('node', 'm1')
     for (const id of ['n1', 'n2']) tx.create('node', aNode(id))
     tx.create('service', db)
@@ -30,7 +29,7 @@ async function withDatabase(t: Test, logFormat: number, error = '') {
   })
   store.watch(() => {
     const volume = store.view(tx => tx.get('volume', 'v1'))
-    if (!volume?.move) return
+    if (!volume?.move || error === null) return
     const ended = error === '' ? withMoveCommitted(volume, 1) : withMoveAborted(volume, error, 1)
     setImmediate(() => void store.update(tx => tx.update('volume', ended)))
   })
@@ -43,42 +42,52 @@ async function withDatabase(t: Test, logFormat: number, error = '') {
 }
 
 t.test('the plan says that the database stays down, and how to move its data', async t => {
-  const { skein } = await withDatabase(t, DRAIN_FORMAT)
+  const { skein } = await withDatabase(t)
   t.equal(
-    (await skein('node', 'drain', '--plan', 'n1')).stdout,
+    (await skein('node', 'drain', '--dry-run', 'n1')).stdout,
     'db.1  stops and stays down: its volume data is on this node\n' +
       'volume data  stays on host-n1\n' +
       'To move the data too, run: skein node drain --move-data n1\n',
   )
-  const { stdout } = await skein('node', 'drain', '--plan', '--move-data', '--format', 'json', 'n1')
+  const { stdout } = await skein(
+    'node',
+    'drain',
+    '--dry-run',
+    '--move-data',
+    '--format',
+    'json',
+    'n1',
+  )
   t.has(JSON.parse(stdout), {
     Steps: [{ Task: 'db.1', Action: 'stop-then-move', To: 'host-n2', Blocked: false }],
     Volumes: [{ Volume: 'data', To: 'host-n2', Obstacle: '' }],
   })
 })
 
-for (const format of [VOLUMES_FORMAT, DRAIN_FORMAT])
-  t.test(`--move-data drains the node after its volume has moved (format ${format})`, async t => {
-    const { skein, isDrained } = await withDatabase(t, format)
-    const { code, stdout, stderr } = await skein('node', 'drain', '--move-data', '--detach', 'n1')
-    t.match([code, stdout + stderr, isDrained()], [0, 'data moved to host-n2', true])
+t.test('--move-data drains the node after its volume has moved', async t => {
+  const { skein, isDrained } = await withDatabase(t)
+  const { code, stdout, stderr } = await skein('node', 'drain', '--move-data', '--detach', 'n1')
+  t.match([code, stdout + stderr, isDrained()], [0, 'data moved to host-n2', true])
+})
+
+t.test('--timeout also bounds the wait for the volumes', async t => {
+  const { skein, store } = await withDatabase(t, null)
+  t.match(await skein('node', 'drain', '--move-data', '--timeout', '10ms', 'n1'), {
+    code: 3,
+    stderr: /timed out: host-n1 will be drained once its volumes have moved[\s\S]*--cancel/,
   })
+  t.ok(store.view(tx => tx.get('volume', 'v1'))?.move, 'the move continues')
+  t.match(await skein('volume', 'restore', '--cancel', 'data'), {
+    code: 1,
+    stderr: /not being restored[\s\S]*skein volume move --cancel data/,
+  })
+  t.ok(store.view(tx => tx.get('volume', 'v1'))?.move, 'cancelling a restore leaves a move alone')
+})
 
 t.test('a failed move is reported, and --cancel discards the drain', async t => {
-  const { skein, isDrained } = await withDatabase(t, DRAIN_FORMAT, 'disk full')
+  const { skein, isDrained } = await withDatabase(t, 'disk full')
   const { code, stderr } = await skein('node', 'drain', '--move-data', 'n1')
   t.match([code, stderr, isDrained()], [1, /could not be moved[\s\S]*data: disk full/, false])
   t.equal((await skein('node', 'drain', '--cancel', 'n1')).code, 0)
   t.match((await skein('node', 'drain', '--cancel', 'n1')).stderr, 'has no drain')
-})
-
-t.test('falls back to the earlier calls if the leader has no drain methods', async t => {
-  const unknown = () => {
-    throw new StatusError('Unimplemented', 'unknown method')
-  }
-  // Both drain methods fail on their first use of the address allocator.
-  const { skein, store } = await realControl(t, {}, { addresses: unknown })
-  t.match(await skein('node', 'drain', '--plan', 'm1'), { code: 0, stdout: 'has no tasks' })
-  t.equal((await skein('node', 'drain', 'm1')).code, 0)
-  t.equal(store.view(tx => tx.get('node', 'm1'))?.spec?.availability, NodeAvailability.DRAIN)
 })

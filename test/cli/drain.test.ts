@@ -1,14 +1,12 @@
-// Goal: a drain previews what will happen to each task, waits until the node is empty, and explains
-// any tasks that remain.
-// Method: build plans from task fixtures, and wait in virtual time against in-memory managers.
+// Goal: a drain waits until the node is empty, and explains any tasks that remain.
+// Method: wait in virtual time against in-memory managers.
 import t from 'tap'
 import type { Api } from '../../cli/connection.ts'
 import type { CommandContext } from '../../cli/context.ts'
-import { estimateDrain } from '../../cli/drain/earlier-release.ts'
 import { waitUntilDrained } from '../../cli/drain/wait.ts'
 import { Exit } from '../../cli/failure.ts'
 import { Scope } from '../../cli/scope.ts'
-import { RestartCondition, type Service, type Task, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { SimClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { aService, aTask } from './builders.ts'
@@ -20,41 +18,6 @@ const box: Task = {
   serviceId: '',
   containerWorkloadId: 'c1',
 }
-
-t.test('the estimate for earlier managers does not promise that a task starts', async t => {
-  const volume = { type: 1, source: 'data', target: '/data' }
-  const db = aService({
-    id: 'db',
-    name: 'db',
-    spec: { task: { container: { image: 'db', mounts: [volume] } } },
-  })
-  const once = aService({
-    id: 'once',
-    name: 'once',
-    spec: { task: { restart: { condition: RestartCondition.NONE } } },
-  })
-  const all = aService({ id: 'all', name: 'all', spec: { global: {} } })
-  const tasks = [
-    aTask(web, { slot: 10 }),
-    aTask(web, { slot: 2 }),
-    aTask(web, { slot: 3, state: TaskState.FAILED }),
-    aTask(db, { slot: 1 }),
-    aTask(once, { slot: 1 }),
-    aTask(all, { slot: 0, nodeId: 'n1' }),
-    box,
-  ]
-  t.same(
-    estimateDrain(tasks, [web, db, once, all]).map(step => `${step.name}  ${step.text}`),
-    [
-      'all.n1  stops until the node is active again: its service has one task per node',
-      'box  stays: it is a standalone container',
-      'db.1  stops first, and stays down unless another node has its data and can run it: only one task at a time may write to data',
-      'once.1  stops permanently: its restart policy does not allow a replacement',
-      'web.2  moves if another node can run it',
-      'web.10  moves if another node can run it',
-    ],
-  )
-})
 
 /** Waits for n1 to drain. `tasksAt` returns the cluster's tasks at a given virtual time. */
 async function drain(

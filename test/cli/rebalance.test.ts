@@ -42,7 +42,7 @@ t.test('prints the plan, starts the moves and updates the cluster', async t => {
     for (const slot of [1, 2, 3, 4]) tx.create('task', running(web, slot))
     for (const slot of [1, 2]) tx.create('task', running(db, slot))
   })
-  t.same(await skein('rebalance', '--plan'), {
+  t.same(await skein('rebalance', '--dry-run'), {
     code: 0,
     stdout:
       'web.4  host-n1 → host-n2: host-n1 has 4 tasks of service web and host-n2 has 0\n' +
@@ -50,24 +50,27 @@ t.test('prints the plan, starts the moves and updates the cluster', async t => {
       'db.2   stays on host-n1: only one task at a time may write to data\n',
     stderr: '',
   })
-  t.has(JSON.parse((await skein('rebalance', '--plan', '--format', 'json')).stdout), {
+  t.has(JSON.parse((await skein('rebalance', '--dry-run', '--format', 'json')).stdout), {
     Moves: [{ Task: 'web.4', From: 'host-n1', To: 'host-n2' }, { Task: 'web.3' }],
     Staying: [{ Task: 'db.2', Node: 'host-n1' }],
   })
-  t.has(JSON.parse((await skein('node', 'drain', '--plan', '--format', 'json', 'n1')).stdout), {
+  t.has(JSON.parse((await skein('node', 'drain', '--dry-run', '--format', 'json', 'n1')).stdout), {
     Node: 'host-n1',
     Steps: [{ Task: 'db.1', Action: 'stop-then-move' }, { Task: 'db.2' }, { Action: 'move' }],
   })
-  t.match(await skein('rebalance', '--format', 'json'), { code: 125, stderr: /requires --plan/ })
+  t.match(await skein('rebalance', '--format', 'json'), { code: 125, stderr: /requires --dry-run/ })
   const moving = () => store.view(tx => tx.list('task').filter(task => task.move !== null))
   t.same(moving(), [])
   t.match(await skein('rebalance', '--detach', 'web'), { code: 0, stdout: '' })
   t.match(moving(), [{ slot: 4, move: { nodeId: 'n2', reason: /has 4 tasks/ } }])
-  const again = await skein('rebalance', '--plan', 'db')
+  const again = await skein('rebalance', '--dry-run', 'db')
   t.match(again.stdout, /^web\.4 {2}already moving: host-n1 → host-n2: host-n1 has 4/)
   t.match(await skein('rebalance', '-d', '--max-moves', '2'), { code: 0 })
   t.equal(moving().length, 2, 'the limit allows one more move')
-  t.match(await skein('rebalance', '--plan', 'nope'), { code: 1, stderr: /service nope not found/ })
+  t.match(await skein('rebalance', '--dry-run', 'nope'), {
+    code: 1,
+    stderr: /service nope not found/,
+  })
   t.match(await skein('rebalance', '--max-moves', '0'), { code: 125 })
   t.match(await skein('swarm', 'update', '--rebalance', 'auto', '--rebalance-max-moves', '3'), {
     code: 0,
@@ -80,7 +83,7 @@ t.test('prints the plan, starts the moves and updates the cluster', async t => {
 
 t.test('a balanced cluster has nothing to move', async t => {
   const { skein } = await realControl(t)
-  t.same(await skein('rebalance', '--plan'), {
+  t.same(await skein('rebalance', '--dry-run'), {
     code: 0,
     stdout: 'nothing to move: the tasks are spread evenly\n',
     stderr: '',
@@ -160,7 +163,10 @@ t.test('uses distinct exit codes for tasks that did not move, a timeout, and Ctr
     why: ['web.4 stays on host-n1: its successor failed'],
   })
   const slow = await rebalance([first, answer({ underWay: [MOVE] })])
-  t.match(slow.error, { exit: Exit.TIMEOUT, message: 'tasks are still moving after 10 min' })
+  t.match(slow.error, {
+    exit: Exit.TIMEOUT,
+    message: 'timed out: moves in progress will finish, but no new moves will start',
+  })
   const stopped = await rebalance([first, answer({ underWay: [MOVE] })], { interruptAfter: 2 })
   t.match(stopped.error, { exit: Exit.INTERRUPTED })
 })

@@ -95,7 +95,6 @@ for (const [title, script, expected] of [
     { why: ['Permission denied (publickey).'], next: [/log in with: ssh ann@h1$/] },
   ],
   ['a host without Skein', 'skein', { why: [/not found/], next: [/install Skein on h1/] }],
-  ['an earlier release', 'exit 125', { next: ['upgrade Skein on that host'] }],
   ['a stopped daemon', DIAL, { why: [/daemon at \/nowhere/, /does not exist/] }],
 ] as const)
   t.test(`explains ${title}`, async t => {

@@ -168,7 +168,9 @@ t.test('checks the managers again before each of them', async t => {
       faults: [],
     }))
     const api = { control } as unknown as Api
-    const error = await upgradeNodes({ ...context, clock }, api, targets).catch((e: unknown) => e)
+    const error = await upgradeNodes({ ...context, clock }, api, targets, undefined).catch(
+      (e: unknown) => e,
+    )
     return { order: upgraded(), error }
   }
   t.strictSame(await upgrade({ leader: 'm2' }), { order: ['m1', 'm3', 'm2'], error: undefined })

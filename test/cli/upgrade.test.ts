@@ -3,7 +3,7 @@
 // Method: compute the plan for nodes and managers in various states, and run CLI commands against
 // the real control API.
 import t from 'tap'
-import { checkUpgrade, reportsRelease, upgradeOrder } from '../../cli/upgrade/plan.ts'
+import { checkUpgrade, upgradeOrder } from '../../cli/upgrade/plan.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { groupObject } from '../../cli/output/manager-status.ts'
 import { make } from '../../proto/codec.ts'
@@ -67,14 +67,6 @@ t.test('distinguishes builds of the same version', async t => {
   const release = { version: '1.3.0', build: 'b' }
   const [same, other, unknown] = [node('w1', '1.3.0+b'), node('w2', '1.3.0+a'), node('w3', '1.3.0')]
   t.same(upgradeOrder([same, other, unknown], release).map(nodeName), ['w2', 'w3'])
-  const reporting = (leader: Node) =>
-    [same, other, unknown, node('w4', '1.2.0')].map(each => reportsRelease(each, [leader], release))
-  t.same(reporting(manager('m1', '1.3.0+a')), [true, false, false, false])
-  t.same(
-    reporting(manager('m1', '1.2.0')),
-    [true, false, true, false],
-    'an old manager drops builds',
-  )
 })
 
 t.test('reports what blocks an upgrade', async t => {
@@ -106,8 +98,8 @@ t.test('upgrade --finish finalizes the upgrade', async t => {
     if (m1?.description)
       tx.update('node', { ...m1, description: { ...m1.description, logFormat: 99 } })
   })
-  for (const preview of ['--check', '--dry-run'])
-    t.match(await skein('upgrade', '--finish', preview), { code: 125, stderr: preview })
+  for (const preview of ['--check', '--verify', '--dry-run'])
+    t.match(await skein('upgrade', '--finish', preview), { code: 125, stderr: '--dry-run' })
   t.match(await skein('upgrade', '--finish'), {
     code: 0,
     stdout: /All features of this version are now available/,

@@ -185,7 +185,7 @@ t.test('a database restarts on a nearly full disk, and moves off a full one', as
   await fillUntil(0, /h2 +Unable/)
   t.match((await cluster.skein(h1, 'volume', 'failover', 'data')).stderr, /skein volume move data/)
   t.match(
-    (await cluster.skein(h1, 'node', 'drain', '--plan', '--move-data', 'h2')).stdout,
+    (await cluster.skein(h1, 'node', 'drain', '--dry-run', '--move-data', 'h2')).stdout,
     /data.*h1/,
   )
   await skein('volume', 'move', 'data', '--to', 'h1')

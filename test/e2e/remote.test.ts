@@ -62,7 +62,7 @@ t.test('upgrades the first release to this version by way of each later release'
   const before = await container()
 
   await first.run(page.typed('tar -xf skein-*.tar.xz'))
-  const check = page.typed('skein-*/lib/skein/deploy/skein upgrade --check')
+  const check = page.typed('skein-*/lib/skein/deploy/skein upgrade --dry-run --verify')
   let running = FIRST_RELEASE.version
   let blocked = ''
   for (const { version, commit } of RELEASES.slice(1)) {

@@ -17,15 +17,16 @@ import { durationParser, durationMs } from '../../flags/values.ts'
 import { bytesText } from '../../output/pretty.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { requireFileName } from '../../flags/file-name.ts'
+import { timeoutOption } from '../../spec/options.ts'
+import { timeoutOf, type WaitFlags } from '../wait.ts'
 
-interface BackupFlags extends SourceFlags {
+interface BackupFlags extends SourceFlags, WaitFlags {
   readonly stale?: boolean
   readonly to?: string
   readonly every?: string
   readonly keep?: string
   readonly secret?: string
   readonly newRepository?: boolean
-  readonly detach?: boolean
   readonly withContent?: boolean
   readonly withoutContent?: boolean
 }
@@ -76,6 +77,7 @@ export function command(context: CommandContext): Command {
       'remove --with-content from the schedule, or verify only the state',
     )
     .option('-d, --detach', 'exit immediately instead of waiting for the backup to finish')
+    .addOption(timeoutOption('no limit', 'a backup to a repository'))
   return withSource(backup).action(
     async (file: string | undefined, source: string | undefined, flags: BackupFlags) => {
       if (flags.withContent === true && (flags.withoutContent === true || flags.stale === true))
@@ -102,7 +104,8 @@ export function command(context: CommandContext): Command {
         await noteOmittedContent(context, api)
       if (flags.detach === true) return
       const operation = clusterBackup(api, cluster?.backup ?? null, runId)
-      context.stdout.write(`${await waitForOperation(context, operation)}\n`)
+      const text = await waitForOperation(context, operation, { timeoutMs: timeoutOf(flags) })
+      context.stdout.write(`${text}\n`)
     },
   )
 }

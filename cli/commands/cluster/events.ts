@@ -7,6 +7,7 @@ import { Exit, Failure, isTransient, usage } from '../../failure.ts'
 import { collect, matchExact, matchPrefix, parseFilters, type ListFilters } from '../../filters.ts'
 import { durationMs } from '../../flags/values.ts'
 import { type ListField, renderList } from '../../output/list.ts'
+import { listFormatOption } from '../../output/report.ts'
 
 const POLL_MS = 300
 /** How long the command keeps retrying after the --until time if the cluster has no leader. */
@@ -52,7 +53,7 @@ export function command(context: CommandContext): Command {
     )
     .option('--until <time>', 'show events until a timestamp or a relative time')
     .option('-f, --filter <k=v>', `filter events by ${FILTERS.join(', ')} (repeatable)`, collect)
-    .option('--format <format>', 'output format: json or a Go template')
+    .addOption(listFormatOption())
     .option('--no-follow', 'print the stored events and exit')
     .action(async (flags: EventFlags) => {
       const filters = parseFilters(flags.filter, FILTERS)

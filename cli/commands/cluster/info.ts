@@ -8,6 +8,7 @@ import type { CommandContext } from '../../context.ts'
 import { renderObject } from '../../output/object.ts'
 import { bytesText, type PrettyEntry, pretty } from '../../output/pretty.ts'
 import { infoObject, localLines } from '../swarm/info.ts'
+import { inspectFormatOption } from '../../output/report.ts'
 
 const HOUR_MS = 3_600_000
 /** Default heartbeat interval, used when the cluster spec does not set one. */
@@ -20,7 +21,7 @@ const HEARTBEAT_MS = 1_000
 export function command(context: CommandContext): Command {
   return new Command('info')
     .description('Show information about this node and the cluster')
-    .option('-f, --format <format>', 'output format: json or a Go template')
+    .addOption(inspectFormatOption())
     .action(async (flags: { readonly format?: string }) => {
       const api = await context.connect()
       const info = await api.local.info({})

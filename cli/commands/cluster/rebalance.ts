@@ -3,42 +3,42 @@ import type { CommandContext } from '../../context.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { wholeNumber } from '../../flags/values.ts'
 import { renderObject } from '../../output/object.ts'
-import { type ReportFlags, formatOption, requirePlanForFormat } from '../../output/report.ts'
+import { type ReportFlags, requirePlanForFormat } from '../../output/report.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { linesText } from '../../output/table.ts'
 import { planLines, planReport } from '../../rebalance/plan.ts'
 import { moveAll } from '../../rebalance/run.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
+import { addPlanOptions } from '../../flags/preview.ts'
 
 interface RebalanceFlags extends ReportFlags, WaitFlags {
-  readonly plan?: boolean
+  readonly dryRun?: boolean
   readonly maxMoves?: string
 }
 
 /**
  * `rebalance` moves tasks from busy nodes to less loaded nodes. Each task is stopped only after its
- * replacement is serving traffic, and at most `--max-moves` tasks move concurrently. `--plan`
+ * replacement is serving traffic, and at most `--max-moves` tasks move concurrently. `--dry-run`
  * prints the moves and their reasons without executing them.
  */
 export function command(context: CommandContext): Command {
-  return addWaitOptions(new Command('rebalance'), '10m')
+  const rebalance = addWaitOptions(new Command('rebalance'), '10m')
+  return addPlanOptions(rebalance, 'show which tasks would move and why, without moving them')
     .description('Move tasks from busy nodes to less loaded nodes')
     .argument('[service...]', 'only move tasks of these services (default: all services)')
-    .option('--plan', 'show which tasks would move and why, without moving them')
-    .addOption(formatOption('--plan'))
     .option(
       '--max-moves <n>',
       'maximum number of tasks to move concurrently (default: the cluster setting, initially 1)',
     )
     .action(async (services: readonly string[], flags: RebalanceFlags) => {
-      requirePlanForFormat(flags, flags.plan, '--plan')
+      requirePlanForFormat(flags, flags.dryRun, '--dry-run')
       const maxMoves =
         flags.maxMoves === undefined ? 0 : wholeNumber('--max-moves', flags.maxMoves, 1)
       const api = await context.connect()
       const { nodes } = await api.control.listNodes({})
       const names = new NodeNameLookup(nodes)
-      if (flags.plan === true) {
+      if (flags.dryRun === true) {
         const plan = await api.control.rebalance({ dryRun: true, maxMoves, services })
         context.stdout.write(
           flags.format === undefined

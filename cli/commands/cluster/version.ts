@@ -3,12 +3,13 @@ import type { CommandContext } from '../../context.ts'
 import { renderObject } from '../../output/object.ts'
 import { type PrettyEntry, pretty } from '../../output/pretty.ts'
 import { ownRelease } from '../../release.ts'
+import { inspectFormatOption } from '../../output/report.ts'
 
 /** `version` shows the client version and, if the daemon responds, the daemon version. */
 export function command(context: CommandContext): Command {
   return new Command('version')
     .description('Show the client and daemon versions')
-    .option('-f, --format <format>', 'output format: json or a Go template')
+    .addOption(inspectFormatOption())
     .action(async (flags: { readonly format?: string }) => {
       const client = {
         Version: context.version,

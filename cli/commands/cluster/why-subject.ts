@@ -1,6 +1,6 @@
 // Finds what the argument of `why` refers to.
 import type { ListRoutesResponse, Service, Task } from '../../../proto/index.ts'
-import { hasCode } from '../../../runtime/errors.ts'
+import { hasCode, ignoreCodes } from '../../../runtime/errors.ts'
 import { claimedRoutes } from '../../../services/routes/claims.ts'
 import { isStandalone, ownerId, taskName } from '../../../services/model/task.ts'
 import type { Api } from '../../connection.ts'
@@ -17,6 +17,7 @@ export interface WhySubject {
 
 const NONE: ListRoutesResponse = { routes: [], nodes: [] }
 const CHECKS = { checkDns: true, checkNodes: true }
+const unlessUnknown = ignoreCodes('NotFound', 'InvalidArgument')
 
 /**
  * Tries a task, a service, a container and a routed address, in that order.
@@ -38,27 +39,21 @@ export async function findSubject(api: Api, reference: string): Promise<WhySubje
 }
 
 async function findOther(api: Api, reference: string): Promise<WhySubject | undefined> {
-  const task = (await unlessUnknown(api.control.getContainer({ id: reference })))?.task
+  const task = (await api.control.getContainer({ id: reference }).catch(unlessUnknown))?.task
   if (task) return ofTask(api, task)
   if (!/[./]/.test(reference)) return undefined
-  const routes = await unlessUnknown(api.control.listRoutes({ address: reference, ...CHECKS }))
+  const routes = await api.control
+    .listRoutes({ address: reference, ...CHECKS })
+    .catch(unlessUnknown)
   return routes?.routes.length ? { routes } : undefined
 }
 
 async function ofTask(api: Api, task: Task): Promise<WhySubject> {
   if (!isStandalone(task)) return { task, routes: NONE }
-  const routes = await unlessUnknown(
-    api.control.listRoutes({ ownerIds: [ownerId(task)], ...CHECKS }),
-  )
+  const routes = await api.control
+    .listRoutes({ ownerIds: [ownerId(task)], ...CHECKS })
+    .catch(unlessUnknown)
   return { task, routes: routes ?? NONE }
-}
-
-/** Managers of earlier releases do not implement ListRoutes. */
-function unlessUnknown<T>(response: Promise<T>): Promise<T | undefined> {
-  return response.catch((error: unknown) => {
-    if (hasCode(error, 'NotFound', 'InvalidArgument', 'Unimplemented')) return undefined
-    throw error
-  })
 }
 
 /**

@@ -7,8 +7,10 @@ import { prepareHost } from '../../remote/prepare.ts'
 import { untilReady } from '../../remote/ready.ts'
 import { quoted, runRemoteScript, sshTo } from '../../remote/shell.ts'
 import { installSources, packageOption } from '../../remote/sources.ts'
+import { timeoutOption } from '../../spec/options.ts'
+import { timeoutOf, type WaitFlags } from '../wait.ts'
 
-interface AddFlags {
+interface AddFlags extends WaitFlags {
   readonly manager?: boolean
   readonly advertiseAddr?: string
   readonly localAddr?: string
@@ -38,6 +40,8 @@ export function command(context: CommandContext): Command {
     .option('--local-addr <address>', 'address or interface to which a NAT forwards that address')
     .addOption(packageOption())
     .option('--ssh <command>', 'SSH command to use, including any options', 'ssh')
+    .option('-d, --detach', 'exit once the host has joined, without waiting for it to be ready')
+    .addOption(timeoutOption('1m', 'the node to be ready'))
     .action(async (target: string, flags: AddFlags) => {
       if (target.startsWith('-'))
         throw usage(
@@ -67,9 +71,11 @@ export function command(context: CommandContext): Command {
       const join = `skein swarm join --token-file - ${where.join(' ')}`
       const script = `${UNTIL_UP}; ${join}`
       await runRemoteScript(context, host, script, `${target} failed to join the cluster`, token)
+      if (flags.detach === true) return
       const node = await untilReady(context, api, {
         matches: ({ id }) => !before.has(id),
         limitMs: READY_LIMIT_MS,
+        timeoutMs: timeoutOf(flags),
         failure: 'the host joined the cluster, but its node did not become ready',
       })
       context.stdout.write(`Node ${nodeName(node)} is ready.\n`)

@@ -4,7 +4,9 @@ import { displayName } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { resultText } from '../../model/run-rows.ts'
-import { waitForOperation } from '../../wait/operation.ts'
+import { waitForOperation, type WatchedOperation } from '../../wait/operation.ts'
+import { timeoutOption } from '../../spec/options.ts'
+import { timeoutOf, type WaitFlags } from '../wait.ts'
 
 /** `job run` starts a job and waits for it to finish. The command fails if the job fails. */
 export function command(context: CommandContext): Command {
@@ -12,7 +14,8 @@ export function command(context: CommandContext): Command {
     .description('Run a job now, regardless of its schedule')
     .argument('<job>', "name or ID of the job's service")
     .option('-d, --detach', 'exit immediately instead of waiting for the job to finish')
-    .action(async (id: string, flags: { readonly detach?: boolean }) => {
+    .addOption(timeoutOption('no limit'))
+    .action(async (id: string, flags: WaitFlags) => {
       const { control } = await context.connect()
       const { service } = await control.runJob({ id })
       if (service === null)
@@ -23,7 +26,7 @@ export function command(context: CommandContext): Command {
         context.stdout.write(`${name}\n`)
         return
       }
-      const run = await waitForOperation<JobRun>(context, {
+      const operation: WatchedOperation<JobRun> = {
         name,
         continues: `job ${name} is still running`,
         next: [`skein job history ${name}`],
@@ -32,7 +35,8 @@ export function command(context: CommandContext): Command {
           const result = now?.runs?.ended.find(each => each.iteration >= iteration)
           return result ? { result } : { note: 'running' }
         },
-      })
+      }
+      const run = await waitForOperation(context, operation, { timeoutMs: timeoutOf(flags) })
       if (run.result !== JobResult.RUN_COMPLETE) throw failed(name, run)
       context.stdout.write(`${name}: ${resultText(run)}\n`)
     })

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { groupObject, groupText } from '../../output/manager-status.ts'
 import { renderObject } from '../../output/object.ts'
+import { inspectFormatOption } from '../../output/report.ts'
 
 /**
  * `manager status` shows the state of all managers. Any manager can serve the request, even without
@@ -12,7 +13,7 @@ export function command(context: CommandContext): Command {
     .description(
       "Show each manager's role, Raft log and disk usage, and how many manager failures the cluster tolerates",
     )
-    .option('-f, --format <format>', 'output format: json or a Go template')
+    .addOption(inspectFormatOption())
     .action(async (flags: { readonly format?: string }) => {
       const api = await context.connect()
       const group = groupObject(await api.control.getManagerStatus({ all: true }))

@@ -12,6 +12,7 @@ import { NodeNameLookup } from '../../model/lookup.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { renderObjects } from '../../output/object.ts'
 import { overlapWarnings } from '../../../services/net/overlaps.ts'
+import { listFormatOption } from '../../output/report.ts'
 
 interface DoctorFlags {
   readonly format?: string
@@ -41,7 +42,7 @@ export function command(context: CommandContext): Command {
     )
     .argument('[network...]', 'network names or IDs (default: all networks)')
     .option('--node <node>', 'only check connectivity between these nodes (repeatable)', collect)
-    .option('--format <format>', 'output format: table, json or a Go template')
+    .addOption(listFormatOption())
     .action(async (networks: readonly string[], flags: DoctorFlags) => {
       const api = await context.connect()
       const [{ nodes }, all, checked] = await Promise.all([

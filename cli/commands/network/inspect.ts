@@ -4,6 +4,7 @@ import { verboseNetworkObject } from '../../../services/docker/swarm/verbose-net
 import { networkObject } from '../../../services/docker/swarm/write-network.ts'
 import { renderObjects } from '../../output/object.ts'
 import { getNetwork } from '../get.ts'
+import { inspectFormatOption } from '../../output/report.ts'
 
 interface InspectFlags {
   readonly format?: string
@@ -14,7 +15,7 @@ export function command(context: CommandContext): Command {
   return new Command('inspect')
     .description('Display detailed information on one or more networks')
     .argument('<network...>', 'names or IDs')
-    .option('-f, --format <format>', 'output format: json or a Go template')
+    .addOption(inspectFormatOption())
     .option(
       '-v, --verbose',
       'include the endpoint table, which lists nodes, services and tasks with their states',

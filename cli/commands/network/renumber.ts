@@ -10,12 +10,12 @@ import { canonicalCidr } from '../../../services/net/ranges.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
-import { poll, waitLimitMs } from '../../wait/poll.ts'
+import { expiryExit, poll, waitLimitMs } from '../../wait/poll.ts'
 import { getNetwork } from '../get.ts'
 import { changeService } from '../service/change.ts'
-import { waitForAll } from '../wait.ts'
+import { countdown, timeoutOf, type WaitFlags, waitForAll } from '../wait.ts'
 
-export interface RenumberFlags {
+export interface RenumberFlags extends WaitFlags {
   readonly restart: boolean
   readonly yes?: boolean
 }
@@ -52,6 +52,7 @@ export async function renumber(
     if (flags.yes !== true) await confirm(context, command)
   }
   await api.control.renumberIngress({ subnet })
+  const left = countdown(context, flags)
   for (const { id } of services) {
     const { service } = await changeService(api, id, ({ spec }) => ({
       spec: spec && {
@@ -61,10 +62,10 @@ export async function renumber(
       refreshImage: false,
       message: `move to ingress subnet ${subnet}`,
     }))
-    await waitForAll(context, api, [service], {}, 'update')
+    await waitForAll(context, api, [service], left(), 'update')
   }
   const { staying } = await planRestarts(api, old, { restart: false })
-  if (staying.length === 0) await untilRetired(context, api, command)
+  if (staying.length === 0) await untilRetired(context, api, command, timeoutOf(left()))
   context.stdout.write(`Network ${name} uses ${subnet}.\n`)
   if (staying.length > 0)
     context.stdout.write(`${old?.subnet} remains in use by:\n${indented(staying)}`)
@@ -129,14 +130,19 @@ async function confirm(context: CommandContext, command: string): Promise<void> 
   if (!/^y(es)?$/i.test(response.trim())) throw new Failure('cancelled; nothing was changed')
 }
 
-async function untilRetired(context: CommandContext, api: Api, command: string): Promise<void> {
+async function untilRetired(
+  context: CommandContext,
+  api: Api,
+  command: string,
+  limitMs: number | undefined,
+): Promise<void> {
   const continues = 'tasks in the previous subnet have not stopped yet'
   const next = [
     'to check for nodes that are down, run: skein node ls',
     `to wait again, run: ${command}`,
   ]
-  const timeoutMs = waitLimitMs(context, undefined)
-  const timedOut = (): Failure => new Failure(continues, { next })
+  const timeoutMs = waitLimitMs(context, limitMs)
+  const timedOut = (): Failure => new Failure(continues, { exit: expiryExit(limitMs), next })
   await poll(context, { periodMs: 500, timeoutMs, timedOut, continues, next }, async () =>
     (await retiringNetwork(api)) ? undefined : true,
   )

@@ -5,6 +5,7 @@ import type { NameSource } from '../../../proto/index.ts'
 import { taskName } from '../../../services/model/task.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { type ListField, renderList } from '../../output/list.ts'
+import { listFormatOption } from '../../output/report.ts'
 
 interface ResolveFlags {
   readonly from: string
@@ -24,7 +25,7 @@ export function command(context: CommandContext): Command {
     .argument('<name>', 'DNS name, e.g. web, tasks.web, web.2, web.blue or _http._tcp.web')
     .requiredOption('--from <task>', 'name or ID of the task that performs the lookup, e.g. web.1')
     .option('--type <type>', 'record type: A, AAAA, SRV or PTR', 'A')
-    .option('--format <format>', 'output format for the entries: table, json or a Go template')
+    .addOption(listFormatOption())
     .action(async (name: string, flags: ResolveFlags) => {
       const api = await context.connect()
       const [{ nodes }, { task, answer }] = await Promise.all([

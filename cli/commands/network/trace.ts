@@ -5,6 +5,7 @@ import type { TracedPath } from '../../../proto/index.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 import { table } from '../../output/table.ts'
+import { plainFormatOption } from '../../output/report.ts'
 
 interface TraceFlags {
   readonly format?: string
@@ -18,7 +19,7 @@ export function command(context: CommandContext): Command {
     .description('Trace a packet hop by hop from a task to another task or a service')
     .argument('<from>', 'name or ID of the source task, e.g. web.1')
     .argument('<to>', 'destination task or service')
-    .option('--format <format>', 'output format: json')
+    .addOption(plainFormatOption())
     .action(async (from: string, to: string, flags: TraceFlags) => {
       const api = await context.connect()
       const [{ nodes }, { paths, unreachable }] = await Promise.all([

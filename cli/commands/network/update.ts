@@ -5,6 +5,7 @@ import { collect } from '../../filters.ts'
 import { getNetwork } from '../get.ts'
 import { ipamOf, type SubnetFlags } from './create.ts'
 import { renumber, type RenumberFlags } from './renumber.ts'
+import { timeoutOption } from '../../spec/options.ts'
 
 interface UpdateFlags extends Omit<SubnetFlags, 'subnet'>, RenumberFlags {
   readonly subnet?: string
@@ -40,6 +41,7 @@ export function command(context: CommandContext): Command {
       'with --subnet, leave tasks in the previous subnet until they are next replaced',
     )
     .option('-y, --yes', 'with --subnet, do not prompt before restarting services')
+    .addOption(timeoutOption('10m per step when not run in a terminal', 'the restarts of --subnet'))
     .action(async (name: string, { addSubnet, subnet, ...flags }: UpdateFlags) => {
       if (subnet !== undefined) {
         if (addSubnet ?? flags.gateway ?? flags.ipRange ?? flags.auxAddress)

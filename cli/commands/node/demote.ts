@@ -1,12 +1,14 @@
 import { Command } from 'commander'
 import { NodeRole } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
-import { sleep } from '../../../runtime/clock.ts'
-import { hasCode } from '../../../runtime/errors.ts'
+import { ignoreCodes } from '../../../runtime/errors.ts'
 import { isConnected } from '../../../services/model/node.ts'
 import type { Api } from '../../connection.ts'
-import { Failure, isTransient } from '../../failure.ts'
+import { Failure } from '../../failure.ts'
+import { timeoutOption } from '../../spec/options.ts'
+import { expiryExit, poll, type Polling } from '../../wait/poll.ts'
 import { forEach } from '../each.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 import { changeNode } from './change.ts'
 
 /**
@@ -18,8 +20,10 @@ export function command(context: CommandContext): Command {
     .description('Demote one or more managers to workers')
     .argument('<node...>', 'names or IDs')
     .option('-d, --detach', 'exit immediately instead of waiting for the demotion to finish')
-    .action(async (names: readonly string[], { detach = false }: { readonly detach?: boolean }) => {
+    .addOption(timeoutOption('30s'))
+    .action(async (names: readonly string[], flags: WaitFlags) => {
       const api = await context.connect()
+      const left = countdown(context, flags)
       await forEach(context, names, async name => {
         let isAlready = false
         const { id } = await changeNode(api, name, spec => {
@@ -27,7 +31,7 @@ export function command(context: CommandContext): Command {
           spec.role = NodeRole.WORKER
           return !isAlready
         })
-        if (!detach) await untilWorker(context, api, id)
+        if (flags.detach !== true) await untilWorker(context, api, id, timeoutOf(left()))
         return isAlready
           ? `Node ${name} is already a worker.`
           : `Manager ${name} demoted in the swarm.`
@@ -43,27 +47,26 @@ const POLL_MS = 200
  * that node until then. Does not wait for a disconnected node, which becomes a worker when it
  * reconnects.
  */
-async function untilWorker(context: CommandContext, api: Api, id: string): Promise<void> {
-  const { clock, interrupt } = context
-  const untilMs = clock.monotonic() + LIMIT_MS
-  for (;;) {
-    try {
-      const { node } = await api.control.getNode({ id })
-      const isManager = node?.manager !== null || node.description?.apiAddress !== ''
-      if (node === null || !isConnected(node) || !isManager) return
-    } catch (error) {
-      // The local node was demoted, so it no longer serves the control API.
-      if (hasCode(error, 'FailedPrecondition')) return
-      if (!isTransient(error)) throw error
-    }
-    if (clock.monotonic() > untilMs) {
-      throw new Failure(
-        `the node is still a manager after ${LIMIT_MS / 1_000} s; the demotion continues in the background`,
-        {
-          next: ['skein manager status'],
-        },
-      )
-    }
-    await sleep(clock, POLL_MS, interrupt)
+async function untilWorker(
+  context: CommandContext,
+  api: Api,
+  id: string,
+  timeoutMs: number | undefined,
+): Promise<void> {
+  const continues = 'the node is still a manager; the demotion continues in the background'
+  const next = ['skein manager status']
+  const polling: Polling = {
+    periodMs: POLL_MS,
+    timeoutMs: timeoutMs ?? LIMIT_MS,
+    timedOut: () => new Failure(`timed out: ${continues}`, { exit: expiryExit(timeoutMs), next }),
+    continues,
+    next,
   }
+  await poll(context, polling, async () => {
+    // If the local node was demoted, it no longer serves the control API.
+    const response = await api.control.getNode({ id }).catch(ignoreCodes('FailedPrecondition'))
+    const node = response?.node
+    const isManager = node?.manager !== null || node.description?.apiAddress !== ''
+    return node && isConnected(node) && isManager ? undefined : true
+  })
 }

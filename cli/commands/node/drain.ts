@@ -3,47 +3,47 @@ import { NodeAvailability, type PlanDrainResponse } from '../../../proto/index.t
 import { shellQuote } from '../../../runtime/text.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
-import { fetchDrainPlan, startDrain } from '../../drain/start.ts'
+import { waitForVolumes } from '../../drain/move-data.ts'
 import { waitUntilDrained } from '../../drain/wait.ts'
 import { Failure } from '../../failure.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { renderObject } from '../../output/object.ts'
-import { type ReportFlags, formatOption, requirePlanForFormat } from '../../output/report.ts'
+import { type ReportFlags, requirePlanForFormat } from '../../output/report.ts'
 import { displayFor } from '../../output/progress.ts'
 import { linesText } from '../../output/table.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { getNode } from '../get.ts'
-import { timeoutOf, type WaitFlags } from '../wait.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
+import { addPlanOptions } from '../../flags/preview.ts'
 
 interface DrainFlags extends ReportFlags, WaitFlags {
-  readonly plan?: boolean
+  readonly dryRun?: boolean
   readonly moveData?: boolean
   readonly cancel?: boolean
 }
 
 /**
  * `node drain h2` moves the node's tasks to other nodes, stops new tasks from being scheduled on
- * it, and waits until it is empty. `--plan` only shows what would happen to each task.
+ * it, and waits until it is empty. `--dry-run` only shows what would happen to each task.
  */
 export function command(context: CommandContext): Command {
-  return addWaitOptions(new Command('drain'))
+  const drain = addWaitOptions(new Command('drain'))
+  return addPlanOptions(drain, 'show what would happen to each task, without draining the node')
     .description('Move all tasks off a node and stop scheduling new tasks on it')
     .argument('<node>', 'name or ID')
-    .option('--plan', 'show what would happen to each task, without draining the node')
-    .addOption(formatOption('--plan'))
     .option(
       '--move-data',
       "first move the node's volumes, and the tasks that use them, to other nodes",
     )
     .addOption(
       new Option('--cancel', 'cancel a drain that is still moving volumes').conflicts([
-        'plan',
+        'dryRun',
         'moveData',
       ]),
     )
     .option('--wait', 'wait until the node has no tasks left (default)')
     .action(async (reference: string, flags: DrainFlags) => {
-      requirePlanForFormat(flags, flags.plan, '--plan')
+      requirePlanForFormat(flags, flags.dryRun, '--dry-run')
       const api = await context.connect()
       const node = await getNode(api, reference)
       const [name, moveData] = [nodeName(node), flags.moveData === true]
@@ -56,8 +56,8 @@ export function command(context: CommandContext): Command {
         await api.control.drainNode({ id: node.id, cancel: true })
         return context.stdout.write(`${reference}\n`)
       }
-      if (flags.plan === true) {
-        const plan = await fetchDrainPlan(api, node, moveData)
+      if (flags.dryRun === true) {
+        const plan = await api.control.planDrain({ id: node.id, moveData })
         const names = new NodeNameLookup((await api.control.listNodes({})).nodes)
         return context.stdout.write(
           flags.format === undefined
@@ -67,12 +67,15 @@ export function command(context: CommandContext): Command {
       }
       const display = displayFor(context, flags.quiet ?? false)
       try {
-        for (const step of await startDrain(context, api, display, node, moveData))
+        const left = countdown(context, flags)
+        const { plan } = await api.control.drainNode({ id: node.id, moveData })
+        if (plan && moveData) await waitForVolumes(context, api, display, node, plan, left)
+        for (const step of plan?.steps.filter(({ followsVolume }) => !followsVolume) ?? [])
           display.print(`${step.name}  ${step.text}`)
         context.stdout.write(`${reference}\n`)
         if (flags.detach === true) return
         const drained = { id: node.id, name, reference }
-        await waitUntilDrained(context, api, display, drained, timeoutOf(flags))
+        await waitUntilDrained(context, api, display, drained, timeoutOf(left()))
       } finally {
         display.end()
       }

@@ -1,7 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import { type Cluster, type ProxySettings, v1 } from '../../../proto/index.ts'
 import type { Api } from '../../connection.ts'
-import { Failure } from '../../failure.ts'
 import { type MutableMessage, draftOf } from '../../spec/draft.ts'
 import { changeCluster } from '../swarm/change.ts'
 
@@ -14,13 +13,8 @@ export async function changeProxy(
   api: Api,
   edit: (settings: MutableMessage<ProxySettings>) => void,
 ): Promise<void> {
-  const { after } = await changeCluster(api, spec => {
+  await changeCluster(api, spec => {
     spec.proxy ??= draftOf(proxySettingsOf(null))
     edit(spec.proxy)
   })
-  // An earlier release drops the fields that it does not know.
-  if (!after.spec?.proxy)
-    throw new Failure('the leader runs an earlier release, which does not support routes', {
-      next: ['upgrade the cluster: skein upgrade'],
-    })
 }

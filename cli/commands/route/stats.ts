@@ -5,6 +5,7 @@ import { STATUS_CLASSES } from '../../../services/routes/counters.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { type ListField, type ListOptions, renderList } from '../../output/list.ts'
+import { listFormatOption } from '../../output/report.ts'
 
 function counterField(name: string, counter: keyof RequestCounters): ListField<RouteTraffic> {
   return { name, value: ({ total }) => String(total?.[counter] ?? 0) }
@@ -42,7 +43,7 @@ export function command(context: CommandContext): Command {
   return new Command('stats')
     .description('Show the request rate, response times and status classes of routes')
     .argument('[host[/path]]', 'host name, host name and path, or URL (default: all routes)')
-    .option('--format <format>', 'output format: table, json, a Go template, or "table TEMPLATE"')
+    .addOption(listFormatOption())
     .action(async (address: string | undefined, flags: ListOptions) => {
       const api = await context.connect()
       const { routes, uncounted } = await api.control.getRouteTraffic({ address: address ?? '' })

@@ -1,7 +1,5 @@
 import { Command } from 'commander'
 import type { StackSummary } from '../../../proto/index.ts'
-import { Backoff } from '../../../runtime/backoff.ts'
-import { sleep } from '../../../runtime/clock.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { displayName } from '../../../services/model/object-names.ts'
@@ -9,14 +7,16 @@ import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure, unlessMissing } from '../../failure.ts'
 import { addWaitOptions } from '../../spec/options.ts'
+import { poll, type Polling } from '../../wait/poll.ts'
 import { forEach } from '../each.ts'
-import { type WaitFlags, waitUntilAllGone } from '../wait.ts'
+import { countdown, timeoutOf, type WaitFlags, waitUntilAllGone } from '../wait.ts'
 import { stackName } from './ls.ts'
 
 /**
  * How long to wait for networks, secrets and configs to be removed after the last task has stopped.
  */
 const FREE_MS = 20_000
+const POLL_MS = 200
 
 /**
  * `stack rm` removes stacks and waits until their tasks have stopped and their objects are deleted.
@@ -29,7 +29,8 @@ export function command(context: CommandContext): Command {
     .option('--wait', 'wait until the stack is fully removed (default)')
     .action(async (names: readonly string[], flags: WaitFlags) => {
       const api = await context.connect()
-      await forEach(context, names, name => removeStack(context, api, name, flags))
+      const left = countdown(context, flags)
+      await forEach(context, names, name => removeStack(context, api, name, left()))
     })
 }
 
@@ -56,8 +57,9 @@ async function removeStack(
   for (const secret of removed.keptSecrets)
     context.stderr.write(`Keeping secret ${secret} because backups depend on it\n`)
   if (flags.detach === true) return undefined
+  const left = countdown(context, flags)
   await waitUntilAllGone(context, api, services, flags)
-  await untilForgotten(context, api, name)
+  await untilForgotten(context, api, name, left())
   return undefined
 }
 
@@ -65,25 +67,32 @@ async function removeStack(
  * Waits until the stack object itself is deleted, which happens after its networks, secrets and
  * configs are gone.
  */
-async function untilForgotten(context: CommandContext, api: Api, name: string): Promise<void> {
-  const { clock, random, interrupt } = context
-  const backoff = new Backoff(random, { firstMs: 50, maxMs: 1_000 })
-  const untilMs = clock.monotonic() + FREE_MS
-  for (;;) {
-    const { stacks } = await api.control.listStacks({})
-    const left = stacks.find(each => stackName(each) === name)
-    // If the stack exists but is no longer marked for removal, it has been redeployed.
-    if (left?.stack?.removing !== true) return
-    if (clock.monotonic() > untilMs) {
-      throw new Failure(`timed out removing stack ${name}: ${remains(left)} still exist`, {
-        exit: Exit.TIMEOUT,
-        next: [
-          'they are removed when the last task that uses them stops; to list the active tasks, run: skein ps',
-        ],
-      })
-    }
-    await sleep(clock, backoff.nextMs(), interrupt)
+async function untilForgotten(
+  context: CommandContext,
+  api: Api,
+  name: string,
+  flags: WaitFlags,
+): Promise<void> {
+  let left: StackSummary | undefined
+  const next = [
+    'they are removed when the last task that uses them stops; to list the active tasks, run: skein ps',
+  ]
+  const polling: Polling = {
+    periodMs: POLL_MS,
+    timeoutMs: timeoutOf(flags) ?? FREE_MS,
+    timedOut: () =>
+      new Failure(
+        `timed out removing stack ${name}: ${left ? remains(left) : 'its objects may'} still exist`,
+        { exit: Exit.TIMEOUT, next },
+      ),
+    continues: `stack ${name} is still being removed`,
+    next: ['skein stack ls'],
   }
+  await poll(context, polling, async () => {
+    left = (await api.control.listStacks({})).stacks.find(each => stackName(each) === name)
+    // If the stack exists but is no longer marked for removal, it has been redeployed.
+    return left?.stack?.removing === true ? undefined : true
+  })
 }
 
 function remains({ networks, secrets, configs }: StackSummary): string {

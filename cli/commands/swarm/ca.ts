@@ -2,30 +2,29 @@ import { X509Certificate } from 'node:crypto'
 import { Command } from 'commander'
 import type { Cluster, ExternalCa, Node } from '../../../proto/index.ts'
 import { rootDigest } from '../../../proto/join-token.ts'
-import { sleep } from '../../../runtime/clock.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
-import { Exit, Failure, isTransient, usage } from '../../failure.ts'
+import { Exit, Failure, usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { certificateFile, EXTERNAL_CA, externalCas } from '../../flags/external-ca.ts'
-import { durationParser, durationMs } from '../../flags/values.ts'
+import { durationMs } from '../../flags/values.ts'
 import { flagOf } from '../../spec/flags.ts'
 import { changeCluster } from './change.ts'
+import { timeoutOption } from '../../spec/options.ts'
+import { poll, type Polling } from '../../wait/poll.ts'
+import { timeoutOf, type WaitFlags } from '../wait.ts'
 
 const POLL_MS = 200
 const NODES_SHOWN = 5
 
-interface CaFlags {
+interface CaFlags extends WaitFlags {
   readonly fingerprint?: boolean
   readonly rotate?: boolean
   readonly certExpiry?: string
   readonly caCert?: string
   readonly caKey?: string
   readonly externalCa?: readonly string[]
-  readonly detach?: boolean
-  readonly quiet?: boolean
-  readonly timeout?: string
 }
 
 /** `swarm ca` prints the root CA certificate, or rotates it on every node. */
@@ -46,11 +45,7 @@ export function command(context: CommandContext): Command {
       'with --rotate: exit immediately instead of waiting for the rotation to finish',
     )
     .option('-q, --quiet', 'with --rotate: suppress progress output')
-    .option(
-      '--timeout <duration>',
-      'with --rotate: maximum time to wait (default: no limit)',
-      durationParser('--timeout'),
-    )
+    .addOption(timeoutOption('no limit', '--rotate'))
     .action(async ({ fingerprint = false, ...flags }: CaFlags) => {
       if (fingerprint && flags.rotate === true)
         throw usage('--fingerprint and --rotate cannot be used together')
@@ -73,8 +68,7 @@ export function command(context: CommandContext): Command {
         { rotateRoot: true, ...root },
       )
       if (flags.detach === true) return
-      const timeoutMs = durationMs('--timeout', flags.timeout) ?? Number.POSITIVE_INFINITY
-      context.stdout.write(await untilRotated(context, api, timeoutMs, flags.quiet ?? false))
+      context.stdout.write(await untilRotated(context, api, flags))
     })
 }
 
@@ -115,52 +109,34 @@ async function suppliedRoot(
   }
 }
 
-async function untilRotated(
-  context: CommandContext,
-  api: Api,
-  timeoutMs: number,
-  quiet: boolean,
-): Promise<string> {
-  const untilMs = context.clock.monotonic() + timeoutMs
-  let lastPrinted = ''
-  for (;;) {
-    const state = await stateOf(api)
-    if (state !== undefined) {
-      const { cluster, nodes } = state
-      if (!cluster.rootCa?.nextCertificatePem) return presentRoot(cluster)
-      const { text, waiting } = progress(cluster, nodes)
-      if (text !== lastPrinted && !quiet) context.stderr.write(`${text}\n`)
-      lastPrinted = text
-      if (context.clock.monotonic() > untilMs) {
-        throw new Failure(
-          `timed out waiting for these nodes to switch to the new root CA: ${waiting}`,
-          {
-            exit: Exit.TIMEOUT,
-            next: [
-              'the rotation continues when the nodes reconnect; to remove a node that is permanently down, run: skein node rm NODE',
-            ],
-          },
-        )
-      }
-    }
-    await sleep(context.clock, POLL_MS, context.interrupt)
+function untilRotated(context: CommandContext, api: Api, flags: WaitFlags): Promise<string> {
+  let last = { text: '', waiting: '' }
+  const polling: Polling = {
+    periodMs: POLL_MS,
+    timeoutMs: timeoutOf(flags) ?? Infinity,
+    // Managers are expected to be unavailable while they rotate their certificates.
+    outageMs: Infinity,
+    timedOut: () =>
+      new Failure(
+        `timed out waiting for these nodes to switch to the new root CA: ${last.waiting || 'the managers'}`,
+        {
+          exit: Exit.TIMEOUT,
+          next: [
+            'the rotation continues when the nodes reconnect; to remove a node that is permanently down, run: skein node rm NODE',
+          ],
+        },
+      ),
+    continues: 'the rotation continues in the background',
+    next: [],
   }
-}
-
-/**
- * Fetches the cluster and its nodes. Returns undefined if no manager responds, which is expected
- * while the managers rotate their certificates.
- */
-async function stateOf(
-  api: Api,
-): Promise<{ readonly cluster: Cluster; readonly nodes: readonly Node[] } | undefined> {
-  try {
+  return poll(context, polling, async () => {
     const [cluster, { nodes }] = await Promise.all([clusterOf(api), api.control.listNodes({})])
-    return { cluster, nodes }
-  } catch (error) {
-    if (isTransient(error)) return undefined
-    throw error
-  }
+    if (!cluster.rootCa?.nextCertificatePem) return presentRoot(cluster)
+    const now = progress(cluster, nodes)
+    if (now.text !== last.text && flags.quiet !== true) context.stderr.write(`${now.text}\n`)
+    last = now
+    return undefined
+  })
 }
 
 function progress(

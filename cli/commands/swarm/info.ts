@@ -3,6 +3,7 @@ import type { LocalInfoResponse } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
 import { roleName } from '../../../services/model/enum-names.ts'
 import { renderObject } from '../../output/object.ts'
+import { formatOption } from '../../output/report.ts'
 
 /**
  * `swarm info` shows this node's state. It succeeds whenever the daemon responds, even if the node
@@ -11,7 +12,7 @@ import { renderObject } from '../../output/object.ts'
 export function command(context: CommandContext): Command {
   return new Command('info')
     .description("Show this node's cluster membership and status")
-    .option('--format <format>', 'output format: json or a Go template')
+    .addOption(formatOption())
     .action(async (flags: { readonly format?: string }) => {
       const api = await context.connect()
       const info = await api.local.info({})

@@ -12,8 +12,10 @@ import {
   type RetentionFlags,
   retentionOfFlags,
 } from '../../backup/retention.ts'
+import { addWaitOptions } from '../../spec/options.ts'
+import { timeoutOf, type WaitFlags } from '../wait.ts'
 
-interface BackupFlags extends RetentionFlags {
+interface BackupFlags extends RetentionFlags, WaitFlags {
   readonly node?: string
   readonly to?: string
   readonly every?: string
@@ -28,8 +30,6 @@ interface BackupFlags extends RetentionFlags {
   readonly remove?: string
   readonly cancel?: boolean
   readonly newRepository?: boolean
-  readonly detach?: boolean
-  readonly quiet?: boolean
 }
 
 /**
@@ -37,7 +37,7 @@ interface BackupFlags extends RetentionFlags {
  * flags are omitted keep their stored values.
  */
 export function command(context: CommandContext): Command {
-  const backup = new Command('backup')
+  const backup = addWaitOptions(new Command('backup'), 'no limit')
     .description('Back up a volume now, and optionally on a schedule; omitted settings are kept')
     .argument('<volume>', 'name or ID, or an absolute path on a node')
     .option('--node <node>', 'with an absolute path: the node to read it from, if several have it')
@@ -77,8 +77,6 @@ export function command(context: CommandContext): Command {
       '--new-repository',
       'initialize a new repository if the previous one was deleted or replaced',
     )
-    .option('-d, --detach', 'exit immediately instead of waiting for the backup to finish')
-    .option('-q, --quiet', 'suppress progress output')
     .action(async (id: string, flags: BackupFlags) => {
       if (flags.cancel === true || flags.remove !== undefined) return endBackups(context, id, flags)
       const change = settingsOf(flags)
@@ -100,8 +98,9 @@ export function command(context: CommandContext): Command {
         context.stdout.write(`${id}\n`)
         return
       }
+      const timeoutMs = timeoutOf(flags)
       const text = await withDisplay(context, flags, display =>
-        waitForOperation(context, volumeBackup(api, volume, runId), { display }),
+        waitForOperation(context, volumeBackup(api, volume, runId), { display, timeoutMs }),
       )
       context.stdout.write(`${text}\n`)
     })

@@ -1,4 +1,5 @@
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { describeLoss } from '../../../services/model/volume-policy.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import type { CommandContext } from '../../context.ts'
@@ -7,6 +8,7 @@ import { durationParser, durationMs } from '../../flags/values.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { addWaitOptions } from '../../spec/options.ts'
+import { cancelRestore } from '../../volume/cancel-restore.ts'
 import { volumeMove } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
@@ -17,6 +19,7 @@ interface FailoverFlags extends WaitFlags {
   readonly after?: string
   readonly maxAge?: string
   readonly off?: boolean
+  readonly cancel?: boolean
 }
 
 /**
@@ -48,7 +51,15 @@ export function command(context: CommandContext): Command {
       durationParser('--max-age'),
     )
     .option('--off', 'disable automatic failover')
+    .addOption(
+      new Option('--cancel', 'cancel a failover that is in progress').conflicts([
+        'after',
+        'maxAge',
+        'off',
+      ]),
+    )
     .action((id: string, flags: FailoverFlags) => {
+      if (flags.cancel === true) return cancelRestore(context, id)
       const isPolicy = [flags.after, flags.maxAge, flags.off].some(flag => flag !== undefined)
       return isPolicy ? setPolicy(context, id, flags) : failOver(context, id, flags)
     })
@@ -88,8 +99,12 @@ async function failOver(context: CommandContext, id: string, flags: FailoverFlag
   }
   const names = new NodeNameLookup((await api.control.listNodes({})).nodes)
   const timeoutMs = timeoutOf(flags)
+  const operation = {
+    ...volumeMove(api, volume, names),
+    next: [`skein volume failover --cancel ${nameOf(volume)}`],
+  }
   await withDisplay(context, flags, display =>
-    waitForOperation(context, volumeMove(api, volume, names), { display, timeoutMs }),
+    waitForOperation(context, operation, { display, timeoutMs }),
   )
   const node = names.of(volume.move?.toNodeId ?? '')
   context.stdout.write(`${id} is now on ${node}: ${describeLoss(volume.lastFailover)}\n`)

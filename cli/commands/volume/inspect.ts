@@ -11,6 +11,7 @@ import { renderObjects } from '../../output/object.ts'
 import { type VolumeRow, volumeRows } from '../../volume/rows.ts'
 import { getVolume } from '../get.ts'
 import { describeRetention } from '../../../services/model/retention.ts'
+import { inspectFormatOption } from '../../output/report.ts'
 
 export function command(context: CommandContext): Command {
   return new Command('inspect')
@@ -18,7 +19,7 @@ export function command(context: CommandContext): Command {
       'Display detailed information on one or more volumes, including where their data is stored and what mounts them',
     )
     .argument('<volume...>', 'names or IDs')
-    .option('-f, --format <format>', 'output format: json or a Go template')
+    .addOption(inspectFormatOption())
     .action(async (references: readonly string[], flags: { readonly format?: string }) => {
       const api = await context.connect()
       const [{ volumes: all, users }, { nodes }] = await Promise.all([

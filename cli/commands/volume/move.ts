@@ -28,10 +28,7 @@ export function command(context: CommandContext): Command {
       '--keep',
       'keep the original data on the source node as a volume named <volume>-before-…',
     )
-    .option(
-      '--cancel',
-      'cancel a move or restore that is in progress, and leave the volume unchanged',
-    )
+    .option('--cancel', 'cancel a move that is in progress, and leave the volume unchanged')
     .action(async (id: string, flags: MoveFlags) => {
       if (flags.cancel === true && flags.to !== undefined)
         throw usage('--cancel cannot be combined with --to')

@@ -4,24 +4,25 @@ import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
 import { volumeReplacement, volumeRestore } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
-import { durationMs, durationParser } from '../../flags/values.ts'
 import { backupAt, restoreTime } from '../../volume/backup-at.ts'
 import { restoredTasks } from '../../volume/restored-tasks.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
 import { timestamp } from '../../../services/docker/json.ts'
 import { hasMixedData } from '../../../services/model/backup-data.ts'
+import { timeoutOption } from '../../spec/options.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
+import { cancelRestore } from '../../volume/cancel-restore.ts'
 
-interface RestoreFlags {
+interface RestoreFlags extends WaitFlags {
   readonly as?: string
   readonly to?: string
   readonly snapshot?: string
   readonly at?: string
-  readonly timeout?: string
   readonly from?: string
   readonly secret?: string
   readonly stack?: string
   readonly force?: boolean
-  readonly detach?: boolean
+  readonly cancel?: boolean
 }
 
 /**
@@ -55,18 +56,16 @@ export function command(context: CommandContext): Command {
       '--force',
       "restore even though the volume's node is down; first make sure that no containers are running on it",
     )
+    .option('--cancel', 'cancel a restore that is in progress; removes an incomplete new volume')
     .option('-d, --detach', 'exit immediately instead of waiting for the restore and the tasks')
-    .option(
-      '--timeout <duration>',
-      'maximum time to wait for the tasks once the data is restored (default: 10m when not run in a terminal)',
-      durationParser('--timeout'),
-    )
+    .addOption(timeoutOption('no limit for the data, then 10m when not run in a terminal'))
     .action(async (id: string, flags: RestoreFlags) => {
       const { as: name = '', to: node = '', snapshot = '', from: repository = '' } = flags
       const { secret = '', stack = '', force = false } = flags
       // Reject an empty --as value (for example from an unset shell variable), because the command
       // would otherwise restore in place instead of creating a copy.
       if (flags.as === '') throw new Failure('--as requires a name')
+      if (flags.cancel === true) return cancelRestore(context, flags.as ?? id)
       if (flags.at !== undefined && flags.snapshot !== undefined)
         throw usage('use only one of --at and --snapshot')
       const atMs = flags.at === undefined ? undefined : restoreTime(flags.at, context.clock.now())
@@ -86,10 +85,12 @@ export function command(context: CommandContext): Command {
       }
       report(warnings)
       if (flags.detach !== true) {
+        const left = countdown(context, flags)
+        const options = { timeoutMs: timeoutOf(flags) }
         if (volume.move?.fromNodeId === '')
-          await waitForOperation(context, volumeRestore(api, volume))
-        else report(await waitForOperation(context, volumeReplacement(api, volume)))
-        const timeoutMs = waitLimitMs(context, durationMs('--timeout', flags.timeout))
+          await waitForOperation(context, volumeRestore(api, volume), options)
+        else report(await waitForOperation(context, volumeReplacement(api, volume), options))
+        const timeoutMs = waitLimitMs(context, timeoutOf(left()))
         report(await waitForOperation(context, restoredTasks(api, volume), { timeoutMs }))
       }
       context.stdout.write(`${nameOf(volume)}\n`)

@@ -63,7 +63,7 @@ export const OPERATING: readonly CommandScenario[] = [
   }),
   // Installing another version over SSH is covered by test/e2e/remote.test.ts.
   scenario('upgrade', async c => {
-    await c.ok('--check', /can read the cluster state/)
+    await c.ok('--dry-run --verify', /can read the cluster state/)
     await c.ok('--check --format json', /^{"Version":.*"Nodes":\[\],"Blockers":\[\]/)
     await c.ok('', /All reachable nodes are running version/)
     await c.ok('--finish', /finalized/)

@@ -224,7 +224,7 @@ t.test('deploy from CI', async t => {
 t.test('production checklist', async t => {
   const webHost = (await runningTask()).host.name
   const adapt = (text: string): string =>
-    text.replace('s3://backups', bucket).replace('--plan h2', `--plan ${webHost}`)
+    text.replace('s3://backups', bucket).replace('--dry-run h2', `--dry-run ${webHost}`)
   await type(
     terminals.h1,
     `echo RESTIC_PASSWORD=checklist > backups.env

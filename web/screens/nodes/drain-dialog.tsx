@@ -1,4 +1,4 @@
-// The drain dialog. Its preview is the leader's dry run, as in `skein node drain --plan`.
+// The drain dialog. Its preview is the leader's dry run, as in `skein node drain --dry-run`.
 import { HardDriveUpload, LogOut } from 'lucide-preact'
 import { useState } from 'preact/hooks'
 import {

@@ -214,7 +214,7 @@ function CancelMove({ volume }: { readonly volume: Volume }) {
     <Action
       label={`Cancel ${what}…`}
       title={`Cancel the ${what} of ${name}`}
-      command={commandLine('skein volume move --cancel', {}, name)}
+      command={commandLine(`skein volume ${what} --cancel`, {}, name)}
       run={async () => {
         await control.cancelVolumeMove({ id: volume.id })
         return `${name}: ${what} cancelled`

@@ -61,10 +61,17 @@ export function cancelMove(tx: Tx, volume: Volume, nowMs: number): Volume {
   return after
 }
 
+/** Explains that a move or restore of the volume is in progress, and how to cancel it. */
+export function busyReason(volume: Volume): string {
+  const name = displayName(volume)
+  return volume.move?.restore
+    ? `volume ${name} is already being restored; to cancel, run: skein volume restore --cancel ${name}`
+    : `volume ${name} is already being moved; to cancel, run: skein volume move --cancel ${name}`
+}
+
 function nodeObstacle(volume: Volume, from: Node, to: Node): string {
   const [name, host] = [displayName(volume), nodeName(to)]
-  if (volume.move)
-    return `volume ${name} is already being moved; to cancel that move, run: skein volume move --cancel ${name}`
+  if (volume.move) return busyReason(volume)
   if (volume.spec?.options['device'] !== undefined)
     return `volume ${name} is a mount of a host path or a share; only volumes stored in the Docker Engine's data directory can be moved`
   if (from.id === to.id) return `volume ${name} is already on ${host}`

@@ -13,6 +13,7 @@ import type { BackupSource } from '../backup/sources.ts'
 import { homeNodeId, isOutOfService } from './state.ts'
 import { mayStoreIdentity } from '../identity.ts'
 import { mapBackups } from '../../../../services/model/backup-destinations.ts'
+import { busyReason } from '../move/request.ts'
 
 export interface RestorePlan {
   /** A new random ID for the restore. */
@@ -58,11 +59,7 @@ export function beginRestore(
   requireFormat(tx.cluster(), RESTORE_IN_PLACE_FORMAT, 'in-place restores')
   return volumes.map((volume, at) => {
     const name = nameOf('volume', volume)
-    if (volume.move)
-      throw new StatusError(
-        'FailedPrecondition',
-        `volume ${name} is already being ${volume.move.restore ? 'restored' : 'moved'}; to cancel, run: skein volume move --cancel ${name}`,
-      )
+    if (volume.move) throw new StatusError('FailedPrecondition', busyReason(volume))
     const obstacle = relocationObstacle(tx, volume, tx.get('node', plan.toNodeId))
     if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
     const fromNodeId = homeNodeId(volume)
