@@ -1,6 +1,6 @@
 // Limits for `--check`. Limits on times, rates and memory sizes are relative to the comparison
 // system or to a reference measured in the same run, so a slower machine gives the same result.
-// Each limit is the ratio in docs/reference/performance.md plus a margin.
+// Each limit is the recorded ratio (see docs/contributing/benchmarks.md) plus a margin.
 import { type Base, median, type Row, type Target } from './report.ts'
 
 /** Reference values that are measured or configured in the same run as the benchmark. */

@@ -1,5 +1,6 @@
 // Generates docs/reference/compose.md from the parser's key tables. The page lists how well each
 // Compose key is supported.
+import { groupBy } from '../../runtime/collections.ts'
 import * as tables from '../../services/compose/keys.ts'
 import type { KeySupport, ComposeKeyTable } from '../../services/compose/key-support.ts'
 import { EXTENSION_KEYS, EXTENSIONS } from '../../services/compose/x-skein/extensions.ts'
@@ -94,13 +95,8 @@ Plan for shop
   + service  shop_web
 \`\`\`
 
-## Start order
-As in \`docker compose\`, a service waits for the services in its \`depends_on\` until they have started, are healthy or have completed. All
-other services start concurrently. The order applies to deploys, not to restarts; see [dependencies](../workloads/rollouts.md#dependencies).
-
-## Local files
-A relative path that is mounted with \`:ro\` holds project files, which belong to the revision and are available on every node. Other bind
-mounts are data, and tie the service to the node that holds it. \`x-skein.paths\` overrides this. See [host paths](../workloads/host-paths.md).
+As in \`docker compose\`, a deploy waits for a service's [dependencies](../workloads/rollouts.md#dependencies), and starts all other
+services concurrently. Bind mounts are [project files or data](../workloads/host-paths.md).
 
 ## Values and overrides
 Files are interpreted as in Docker Compose 2.40. They can be UTF-8 or UTF-16, with any line endings. There are
@@ -130,9 +126,6 @@ template only if it uses \`.Service\`, \`.Node\` or \`.Task\`, and contains no u
 ## Stack and service names
 The stack name is the first of the following that is set: \`--name\`, \`COMPOSE_PROJECT_NAME\`, the last \`name:\` in the files, or the directory
 name. The last two are converted to lowercase. The resulting name is available in every file as \`\${COMPOSE_PROJECT_NAME}\`.
-
-Earlier releases preserved the case of \`name: MyApp\`, and used a different \`\${COMPOSE_PROJECT_NAME}\` in override files. If a stack, volume
-or host path exists under such a name, Skein continues to use it and reports this on each deploy.
 
 In the cluster, a service is named \`STACK_SERVICE\`. If that name is longer than 63 characters, its end is replaced with a hash, and the
 deploy prints the resulting name. Other services can still reach the service by the name in the file.
@@ -195,12 +188,18 @@ ${table(['location', 'keys'], supported)}
 `
 }
 
+/** Lists keys with the same location and reason in one row. */
 function reasonTable(kind: Exclude<KeySupport['kind'], 'honoured'>): string {
-  const rows = Object.entries(PLACES).flatMap(([place, keys]) =>
-    Object.entries(keys).flatMap(([key, support]) =>
-      support.kind === kind ? [[`\`${key}\``, locationOf(place), cell(support.why)]] : [],
-    ),
-  )
+  const rows = Object.entries(PLACES).flatMap(([place, keys]) => {
+    const matching = Object.entries(keys).flatMap(([key, support]) =>
+      support.kind === kind ? [{ key, why: support.why }] : [],
+    )
+    return [...groupBy(matching, ({ why }) => why)].map(([why, group]) => [
+      group.map(({ key }) => `\`${key}\``).join(' '),
+      locationOf(place),
+      cell(why),
+    ])
+  })
   return table(['key', 'location', 'reason'], rows)
 }
 

@@ -17,24 +17,12 @@ export function configurationPage(): string {
   })
   return `# Daemon configuration
 
-You can set each option in \`${CONFIG_FILE}\`, in an environment variable, or with a flag. Flags override environment
-variables, which override the file. Use \`--config FILE\` to read a different file. For example, you can set \`data-dir\` in any of these ways:
+These options apply to one node; \`skein swarm update\` changes cluster-wide settings. Set an option with a flag
+(\`--data-dir /srv/skein\`), an environment variable (\`SKEIN_DATA_DIR=/srv/skein\`), or a key in \`${CONFIG_FILE}\`
+(\`data-dir: /srv/skein\`), in that order of precedence. \`--config FILE\` reads a different file.
 
-\`\`\`yaml
-data-dir: /srv/skein         # ${CONFIG_FILE}
-\`\`\`
-\`\`\`
-SKEIN_DATA_DIR=/srv/skein
-skein daemon --data-dir /srv/skein
-\`\`\`
-
-If a key is unknown or a value is invalid, the daemon fails to start and reports where the option was set. Restart the daemon to apply
-changes. Containers keep running during the restart.
-
-Some options have an alias, which works as a flag, as a key in the file and as an environment variable. Setting an option and its alias to
-different values in the same source is an error.
-
-This page covers the options of a single node. To change cluster-wide settings, use \`skein swarm update\`.
+Restart the daemon to apply changes; containers keep running. An unknown key, an invalid value, or different values for an option and
+its alias in one source stop the daemon from starting, and it reports where the option was set.
 
 ${sections.join('\n\n')}
 `

@@ -33,9 +33,7 @@ updated, scaled, rolled back and moved to another node.
 
 ${table(['quantity', 'limit'], rows)}
 
-A service that was created by an earlier release may exceed these limits. You can still update it, as long as it does not grow. Its previous
-spec is stored only if both specs fit within the limit; otherwise the service cannot be rolled back. The changes of one \`stack deploy\` are
-limited to 1.5 MiB in total. To deploy a larger stack, first deploy a file with some of its objects, without \`--prune\`, and then the full file.
+The changes of one \`stack deploy\` are limited to 1.5 MiB in total. To deploy a larger stack, first deploy a file with some of its objects, without \`--prune\`, and then the full file.
 
 Concurrent large requests are read one at a time, because each uses several times its size in a manager's memory. A request that has to wait
 for more than 5 seconds is rejected with \`Unavailable\`. The rejected request has no effect, so it is safe to retry.

@@ -14,6 +14,25 @@ const root = resolve(import.meta.dirname, '../..')
 const pages = [...readdirSync(root).filter(file => file.endsWith('.md')), ...manualPages(root)]
 const read = (page: string): string => readFileSync(join(root, page), 'utf8')
 
+/** The directory in docs/ for each section of the index. */
+const SECTIONS: Readonly<Record<string, string>> = {
+  Start: 'start',
+  'How-to guides': 'how-to',
+  Workloads: 'workloads',
+  Operations: 'operations',
+  Reference: 'reference',
+  Contributing: 'contributing',
+  Design: 'design',
+  'Decision records': 'decisions',
+}
+const CONTRIBUTOR_PAGE = /^docs\/(contributing|design|decisions)\//
+const UPGRADE_PAGE = 'docs/operations/upgrade.md'
+/** The command reference includes the help of `skein upgrade`. */
+const VERSION_PAGES = [UPGRADE_PAGE, 'docs/reference/commands.md']
+/** Matches "before 0.4" or "an earlier release", but not "restic 0.14" or "0.3 s". */
+const OLDER_VERSION =
+  /\b(?:skein|release|version|before|since|from|to|runs?|running|an?)\s+0\.\d\b(?![.\d]\d|\s+(?:m?s|%))|\b(?:earlier|older|previous)\s+(?:skein\s+)?releases?\b|\bupgraded\s+cluster|\bfinish\s+the\s+upgrade|\bupgrade\s+is\s+(?:not\s+)?finished/gi
+
 for (const [name, page] of Object.entries(PAGES))
   t.test(`docs/${name} is up to date`, async t => {
     t.equal(
@@ -42,6 +61,27 @@ t.test(`${INDEX} lists every page`, async t => {
   const listed = sidebarOf(read(INDEX)).flatMap(({ items }) => items.map(({ link }) => link))
   t.same(
     manualPages(root).filter(page => page !== INDEX && !listed.includes(`/${sitePath(page)}`)),
+    [],
+  )
+})
+
+t.test('each page is in the directory of its section', async t => {
+  const misplaced = sidebarOf(read(INDEX)).flatMap(({ text, items }) =>
+    items
+      .map(({ link }) => link)
+      .filter(link => !link.startsWith('/repository/') && dirname(link) !== `/${SECTIONS[text]}`),
+  )
+  t.same(misplaced, [])
+})
+
+t.test('only the upgrade page mentions older versions', async t => {
+  const mentions = (page: string): readonly string[] =>
+    [...read(page).matchAll(OLDER_VERSION)].map(([text]) => `${page}: ${text}`)
+  t.not(mentions(UPGRADE_PAGE).length, 0, 'the pattern matches the upgrade page')
+  t.same(
+    ['README.md', ...manualPages(root)]
+      .filter(page => !CONTRIBUTOR_PAGE.test(page) && !VERSION_PAGES.includes(page))
+      .flatMap(mentions),
     [],
   )
 })

@@ -1,5 +1,5 @@
 // Copies local files into the volumes of a stack ("seeding").
-// @see docs/workloads/volumes.md
+// @see docs/workloads/host-paths.md#files-from-the-client
 import { statSync } from 'node:fs'
 import type { VolumeSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
