@@ -1,7 +1,7 @@
-import { type Node, NodeState } from '../../proto/index.ts'
+import type { Node } from '../../proto/index.ts'
 import { nearest } from '../../services/format/suggest.ts'
-import { isUnresponsiveNode } from '../../services/model/node.ts'
 import { nodeName } from '../../services/model/object-names.ts'
+import { isUnreachable } from '../../services/status/replicas.ts'
 import { Failure } from '../failure.ts'
 
 /** Length of a shortened ID in listings. */
@@ -28,9 +28,7 @@ export class NodeNameLookup {
 
   /** Whether the node's last report may be outdated. */
   isLost(id: string): boolean {
-    if (id === '') return false
-    const node = this.#nodes.get(id)
-    return isUnresponsiveNode(node) || node?.status?.state === NodeState.DISCONNECTED
+    return id !== '' && isUnreachable(this.#nodes.get(id))
   }
 }
 

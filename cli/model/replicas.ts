@@ -1,68 +1,49 @@
-import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
-import { modeName } from '../../services/model/service.ts'
-import { observedState } from '../../services/model/task.ts'
-import { NodeNameLookup } from './lookup.ts'
-
-export interface ReplicaCount {
-  readonly running: number
-  readonly wanted: number
-  /** Number of finished tasks in the job's current iteration. */
-  readonly completed: number
-  /** Number of tasks last seen running on a node that is now unresponsive. */
-  readonly unknown: number
-}
-
-/**
- * Counts the running tasks of a service. Tasks on unreachable nodes are excluded because they may
- * have stopped. Swarm includes them, so it shows 8/6 after a node fails.
- */
-export function countReplicas(
-  service: Service,
-  tasks: readonly Task[],
-  nodes: readonly Node[],
-): ReplicaCount {
-  const names = new NodeNameLookup(nodes)
-  const spec = service.spec
-  const mode = spec === null ? 'replicated' : modeName(spec)
-  const iteration = service.jobStatus?.iteration ?? 0
-  const isJob = mode.endsWith('-job')
-  const own = tasks.filter(
-    task => task.serviceId === service.id && (!isJob || task.jobIteration === iteration),
-  )
-  const seenRunning = own.filter(task => observedState(task) === TaskState.RUNNING)
-  const running = seenRunning.filter(task => !names.isLost(task.nodeId))
-  const completed = own.filter(task => observedState(task) === TaskState.COMPLETE)
-  return {
-    running: running.length,
-    wanted: wanted(service, own),
-    completed: completed.length,
-    unknown: seenRunning.length - running.length,
-  }
-}
-
-function wanted(service: Service, tasks: readonly Task[]): number {
-  const spec = service.spec
-  if (spec?.mode === 'replicated') return spec.replicated.replicas
-  if (spec?.mode === 'replicatedJob') return spec.replicatedJob.maxConcurrent
-  if (spec?.mode === 'global') {
-    return tasks.filter(task => task.desiredState === TaskState.RUNNING).length
-  }
-  if (spec?.mode === 'globalJob') {
-    return tasks.filter(
-      task => task.desiredState === TaskState.COMPLETE && observedState(task) < TaskState.COMPLETE,
-    ).length
-  }
-  return 1
-}
+import type { Service, Task } from '../../proto/index.ts'
+import { nodeName } from '../../services/model/object-names.ts'
+import { holdsResources, isDesired } from '../../services/model/task.ts'
+import { isUnreachable, type NodesById, type ReplicaCount } from '../../services/status/replicas.ts'
+import { elapsedText } from '../output/ago.ts'
+import { shortId } from './lookup.ts'
 
 /** Formats a replica count as Docker does: `3/3`, `3/6 (max 2 per node)`, `0/1 (3/5 completed)`. */
 export function replicasText(service: Service, count: ReplicaCount): string {
-  const base = `${count.running}/${count.wanted}`
+  const base = `${count.running}/${count.desired}`
   const spec = service.spec
   if (spec?.mode === 'replicatedJob') {
-    return `${base} (${count.completed}/${spec.replicatedJob.totalCompletions} completed)`
+    return `${base} (${count.completed}/${count.completions} completed)`
   }
   if (spec?.mode === 'globalJob') return `${base} (${count.completed} completed)`
   const perNode = spec?.task?.placement?.maxReplicasPerNode ?? 0
   return perNode > 0 ? `${base} (max ${perNode} per node)` : base
+}
+
+/**
+ * Describes the tasks that are not known to be running, for display after `1/3`: ` running · 1
+ * unknown (n2 unresponsive for 40 s) · 1 pending`. Empty if all tasks are running.
+ */
+export function replicaDetail(
+  { unknown, starting, pending }: ReplicaCount,
+  tasks: readonly Task[],
+  nodes: NodesById,
+  nowMs: number,
+): string {
+  const parts = [
+    ...(unknown > 0 ? [`${unknown} unknown (${unresponsiveNodes(tasks, nodes, nowMs)})`] : []),
+    ...(starting > 0 ? [`${starting} starting`] : []),
+    ...(pending > 0 ? [`${pending} pending`] : []),
+  ]
+  return parts.length === 0 ? '' : [' running', ...parts].join(' · ')
+}
+
+function unresponsiveNodes(tasks: readonly Task[], nodes: NodesById, nowMs: number): string {
+  const assigned = tasks.filter(task => isDesired(task) && holdsResources(task))
+  return [...new Set(assigned.map(task => task.nodeId))]
+    .filter(id => isUnreachable(nodes.get(id)))
+    .map(id => {
+      const node = nodes.get(id)
+      const sinceMs = node?.status?.sinceMs ?? 0
+      const elapsed = sinceMs === 0 ? '' : ` for ${elapsedText(nowMs - sinceMs)}`
+      return `${node ? nodeName(node) : shortId(id)} unresponsive${elapsed}`
+    })
+    .join(', ')
 }

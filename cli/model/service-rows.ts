@@ -1,10 +1,11 @@
-import { groupBy } from '../../runtime/collections.ts'
+import { byId, groupBy } from '../../runtime/collections.ts'
 import type { Node, Service, Task } from '../../proto/index.ts'
 import { imageText } from '../../services/format/image.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { servicePortsText } from '../../services/format/ports.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { modeName } from '../../services/model/service.ts'
+import { countReplicas } from '../../services/status/replicas.ts'
 import {
   requireValidValues,
   type ListFilters,
@@ -14,8 +15,7 @@ import {
 } from '../filters.ts'
 import type { ListField } from '../output/list.ts'
 import { shortId } from './lookup.ts'
-import { countReplicas, replicasText } from './replicas.ts'
-import { replicaDetail } from './replica-detail.ts'
+import { replicaDetail, replicasText } from './replicas.ts'
 import { nextRunText } from './schedule-text.ts'
 
 const MODES = ['replicated', 'global', 'replicated-job', 'global-job']
@@ -38,6 +38,7 @@ export function serviceRows(
 ): readonly ServiceListRow[] {
   requireValidValues(filters, 'mode', MODES)
   const byService = groupBy(tasks, task => task.serviceId)
+  const nodesById = byId(nodes)
   return services
     .filter(
       service =>
@@ -49,9 +50,9 @@ export function serviceRows(
     .toSorted((a, b) => naturalCompare(displayName(a), displayName(b)))
     .map(service => {
       const own = byService.get(service.id) ?? []
-      const replicas = replicasText(service, countReplicas(service, own, nodes))
-      const detail = replicaDetail(service, own, nodes, nowMs) + nextRunText(service, nowMs)
-      return { service, replicas, detail }
+      const count = countReplicas(service, own, nodesById)
+      const detail = replicaDetail(count, own, nodesById, nowMs) + nextRunText(service, nowMs)
+      return { service, replicas: replicasText(service, count), detail }
     })
 }
 

@@ -1,6 +1,7 @@
 // The output of `why --format json`. See docs/reference/json-output.md.
 import pLimit from 'p-limit'
 import type { Explanation, Node, NodeVerdict, Service, Task } from '../../proto/index.ts'
+import { byId } from '../../runtime/collections.ts'
 import { brokenPaths, pathsToTasks, sortedNodeNames } from '../../services/model/broken-paths.ts'
 import { updateStateName } from '../../services/model/enum-names.ts'
 import { displayName, nodeName } from '../../services/model/object-names.ts'
@@ -8,13 +9,13 @@ import { rolloutText } from '../../services/model/rollout.ts'
 import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
 import { isTerminal, observedState, stateName, taskName } from '../../services/model/task.ts'
 import { pauseText } from '../../services/model/update.ts'
+import { countReplicas } from '../../services/status/replicas.ts'
 import type { Api } from '../connection.ts'
 import { unlessMissing } from '../failure.ts'
 import { timeReport } from '../output/report.ts'
 import { earlyExits } from '../wait/early-exit.ts'
 import { type SlotView, slotsOf } from '../wait/view.ts'
 import { NodeNameLookup } from './lookup.ts'
-import { countReplicas } from './replicas.ts'
 
 /** Maximum number of slots to explain. The leader evaluates every node for each of them. */
 const SLOTS_MAX = 100
@@ -55,7 +56,7 @@ export async function whyServiceReport(
 ): Promise<object> {
   const { tasks } = await api.control.listTasks({ serviceId: service.id })
   const names = new NodeNameLookup(nodes)
-  const count = countReplicas(service, tasks, nodes)
+  const count = countReplicas(service, tasks, byId(nodes))
   const slots = slotsOf({ service, tasks, nodes }).toSorted(
     (a, b) => Number(a.isDone) - Number(b.isDone),
   )
@@ -74,7 +75,7 @@ export async function whyServiceReport(
       ID: service.id,
       Name: displayName(service),
       Running: count.running,
-      Desired: count.wanted,
+      Desired: count.desired,
       Completed: count.completed,
       UpdateState: service.updateStatus ? updateStateName(service.updateStatus.state) : '',
       UpdateMessage: pauseText(service) || (service.updateStatus?.message ?? ''),

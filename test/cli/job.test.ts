@@ -2,7 +2,9 @@
 // Method: evaluate snapshots of a running job.
 import t from 'tap'
 import { Exit } from '../../cli/failure.ts'
-import { countReplicas, replicasText } from '../../cli/model/replicas.ts'
+import { replicasText } from '../../cli/model/replicas.ts'
+import { byId } from '../../runtime/collections.ts'
+import { countReplicas } from '../../services/status/replicas.ts'
 import { runFields, runRows } from '../../cli/model/run-rows.ts'
 import { taskRows } from '../../cli/model/task-rows.ts'
 import { checkConvergence } from '../../cli/wait/converge.ts'
@@ -35,7 +37,7 @@ const replicated = aJob({ replicatedJob: { maxConcurrent: 2, totalCompletions: 3
 
 t.test('service ls counts the completions of the current run', async t => {
   const text = (job: Service, tasks: readonly Task[]): string =>
-    replicasText(job, countReplicas(job, tasks, NODES))
+    replicasText(job, countReplicas(job, tasks, byId(NODES)))
   const tasks = [
     part(replicated, 1, TaskState.COMPLETE),
     part(replicated, 2, TaskState.COMPLETE),

@@ -45,10 +45,19 @@ t.test('exports metrics for services, nodes and networks', async t => {
   )
   w.agent('n1').cut()
   await w.run(100)
-  const during = await scrape()
-  t.ok(
-    during.includes('skein_service_replicas_running{service="web"} 2'),
-    'a task on a suspect node is not counted',
+  t.match(
+    await scrape(),
+    'skein_service_replicas_running{service="web"} 3',
+    'a task keeps running while its daemon restarts',
+  )
+  await w.store.update(tx => {
+    const node = tx.resolve('node', 'n1')
+    tx.update('node', { ...node, status: node.status && { ...node.status, unattended: false } })
+  })
+  t.match(
+    await scrape(),
+    'skein_service_replicas_running{service="web"} 2',
+    'a task on an unresponsive host is not counted',
   )
   await w.store.update(tx => tx.delete('service', service.id))
   await w.run(100)

@@ -2,7 +2,7 @@
 // depends on colour alone.
 import type { ConsoleTaskRow } from '../../proto/console.ts'
 import { type Node, NodeAvailability, NodeState, TaskState } from '../../proto/index.ts'
-import { isUnresponsiveNode } from '../../services/model/node.ts'
+import { isUnreachable } from '../../services/status/replicas.ts'
 
 export type DisplayState =
   | 'running'
@@ -28,10 +28,7 @@ const CONTAINER_LOOKS: Readonly<Record<string, DisplayState>> = {
 
 /** Whether the task's node is unreachable, so that the task's state is unknown. */
 function isLost(task: ConsoleTaskRow, node: Node | undefined): boolean {
-  if (task.nodeId === '' || task.state < TaskState.ASSIGNED || task.state > TaskState.RUNNING)
-    return false
-  const state = node?.status?.state
-  return state === undefined || isUnresponsiveNode(node) || state === NodeState.DISCONNECTED
+  return task.state >= TaskState.ASSIGNED && task.state <= TaskState.RUNNING && isUnreachable(node)
 }
 
 export function displayStateOf(task: ConsoleTaskRow, node: Node | undefined): DisplayState {

@@ -5,8 +5,8 @@ import { naturalCompare } from '../../services/format/natural.ts'
 import { projectOfService } from '../../services/model/compose-project.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
-import { desiredReplicas } from '../../services/model/service.ts'
 import { isPaused, isPausedManually, isRollback, isUpdating } from '../../services/model/update.ts'
+import { countReplicaRows } from '../../services/status/replicas.ts'
 import { isWanted, displayStateOf, type DisplayState } from './display-state.ts'
 import { count } from './text.ts'
 
@@ -48,9 +48,8 @@ export function serviceView(
     .filter(isWanted)
     .toSorted((a, b) => naturalCompare(a.name, b.name) || b.order - a.order)
   const looks = tasks.map(task => displayStateOf(task, nodes.get(task.nodeId)))
-  const running = looks.filter(look => look === 'running').length
-  const done = own.filter(task => task.state === TaskState.COMPLETE).length
-  const wanted = wantedOf(service, tasks)
+  const { running, desired, completed: done, completions } = countReplicaRows(service, all, nodes)
+  const wanted = mode === 'job' ? completions : desired
   return {
     service,
     id: service.id,
@@ -70,10 +69,6 @@ export function serviceView(
 }
 
 const iterationOf = (service: ConsoleServiceRow): number => service.jobStatus?.iteration ?? 0
-
-function wantedOf({ spec }: ConsoleServiceRow, tasks: readonly ConsoleTaskRow[]): number {
-  return (spec && desiredReplicas(spec)) ?? new Set(tasks.map(task => task.nodeId || task.id)).size
-}
 
 interface Counts {
   readonly running: number

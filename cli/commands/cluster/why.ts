@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { byId } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { type Node, type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
@@ -13,10 +14,11 @@ import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
 import { isTerminal, observedState, taskName } from '../../../services/model/task.ts'
 import { pauseText } from '../../../services/model/update.ts'
+import { countReplicas } from '../../../services/status/replicas.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
-import { countReplicas, replicasText } from '../../model/replicas.ts'
+import { replicasText } from '../../model/replicas.ts'
 import { taskStateText, updateStateName } from '../../../services/model/enum-names.ts'
 import { routeReports } from '../../model/route-report.ts'
 import { earlierFailure, whyServiceReport, whyTaskReport } from '../../model/why-report.ts'
@@ -81,7 +83,7 @@ async function whyService(
 ): Promise<readonly string[]> {
   const { tasks } = await api.control.listTasks({ serviceId: service.id })
   const names = new NodeNameLookup(nodes)
-  const count = replicasText(service, countReplicas(service, tasks, nodes))
+  const count = replicasText(service, countReplicas(service, tasks, byId(nodes)))
   const lines = [`${displayName(service)}  ${count} running`]
   const status = service.updateStatus
   if (status !== null && status.state !== 0) {

@@ -1,4 +1,4 @@
-import { chunks } from '../../../runtime/collections.ts'
+import { byId, chunks } from '../../../runtime/collections.ts'
 import {
   type Network,
   type Node,
@@ -6,7 +6,6 @@ import {
   NodeRole,
   NodeState,
   type Service,
-  type ServiceSpec,
   type Task,
   TaskState,
   UpdateState,
@@ -19,10 +18,9 @@ import { protocolName, publishModeName } from '../../../services/format/ports.ts
 import { type BrokenPath, brokenPaths } from '../../../services/model/broken-paths.ts'
 import { isCrashLooping } from '../../../services/model/crash.ts'
 import { displayName, nodeName, specName } from '../../../services/model/object-names.ts'
-import { isJob, modeName, desiredReplicas } from '../../../services/model/service.ts'
+import { isJob, modeName } from '../../../services/model/service.ts'
 import {
   holdsResources,
-  isRunnable,
   isTerminal,
   isDesired,
   observedState,
@@ -34,10 +32,10 @@ import { type NetworkAddressUsage, UsedAddresses } from '../../../services/net/u
 import { genericAmount } from '../../../services/resource/generic.ts'
 import { heldBy } from '../../../services/resource/demand.ts'
 import { addResources, NO_RESOURCES } from '../../../services/resource/resource.ts'
-import { GaugeText, type SetGauge } from '../../../manager/metrics/gauge-text.ts'
+import { GaugeText } from '../../../manager/metrics/gauge-text.ts'
 import type { ReadTx, Store } from '../../../manager/state/store/types.ts'
 import { certificateSeries, certificatesInUse, proxySeries } from './proxy-gauges.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
+import { countReplicas, type NodesById } from '../../../services/status/replicas.ts'
 import {
   backupsOf,
   destinationName,
@@ -45,8 +43,7 @@ import {
 } from '../../../services/model/backup-destinations.ts'
 
 // Exposes the cluster state as gauges, read from the store on each scrape. Any manager can serve
-// them, because the process holds no metric state. Tasks on nodes that are not READY are not
-// counted as running, because their state is unknown.
+// them, because the process holds no metric state.
 
 const AVAILABILITIES = [NodeAvailability.ACTIVE, NodeAvailability.PAUSE, NodeAvailability.DRAIN]
 
@@ -117,12 +114,12 @@ export async function collectClusterMetrics(
     )
   }
   set('skein_cluster_state_index', 'Raft index at which these metrics were read', version)
-  const ready = new Set(nodes.filter(isAgentUp).map(({ id }) => id))
+  const nodesById = byId(nodes)
   const taken = new UsedAddresses(networks)
   const paths = brokenPaths(nodes)
   await each(nodes, (node, tx) => nodeSeries(text, node, tx.tasksOnNode(node.id), paths))
   await each(services, (service, tx) => {
-    serviceSeries(text, service, tx.tasksOfService(service.id), ready)
+    serviceSeries(text, service, tx.tasksOfService(service.id), nodesById)
     taken.byService(service)
   })
   const hostnames = new Map(nodes.map(node => [node.id, nodeName(node)]))
@@ -258,18 +255,15 @@ function serviceSeries(
   text: GaugeText,
   service: Service,
   tasks: readonly Task[],
-  ready: ReadonlySet<string>,
+  nodes: NodesById,
 ): void {
   const spec = service.spec
   if (!spec) return
   const set = text.of({ service: specName(spec) || service.id })
-  const live = tasks.filter(task => observedState(task) === TaskState.RUNNING && isDesired(task))
-  const running = live.filter(task => ready.has(task.nodeId))
-  const version = service.meta?.specVersion ?? 0
-  // For a job, completed tasks and tasks that are not due yet are excluded from the desired count.
-  const wanted = isJob(spec)
-    ? tasks.filter(isRunnable).length
-    : (desiredReplicas(spec) ?? tasks.filter(isDesired).length)
+  const replicas = countReplicas(service, tasks, nodes)
+  const updated = tasks.filter(task => task.specVersion === (service.meta?.specVersion ?? 0))
+  // A job that has finished or is not due yet must not appear to be missing replicas.
+  const wanted = isJob(spec) ? replicas.active : replicas.desired
   set('skein_service_info', 'Service information, always 1', 1, {
     service_id: service.id,
     stack: spec.annotations?.labels[STACK_LABEL] ?? '',
@@ -277,12 +271,12 @@ function serviceSeries(
     image: spec.task?.container?.image ?? '',
   })
   set('skein_service_replicas_desired', 'Desired number of tasks', wanted)
-  set('skein_service_replicas_running', 'Tasks running and healthy', running.length)
-  set('skein_service_tasks_running', 'Tasks running and healthy', running.length)
+  set('skein_service_replicas_running', 'Tasks running and healthy', replicas.running)
+  set('skein_service_tasks_running', 'Tasks running and healthy', replicas.running)
   set(
     'skein_service_replicas_updated',
     'Running tasks that use the latest service spec',
-    running.filter(task => task.specVersion === version).length,
+    countReplicas(service, updated, nodes).running,
   )
   set(
     'skein_service_tasks_crash_looping',
@@ -302,7 +296,14 @@ function serviceSeries(
       count,
       { reason },
     )
-  if (isJob(spec)) jobSeries(set, service, spec, tasks)
+  if (isJob(spec)) {
+    set(
+      'skein_service_job_completions',
+      'Completed tasks in the current job run',
+      replicas.completed,
+    )
+    set('skein_service_job_desired', 'Desired number of completions', replicas.completions)
+  }
   for (const [word, count] of countByState(tasks))
     set('skein_service_tasks', 'Tasks by state', count, { state: word })
   const state = service.updateStatus?.state ?? UpdateState.UPDATE_NONE
@@ -330,21 +331,6 @@ function serviceSeries(
       target_port: String(port.target),
       mode: publishModeName(port.mode),
     })
-}
-
-function jobSeries(
-  set: SetGauge,
-  service: Service,
-  spec: ServiceSpec,
-  tasks: readonly Task[],
-): void {
-  const iteration = service.jobStatus?.iteration ?? 0
-  const own = tasks.filter(task => task.jobIteration === iteration)
-  const completed = own.filter(task => observedState(task) === TaskState.COMPLETE).length
-  // For a global job, the desired number of completions depends on the nodes that it runs on.
-  const wanted = desiredReplicas(spec) ?? completed + own.filter(isRunnable).length
-  set('skein_service_job_completions', 'Completed tasks in the current job run', completed)
-  set('skein_service_job_desired', 'Desired number of completions', wanted)
 }
 
 /**

@@ -3,10 +3,10 @@ import type { Service, ServiceSpec } from '../../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../../runtime/errors.ts'
 import { randomBelow } from '../../../../runtime/random.ts'
 import type { DockerFilters } from '../../../../services/docker/filters.ts'
+import { byId, groupBy } from '../../../../runtime/collections.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { withKeptSubpaths } from '../../../../services/docker/swarm/read-mount.ts'
 import { readServiceSpec } from '../../../../services/docker/swarm/read-service.ts'
-import { countTasks } from '../../../../services/docker/swarm/service-status.ts'
 import {
   serviceObject,
   withEmptyBlocks,
@@ -14,6 +14,7 @@ import {
 } from '../../../../services/docker/swarm/write-service.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { modeName } from '../../../../services/model/service.ts'
+import { countReplicas } from '../../../../services/status/replicas.ts'
 import { created, done, ok, okList } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import { type DockerApiCall, outOfSequence } from '../call.ts'
@@ -35,7 +36,7 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
       const isCounted = call.strictFlag('status')
       const { services } = await control.listServices({})
       const wanted = services.filter(service => isWanted(service, filters))
-      return okList(wanted, isCounted ? await counted(backend, wanted) : serviceObject)
+      return okList(wanted, isCounted ? await counted(backend) : serviceObject)
     }),
     route('GET', '/services/{id}', async call => {
       const isWhole = call.strictFlag('insertDefaults')
@@ -112,14 +113,12 @@ function found(service: Service | null, id: string): Service {
   return service
 }
 
-async function counted(
-  { control }: Backend,
-  services: readonly Service[],
-): Promise<(service: Service) => Json> {
+async function counted({ control }: Backend): Promise<(service: Service) => Json> {
   const [{ tasks }, { nodes }] = await Promise.all([control.listTasks({}), control.listNodes({})])
-  const counts = countTasks(services, tasks, nodes)
+  const [byService, nodesById] = [groupBy(tasks, task => task.serviceId), byId(nodes)]
   return service => {
-    const { running = 0, desired = 0, completed = 0 } = counts.get(service.id) ?? {}
+    const own = byService.get(service.id) ?? []
+    const { running, desired, completed } = countReplicas(service, own, nodesById)
     return {
       ...serviceObject(service),
       ServiceStatus: { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed },

@@ -1,0 +1,76 @@
+// The codes of problems. Scripts depend on them, so a released code keeps its meaning.
+import type { Problem, ProblemFields } from '../../proto/index.ts'
+import { sanitizeLine } from '../../runtime/text.ts'
+
+export type { Problem }
+
+export type Severity = 'critical' | 'warning'
+
+/** The default severity of each code. */
+export const PROBLEM_CODES = {
+  'no-leader': 'critical',
+  'leader-disk-full': 'critical',
+  'ca-failing': 'critical',
+  'manager-unreachable': 'warning',
+  'node-down': 'critical',
+  'node-unresponsive': 'warning',
+  'node-unable': 'critical',
+  'node-disk-pressure': 'warning',
+  'node-certificate-expiring': 'critical',
+  'drain-stopped': 'warning',
+  'proxy-failing': 'critical',
+  'path-broken': 'critical',
+  blocked: 'critical',
+  'rollout-stopped': 'critical',
+  'crash-loop': 'critical',
+  'job-failed': 'critical',
+  'update-paused': 'critical',
+  'tasks-pending': 'warning',
+  unhealthy: 'critical',
+  'replicas-missing': 'warning',
+  'replicas-on-one-node': 'warning',
+  'content-copies-missing': 'warning',
+  'restore-failed': 'critical',
+  'failover-blocked': 'critical',
+  'backup-failed': 'critical',
+  'backup-overdue': 'critical',
+  'backup-unprotected': 'warning',
+  'route-failing': 'critical',
+  'certificate-invalid': 'critical',
+  'certificate-expiring': 'warning',
+} as const satisfies Readonly<Record<string, Severity>>
+
+export type ProblemCode = keyof typeof PROBLEM_CODES
+
+/** The object that has a problem. */
+export type ProblemSubject = Pick<Problem, 'kind' | 'id' | 'name' | 'stack'>
+
+/** What is wrong with an object. See `Problem` for the fields. */
+export interface Finding extends Partial<ProblemFields> {
+  readonly code: ProblemCode
+  readonly message: string
+  readonly remedy: string
+  readonly severity?: Severity | undefined
+  readonly output?: readonly string[]
+  readonly sinceMs?: number | undefined
+}
+
+const OUTPUT_LINES_MAX = 4
+const LINE_CHARACTERS_MAX = 500
+
+export function problemOf(subject: ProblemSubject, finding: Finding): Problem {
+  const { code, message, remedy, severity, output = [], sinceMs = 0, ...fields } = finding
+  return {
+    ...subject,
+    code,
+    severity: severity ?? PROBLEM_CODES[code],
+    message: sanitizeLine(message),
+    remedy: sanitizeLine(remedy),
+    output: output
+      .filter(line => line.trim() !== '')
+      .slice(-OUTPUT_LINES_MAX)
+      .map(line => sanitizeLine(line).slice(0, LINE_CHARACTERS_MAX)),
+    sinceMs,
+    fields: { nodes: [], destinations: [], ...fields },
+  }
+}
