@@ -9,7 +9,7 @@ import type { ManagerFacts, Task } from '../proto/index.ts'
 import type { HandlersOf } from '../proto/service.ts'
 import { sleep } from '../runtime/clock.ts'
 import { detach, logBackgroundFailure } from '../runtime/detach.ts'
-import { StatusError, toStatusError } from '../runtime/errors.ts'
+import { StatusError, toStatusError, messageOf } from '../runtime/errors.ts'
 import { onFirstMessage } from '../runtime/first-message.ts'
 import type { Log } from '../runtime/log.ts'
 import { type AccessHandlers, accessHandlers } from './access/handlers.ts'
@@ -39,6 +39,7 @@ import type { ManagerGroupMember, MemberStatus } from './state/group.ts'
 import { RaftMember, type RaftMemberOptions } from './state/raft/member.ts'
 import type { ReadTx, Store, Tx } from './state/store/types.ts'
 import { type LeaderTerm, leaderTerm } from './leader-term.ts'
+import { convertState, needsConversion } from './upgrade/convert.ts'
 
 export interface ManagerOptions extends RaftMemberOptions {
   readonly nodeId: string
@@ -72,6 +73,7 @@ const LOOP_START_MS = 2
  * first response.
  */
 const LEADER_WAIT_MS = 3_000
+const CONVERSION_RETRY_MS = 1_000
 
 /** The manager's request handlers, before they are wrapped with authorization and forwarding. */
 export interface ManagerHandlers {
@@ -204,7 +206,6 @@ export class Manager {
       watchDropped: () => this.#options.observer?.watchDropped?.(),
       addresses: () => this.#leadingTerm().addresses,
       isServed: (task: Task) => this.#term?.dispatcher.isServed(task) ?? false,
-      ignoresRoutes: (id: string) => this.#term?.dispatcher.ignoresRoutes(id) ?? false,
       onServed: (listener: () => void) =>
         this.#term?.dispatcher.onApplied(listener) ?? (() => undefined),
     }
@@ -295,9 +296,24 @@ export class Manager {
   async #followLeadership(): Promise<void> {
     const { leader, term } = this.#member.leadership
     if (this.#term && (!leader || this.#term.number !== term)) await this.#endTerm()
-    if (leader && !this.#term) this.#beginTerm(term)
+    if (leader && !this.#term) {
+      if (this.store.view(needsConversion)) await this.#convert()
+      else this.#beginTerm(term)
+    }
     this.#relay.leaderChanged(leader)
     this.#changes.notify()
+  }
+
+  /** Converts older state, then checks the leadership again. */
+  async #convert(): Promise<void> {
+    try {
+      await convertState({ ...this.#options, member: this.#member })
+      this.#log.info('converted the state of an older release')
+      this.#leadershipChanged()
+    } catch (error) {
+      this.#log.error('cannot convert the state of an older release', { error: messageOf(error) })
+      this.#options.clock.after(CONVERSION_RETRY_MS, () => this.#leadershipChanged())
+    }
   }
 
   #beginTerm(number: number): void {

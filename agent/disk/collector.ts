@@ -25,7 +25,7 @@ export interface CollectorDeps {
   readonly storage: EngineStorage
   /**
    * Requests the leader's permission to remove an image.
-   * @throws StatusError if there is no leader, or if it runs an earlier release
+   * @throws StatusError if there is no leader
    */
   review(removal: ImageRemoval): Promise<RemovalVerdict>
   /** Whether the task is assigned to this node and has finished. */

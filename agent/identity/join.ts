@@ -45,7 +45,7 @@ export interface JoinOptions {
   readonly network?: JoiningNetwork | undefined
   /**
    * Called when a manager of the cluster responds, before the cluster is changed. Throw to cancel.
-   * @param seenAs this host's IP address as the manager sees it; empty with an older manager
+   * @param seenAs this host's IP address as the manager sees it
    */
   readonly onReached?: (manager: string, seenAs: string) => Promise<void>
   /** Timeout for each of the two calls to a manager. Defaults to 10 s. */

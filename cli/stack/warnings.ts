@@ -1,6 +1,6 @@
 import { groupBy } from '../../runtime/collections.ts'
 import type { StackStep } from '../../proto/index.ts'
-import { BACKUP_DESTINATIONS_FORMAT } from '../../proto/log-format.ts'
+import { supports } from '../../proto/log-format.ts'
 import type { Stack } from '../../services/compose/stack.ts'
 import type { CommandContext } from '../context.ts'
 import type { Api } from '../connection.ts'
@@ -46,7 +46,7 @@ export async function ignoredDestinations(
   )
   if (affected.length === 0) return []
   const { cluster } = await api.control.getCluster({})
-  if ((cluster?.logFormat ?? 0) >= BACKUP_DESTINATIONS_FORMAT) return []
+  if (supports(cluster, 'backupDestinations')) return []
   return affected.map(
     ({ name }) =>
       `volume ${name} will be backed up only to its first destination: several destinations require upgrading the managers`,

@@ -14,7 +14,7 @@ import {
 } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
-import { StatusError, hasCode, toStatusError } from '../../runtime/errors.ts'
+import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { errorIn } from '../../services/docker/images/progress.ts'
 import { FrameStream, type EngineFrames } from '../../proto/frame-stream.ts'
 import { requestEngine } from './http.ts'
@@ -111,22 +111,13 @@ export async function claimImage(
   return imageVersion ?? make(v1.ImageVersion, {})
 }
 
-/**
- * Requests permission to remove an image from this node.
- * @throws StatusError Unimplemented if the leader runs an earlier release
- */
+/** Requests permission to remove an image from this node. */
 export async function reviewRemoval(
   deps: Pick<ImageDeps, 'clock' | 'open'>,
   imageRemoval: ImageRemoval,
 ): Promise<RemovalVerdict> {
   const what = 'the request to remove an image'
-  try {
-    return (await requestLeader(deps, { imageRemoval }, REVIEW_LIMIT_MS, what)).removalVerdict
-  } catch (cause) {
-    if (!hasCode(cause, 'Unimplemented')) throw cause
-    const message = 'images cannot be removed while the leader runs an earlier release'
-    throw new StatusError('Unimplemented', message, { cause })
-  }
+  return (await requestLeader(deps, { imageRemoval }, REVIEW_LIMIT_MS, what)).removalVerdict
 }
 
 /** Sends a request whose response is a single frame. */
@@ -148,11 +139,9 @@ async function requestLeader(
     return await withTimeout(clock, limitMs, what, response)
   } catch (thrown) {
     const { code, message } = toStatusError(thrown)
-    // A leader on an older release rejects the call if the first frame does not specify an image. A
-    // manager that is no longer the leader rejects the call regardless of the frame's contents.
-    const mapped = { InvalidArgument: 'Unimplemented', FailedPrecondition: 'Unavailable' } as const
-    if (code !== 'InvalidArgument' && code !== 'FailedPrecondition') throw thrown
-    throw new StatusError(mapped[code], message, { cause: thrown })
+    // A manager that is no longer the leader rejects the call with this code.
+    if (code !== 'FailedPrecondition') throw thrown
+    throw new StatusError('Unavailable', message, { cause: thrown })
   } finally {
     frames.end()
   }

@@ -2,7 +2,6 @@
 import { networkInterfaces } from 'node:os'
 import { joinCluster } from '../../agent/identity/join.ts'
 import {
-  type FormerNode,
   formerNodeOf,
   loadReturnKey,
   removeReturnKey,
@@ -12,7 +11,6 @@ import { NodeRole, type JoinRequest, type JoinResponse } from '../../proto/index
 import { splitAddress, withPort } from '../../runtime/address.ts'
 import { type Clock, sleep } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { takeoverCommands } from '../../services/model/node.ts'
 import { observedNat } from '../host/nat.ts'
 import type { Membership } from '../member/membership.ts'
 import type { CurrentMembership } from './current.ts'
@@ -83,7 +81,7 @@ export async function join(
     role: identity.role === 'manager' ? NodeRole.MANAGER : NodeRole.WORKER,
     manager: address,
     returned,
-    notice: notice || (isSameCluster && !returned ? earlierRelease(former) : ''),
+    notice,
     warnings: [...preflight.warnings, ...warnings],
   }
 }
@@ -110,12 +108,4 @@ async function waitUntilJoined(membership: Membership, clock: Clock): Promise<vo
     }
     await sleep(clock, 50)
   }
-}
-
-/**
- * Returns a notice that this host joined as a new node. It is built locally because managers on an
- * older release ignore the return key and send no notice.
- */
-function earlierRelease({ nodeId }: FormerNode): string {
-  return `This host joined as a new node because the managers run an older release. To reclaim its previous node ID ${nodeId}, upgrade the managers and ${takeoverCommands(nodeId)}.`
 }

@@ -10,14 +10,12 @@ import type {
   Volume,
   WebRoute,
 } from '../../proto/index.ts'
-import { OWNERS_FORMAT } from '../../proto/log-format.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { FieldPolicy, SpecReference } from '../../services/fields/field.ts'
 import { DESCRIPTORS } from '../../services/kinds/descriptors.ts'
 import type { ReferringWorkload } from '../state/name-binding.ts'
 import { labelledStack, type OwnedObject, ownerOf } from '../state/owner.ts'
 import { describe, nameOf } from '../state/store/kinds.ts'
-import { mayWrite } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import { boundDirectory } from '../../services/model/bound-volume.ts'
 import { requireMountableSecrets } from './backup-password.ts'
@@ -123,7 +121,6 @@ function withOwner(
   { kind, stored, requested }: AdmissionRequest,
 ): StoreObject | undefined {
   if (!requested || !recordsOwner(kind)) return requested
-  if (!mayWrite(tx.list('cluster')[0], OWNERS_FORMAT)) return requested
   const stackOf = (object: StoreObject): unknown =>
     labelledStack((object as OwnedObject).spec?.annotations)
   const owner =

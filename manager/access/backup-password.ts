@@ -1,7 +1,6 @@
 // A cluster backup contains every secret and the CA key, so its password must stay on the managers.
 // Passwords are compared by value, because several secrets may be created from the same file.
 import type { Cluster, Secret, TaskSpec } from '../../proto/index.ts'
-import { BACKUP_SECRETS_FORMAT } from '../../proto/log-format.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { backupsOf } from '../../services/model/backup-destinations.ts'
 import { environmentOf } from '../../services/model/backup-repository.ts'
@@ -83,7 +82,7 @@ export function reserveClusterSecret(tx: ReadTx, name: string): readonly string[
     reject(`belongs to stack ${owner}, which a limited role can deploy`)
   const users = hasSamePassword(secret, current) ? '' : passwordUsers(tx, secret)
   if (users !== '') reject(`contains a password that is used by ${users}`)
-  if (!mayWrite(cluster, BACKUP_SECRETS_FORMAT)) return []
+  if (!mayWrite(tx, 'backupSecrets')) return []
   return [...new Set([...clusterSecrets(tx, cluster), secret].map(({ id }) => id))]
 }
 

@@ -6,7 +6,6 @@ import {
   type CredentialSpec,
   v1,
 } from '../../proto/index.ts'
-import { CREDENTIAL_PARENT_FORMAT } from '../../proto/log-format.ts'
 import { formatUserToken, hashOfSecret } from '../../proto/user-token.ts'
 import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
@@ -15,7 +14,6 @@ import { limitReached, resourceLimit } from '../../runtime/resources.ts'
 import { redact } from '../../services/kinds/redact.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { originsOf } from '../../services/net/origin.ts'
-import { requireFormat } from '../state/store/log-format.ts'
 import { resolve } from '../state/store/lookup.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { issueUserCertificate } from './certificate.ts'
@@ -109,10 +107,6 @@ function plan(
   const { spec, parentId } = isOwn
     ? ownCredential(principal, requested)
     : { spec: delegated(tx, principal, requested), parentId: '' }
-  if (parentId !== '') {
-    const what = 'credentials that depend on another token or login'
-    requireFormat(tx.cluster(), CREDENTIAL_PARENT_FORMAT, what)
-  }
   const siblings = siblingsOf(tx, { spec, parentId }, nowMs)
   if (isOwn) requireWithinQuota(spec, siblings)
   const name = spec.annotations?.name

@@ -2,7 +2,6 @@
 // loopback listeners. That is harmless if the other container is in the same stack and has no host
 // access.
 import type { Service, StandaloneContainer, TaskSpec } from '../../proto/index.ts'
-import { ROLE_LIMITS_FORMAT } from '../../proto/log-format.ts'
 import { objectError } from '../../runtime/errors.ts'
 import { fromBody, objectOf, textOf } from '../../services/docker/containers/run-body.ts'
 import { JOINED_CONTAINER } from '../../services/fields/docker-container.ts'
@@ -12,7 +11,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import { isTerminal, observedState } from '../../services/model/task.ts'
 import { hasPrefix, storedOwner } from '../state/owner.ts'
 import { foldName } from '../state/store/kinds.ts'
-import { requireFormat } from '../state/store/log-format.ts'
+import { requireFeature } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { hostVolumes } from './references.ts'
@@ -81,11 +80,7 @@ export function admitJoin(
   const [task, stack] = [requested.spec?.task, storedOwner(requested)]
   if (user && !user.rights.allows('host', stack)) {
     if (joinedNames(tx, [task]).size === 0 || !isChanged()) return requested
-    requireFormat(
-      tx.cluster(),
-      ROLE_LIMITS_FORMAT,
-      'shared network namespaces for users without the "host" permission',
-    )
+    requireFeature(tx, 'confinedJoins')
     return { ...requested, confinedJoin: true }
   }
   const name = nameOf(requested)

@@ -1,7 +1,6 @@
 // Admission of the names that are resolved later, when another stack may have taken them. These
 // checks apply to administrators too, who cannot see from a name who controls the object.
 import type { Service } from '../../proto/index.ts'
-import { BOUND_NAMES_FORMAT } from '../../proto/log-format.ts'
 import { objectError } from '../../runtime/errors.ts'
 import { SERVICE_SPEC, STANDALONE_CONTAINER_SPEC } from '../../services/fields/specs.ts'
 import { nameOf } from '../../services/model/object-names.ts'
@@ -15,7 +14,7 @@ import {
 } from '../state/name-binding.ts'
 import { hasPrefix, type OwnedObject, storedOwner } from '../state/owner.ts'
 import { describe, foldName } from '../state/store/kinds.ts'
-import { mayWrite, requireFormat } from '../state/store/log-format.ts'
+import { mayWrite, requireFeature } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { requireEverywhere } from './require.ts'
@@ -68,13 +67,9 @@ function withBoundNames(
     else if (isSibling || isForeignName) owners.set(name, stack)
     // Without a recorded owner, such a reference would reach whoever takes the name next.
     if (isForeignName && !hasPrefix(name, owners.get(name) ?? stack))
-      requireFormat(
-        tx.cluster(),
-        BOUND_NAMES_FORMAT,
-        `references to ${name}, which has no stack prefix,`,
-      )
+      requireFeature(tx, 'boundNames', `references to ${name}, which has no stack prefix,`)
   }
-  if (!mayWrite(tx.list('cluster')[0], BOUND_NAMES_FORMAT)) return after
+  if (!mayWrite(tx, 'boundNames')) return after
   const referenceOwners = boundOwners(tx, { ...after, referenceOwners: Object.fromEntries(owners) })
   return { ...after, referenceOwners }
 }

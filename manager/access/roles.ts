@@ -11,8 +11,6 @@ import { type AccessDeps, requireGrantable } from './deps.ts'
 import { grantOf, userOf } from './principal.ts'
 import { checkGrant, BUILT_IN_ROLES } from './built-in-roles.ts'
 import { normalizeHost } from '../../services/routes/address.ts'
-import { ROUTES_FORMAT } from '../../proto/log-format.ts'
-import { requireFormat } from '../state/store/log-format.ts'
 
 const isBuiltIn = (name: string): boolean =>
   BUILT_IN_ROLES.some(({ spec }) => spec?.annotations?.name === name.toLowerCase())
@@ -37,7 +35,6 @@ export async function createRole(
   const id = newId(random)
   await store.update(tx => {
     requireGrantable(userOf(tx, caller, clock.now()), new PermissionSet([spec]), `role ${name}`)
-    if (spec.domains.length > 0) requireFormat(tx.cluster(), ROUTES_FORMAT, 'roles with domains')
     tx.create('role', make(v1.Role, { id, spec }))
   })
   return { role: store.view(tx => tx.get('role', id)) ?? make(v1.Role, { id, spec }) }
@@ -64,7 +61,6 @@ export async function updateRole(
     requireGrantable(userOf(tx, caller, clock.now()), affected, `role ${name}`)
     if (request.specVersion !== 0 && request.specVersion !== before.meta?.specVersion)
       throw new StatusError('Aborted', `role ${name} was modified concurrently; try again`)
-    if (spec.domains.length > 0) requireFormat(tx.cluster(), ROUTES_FORMAT, 'roles with domains')
     tx.update('role', { ...before, spec }, { spec: true })
     return { ...before, spec }
   })

@@ -1,7 +1,6 @@
 // A node routes a network's subnet to its containers, which hides any server that has an address in
 // it. Users without host access are therefore subject to the cluster's subnet policy.
 import type { Network, SubnetPolicy } from '../../proto/index.ts'
-import { ROLE_LIMITS_FORMAT } from '../../proto/log-format.ts'
 import { equal } from '../../runtime/equal.ts'
 import { objectError } from '../../runtime/errors.ts'
 import { overlaps, parseCidr } from '../../services/net/ip.ts'
@@ -11,7 +10,7 @@ import { DEFAULT_SUBNET_SIZE } from '../../services/net/subnets.ts'
 import { isOverlay } from '../allocator/allocated.ts'
 import { DEFAULT_POOLS } from '../allocator/subnet.ts'
 import { storedOwner } from '../state/owner.ts'
-import { requireFormat } from '../state/store/log-format.ts'
+import { requireFeature } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import type { Referrer } from './references.ts'
@@ -31,7 +30,7 @@ const IPV6_PREFIX_MIN = 64
 export function admitSubnetPolicy(tx: ReadTx, requested: SubnetPolicy | null): SubnetPolicy | null {
   const before = tx.cluster().spec?.subnetPolicy ?? null
   if (!requested || equal(requested, before)) return before
-  requireFormat(tx.cluster(), ROLE_LIMITS_FORMAT, 'allowed subnets and subnet quotas')
+  requireFeature(tx, 'subnetPolicy')
   if (requested.allowed.length > RANGES_MAX)
     throw objectError(
       'InvalidArgument',

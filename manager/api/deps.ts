@@ -97,8 +97,6 @@ export interface ControlDeps {
    * change.
    */
   readonly onServed?: (listener: () => void) => () => void
-  /** Whether the node is connected with an agent of a release that cannot serve routes. */
-  readonly ignoresRoutes?: (nodeId: string) => boolean
   /** Called for each watch that is closed because its client is too slow. */
   readonly watchDropped?: (() => void) | undefined
   /** Runs the scheduler in explain mode for a task against the given state. */

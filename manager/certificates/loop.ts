@@ -5,7 +5,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
-import { FALLBACK_CERTIFICATE_FORMAT } from '../../proto/log-format.ts'
+import { supports } from '../../proto/log-format.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { TimeSlicer } from '../../runtime/pace.ts'
 import { FALLBACK_HOST } from '../../services/routes/identity.ts'
@@ -13,7 +13,6 @@ import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
 import { Reconciler } from '../loops/reconciler.ts'
 import type { LoopWriter } from '../loops/writer.ts'
 import { parseCertificateBundle } from '../nodes/ca/site-bundle.ts'
-import { mayWrite } from '../state/store/log-format.ts'
 import type { StoreChange, Tx } from '../state/store/types.ts'
 import {
   type CertificateStep,
@@ -100,7 +99,7 @@ async function currentAuthority(
   const { id, siteAuthority: current } = cluster
   const context = { nowMs: clock.now(), random }
   const isDue = isAuthorityDue(current, steps, context.nowMs)
-  const fallbackAddresses = mayWrite(cluster, FALLBACK_CERTIFICATE_FORMAT)
+  const fallbackAddresses = supports(cluster, 'fallbackCertificate')
     ? dueFallbackAddresses(current, hosts, context.nowMs)
     : undefined
   if (!isDue && !fallbackAddresses) return current

@@ -34,11 +34,6 @@ export interface KindDescriptor<K extends ObjectKind> {
     readonly number: number
     readonly isLarge: boolean
   }
-  /**
-   * The first log format version that supports this kind. The store rejects the kind under an
-   * earlier version.
-   */
-  readonly logFormat: number
   /** The name under which the store indexes an object, or '' if it has none. */
   readonly nameOf: (object: StoreTables[K]) => string
   readonly hasUniqueNames: boolean

@@ -1,13 +1,6 @@
 // One descriptor for each kind of stored object (docs/contributing/add-an-object.md).
 import { codec } from '../../proto/codec.ts'
 import { type Node, type StackSource, v1 } from '../../proto/index.ts'
-import {
-  ACCESS_FORMAT,
-  HOST_PATHS_FORMAT,
-  REVISIONS_FORMAT,
-  ROUTES_FORMAT,
-  STACK_SOURCE_FORMAT,
-} from '../../proto/log-format.ts'
 import { SITE_CERTIFICATE } from '../fields/certificates.ts'
 import * as FIELDS from '../fields/objects.ts'
 import { nameOf } from '../model/object-names.ts'
@@ -20,7 +13,6 @@ const DECLARED = {
   cluster: {
     codec: codec(v1.Cluster),
     snapshot: { field: 'clusters', number: 3, isLarge: false },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: false,
     stackPart: null,
@@ -33,7 +25,6 @@ const DECLARED = {
   node: {
     codec: codec(v1.Node),
     snapshot: { field: 'nodes', number: 4, isLarge: false },
-    logFormat: 0,
     nameOf: hostname,
     hasUniqueNames: false,
     stackPart: null,
@@ -46,7 +37,6 @@ const DECLARED = {
   service: {
     codec: codec(v1.Service),
     snapshot: { field: 'services', number: 5, isLarge: false },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: true,
     stackPart: { order: 4 },
@@ -59,7 +49,6 @@ const DECLARED = {
   task: {
     codec: codec(v1.Task),
     snapshot: { field: 'tasks', number: 6, isLarge: false },
-    logFormat: 0,
     nameOf: noName,
     hasUniqueNames: false,
     stackPart: null,
@@ -72,7 +61,6 @@ const DECLARED = {
   network: {
     codec: codec(v1.Network),
     snapshot: { field: 'networks', number: 7, isLarge: false },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: true,
     stackPart: { order: 1 },
@@ -85,7 +73,6 @@ const DECLARED = {
   secret: {
     codec: codec(v1.Secret),
     snapshot: { field: 'secrets', number: 8, isLarge: true },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: true,
     stackPart: { order: 2 },
@@ -98,7 +85,6 @@ const DECLARED = {
   config: {
     codec: codec(v1.Config),
     snapshot: { field: 'configs', number: 9, isLarge: true },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: true,
     stackPart: { order: 3 },
@@ -111,7 +97,6 @@ const DECLARED = {
   volume: {
     codec: codec(v1.Volume),
     snapshot: { field: 'volumes', number: 10, isLarge: false },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: true,
     stackPart: null,
@@ -124,7 +109,6 @@ const DECLARED = {
   container: {
     codec: codec(v1.StandaloneContainer),
     snapshot: { field: 'containers', number: 11, isLarge: false },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: true,
     stackPart: null,
@@ -137,7 +121,6 @@ const DECLARED = {
   stack: {
     codec: codec(v1.Stack),
     snapshot: { field: 'stacks', number: 12, isLarge: false },
-    logFormat: 0,
     nameOf,
     hasUniqueNames: true,
     stackPart: null,
@@ -150,7 +133,6 @@ const DECLARED = {
   user: {
     codec: codec(v1.User),
     snapshot: { field: 'users', number: 13, isLarge: false },
-    logFormat: ACCESS_FORMAT,
     nameOf,
     hasUniqueNames: true,
     stackPart: null,
@@ -163,7 +145,6 @@ const DECLARED = {
   role: {
     codec: codec(v1.Role),
     snapshot: { field: 'roles', number: 14, isLarge: false },
-    logFormat: ACCESS_FORMAT,
     nameOf,
     hasUniqueNames: true,
     stackPart: null,
@@ -176,7 +157,6 @@ const DECLARED = {
   credential: {
     codec: codec(v1.Credential),
     snapshot: { field: 'credentials', number: 15, isLarge: false },
-    logFormat: ACCESS_FORMAT,
     nameOf,
     hasUniqueNames: false,
     stackPart: null,
@@ -189,7 +169,6 @@ const DECLARED = {
   revision: {
     codec: codec(v1.Revision),
     snapshot: { field: 'revisions', number: 16, isLarge: false },
-    logFormat: REVISIONS_FORMAT,
     nameOf,
     hasUniqueNames: false,
     stackPart: null,
@@ -202,7 +181,6 @@ const DECLARED = {
   path: {
     codec: codec(v1.HostPath),
     snapshot: { field: 'paths', number: 17, isLarge: false },
-    logFormat: HOST_PATHS_FORMAT,
     nameOf: noName,
     hasUniqueNames: false,
     stackPart: null,
@@ -215,7 +193,6 @@ const DECLARED = {
   certificate: {
     codec: codec(v1.SiteCertificate),
     snapshot: { field: 'certificates', number: 18, isLarge: true },
-    logFormat: ROUTES_FORMAT,
     nameOf: noName,
     hasUniqueNames: false,
     stackPart: null,
@@ -228,7 +205,6 @@ const DECLARED = {
   source: {
     codec: codec(v1.StackSource),
     snapshot: { field: 'sources', number: 19, isLarge: true },
-    logFormat: STACK_SOURCE_FORMAT,
     nameOf: stackName,
     hasUniqueNames: false,
     stackPart: null,

@@ -50,7 +50,7 @@ export function fileTarget(kind: 'secret' | 'config', file: FileTargetInit | nul
   return name.startsWith('/') ? name : `${kind === 'secret' ? '/run/secrets/' : '/'}${name}`
 }
 
-/** Whether the spec uses fields that require CARRIED_FILES_FORMAT. */
+/** Whether the spec uses directory entries or writable configs. */
 export function hasCarriedFileFields({ task }: ServiceSpec): boolean {
   const { mounts = [], configs = [] } = task?.container ?? {}
   return (
@@ -73,7 +73,7 @@ export function writableCopies({ task }: ServiceSpec): readonly string[] {
 
 /**
  * Returns the spec with the entries of read-only directories removed, to match how it was stored by
- * releases older than CARRIED_FILES_FORMAT.
+ * release 0.2.
  */
 export function withoutEntries(spec: ServiceSpec): ServiceSpec {
   const container = spec.task?.container

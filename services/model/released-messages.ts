@@ -1,18 +1,7 @@
-// This is the only module that parses Skein's own message strings. Peers running release 0.2
-// do not send structured reasons or fields, so these functions extract them from that
-// release's messages, whose wording is fixed. Do not reword the patterns. Delete them once clusters
-// can no longer include that release.
+// This is the only module that parses Skein's own message strings. It reads the events that release
+// 0.2 stored, and errors that have no structured violations. Do not reword the patterns.
 import type { Event } from '../../proto/index.ts'
-import type { FieldViolation, Reason } from '../../runtime/errors.ts'
-
-/**
- * Derives a reason from the error message of a task that has no structured reason. Only the reasons
- * that the Docker API distinguishes are detected.
- */
-export function releasedTaskReason(error: string): Reason | undefined {
-  if (/^image with reference \S+ was found but .*\bplatform\b/.test(error)) return 'other-platform'
-  return /already in use|already allocated/.test(error) ? 'in-use' : undefined
-}
+import type { FieldViolation } from '../../runtime/errors.ts'
 
 /**
  * Extracts field violations from the message of an error that has no structured violations. Each

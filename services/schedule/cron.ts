@@ -45,18 +45,6 @@ export function parseCron(expression: string, timeZone: string): Cron {
   }
 }
 
-/**
- * Whether the expression can be parsed by releases older than CRON_SYNTAX_FORMAT, which accept only
- * the croner package's native syntax.
- */
-export function isBasicSyntax(expression: string): boolean {
-  try {
-    return Boolean(new CronPattern(expression.trim(), undefined, { mode: MODE }).pattern)
-  } catch {
-    return false
-  }
-}
-
 function normalizeField(field: string, index: number): string {
   const { last, names } = FIELDS[index] ?? FIELDS[0]
   const items = field.split(',').map(item => {

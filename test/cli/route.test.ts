@@ -27,12 +27,14 @@ const RUNNING = { running: true, addresses: ['192.0.2.1'] }
 const MISSING = { problem: 'HAProxy is not installed', next: 'install the haproxy package' }
 
 async function cluster(t: Test) {
-  const c = await realControl(t, {}, { internet, ignoresRoutes: id => id === 'old' })
+  const c = await realControl(t, {}, { internet })
   await c.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   const node = (id: string, proxy: InitOf<typeof v1.ProxyCondition>, state?: NodeState) =>
     c.store.update(tx => {
       const known = tx.get('node', id)
-      const description = make(v1.NodeDescription, { hostname: id, skeinVersion: '0.4.0', proxy })
+      const release = { skeinVersion: '0.4.0', logFormat: LOG_FORMAT }
+      const old = id === 'old' && { skeinVersion: '0.2.0', logFormat: 4 }
+      const description = make(v1.NodeDescription, { hostname: id, ...release, ...old, proxy })
       if (known) tx.update('node', { ...known, description })
       else tx.create('node', { ...aNode(id, state === undefined ? {} : { state }), description })
     })
@@ -119,7 +121,7 @@ t.test('route why names each cause and its next step', async t => {
     '  not by gone: it is not connected',
     '    next: skein node inspect --pretty gone',
     '  on m1: its proxy could not be queried',
-    '  not by old: it runs Skein 0.4.0, which cannot serve routes',
+    '  not by old: it runs Skein 0.2.0, which cannot serve routes',
     '    next: skein upgrade',
     '  not by w1, w2: HAProxy is not installed',
     '    next: install the haproxy package',

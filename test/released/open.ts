@@ -21,12 +21,13 @@ import { systemFs } from '../../runtime/fs.ts'
 import { MemoryLog } from '../../runtime/log.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import { deadStream } from '../manager/state/raft/cluster.ts'
+import { convertState, needsConversion } from '../../manager/upgrade/convert.ts'
 
 const LEAD_LIMIT_MS = 20_000
 const deps = { clock: systemClock, random: systemRandom }
 
 /** Reads a whole data directory in the same way as the daemon does at startup. */
-export async function readDataDir(dataDir: string): Promise<unknown> {
+export async function readDataDir(dataDir: string, { convert = false } = {}): Promise<unknown> {
   const member = await existingMember({ fs: systemFs, dataDir, random: systemRandom })
   const { nodeId, clusterId, role } =
     (await loadIdentity(systemFs, join(dataDir, 'identity'), member?.identityKey)) ?? {}
@@ -41,7 +42,12 @@ export async function readDataDir(dataDir: string): Promise<unknown> {
     identity: { nodeId, clusterId, role },
     place,
     agent,
-    ...(await readStore(dataDir, clusterId ?? '', place.managers[0] ?? '')),
+    ...(await readStore(
+      dataDir,
+      clusterId ?? '',
+      place.managers[0] ?? '',
+      convert ? nodeId : undefined,
+    )),
   }
 }
 
@@ -58,8 +64,14 @@ export async function readRestored(backup: Uint8Array, dataDir: string): Promise
 /**
  * Waits until the single manager is leader and has applied its log, then lists all objects and what
  * the leader would send to the proxies.
+ * @param nodeId if given, the manager first converts the state, as a new leader does
  */
-async function readStore(dataDir: string, clusterId: string, address: string): Promise<object> {
+async function readStore(
+  dataDir: string,
+  clusterId: string,
+  address: string,
+  nodeId?: string,
+): Promise<object> {
   const place = { fs: systemFs, dataDir, random: systemRandom }
   const known = await existingMember(place)
   if (!known) throw new Error(`${dataDir} is of no manager`)
@@ -79,6 +91,8 @@ async function readStore(dataDir: string, clusterId: string, address: string): P
   })
   try {
     await leading(member)
+    const ask = (): Promise<never> => Promise.reject(new Error('there is no other manager'))
+    if (nodeId && member.store.view(needsConversion)) await convertState({ nodeId, member, ask })
     refuseErrors(log)
     return member.store.view(tx => {
       const { routes, certificates } = buildRouteTable(tx)

@@ -83,6 +83,17 @@ for (const { commit: release } of RELEASES) {
     t.same(losses(stored, plain(await readDataDir(unpackState(t, release)))), [])
   })
 
+  t.test(`converting the state of ${release} changes only the cluster's format`, async t => {
+    const { store } = plain(
+      await readDataDir(unpackState(t, release), { convert: true }),
+    ) as Objects
+    const [cluster] = stored.store['cluster'] ?? []
+    const { meta: _, ...rest } = cluster as StoredRecord & { readonly meta: unknown }
+    const converted = { ...rest, logFormat: 5, logRelease: PREVIOUS_RELEASE.version }
+    const revision = stored.store['revision'] ?? store['revision']
+    t.same(losses({ ...stored.store, revision, cluster: [converted] }, store), [])
+  })
+
   t.test(`restoring a backup from ${release} preserves every object other than nodes`, async t => {
     const restored = plain(await readRestored(readFileSync(path('cluster.backup')), directory(t)))
     const { node: nodes = [], volume = [], ...others } = stored.store

@@ -5,7 +5,6 @@ import {
   type Task,
   type Mount,
 } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
 import { joinedService, serviceOfMode } from '../../../services/model/joined.ts'
 import { containerName } from '../../../services/model/task.ts'
 import type { TaskNetworking } from '../../network/types.ts'
@@ -87,11 +86,6 @@ function networkMode(spec: ContainerSpec, networking: TaskNetworking): Partial<H
 function joinedModes(task: Task, spec: ContainerSpec): Partial<HostBody> {
   const serviceName = joinedService(spec)
   if (serviceName === undefined) return {}
-  if (task.joinedTaskId === '')
-    throw new StatusError(
-      'FailedPrecondition',
-      `cannot share the namespaces of service ${serviceName}: the managers run an older release that does not support this; upgrade the managers`,
-    )
   const joined = `container:${containerName({ ...task, serviceName, id: task.joinedTaskId })}`
   const joins = (mode: string): boolean => serviceOfMode(mode) !== undefined
   return {

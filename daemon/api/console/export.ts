@@ -1,6 +1,6 @@
 import type { StackFiles } from '../../../proto/console.ts'
 import type { Config, Secret, Service } from '../../../proto/index.ts'
-import { StatusError, ignoreCodes } from '../../../runtime/errors.ts'
+import { StatusError } from '../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { HIDDEN } from '../../../services/fields/field.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -45,9 +45,8 @@ export async function exportStack(
 }
 
 async function writtenFile(control: Control, name: string): Promise<Omit<StackFiles, 'text'>> {
-  // A leader that runs release 0.2 does not have this method.
-  const response = await control.getStackSource({ name }).catch(ignoreCodes('Unimplemented'))
-  const { text = '', variables = '', omission = '' } = response?.source?.content ?? {}
+  const response = await control.getStackSource({ name })
+  const { text = '', variables = '', omission = '' } = response.source?.content ?? {}
   if (text === HIDDEN)
     return { written: null, reason: 'reading the original requires the "secrets" permission' }
   if (text !== '') return { written: { text, variables }, reason: '' }

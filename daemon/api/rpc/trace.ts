@@ -53,7 +53,7 @@ export class CallTrace {
     return text.length === 0 ? {} : { [TRAILER]: text.toString('base64') }
   }
 
-  /** Merges the leader's part of the trace. A leader that runs release 0.2 does not send one. */
+  /** Merges the leader's part of the trace. */
   merge(trailers: Metadata | undefined): void {
     const [text] = trailers?.get(TRAILER) ?? []
     if (text === undefined) return

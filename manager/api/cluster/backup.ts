@@ -1,11 +1,10 @@
 import { make } from '../../../proto/codec.ts'
 import { type Cluster, v1, type VolumeBackup, type VolumeSnapshot } from '../../../proto/index.ts'
-import { CLUSTER_BACKUP_FORMAT, PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { STATE_REPOSITORY } from '../../../services/model/backup-repository.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
+import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import {
   mergeSettings,
@@ -33,14 +32,12 @@ export async function backupCluster(
   const run = { runId: newId(deps.random), nowMs: deps.clock.now() }
   const { cluster, runId, toCheck } = await deps.store.update(tx => {
     const cluster = tx.cluster()
-    requireFormat(cluster, CLUSTER_BACKUP_FORMAT, 'scheduled backups of the cluster')
     const stored = cluster.backup ?? make(v1.VolumeBackup, {})
     const { settings, isExtra } = validateSettings(tx, stored, request)
     const withContent = settings.withContent === true
-    if (withContent)
-      requireFormat(cluster, PROJECT_DATA_FORMAT, 'scheduled backups with --with-content')
+    if (withContent) requireFeature(tx, 'contentBackups')
     const backupRequest = { ...run, settings, isExtra, update: request.update ?? null }
-    const { backup, runId } = requestBackup(cluster, stored, backupRequest)
+    const { backup, runId } = requestBackup(stored, backupRequest)
     const backupSecretIds = reserveClusterSecret(tx, settings.secret)
     const after = {
       ...cluster,

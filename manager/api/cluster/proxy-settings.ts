@@ -1,6 +1,5 @@
 // Admission of the cluster's proxy settings.
 import { type AcmeSettings, PortProtocol, type ProxySettings } from '../../../proto/index.ts'
-import { ROUTE_OPTIONS_FORMAT, ROUTES_FORMAT } from '../../../proto/log-format.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
@@ -11,7 +10,7 @@ import {
 } from '../../../services/routes/validate-settings.ts'
 import { failFor } from '../../../services/spec/check.ts'
 import { certificatesIn, pemBlocks } from '../../nodes/ca/pem-blocks.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
+import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withErrorContext } from '../../workloads/admission/error-context.ts'
 import { skeinPorts } from '../../allocator/node-ports.ts'
@@ -32,9 +31,7 @@ export function admitProxySettings(
   const cluster = tx.cluster()
   const before = cluster.spec?.proxy ?? null
   if (!requested || equal(requested, before)) return before
-  requireFormat(cluster, ROUTES_FORMAT, 'proxy settings and certificates')
-  if (requested.proxyProtocolSources.length > 0)
-    requireFormat(cluster, ROUTE_OPTIONS_FORMAT, 'PROXY protocol sources')
+  if (requested.proxyProtocolSources.length > 0) requireFeature(tx, 'proxyProtocol')
   const settings = normalizeProxySettings(requested)
   validateProxySettings(settings, fail)
   const current = Object.values(proxyPorts(cluster))

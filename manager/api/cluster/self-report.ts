@@ -3,6 +3,7 @@
 import type { ManagerFacts } from '../../../proto/index.ts'
 import type { RaftStatus } from '../deps.ts'
 import type { MemberStatus } from '../../state/group.ts'
+import { LOG_FORMAT } from '../../../proto/log-format.ts'
 
 /** Disk usage of a manager's state in bytes; -1 when unknown. */
 export interface ManagerDisk {
@@ -32,6 +33,7 @@ export function managerFacts(
   const { role, term, lastIndex, lastTerm, commitIndex, appliedIndex, snapshotIndex } = status
   return {
     raftId: status.id,
+    logFormat: LOG_FORMAT,
     role,
     term,
     leader: status.leader ?? 0,

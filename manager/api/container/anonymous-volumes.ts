@@ -2,11 +2,9 @@
 // name. These volumes are not in the store, so their owner must be determined first.
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { OWNERS_FORMAT } from '../../../proto/log-format.ts'
 import { newId } from '../../../runtime/random.ts'
 import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { ownerOf } from '../../state/owner.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import {
   ANONYMOUS,
   type ListedEngineVolume,
@@ -49,7 +47,7 @@ export async function recordAnonymousVolumes(
     }
     await store.update(
       tx => {
-        if (!mayWrite(tx.cluster(), OWNERS_FORMAT) || tx.byName('volume', name).length > 0) return
+        if (tx.byName('volume', name).length > 0) return
         const tasks = tx.list('task')
         const owners = ids.map(id => {
           const task = tasks.find(({ status }) => status?.container?.containerId === id)

@@ -70,7 +70,7 @@ export async function createContainer(
   if (deps.permits?.('host') ?? true) await discoverPaths(deps, paths)
   await deps.store.update(tx => {
     checkName(tx, name)
-    checkExclusiveLabel(tx, requested)
+    checkExclusiveLabel(requested)
     for (const volume of volumes) requireEngineVolume(tx, volume)
     const what = `container ${name}`
     const task = requested.task && resolveTaskReferences(tx, requested.task, what)

@@ -6,7 +6,6 @@ import {
   type RenumberIngressRequest,
   v1,
 } from '../../../proto/index.ts'
-import { RENUMBER_FORMAT } from '../../../proto/log-format.ts'
 import { objectError, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { displayName } from '../../../services/model/object-names.ts'
@@ -16,7 +15,7 @@ import { subnetCapacity } from '../../../services/net/usage.ts'
 import { isAllocated } from '../../allocator/allocated.ts'
 import { ingressNetwork, retiringNetwork } from '../../allocator/ingress.ts'
 import { allocateNetwork } from '../../allocator/networks.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
+import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { checkSubnets, normalizeNetworkSpec } from '../../workloads/admission/network.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -53,7 +52,7 @@ export async function renumberIngress(
 /** @throws StatusError if the ingress network cannot move to the subnet now */
 function replacementSpec(tx: ReadTx, old: Network, spec: NetworkSpec, subnet: string): NetworkSpec {
   const name = displayName(old)
-  requireFormat(tx.cluster(), RENUMBER_FORMAT, 'changes to the ingress subnet')
+  requireFeature(tx, 'ingressRenumbering')
   const retiring = retiringNetwork(tx)
   if (retiring)
     throw objectError(

@@ -5,12 +5,10 @@ import type {
   PlanDrainRequest,
   PlanDrainResponse,
 } from '../../../proto/index.ts'
-import { DRAIN_FORMAT } from '../../../proto/log-format.ts'
 import { newId } from '../../../runtime/random.ts'
 import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
 import { ownerOf } from '../../state/owner.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
 import { type DrainPlan, drained, planNodeDrain } from '../../workloads/drain/plan.ts'
@@ -46,7 +44,6 @@ export async function drainNode(
       tx.update('node', drained(node), { spec: true })
       return { plan }
     }
-    requireFormat(tx.cluster(), DRAIN_FORMAT, 'drains that move data')
     for (const [at, { volumes, toNodeId }] of groups.entries()) {
       if (toNodeId === '' || volumes.some(({ move }) => move !== null)) continue
       const order = { fromNodeId: node.id, toNodeId, startedAtMs, keepSource: false }

@@ -40,7 +40,7 @@ function storedStatus(
   const nowMs = deps.clock.now()
   const visible = visibleRoutes(tx, request, caller, nowMs)
   if (visible.length === 0) return { routes: [], nodes: [] }
-  const nodes = nodeStatuses(tx, deps)
+  const nodes = nodeStatuses(tx)
   const around = {
     tx,
     nowMs,

@@ -6,14 +6,11 @@ import { naturalCompare } from '../../../services/format/natural.ts'
 import { isConnected } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import type { ControlDeps } from '../deps.ts'
+import { isTooOld } from '../../../proto/log-format.ts'
 
 type NodeVerdict = Pick<RouteNodeStatus, 'state' | 'problem' | 'next'>
 
-export function nodeStatuses(
-  tx: ReadTx,
-  { ignoresRoutes }: Pick<ControlDeps, 'ignoresRoutes'>,
-): readonly RouteNodeStatus[] {
+export function nodeStatuses(tx: ReadTx): readonly RouteNodeStatus[] {
   const texts = tx.cluster().spec?.proxy?.constraints ?? []
   const constraints = texts.map(text => parseConstraint(text))
   const excluded = {
@@ -26,14 +23,12 @@ export function nodeStatuses(
     .map(node => ({
       nodeId: node.id,
       name: nodeName(node),
-      ...(matchesAll(constraints, node)
-        ? verdictOf(node, ignoresRoutes?.(node.id) ?? false)
-        : excluded),
+      ...(matchesAll(constraints, node) ? verdictOf(node) : excluded),
     }))
     .sort((a, b) => naturalCompare(a.name, b.name))
 }
 
-function verdictOf(node: Node, isOutdated: boolean): NodeVerdict {
+function verdictOf(node: Node): NodeVerdict {
   const { proxy, skeinVersion } = node.description ?? {}
   if (!isConnected(node) || node.status?.state === NodeState.SUSPECT)
     return {
@@ -42,7 +37,7 @@ function verdictOf(node: Node, isOutdated: boolean): NodeVerdict {
         'it is not connected; if its proxy is running, it serves the routes that it last received',
       next: `skein node inspect --pretty ${nodeName(node)}`,
     }
-  if (isOutdated)
+  if (isTooOld(node.description))
     return {
       state: 'outdated',
       problem: `it runs Skein ${skeinVersion || 'of an unknown version'}, which cannot serve routes`,

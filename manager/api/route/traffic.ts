@@ -43,9 +43,7 @@ export async function getRouteTraffic(
     .sort((a, b) => naturalCompare(a.id, b.id))
   if (routes.length === 0) return { routes: [], uncounted: [] }
   const ownerIds = [...new Set(routes.map(({ ownerId }) => ownerId))]
-  const nodes = deps.store
-    .view(tx => nodeStatuses(tx, deps))
-    .filter(({ state }) => state !== 'excluded')
+  const nodes = deps.store.view(tx => nodeStatuses(tx)).filter(({ state }) => state !== 'excluded')
   const serving = nodes.filter(({ state }) => state === 'serving').map(({ nodeId }) => nodeId)
   const [first] = await Promise.all([
     sampleCounters(deps, serving, ownerIds),

@@ -24,7 +24,6 @@ import {
   type ResolvedImage,
   type ResolvedImages,
   imageOf,
-  storesVersions,
 } from '../../nodes/engines/image-id.ts'
 import { keepCredentials } from '../../workloads/admission/service.ts'
 import { chooseImage, nodeImageOf } from '../../nodes/engines/choose-image.ts'
@@ -128,13 +127,10 @@ class ImageResolver {
     if (!isImageReference(name)) return undefined
     const policy = spec.task?.container?.pull?.policy
     const prefersRegistry = policy === 'always'
-    const isStored = store.view(storesVersions)
-    // Pinning an image without a digest would prevent the nodes from pulling it.
-    if (prefersRegistry && !isStored) return undefined
     const current: ImageVersion | undefined =
       imageOf(service?.spec) === name ? versionOf(service?.spec?.task?.container) : undefined
     const scope = current ? this.#scope : 'registry'
-    const isQueried = scope === 'registry' && policy !== 'never' && isStored
+    const isQueried = scope === 'registry' && policy !== 'never'
     if (name.includes('@')) return isQueried ? this.#platformsOfDigest(spec, service) : undefined
     const found = forPlatform(await this.#askNodes(name), spec.task?.container?.platform ?? '')
     const hostOf = (id: string): ImagePlatform =>

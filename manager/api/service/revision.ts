@@ -43,8 +43,7 @@ export async function pinRevision(
 
 /**
  * Stores the revisions that could not be written in the same transaction as the service change.
- * This applies to very large revisions, and to all revisions while an upgrade is in progress. If
- * storing fails, it is retried on the next change.
+ * This applies to very large revisions. If storing fails, it is retried on the next change.
  */
 export async function storeLateRevisions(
   { store, log }: ControlDeps,

@@ -1,11 +1,10 @@
 import type { PutBundleRequest, PutBundleResponse } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { requireValidIndex } from '../../../services/model/bundle-transfer.ts'
 import { BUNDLE_LIMITS } from '../../../services/model/bundle.ts'
 import { checkObjectName } from '../../../services/model/names.ts'
 import type { BundleUploads } from '../../nodes/content/uploads.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
+import { requireFeature } from '../../state/store/log-format.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 
@@ -24,7 +23,7 @@ export async function putBundle(
       'InvalidArgument',
       `project files are limited to ${maxChunks} chunks of ${chunkBytes} bytes`,
     )
-  deps.store.view(tx => requireFormat(tx.cluster(), PROJECT_DATA_FORMAT, 'large project files'))
+  deps.store.view(tx => requireFeature(tx, 'bundles'))
   const { openStream } = deps
   if (!openStream) throw failedPrecondition('this manager cannot send project files to nodes')
   return uploads.put({ ...deps, openStream }, request)

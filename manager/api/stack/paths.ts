@@ -8,7 +8,6 @@ import {
   carriedPaths,
   locateProjectPaths,
 } from '../../workloads/stack/paths/locate.ts'
-import { recordsPaths } from '../../data/paths/record.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
 import { declaredStack, PARTS_MAX } from '../../workloads/stack/declared.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -40,7 +39,6 @@ export async function locatePaths(
   const specs = declaredStack(stack, { nowMs, author: '' }, () => '').services.map(
     ({ spec }) => spec,
   )
-  if (!deps.store.view(recordsPaths)) return { locations: [], carried: [] }
   // Project files do not depend on what the nodes have, so they are not looked up there.
   const files = deps.store.view(tx => carriedPaths(tx, request))
   if (files.length < paths.length) await discoverMountedData(deps, specs)

@@ -19,7 +19,6 @@ import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
 import { discoverMountedData } from '../../workloads/admission/data.ts'
-import { orderWarnings } from '../../workloads/admission/order.ts'
 import { requirePreviousDeploymentStopped } from '../../workloads/stack/previous-deployment.ts'
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
 import { type DeclaredStack, declaredStack } from '../../workloads/stack/declared.ts'
@@ -44,7 +43,6 @@ import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
 import { inDryRun } from './dry-run.ts'
 import type { ControlDeps } from '../deps.ts'
 import { copyWarnings } from '../../workloads/stack/data-checks.ts'
-import { entryWarnings } from '../../workloads/stack/paths/compat.ts'
 import { storeLateRevisions } from '../service/revision.ts'
 import { serviceWarnings } from '../service/warnings.ts'
 
@@ -132,8 +130,6 @@ async function applyStack(
     const written = deployed.services.flatMap(id => tx.get('service', id) ?? [])
     const warnings = [
       ...deployed.warnings,
-      ...orderWarnings(tx, specs),
-      ...entryWarnings(tx, specs),
       ...copyWarnings(specs),
       ...written.flatMap(service =>
         serviceWarnings(tx, service).map(text => `service ${nameOf(service)}: ${text}`),

@@ -1,5 +1,4 @@
 import { type AcceptDataRequest, type HostPath, v1, type Volume } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
@@ -8,7 +7,7 @@ import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
 import { checkDirectories } from '../../data/marks/replaced.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
+import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
@@ -35,8 +34,7 @@ export async function acceptData(
   )
   const dataId = newId(random)
   const warnings = await store.update(tx => {
-    for (const cluster of tx.list('cluster'))
-      requireFormat(cluster, PROJECT_DATA_FORMAT, 'checks for missing data')
+    requireFeature(tx, 'dataMarks')
     const { nodeId, volumes, path } = request.id.startsWith('/')
       ? missingPath(tx, request)
       : missingVolume(tx, request)

@@ -1,5 +1,4 @@
 import type { FailoverPolicy, Volume } from '../../../proto/index.ts'
-import { FAILOVER_FORMAT } from '../../../proto/log-format.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { newId } from '../../../runtime/random.ts'
 import { userOf } from '../../access/principal.ts'
@@ -11,7 +10,6 @@ import {
 } from '../../workloads/failover/policy.ts'
 import { destinationWarnings } from '../../workloads/failover/readiness.ts'
 import { nameOf } from '../../state/store/kinds.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
 import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
@@ -56,7 +54,6 @@ export function failoverVolume(
   const id = newId(deps.random)
   return deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
-    requireFormat(tx.cluster(), FAILOVER_FORMAT, 'volume failovers')
     const toNodeId = request.toNode === '' ? undefined : tx.resolve('node', request.toNode).id
     const { move, lastFailover } = volume
     const isBegun = move && move.id === lastFailover?.moveId

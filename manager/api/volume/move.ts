@@ -1,9 +1,7 @@
 import type { MoveVolumeRequest, Node, Volume } from '../../../proto/index.ts'
-import { VOLUMES_FORMAT } from '../../../proto/log-format.ts'
 import { newId } from '../../../runtime/random.ts'
 import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { beginMove, cancelMove, moveObstacle } from '../../data/volumes/move/request.ts'
 import { abandonRestore, restoredWith } from '../../data/volumes/restore/end.ts'
@@ -30,7 +28,6 @@ export async function moveVolume(
   const volume = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
     const requested = request.toNode === '' ? undefined : tx.resolve('node', request.toNode)
-    requireFormat(tx.cluster(), VOLUMES_FORMAT, 'volume moves')
     if (volume.move?.restore)
       throw failedPrecondition(`volume ${displayName(volume)} is being restored`)
     if (volume.move && (!requested || volume.move.toNodeId === requested.id)) return volume

@@ -6,8 +6,6 @@ import {
   type SiteCertificate,
   v1,
 } from '../../../proto/index.ts'
-import { ROUTES_FORMAT } from '../../../proto/log-format.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, StoreChange, Tx } from '../../state/store/types.ts'
 import { wantedCertificates } from '../wanted.ts'
 import type { AcmeState } from './decide.ts'
@@ -15,8 +13,7 @@ import { digestOf } from './keys.ts'
 
 export function readAcmeState(tx: ReadTx): AcmeState {
   const [cluster] = tx.list('cluster')
-  const isAvailable = mayWrite(cluster, ROUTES_FORMAT)
-  const settings = (isAvailable && cluster?.spec?.proxy?.acme) || undefined
+  const settings = cluster?.spec?.proxy?.acme ?? undefined
   const wanted = new Set<string>()
   for (const [name, { issuer }] of settings ? wantedCertificates(tx) : [])
     if (issuer === CertificateIssuer.ISSUER_ACME) wanted.add(name)

@@ -68,8 +68,7 @@ export function clusterBackups(deps: LoopDeps, save: SaveState): LeaderLoop {
       const environment = store.view(tx => environmentFrom(tx, backup.secret))
       for (const problem of store.view(sharedPasswordWarnings))
         log.warn('the cluster backup password is shared', { problem })
-      const summary = await save(backup, environment, signal)
-      return store.view(tx => storableSummary(tx, summary))
+      return storableSummary(await save(backup, environment, signal))
     },
     store(tx, ended) {
       const cluster = tx.get('cluster', id)

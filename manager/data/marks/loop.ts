@@ -1,7 +1,7 @@
 // Asks nodes to mark their data, and to check that marked data is still there. The result only
 // holds back tasks that have not started. It never stops a running task.
 import type { DataMark, HostPath, Node, Volume } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { newId } from '../../../runtime/random.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
@@ -100,8 +100,7 @@ export function dataMarker(given: LoopDeps, nodes: Pick<NodeOrdersDeps, 'openStr
       return true
     },
     async plan(writer) {
-      if (!store.view(tx => mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)))
-        return { operations: [] }
+      if (!store.view(tx => mayWrite(tx, 'dataMarks'))) return { operations: [] }
       if (validUntilMs <= clock.monotonic()) await refresh(writer)
       const nowMs = clock.monotonic()
       const waitMs = ({ key, intervalMs }: Check): number =>
@@ -126,7 +125,7 @@ function checkOf(tx: ReadTx, site: DataSite): Check | undefined {
 }
 
 function canCheck(node: Node | undefined): boolean {
-  return isEngineUp(node) && (node?.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT
+  return isEngineUp(node) && supports(node?.description, 'dataMarks')
 }
 
 function obsoleteMarks(

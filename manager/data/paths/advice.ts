@@ -63,10 +63,6 @@ export function pathAdvice(tx: ReadTx, spec: ServiceSpec): readonly string[] {
   const paths = pathsOfService(spec).filter(({ path }) => !isSystemPath(path))
   if (paths.length === 0 || isGlobal(spec)) return []
   const context = pathContextOf(tx)
-  if (!context.paths.isEnabled)
-    return [
-      `tasks will not be scheduled on the node that has ${paths[0]?.path} until the cluster upgrade is finished: skein upgrade --finish`,
-    ]
   const open = paths.find(({ path }) => context.paths.surveyedAtMs(path) === 0)
   if (open) return [`some nodes have not yet reported whether they have path ${open.path}`]
   const task = firstTask(spec)
@@ -109,7 +105,7 @@ function creation(
 }
 
 /** Whether a constraint pins the service to a specific node. */
-export function hasOneNode({ task }: ServiceSpec): boolean {
+function hasOneNode({ task }: ServiceSpec): boolean {
   return (task?.placement?.constraints ?? []).some(text =>
     /^\s*node\.(?:id|hostname)\s*==/i.test(text),
   )

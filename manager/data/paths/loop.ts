@@ -15,7 +15,6 @@ import type { LoopWriter } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
 import { copiesLeftAsEmpty, isSurveyCurrent } from './placement.ts'
-import { recordsPaths } from './record.ts'
 import { surveyPaths } from './survey.ts'
 import { applySurvey, isIdle } from './surveyed.ts'
 import { pathsOfContainer, pathsOfService, pathsOfTask } from './task-paths.ts'
@@ -78,10 +77,6 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
     const released = releasedBy(change)
     for (const { path } of released) due.add(path)
     if (released.length > 0) return true
-    if (change.kind === 'cluster' && change.before?.logFormat !== change.after?.logFormat) {
-      allDueAtMs = 0
-      return true
-    }
     if (change.kind !== 'node') return false
     const hasConnected = isAgentUp(change.after) && !isAgentUp(change.before)
     if (change.after && !hasConnected) return false
@@ -144,10 +139,6 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
-    if (!store.view(recordsPaths)) {
-      due.clear()
-      return undefined
-    }
     const isAllDue = allDueAtMs <= clock.now()
     if (isAllDue) [allDueAtMs, allDoneAtMs] = [Infinity, clock.now()]
     const dropped = isAllDue ? store.view(examineAll) : []

@@ -6,9 +6,8 @@ import {
   type Task,
   v1,
 } from '../../../proto/index.ts'
-import { HOST_PATHS_FORMAT, PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 import { isSystemPath, pathsOverlap } from '../../../services/model/host-path.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isPortable } from './home.ts'
 import { claimedPaths, withUser } from './record.ts'
@@ -27,11 +26,6 @@ interface Planned {
 
 /** An index of host path records that is kept up to date from store changes. */
 export class PathIndex {
-  /**
-   * Whether host paths are tracked. False until an upgrade from a release without path records has
-   * finished.
-   */
-  isEnabled = true
   /** Whether the cluster's log format includes data marks. */
   hasMarks = true
   readonly #records = new Map<string, HostPath>()
@@ -52,8 +46,7 @@ export class PathIndex {
   }
 
   putCluster(cluster: Cluster | undefined): void {
-    this.isEnabled = mayWrite(cluster, HOST_PATHS_FORMAT)
-    this.hasMarks = mayWrite(cluster, PROJECT_DATA_FORMAT)
+    this.hasMarks = !cluster || supports(cluster, 'dataMarks')
   }
 
   put(path: string, record: HostPath | undefined): void {
@@ -82,7 +75,7 @@ export class PathIndex {
 
   /** Whether tasks that use the path must run on the same node to see the same files. */
   connects(path: string): boolean {
-    return this.isEnabled && !isSystemPath(path) && !this.copies(path).some(isPortable)
+    return !isSystemPath(path) && !this.copies(path).some(isPortable)
   }
 
   /**

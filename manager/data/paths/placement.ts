@@ -45,7 +45,6 @@ export function pathLimits(
   context: HostPathContext,
   within?: readonly string[],
 ): readonly PathLimit[] {
-  if (!context.paths.isEnabled) return []
   const homes = pathsOfTask(task).map(bound => ({ bound, home: pathHome(task, bound, context) }))
   const limits = homes.flatMap(({ bound, home }) =>
     awaitsSurvey(task, bound, context)

@@ -1,9 +1,7 @@
 // Records the node on which a path is used, in the same transaction that assigns the task.
 import { make } from '../../../proto/codec.ts'
 import { type PathCopy, type Task, v1 } from '../../../proto/index.ts'
-import { HOST_PATHS_FORMAT } from '../../../proto/log-format.ts'
 import { type BoundPath, isVolatile } from '../../../services/model/host-path.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import { volumeOfBind } from '../volumes/directories/mounts.ts'
 import { directoryOn, withBindVolumes } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
@@ -11,14 +9,6 @@ import { isPortable, ownCopy } from './home.ts'
 import { isPerNode, pathsOfContainer, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
 
 const { MISSING } = v1.PathCopy.State
-
-/**
- * Whether the cluster stores path records. False until the upgrade that introduces them is
- * finished.
- */
-export function recordsPaths(tx: ReadTx): boolean {
-  return mayWrite(tx.list('cluster')[0], HOST_PATHS_FORMAT)
-}
 
 /**
  * Returns the host paths that tie the task to its node, including writable files that are uploaded
@@ -44,7 +34,7 @@ export function recordPaths(tx: Tx, assigned: Task, nodeId: string): readonly st
   const task = spec === assigned.spec ? assigned : { ...assigned, spec }
   const paths = pathsOfTask(task)
   const claimed = claimedPaths(task)
-  if (paths.length + claimed.length === 0 || !recordsPaths(tx)) return []
+  if (paths.length + claimed.length === 0) return []
   const isNew = ({ path, mayCreate }: BoundPath): boolean => {
     const copy = copyOn(tx, path, nodeId)
     if (!copy || isVolatile(path)) return mayCreate

@@ -7,7 +7,6 @@ import { PATHS_PER_REQUEST, pathsRequest } from '../../../services/model/paths-r
 import { queryEngine } from '../../nodes/engines/engine-query.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { VolumeDiscoveryDeps } from '../volumes/discovery.ts'
-import { recordsPaths } from './record.ts'
 import { applySurvey, type PathObservation, type PathSurvey } from './surveyed.ts'
 import { isAgentUp } from '../../../services/model/node.ts'
 
@@ -38,7 +37,7 @@ export async function discoverPaths(
   given: Iterable<string>,
 ): Promise<readonly string[]> {
   const paths = [...new Set(given)]
-  if (paths.length === 0 || !deps.store.view(recordsPaths)) return []
+  if (paths.length === 0) return []
   const survey = await surveyPaths(deps, paths)
   const atMs = survey.isComplete ? deps.clock.now() : 0
   await deps.store.batch(paths, (tx, path) => applySurvey(tx, path, survey, atMs), AUTHOR)
@@ -86,11 +85,7 @@ async function queryNodePaths(
   return states
 }
 
-/**
- * Nodes on release 0.2 only report the file type, so their directories are assumed to have
- * content.
- */
 function observationOf(found: unknown): PathObservation {
-  const facts = (typeof found === 'string' ? { state: found } : found) as Partial<PathFacts> | null
+  const facts = found as Partial<PathFacts> | null
   return { state: STATES.get(facts?.state) ?? CONTENT, identity: String(facts?.identity ?? '') }
 }

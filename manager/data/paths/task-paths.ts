@@ -13,7 +13,7 @@ import { type BoundPath, boundPaths } from '../../../services/model/host-path.ts
 import { isStandalone, taskName } from '../../../services/model/task.ts'
 import { expandedMounts } from '../volumes/mounted.ts'
 import { isTimeZoneMount } from '../../../services/model/time-zone.ts'
-import { ROLE_LIMITS_FORMAT } from '../../../proto/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 
 const NONE: readonly BoundPath[] = []
 /**
@@ -44,7 +44,7 @@ export function pathsOfTask(task: Task): readonly BoundPath[] {
 
 /** Returns the time zone files that a 0.3 node must create if missing, as it cannot omit them. */
 export function timeZonePaths({ spec }: Task, node: Node | undefined): readonly string[] {
-  if ((node?.description?.logFormat ?? 0) >= ROLE_LIMITS_FORMAT) return []
+  if (supports(node?.description, 'optionalTimeZone')) return []
   return (spec?.container?.mounts ?? [])
     .filter(mount => isTimeZoneMount(mount) && !mount.bindMustExist)
     .map(({ source }) => source)

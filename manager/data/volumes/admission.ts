@@ -1,11 +1,9 @@
 import { type Mount, MountType, type ServiceSpec } from '../../../proto/index.ts'
-import { VOLUMES_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { requireEngineVolume } from './directories/limits.ts'
 import { foldName } from '../../state/store/kinds.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /**
@@ -22,15 +20,6 @@ export function checkVolumes(
   const mounts = spec.task?.container?.mounts ?? []
   for (const { type, source } of mounts)
     if (type === MountType.VOLUME) requireEngineVolume(tx, source)
-  if (mounts.some(mount => mount.volumeExclusive)) requireExclusive(tx)
-}
-
-/**
- * @throws StatusError FailedPrecondition if a manager running an earlier release could still become
- * leader
- */
-export function requireExclusive(tx: ReadTx): void {
-  requireFormat(tx.cluster(), VOLUMES_FORMAT, 'exclusive volumes')
 }
 
 /**

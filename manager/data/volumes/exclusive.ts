@@ -16,7 +16,6 @@ import {
 import { hasEnforcedLeases } from '../../../services/model/node.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { requireExclusive } from './admission.ts'
 import { containerVolumes, expandedMounts } from './mounted.ts'
 
 /**
@@ -87,16 +86,9 @@ function exclusiveVolumes(task: Task): readonly string[] {
   return [...mounted, ...labelledExclusive(task)].map(name => name.toLowerCase())
 }
 
-/**
- * @throws StatusError InvalidArgument if the label lists a volume that is not mounted, or
- * FailedPrecondition from requireExclusive()
- */
-export function checkExclusiveLabel(
-  tx: ReadTx,
-  { task, engineConfig }: StandaloneContainerSpec,
-): void {
+/** @throws StatusError InvalidArgument if the label lists a volume that is not mounted */
+export function checkExclusiveLabel({ task, engineConfig }: StandaloneContainerSpec): void {
   const names = labelledExclusive({ spec: task })
-  if (names.length > 0) requireExclusive(tx)
   const mounted = new Set(containerVolumes(engineConfig).map(({ name }) => name))
   for (const name of names)
     if (!mounted.has(name))

@@ -1,7 +1,6 @@
 // The identity of a volume's data. Backups carry it, so that new data under an old name neither
 // expires the backups of the earlier data nor is mistaken for it.
 import type { Volume } from '../../../proto/index.ts'
-import { BACKUP_HISTORY_FORMAT } from '../../../proto/log-format.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { homeNodeIds } from './restore/state.ts'
@@ -18,7 +17,7 @@ export function dataSinceMs({ dataChangedAtMs, meta }: Volume): number {
 }
 
 export function mayStoreIdentity(tx: ReadTx): boolean {
-  return mayWrite(tx.list('cluster')[0], BACKUP_HISTORY_FORMAT)
+  return mayWrite(tx, 'dataIds')
 }
 
 export function withOtherData(volume: Volume, dataId: string, nowMs: number): Volume {

@@ -6,10 +6,8 @@ import {
   type VolumeSpec,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
-import { OWNERS_FORMAT } from '../../../proto/log-format.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { ownerOf, ownerOfMounted } from '../../state/owner.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { copiesAfter, isHeldForBackup, isHeldForRollback, blockingMove, ownerOn } from './home.ts'
@@ -133,7 +131,6 @@ function newVolume(
 }
 
 function withOwner(tx: ReadTx, task: Task, volume: Volume): Volume {
-  if (!mayWrite(tx.list('cluster')[0], OWNERS_FORMAT)) return volume
   const owner = ownerOfMounted(volume.spec?.annotations ?? null, ownerOf(tx, 'task', task))
   return { ...volume, owner }
 }

@@ -1,6 +1,6 @@
 import type { TransferBody } from '../../../proto/frame-transfer.ts'
 import type { Node } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { tryParseJson } from '../../../runtime/json.ts'
 import { readBody } from '../../../runtime/read-body.ts'
@@ -25,8 +25,7 @@ import {
 
 const MAX_RESPONSE_BYTES = 256 * 1024
 
-export const storesBundles = (node: Node): boolean =>
-  (node.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT
+export const storesBundles = (node: Node): boolean => supports(node.description, 'bundles')
 
 export function bundleContent(stack: string, hash: string): StoredContent {
   const key = bundleKey(stack, hash)

@@ -1,7 +1,6 @@
 // Keeps each built image and bundle on two nodes for as long as a retained revision needs it.
 // @see docs/design/images.md
 import { type Node, TaskState } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { BUNDLE_GRACE_MS } from '../../../services/model/bundle-transfer.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import {
@@ -129,7 +128,7 @@ export class ContentKeeper implements LeaderLoop {
 
   async #report(writer: LoopWriter): Promise<void> {
     const { store } = this.#deps
-    if (!store.view(tx => mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT))) return
+    if (!store.view(tx => mayWrite(tx, 'contentProblems'))) return
     // Undefined keeps the stored problem, which an earlier leader may have reported.
     const problems = new Map<string, string | undefined>()
     for (const { serviceIds, copies } of this.#needs.values()) {

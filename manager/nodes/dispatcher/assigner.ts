@@ -174,7 +174,7 @@ export class Assigner {
     this.#late.clear()
     store.view(tx => this.#markNetworks(tx))
     store.view(tx => this.#markRoutes(tx))
-    const [patches, entries] = [new TableChanges(true), new TableChanges(false)]
+    const shared = new TableChanges()
     const delay = duration(registry, 'skein_dispatcher_assignment_delay_seconds', IO)
     const pace = new TimeSlicer(clock)
     const reportWithinMs = reportDelayMs(this.#dirty.size)
@@ -187,7 +187,7 @@ export class Assigner {
       if (!session?.open) continue
       const changes = store.view(tx =>
         session.assign(this.#setOf(tx, session, isDirty), {
-          shared: session.takesPatches ? patches : entries,
+          shared,
           routes: { table: this.#routesOf(tx, session), shared: this.#routeChanges },
           kept: session.assigned ? undefined : this.#keptBy(tx, session),
           tablesVersion: this.#sentVersion,

@@ -35,6 +35,7 @@ import type { AgentPeer } from './session.ts'
 import { SessionRegistry } from './session-registry.ts'
 import { StatusQueue } from './status-queue.ts'
 import { StreamRendezvous, type DispatcherFrameStream } from './streams.ts'
+import { isTooOld, PREVIOUS_RELEASE } from '../../../proto/log-format.ts'
 
 /** How often a new leader counts the nodes that have not reconnected yet. */
 const RETURN_CHECK_MS = 50
@@ -146,12 +147,6 @@ export class Dispatcher implements LeaderLoop {
     return Math.max(1, this.#deps.clock.monotonic() - (contact.lostMs ?? contact.heardMs))
   }
 
-  /** Whether the node is connected with an agent that cannot serve routes. */
-  ignoresRoutes(nodeId: string): boolean {
-    const session = this.#roster.get(nodeId)
-    return session?.open === true && !session.takesRoutes
-  }
-
   /** Returns the IDs of the connected nodes. */
   connected(): readonly string[] {
     return this.#roster.nodeIds()
@@ -181,14 +176,17 @@ export class Dispatcher implements LeaderLoop {
   /**
    * Requests a stream (for logs or engine calls) from a node and waits for the node to open it.
    * @throws StatusError Unavailable if the node is not connected; DeadlineExceeded if it does not
-   * open the stream in time
+   * open the stream in time; FailedPrecondition if it could misread a volume order
    */
   openStream(nodeId: string, request: StreamRequest): Promise<DispatcherFrameStream> {
     const session = this.#roster.get(nodeId)
-    if (!session?.open) {
-      const node = this.#deps.store.view(tx => tx.get('node', nodeId))
-      const name = nodeName(node ?? { id: nodeId })
+    const node = this.#deps.store.view(tx => tx.get('node', nodeId))
+    const name = nodeName(node ?? { id: nodeId })
+    if (!session?.open)
       return Promise.reject(new StatusError('Unavailable', `node ${name} is not connected`))
+    if (request.kind === 'volume' && isTooOld(node?.description)) {
+      const message = `node ${name} runs a release before ${PREVIOUS_RELEASE.version}; upgrade it`
+      return Promise.reject(new StatusError('FailedPrecondition', message))
     }
     const id = request.id || newId(this.#deps.random)
     const sendRequest = (): void => session.send({ stream: { ...request, id } })

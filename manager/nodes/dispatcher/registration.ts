@@ -35,6 +35,9 @@ export function descriptionOf(hello: SessionHello): NodeDescription {
       'FailedPrecondition',
       `the agent uses protocol version ${hello.protocol}, but this manager uses version ${PROTOCOL}; install the same version of Skein on both`,
     )
+  // An agent that ignores patches would send requests to tasks that no longer exist.
+  if (!hello.takesPatches)
+    throw new StatusError('FailedPrecondition', 'the agent is too old; upgrade Skein on its node')
   if (!hello.description)
     throw new StatusError(
       'InvalidArgument',

@@ -7,8 +7,10 @@ import { type EndpointChange, type NetworkTable, v1 } from '../../../proto/index
 import { hasCode } from '../../../runtime/errors.ts'
 import { tableSum } from '../../../services/net/table-sum.ts'
 import type { ChangeBatch, ReadTx, Store } from '../../state/store/types.ts'
-import { type TableChangeMessage, bareEntry, changeOf } from './table-changes.ts'
+import { type TableChangeMessage, changeOf } from './table-changes.ts'
 import { NetworkTables } from './tables.ts'
+
+const NO_ENTRY = make(v1.EndpointEntry, {})
 
 /** The endpoint tables that an agent has retained from its previous session. */
 export interface KnownTables {
@@ -123,7 +125,8 @@ export class TablesSince {
     const changes: EndpointChange[] = []
     for (const entry of endpoints)
       if (ids.delete(entry.taskId)) changes.push({ networkId, removed: false, entry })
-    for (const id of ids) removals.push({ networkId, removed: true, entry: bareEntry(id) })
+    for (const id of ids)
+      removals.push({ networkId, removed: true, entry: { ...NO_ENTRY, taskId: id } })
     const change = changeOf(
       table,
       {

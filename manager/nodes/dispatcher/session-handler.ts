@@ -128,13 +128,12 @@ export class SessionHandler {
     const { store, log } = this.#deps
     try {
       const description = descriptionOf(hello)
-      session.takesPatches = hello.takesPatches
       session.takesRoutes = hello.takesRoutes
       session.knownRoutes = hello.knownRoutes
       session.knownTables = hello.knownTables ?? undefined
       session.instance = hello.instance ?? undefined
       admitSession(this.#limit, session.nodeId)
-      const node = await this.#registerPatiently(session, description, hello.takesReceived)
+      const node = await this.#registerPatiently(session, description)
       if (!node || !this.#roster.has(session)) return
       session.open = true
       const cluster = store.view(tx => tx.list('cluster')[0])
@@ -249,11 +248,8 @@ export class SessionHandler {
   async #registerPatiently(
     session: DispatcherSession,
     description: NodeDescription,
-    takesReceived: boolean,
   ): Promise<Node | undefined> {
-    const cancel = this.#deps.clock.after(RECEIVED_MS, () => {
-      if (takesReceived) session.send({ received: {} })
-    })
+    const cancel = this.#deps.clock.after(RECEIVED_MS, () => session.send({ received: {} }))
     try {
       const term = this.#term()
       if (term) await checkClaim(this.#claimDeps(term), session)

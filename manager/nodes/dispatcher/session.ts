@@ -92,8 +92,6 @@ export class DispatcherSession {
   hasEnded = false
   /** Set once the node is registered and may receive messages. */
   open = false
-  /** Whether the agent supports incremental updates (patches) to endpoint tables. */
-  takesPatches = false
   /** The endpoint tables that the agent already had when the session began. */
   knownTables: KnownTables | undefined
   /** Whether the agent runs a proxy. Other agents are sent no routes or keys. */

@@ -7,7 +7,6 @@ import {
   TaskState,
   type TaskStatus,
 } from '../../../proto/index.ts'
-import { CRASH_LOOP_FORMAT, LISTENERS_FORMAT } from '../../../proto/log-format.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import { isSameStatus } from '../../../services/model/task-fields.ts'
 import { duration, incrementCounter, PHASE_SECONDS, SIZE } from '../../metrics/instruments.ts'
@@ -212,12 +211,9 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
 
 /** Removes the fields that the cluster's log format does not support yet. */
 function storable(tx: Tx, status: TaskStatus): TaskStatus {
-  let { container } = status
-  if (container?.crashLoop && !mayWrite(tx.cluster(), CRASH_LOOP_FORMAT))
-    container = { ...container, crashLoop: null }
-  if (container?.listeners && !mayWrite(tx.cluster(), LISTENERS_FORMAT))
-    container = { ...container, listeners: null }
-  return container === status.container ? status : { ...status, container }
+  const { container } = status
+  if (!container?.listeners || mayWrite(tx, 'listeners')) return status
+  return { ...status, container: { ...container, listeners: null } }
 }
 
 /**

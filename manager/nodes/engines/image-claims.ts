@@ -19,7 +19,6 @@ import {
   versionOf,
 } from '../../../services/docker/images/version.ts'
 import { recordedVersion, withRecordedImages } from '../../../services/model/recorded-images.ts'
-import { storesVersions } from './image-id.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { type ImageReceiver, locateVersion, receiverOf } from './locate-image.ts'
 import { runningImages } from './running-images.ts'
@@ -86,11 +85,6 @@ function requireClaimant(
   const task = tx.get('task', taskId)
   if (task?.nodeId !== nodeId)
     throw new StatusError('PermissionDenied', `task ${taskId} is not assigned to node ${nodeId}`)
-  if (!storesVersions(tx))
-    throw new StatusError(
-      'Unimplemented',
-      'image versions cannot be recorded until the cluster upgrade is finished',
-    )
   const claimant = claimantOf(tx, task, mountedImage || (task.spec?.container?.image ?? ''))
   if (claimant) return claimant
   throw new StatusError('PermissionDenied', `task ${taskId} does not use the requested image`)

@@ -2,7 +2,6 @@
 // run the same image and a rollback restores that image.
 // @see docs/design/images.md
 import type { ImageVersion, RecordedImage, Service, ServiceSpec } from '../../../proto/index.ts'
-import { IMAGE_VERSIONS_FORMAT } from '../../../proto/log-format.ts'
 import {
   NO_VERSION,
   isKnownVersion,
@@ -12,8 +11,6 @@ import {
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { withRecordedImages } from '../../../services/model/recorded-images.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
-import type { ReadTx } from '../../state/store/types.ts'
 
 export interface ImagePin extends ImageVersion {
   /** The fingerprint by which the image was identified while it had no digest. */
@@ -51,27 +48,20 @@ export const NO_PIN: ImagePin = { ...NO_VERSION, platforms: [] }
  * @param service undefined if the service is being created
  */
 export function withImageId(
-  tx: ReadTx,
   spec: ServiceSpec,
   service: Service | undefined,
   images: ResolvedImages,
 ): ServiceSpec {
   const { pin, running = [], isRestored } = images.get(specName(spec)) ?? {}
   if (isRestored) return spec
-  // Managers from an earlier release would drop the digest and the platforms.
-  const storable = storesVersions(tx)
-    ? pin
-    : pin && (pin.digest ? NO_PIN : { ...pin, platforms: [], isEmulated: false })
-  const next = withPin(spec, storable ?? NO_PIN)
+  const next = withPin(spec, pin ?? NO_PIN)
   const before = service?.spec
   if (!before || imageOf(before) !== imageOf(spec)) return next
   const kept = withPinOf(before, spec)
   if (!pin) return kept
   const current = versionOf(before.task?.container)
   if (isKnownVersion(current))
-    return isPinned(current, pin)
-      ? withPlatforms(kept, storable ?? NO_PIN, replacesTasks(before, kept))
-      : next
+    return isPinned(current, pin) ? withPlatforms(kept, pin, replacesTasks(before, kept)) : next
   // Pinning an image changes the spec, so pin one only if the tasks have to be replaced anyway.
   const isOutdated = [...service.images, ...running].some(
     ({ reference, version }) =>
@@ -90,9 +80,8 @@ export function isPinned(version: ImageVersion, pin: ImagePin): boolean {
  * If a service's spec does not pin an image, records the image that its tasks were running, so that
  * a later rollback can restore it.
  */
-export function withRunningImages(tx: ReadTx, service: Service, images: ResolvedImages): Service {
-  const running = images.get(nameOf(service))?.running ?? []
-  return storesVersions(tx) ? withRecordedImages(service, running) : service
+export function withRunningImages(service: Service, images: ResolvedImages): Service {
+  return withRecordedImages(service, images.get(nameOf(service))?.running ?? [])
 }
 
 /**
@@ -101,11 +90,6 @@ export function withRunningImages(tx: ReadTx, service: Service, images: Resolved
  */
 export function restoredImages(spec: ServiceSpec): ResolvedImages {
   return new Map([[specName(spec), { pin: undefined, running: [], isRestored: true }]])
-}
-
-/** Whether the log's format version allows digests and recorded images to be stored. */
-export function storesVersions(tx: ReadTx): boolean {
-  return mayWrite(tx.list('cluster')[0], IMAGE_VERSIONS_FORMAT)
 }
 
 /** Returns `spec` with the image pin copied from `source`. */

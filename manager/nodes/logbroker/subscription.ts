@@ -140,15 +140,12 @@ export class LogSubscription {
   #ask(nodeId: string, taskIds: readonly string[]): void {
     for (const id of taskIds) this.#covered.add(id)
     const taskSinceMs = Object.fromEntries(taskIds.map(id => [id, this.#sinceMs(id)]))
-    // Agents from release 0.2 support only a single start time for all tasks.
-    const sinceMs = Math.min(...Object.values(taskSinceMs))
     const tail = this.#planned ? -1 : this.#query.tail
-    const query = { ...this.#query, taskIds, tail, sinceMs, taskSinceMs }
+    const query = { ...this.#query, taskIds, tail, taskSinceMs }
     const isNew = this.#positions.filter()
     const stream = new NodeStream(this.#deps, nodeId, query, {
       entry: entry => {
-        const isWanted = entry.timeMs >= (taskSinceMs[entry.taskId] ?? 0)
-        if (!query.follow || (isWanted && isNew(entry))) this.#entry(entry)
+        if (!query.follow || isNew(entry)) this.#entry(entry)
       },
       end: error => this.#ended(stream, error),
       lostLeadership: error => this.#end(error),

@@ -1,13 +1,11 @@
 import { CredentialKind, type Node, NodeRole } from '../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../proto/log-format.ts'
+import { LOG_FORMAT, supports } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import { boundOwners } from '../../state/name-binding.ts'
 import { equal } from '../../../runtime/equal.ts'
 
-/** Releases before this format stored console sessions in cookies, which other ports received. */
-const COOKIELESS_FORMAT = 6
 const WORKLOAD_KINDS = ['service', 'container'] as const
 
 /**
@@ -58,7 +56,9 @@ export async function finishUpgrade(
   )
   // These migrations do not require the caller to have permissions on users or stacks.
   const internal = { author, ownUse: true }
-  if (result.before < COOKIELESS_FORMAT) await store.update(closeSessions, internal)
+  // The previous release stored console sessions in cookies, which other ports received.
+  if (!supports({ logFormat: result.before }, 'cookielessSessions'))
+    await store.update(closeSessions, internal)
   await store.batch(workloads, (tx, { kind, id }) => bindNames(tx, kind, id), internal)
   return result
 }

@@ -149,22 +149,14 @@ export class TransactionSize {
     return this.#writers
   }
 
-  /**
-   * @param shortens whether tasks are written without the fields that they share with other tasks
-   */
-  add(
-    kind: Kind,
-    object: StoreObject | undefined,
-    before: StoreObject | undefined,
-    shortens: boolean,
-  ): void {
+  add(kind: Kind, object: StoreObject | undefined, before: StoreObject | undefined): void {
     this.#changes += 1
     this.#firstWriter ??= this.item
     if (this.#lastWriter !== this.item) this.#writers += 1
     this.#lastWriter = this.item
     if (object === undefined) return
     let omitted: readonly string[] = []
-    if (shortens && kind === 'task') {
+    if (kind === 'task') {
       const task = object as Parameters<typeof sharesParts>[1]
       const isKnown = this.#specs.has(task.spec)
       if (isKnown || sharesParts(before as typeof task | undefined, task)) omitted = SHARED
@@ -208,7 +200,7 @@ function fill<T, R>(
   load: TransactionSize,
 ): BatchResult<T, R>['done'] {
   assert(tx instanceof Transaction, 'a batch requires a store that tracks the size of writes')
-  tx.onWrite = (kind, object, before) => load.add(kind, object, before, tx.shortens)
+  tx.onWrite = (kind, object, before) => load.add(kind, object, before)
   begin?.(tx)
   const done: { item: T; value: R }[] = []
   const endMs = clock && items.length > 1 ? clock.monotonic() + SLICE_MS : Infinity

@@ -1,23 +1,24 @@
 import type { Cluster } from '../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../proto/log-format.ts'
+import { LOG_FORMAT, NEW_FEATURES, type NewFeature, supports } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import type { ReadTx } from './types.ts'
 
-/**
- * Whether the cluster's log may contain entries of this format version (see proto/log-format.ts).
- * Always true if the store has no cluster yet.
- */
-export function mayWrite(cluster: Cluster | undefined, format: number): boolean {
-  return cluster === undefined || cluster.logFormat >= format
+/** Whether the cluster may store a feature. A store that has no cluster yet may store anything. */
+export function mayWrite(tx: ReadTx, feature: NewFeature): boolean {
+  return tx.list('cluster').every(cluster => supports(cluster, feature))
 }
 
 /**
- * Throws if a feature is unavailable because the cluster upgrade is not complete.
- * @param format the first format version that supports the feature
- * @param what the feature as a plural noun, such as "users"
+ * Rejects a feature until the cluster upgrade is finished.
+ * @param what a plural noun, if the feature's own is not specific enough
  * @throws StatusError FailedPrecondition
  */
-export function requireFormat(cluster: Cluster, format: number, what: string): void {
-  if (mayWrite(cluster, format)) return
+export function requireFeature(
+  tx: ReadTx,
+  feature: NewFeature,
+  what: string = NEW_FEATURES[feature],
+): void {
+  if (mayWrite(tx, feature)) return
   throw new StatusError(
     'FailedPrecondition',
     `${what} are not available until the cluster upgrade is finished; to finish it, which prevents a downgrade to the earlier release, run: skein upgrade --finish`,

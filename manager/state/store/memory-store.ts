@@ -230,8 +230,7 @@ export class MemoryStore implements Store {
       await proposer.confirm?.(timeoutMs)
       return this.#try(change, options, timeoutMs - (clock.monotonic() - startMs), true)
     }
-    const [cluster] = this.#tables.of('cluster').list()
-    const tx = new Transaction(this.#tables, this.#version, clock.now(), cluster?.logFormat)
+    const tx = new Transaction(this.#tables, this.#version, clock.now())
     let value: T
     try {
       value = change(tx)

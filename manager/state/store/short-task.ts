@@ -28,12 +28,6 @@ export class TaskShortener {
    * transaction.
    */
   readonly #whole = new Map<Task['spec'], { readonly task: Task; readonly number: number }>()
-  readonly #writesChanges: boolean
-
-  /** @param writesChanges whether the log format allows updates of individual fields */
-  constructor(writesChanges: boolean) {
-    this.#writesChanges = writesChanges
-  }
 
   /**
    * @param number the action's position in the transaction, starting at 1
@@ -50,8 +44,8 @@ export class TaskShortener {
       this.#whole.set(task.spec, { task, number })
       return action
     }
-    if (isAsStored && stored && this.#writesChanges) return changeOf(baseVersion, task, stored)
-    const like = isAsStored ? 0 : (other?.number ?? 0)
+    if (isAsStored && stored) return changeOf(baseVersion, task, stored)
+    const like = other?.number ?? 0
     const shortTask = { ...task, spec: null, serviceLabels: {}, engine: null }
     return { kind, baseVersion, like, object: 'shortTask', shortTask }
   }

@@ -1,16 +1,9 @@
 import { StatusError } from '../../../runtime/errors.ts'
-import { DESCRIPTORS, KINDS } from '../../../services/kinds/descriptors.ts'
+import { KINDS } from '../../../services/kinds/descriptors.ts'
 import { copyOfTask } from '../../../services/model/task-fields.ts'
 import { LIMITS } from '../../../services/spec/limits.ts'
-import {
-  LOG_FORMAT,
-  REQUIREMENTS_FORMAT,
-  SHORT_TASKS_FORMAT,
-  TASK_CHANGES_FORMAT,
-} from '../../../proto/log-format.ts'
 import { ActionKind, type Meta, type StoreAction, type Task } from '../../../proto/index.ts'
 import { SPEC_CHANGED, actionOf, describe, hasUniqueNames, metaOf, nameOf } from './kinds.ts'
-import { requireFormat } from './log-format.ts'
 import { TaskShortener } from './short-task.ts'
 import { TableSet } from './tables.ts'
 import type { Kind, StoreObject, Tables, Tx } from './types.ts'
@@ -39,10 +32,7 @@ export class Transaction extends View implements Tx {
   onWrite:
     | ((kind: Kind, object: StoreObject | undefined, before: StoreObject | undefined) => void)
     | undefined
-  /** Whether task entries in the Raft log omit the fields that they share with other tasks. */
-  readonly shortens: boolean
   readonly #nowMs: number
-  readonly #logFormat: number
   readonly #written = new TableSet()
   readonly #writes = new Map<Kind, Map<string, Write>>()
   /**
@@ -50,23 +40,13 @@ export class Transaction extends View implements Tx {
    * ID.
    */
   readonly #required = new Map<string, { readonly kind: Kind; readonly object: StoreObject }>()
-  readonly #hasRequirements: boolean
-  readonly #hasChanges: boolean
 
-  constructor(tables: TableSet, version: number, nowMs: number, logFormat = LOG_FORMAT) {
+  constructor(tables: TableSet, version: number, nowMs: number) {
     super(tables, version)
-    this.shortens = logFormat >= SHORT_TASKS_FORMAT
-    this.#hasRequirements = logFormat >= REQUIREMENTS_FORMAT
-    this.#hasChanges = logFormat >= TASK_CHANGES_FORMAT
     this.#nowMs = nowMs
-    this.#logFormat = logFormat
   }
 
   create<K extends Kind>(kind: K, object: Tables[K]): void {
-    const { logFormat, snapshot } = DESCRIPTORS[kind]
-    // Check against the cluster object again, because this transaction may have raised the
-    // cluster's log format version.
-    if (logFormat > this.#logFormat) requireFormat(this.cluster(), logFormat, snapshot.field)
     if (object.id === '') throw new StatusError('InvalidArgument', `${kind}: an ID is required`)
     if (this.get(kind, object.id) !== undefined) {
       throw new StatusError('AlreadyExists', `${kind} ${object.id} already exists`)
@@ -161,10 +141,9 @@ export class Transaction extends View implements Tx {
    */
   actions(): StoreAction[] {
     const actions: StoreAction[] = []
-    const shortener = this.shortens ? new TaskShortener(this.#hasChanges) : undefined
+    const shortener = new TaskShortener()
     const add = (action: StoreAction, base?: StoreObject): void => {
-      const shortened = shortener?.shorten(action, actions.length + 1, base as Task | undefined)
-      actions.push(shortened ?? action)
+      actions.push(shortener.shorten(action, actions.length + 1, base as Task | undefined))
     }
     for (const kind of KINDS) {
       for (const [id, { base, replaced }] of this.#writes.get(kind) ?? []) {
@@ -183,11 +162,7 @@ export class Transaction extends View implements Tx {
     for (const { kind, object } of this.#required.values()) {
       // Skip objects that this transaction writes, because their versions are checked anyway.
       if (this.#writes.get(kind)?.has(object.id)) continue
-      const { version } = metaOf(object)
-      // Managers of earlier releases do not support REQUIRE actions, so write the object back
-      // unchanged instead.
-      if (this.#hasRequirements) add(actionOf(ActionKind.REQUIRE, version, kind, object))
-      else add(actionOf(ActionKind.UPDATE, version, kind, object), object)
+      add(actionOf(ActionKind.REQUIRE, metaOf(object).version, kind, object))
     }
     return actions
   }

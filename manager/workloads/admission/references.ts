@@ -7,7 +7,6 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from '../../../proto/index.ts'
-import { ZERO_WINDOW_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
@@ -16,7 +15,6 @@ import { subnetAt, subnetsOf } from '../../../services/net/subnets.ts'
 import { addressFor, ipv6AddressFor } from '../../../services/template/expand.ts'
 import { withDirectoryVolumes } from '../../data/volumes/directories/mounts.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import { withExactNames } from './joined.ts'
 import { resolveRollout } from './order.ts'
 import { withErrorContext } from './error-context.ts'
@@ -33,11 +31,8 @@ export function resolveReferences(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
   if (!task) return spec
   const what = `service ${specName(spec)}`
   const rollout = resolveRollout(tx, spec.rollout)
-  // During an upgrade, omit `explicitZeroWindow`, because an earlier release would drop it. The
-  // field only affects the Docker API's output.
-  const { explicitZeroWindow: _, ...earlier } = spec
   return {
-    ...(mayWrite(tx.list('cluster')[0], ZERO_WINDOW_FORMAT) ? spec : earlier),
+    ...spec,
     rollout,
     routes: resolveServiceRoutes(tx, spec),
     task: resolveTaskReferences(tx, task, what, desiredReplicas(spec) ?? 1),

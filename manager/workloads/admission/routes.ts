@@ -1,12 +1,6 @@
 // Converts the routes of a spec to their stored form: adds the routes that labels declare, and
 // resolves the secrets that hold certificates.
-import type {
-  Cluster,
-  ServiceSpec,
-  StandaloneContainerSpec,
-  WebRoute,
-} from '../../../proto/index.ts'
-import { ROUTE_OPTIONS_FORMAT, ROUTES_FORMAT } from '../../../proto/log-format.ts'
+import type { ServiceSpec, StandaloneContainerSpec, WebRoute } from '../../../proto/index.ts'
 import { objectOf, textOf, textsOf } from '../../../services/docker/containers/run-body.ts'
 import { bodyOf } from '../../../services/fields/docker-create.ts'
 import { stacksOfLabels } from '../../../services/model/compose-project.ts'
@@ -22,7 +16,7 @@ import { normalizeRoute } from '../../../services/routes/normalize.ts'
 import { type RoutableWorkload, validateWorkloadRoutes } from '../../../services/routes/workload.ts'
 import { failFor } from '../../../services/spec/check.ts'
 import { labelsOf, middlewareDefinitions } from '../../nodes/routes/middleware-definitions.ts'
-import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
+import { mayWrite, requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withErrorContext } from './error-context.ts'
 import { hasExpectedOwner, type ReferringWorkload, trusts } from '../../state/name-binding.ts'
@@ -76,7 +70,6 @@ function resolve(
   const routes = withDerivedRoutes(workload.routes, source, fail)
   if (routes.length === 0) return routes
   validateWorkloadRoutes({ ...workload, routes }, fail)
-  if (cluster) requireFormat(cluster, ROUTES_FORMAT, 'routes')
   const owner = stacksOfLabels(workload.labels)[0] ?? name
   // Compose creates a container before it removes the one that it replaces.
   const predecessors = (): readonly ReferringWorkload[] =>
@@ -84,7 +77,7 @@ function resolve(
       ? tx.byName(kind, name)
       : tx.list(kind).filter(each => storedOwner(each) === owner)
   const located = withSharedMiddlewares(tx, routes, owner, predecessors).map(route =>
-    withAuthScope(tx, storable(cluster, route), owner),
+    withAuthScope(tx, storable(tx, route), owner),
   )
   return mapCertificateSecrets(located, ({ secretId, secretName }) => {
     const secret = withErrorContext(what, () => tx.resolve('secret', secretId || secretName))
@@ -137,12 +130,11 @@ function withAuthScope(tx: ReadTx, route: WebRoute, owner: string): WebRoute {
  * Keeps the options that the previous release lacks out of the log during an upgrade. That release
  * accepted the labels for them and closed the route, so such a workload can still be deployed.
  */
-function storable(cluster: Cluster | undefined, route: WebRoute): WebRoute {
+function storable(tx: ReadTx, route: WebRoute): WebRoute {
   const { backendTls, cors, rewrites, forwardAuth } = route
   const isNew = backendTls || cors || rewrites.length > 0 || forwardAuth?.cookies.length
-  if (!cluster || !isNew || mayWrite(cluster, ROUTE_OPTIONS_FORMAT)) return route
-  if (!route.fromLabels)
-    requireFormat(cluster, ROUTE_OPTIONS_FORMAT, 'backend_tls, cors and forward auth cookies')
+  if (!isNew || mayWrite(tx, 'routeOptions')) return route
+  if (!route.fromLabels) requireFeature(tx, 'routeOptions')
   return {
     ...route,
     backendTls: false,

@@ -1,15 +1,7 @@
 import { make } from '../../../proto/codec.ts'
 import { RolloutPhase, v1, type Service, type ServiceSpec } from '../../../proto/index.ts'
-import {
-  CARRIED_FILES_FORMAT,
-  CRON_SYNTAX_FORMAT,
-  SCHEDULES_FORMAT,
-  PROJECT_DATA_FORMAT,
-} from '../../../proto/log-format.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
-import { hasCarriedFileFields } from '../../../services/model/carried-files.ts'
 import { displayName, specName } from '../../../services/model/object-names.ts'
-import { isBasicSyntax } from '../../../services/schedule/cron.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
 import { modeName } from '../../../services/model/service.ts'
 import { isPaused } from '../../../services/model/update.ts'
@@ -25,7 +17,7 @@ import { checkPorts } from '../../allocator/ports.ts'
 import { withRollout } from '../rollout/begin.ts'
 import { restored } from '../rollout/restore.ts'
 import { runsWith } from '../schedules/runs.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
+import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { checkVolumes } from '../../data/volumes/admission.ts'
 import {
@@ -67,9 +59,9 @@ export function admitNewService(
   requested: ServiceSpec,
   { nowMs, images, message }: SpecOrigin,
 ): Service {
-  checkFormat(tx, requested)
+  checkFeatures(tx, requested)
   const resolved = resolveReferences(tx, withHiddenValues(requested, null))
-  const spec = withImageId(tx, resolved, undefined, images)
+  const spec = withImageId(resolved, undefined, images)
   checkPorts(tx, spec, '')
   checkVolumes(tx, spec)
   return newService(id, spec, nowMs, message)
@@ -112,9 +104,8 @@ export function admitServiceUpdate(
       `service mode change is not allowed (from ${modeName(before)} to ${modeName(submitted)}); remove the service and create it again`,
     )
   }
-  checkFormat(tx, submitted)
+  checkFeatures(tx, submitted)
   const spec = withImageId(
-    tx,
     keepCredentials(resolveReferences(tx, submitted), service),
     service,
     images,
@@ -126,7 +117,7 @@ export function admitServiceUpdate(
   checkVolumes(tx, spec, before)
   const hasCapacity = checkSize(spec, before)
   const next = {
-    ...withRunningImages(tx, service, images),
+    ...withRunningImages(service, images),
     spec,
     previousSpec: hasCapacity ? before : null,
     previousSpecVersion: hasCapacity ? (service.meta?.specVersion ?? 0) : 0,
@@ -161,21 +152,8 @@ export function newService(id: string, spec: ServiceSpec, nowMs: number, message
   return withRollout(undefined, service, nowMs)
 }
 
-/**
- * Rejects settings that an earlier release would drop, for as long as a downgrade to that release
- * is possible.
- */
-function checkFormat(tx: ReadTx, spec: ServiceSpec): void {
-  const [cluster] = tx.list('cluster')
-  if (cluster && hasCarriedFileFields(spec))
-    requireFormat(cluster, CARRIED_FILES_FORMAT, 'directory entries and writable configs')
-  if (cluster && bundlesOf(spec.task?.container).length > 0)
-    requireFormat(cluster, PROJECT_DATA_FORMAT, 'large project files')
-  const { schedule } = spec
-  if (!cluster || !schedule) return
-  requireFormat(cluster, SCHEDULES_FORMAT, 'job schedules')
-  if (!isBasicSyntax(schedule.cron))
-    requireFormat(cluster, CRON_SYNTAX_FORMAT, 'schedules with @every, N/STEP or full names')
+function checkFeatures(tx: ReadTx, spec: ServiceSpec): void {
+  if (bundlesOf(spec.task?.container).length > 0) requireFeature(tx, 'bundles')
 }
 
 /**

@@ -5,7 +5,6 @@ import {
   VolumeLocality,
   type VolumeBackup,
 } from '../../../proto/index.ts'
-import { FAILOVER_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
 import { specName } from '../../../services/model/object-names.ts'
@@ -15,7 +14,6 @@ import { formatDuration } from '../../../services/resource/parse.ts'
 import { destinationName, findDestination } from '../../../services/model/backup-destinations.ts'
 import { releaseObstacle } from '../../data/volumes/directories/limits.ts'
 import { nameOf } from '../../state/store/kinds.ts'
-import { requireFormat } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isDirectory } from '../../data/volumes/backup/sources.ts'
 import { homeOf } from '../../data/volumes/home.ts'
@@ -48,7 +46,6 @@ export function requireWorkingFailover(tx: ReadTx, volume: Volume): void {
   const { failover } = volume
   if (!failover) return
   const backup = failoverBackup(tx, volume)
-  requireFormat(tx.cluster(), FAILOVER_FORMAT, 'volume failovers')
   const name = nameOf('volume', volume)
   const invalid = (problem: string): StatusError =>
     new StatusError('InvalidArgument', `volume ${name}: ${problem}`)

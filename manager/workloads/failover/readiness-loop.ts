@@ -1,5 +1,4 @@
 import type { Volume } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
 import { holdsResources } from '../../../services/model/task.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
@@ -33,9 +32,7 @@ export function failoverEvaluator(deps: LoopDeps): LeaderLoop {
     const [nowMs, beganMs] = [clock.now(), clock.monotonic()]
     if (beganMs < pausedUntilMs) return nowMs + pausedUntilMs - beganMs
     const volumes = store.view(tx =>
-      mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)
-        ? tx.list('volume').filter(isTracked)
-        : [],
+      mayWrite(tx, 'failoverReadiness') ? tx.list('volume').filter(isTracked) : [],
     )
     isActive = volumes.length > 0
     if (!isActive) return undefined

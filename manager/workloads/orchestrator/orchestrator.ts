@@ -39,8 +39,7 @@ import { findRollbackConflict } from '../../nodes/routes/changes.ts'
 import { isHeldForRollback } from '../../data/volumes/home.ts'
 import { missingDataNotes } from '../../data/marks/notes.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
-import { LISTENERS_FORMAT } from '../../../proto/log-format.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
@@ -176,7 +175,7 @@ export function orchestrator(
       begin: tx => {
         nodes = nodesById(tx)
         defaultLogDriver = tx.list('cluster')[0]?.spec?.defaultLogDriver ?? null
-        storesListeners = tx.list('cluster').some(each => mayWrite(each, LISTENERS_FORMAT))
+        storesListeners = supports(tx.list('cluster')[0], 'listeners')
         rooms = new Map()
         unfit = new Map()
         findStaleSender = staleSenderFinder(tx)

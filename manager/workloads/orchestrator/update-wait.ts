@@ -10,7 +10,7 @@ import { type PlanDraft, onDrainedNode, onLostNode } from './draft.ts'
 import { isRunning, type TaskSlot, wanted } from './slots.ts'
 import { awaitsReturn, whyExclusive } from './takeover.ts'
 import { withKeptVolumes, keptVolumesOf } from '../../../services/model/kept-volumes.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 
 const RECHECK_MS = 2_000
 /** These reasons have no codes, so that managers of an earlier release can display them. */
@@ -65,7 +65,7 @@ function awaitsVolumeReport(draft: PlanDraft, slot: TaskSlot): boolean {
       !task.status?.anonymousVolumes &&
       !onLostNode(draft, task) &&
       !onDrainedNode(draft, task) &&
-      (draft.node(task.nodeId)?.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT,
+      supports(draft.node(task.nodeId)?.description, 'keptVolumes'),
   )
 }
 

@@ -8,12 +8,10 @@ import {
   type Service,
   v1,
 } from '../../../proto/index.ts'
-import { ATOMIC_REVISIONS_FORMAT, REVISIONS_FORMAT } from '../../../proto/log-format.ts'
 import { redacted } from '../../../services/fields/field.ts'
 import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
 import { SPEC_CHANGED } from '../../state/store/kinds.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 
 /** The default number of revisions to retain per service, not counting pinned revisions. */
@@ -45,16 +43,12 @@ export function saveService(
 }
 
 /**
- * Stores the revision history of a service that was updated in this transaction, unless the history
- * must be written in a separate transaction. Returns the IDs of the new revisions.
+ * Stores the revision history of a service that was updated in this transaction. Returns the IDs
+ * of the new revisions.
  */
 export function recordRevision(tx: Tx, id: string, author: string): readonly string[] {
   const service = tx.get('service', id)
   if (!service?.meta) return []
-  // Earlier releases require the revision to include the spec version, which is not known until the
-  // transaction commits.
-  const isNew = service.meta.specVersion === SPEC_CHANGED
-  if (isNew && !mayWrite(tx.list('cluster')[0], ATOMIC_REVISIONS_FORMAT)) return []
   const origin = { objectId: id, version: SPEC_CHANGED, atMs: service.meta.updatedAtMs, author }
   const usedBytes = serviceBytes(service.spec) + serviceBytes(service.previousSpec)
   return storeHistory(tx, service, [origin], usedBytes)
@@ -132,7 +126,6 @@ function completed(
   origins: readonly Origin[],
 ): readonly Revision[] {
   const [cluster] = tx.list('cluster')
-  if (!mayWrite(cluster, REVISIONS_FORMAT)) return []
   const newest = stored.at(-1)
   const newestVersion = newest ? specVersionOf(newest) : 0
   const isMissing = (version: number): boolean =>

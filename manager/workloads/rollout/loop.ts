@@ -146,9 +146,6 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
     if (everything) store.view(tx => tx.list('service').forEach(note))
-    // Clean up orphaned revisions. Earlier releases deleted a service before its revisions, and may
-    // have been interrupted in between.
-    const removed = everything ? store.view(removedWithRevisions) : []
     everything = false
     const baked = store.view(tx =>
       [...open].flatMap(id => {
@@ -159,7 +156,7 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
     for (const { service, tasks } of baked)
       detach(log, 'canary comparison', compare(service, tasks))
     let dueAtMs = sampleResponses()
-    for await (const done of writer.write([...open, ...jobs, ...removed], work))
+    for await (const done of writer.write([...open, ...jobs], work))
       for (const { value } of done) {
         if (value?.dueAtMs !== undefined) dueAtMs = Math.min(dueAtMs ?? Infinity, value.dueAtMs)
         if (value?.service) countVerdict(deps, value.service)
@@ -192,11 +189,6 @@ export function countVerdict({ registry, log }: LoopDeps, service: Service): voi
   const result = verdict === RolloutVerdict.ROLLOUT_PROMOTED ? 'promoted' : 'reverted'
   incrementCounter(registry, 'skein_rollouts_total', { result })
   log.info('rollout finished', { service: displayName(service), result, message })
-}
-
-function removedWithRevisions(tx: ReadTx): readonly string[] {
-  const ids = new Set(tx.list('revision').map(({ serviceId }) => serviceId))
-  return [...ids].filter(id => id !== '' && !tx.get('service', id))
 }
 
 function withTasks(tx: ReadTx, service: Service): ServiceTasks {

@@ -13,7 +13,6 @@ import {
   type StackPart,
   type StackStep,
 } from '../../../proto/index.ts'
-import { DEPLOY_OUTCOME_FORMAT } from '../../../proto/log-format.ts'
 import { ErrorCollector } from '../../../runtime/error-collector.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
@@ -29,10 +28,9 @@ import { type SpecOrigin, admitNewService, admitServiceUpdate } from '../admissi
 import { failoverWarnings } from '../failover/policy.ts'
 import { destinationWarnings } from '../failover/readiness.ts'
 import { restored } from '../rollout/restore.ts'
-import { updatedWithoutRestart, withCreatedSources, withSupportedEntries } from './paths/compat.ts'
+import { updatedWithoutRestart, withCreatedSources } from './paths/compat.ts'
 import { deployNetwork } from './networks.ts'
 import { deployPaths } from './paths/deploy.ts'
-import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
 import type { Tables, Tx } from '../../state/store/types.ts'
 import { deleteService, recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
@@ -108,8 +106,6 @@ class Deploy {
 
   run(applySettings: ApplyBackupSettings): StackDeployResult {
     const { name, networks, secrets, configs, services, nowMs, locations = [] } = this.#declared
-    if (this.#declared.atomic || this.#declared.declaresAtomic)
-      requireFormat(this.#tx.cluster(), DEPLOY_OUTCOME_FORMAT, 'atomic deploys')
     const parts = new ErrorCollector()
     for (const network of networks) parts.run(() => this.#network(network))
     for (const secret of secrets) parts.run(() => this.#payload('secret', secret))
@@ -223,14 +219,13 @@ class Deploy {
     const found = this.#named('service', name)
     this.#before.set(found?.id ?? newId, found)
     if (!found) {
-      const supported = withSupportedEntries(tx, withVersions(spec, this.#versions))
       const fresh = admitNewService(
         tx,
         newId,
-        withCreatedSources(tx, supported, null),
+        withVersions(spec, this.#versions),
         this.#origin(spec),
       )
-      const service = this.#skipsPhases() ? { ...fresh, rollout: null } : fresh
+      const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh
       tx.create('service', service)
       this.#keep('service', newId)
       this.#services.push(newId)
@@ -245,7 +240,7 @@ class Deploy {
     if (!next) return this.#step('service', StackChange.KEEP, name)
     tx.update('service', next, { spec: true })
     const isRollout =
-      !this.#skipsPhases() &&
+      !this.#declared.isRollback &&
       next.rollout !== found.rollout &&
       next.rollout?.startedAtMs === this.#declared.nowMs
     this.#steps.push(changeStep(found, next, isRollout, this.#declared.hidesValues))
@@ -258,8 +253,7 @@ class Deploy {
   }
 
   #updated(stored: Service, { spec }: DeclaredService): Service | undefined {
-    const supported = withSupportedEntries(this.#tx, withVersions(spec, this.#versions))
-    const created = withCreatedSources(this.#tx, supported, stored.spec)
+    const created = withCreatedSources(withVersions(spec, this.#versions), stored.spec)
     const requested = withStoredOrder(withStoredIds(this.#tx, created, stored.spec), stored.spec)
     // Preserve the force-update counter, which the Compose file does not contain. A rollback
     // discards a revision that is still waiting to be rolled out, including any forced update in
@@ -281,17 +275,8 @@ class Deploy {
   ): Service | undefined {
     const origin = this.#origin(spec)
     const next = update(this.#tx, stored, spec, origin)
-    if (!this.#skipsPhases() || !next?.spec || next.spec === stored.spec) return next
+    if (!this.#declared.isRollback || !next?.spec || next.spec === stored.spec) return next
     return restored(this.#tx, stored, next.spec, origin)
-  }
-
-  /**
-   * Rollbacks skip the rollout phases only after the cluster upgrade is finished, because an older
-   * CLI would report a restored service as a failed update.
-   */
-  #skipsPhases(): boolean {
-    const isSupported = mayWrite(this.#tx.list('cluster')[0], DEPLOY_OUTCOME_FORMAT)
-    return isSupported && this.#declared.isRollback === true
   }
 
   #origin(spec: ServiceSpec): Required<SpecOrigin> {

@@ -11,7 +11,6 @@ import {
   type StackPart,
   v1,
 } from '../../../proto/index.ts'
-import { DEPLOY_OUTCOME_FORMAT, STACK_REVISIONS_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
 import { redacted } from '../../../services/fields/field.ts'
 import { TASK_SPEC } from '../../../services/fields/specs.ts'
@@ -21,7 +20,6 @@ import { NO_POLICY, policyOf } from '../../../services/model/volume-policy.ts'
 import { withPlainBinds } from '../../../services/model/bound-volume.ts'
 import { REVISION_LIMIT, revisionId } from '../revisions/history.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, Tables, Tx } from '../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from './declared.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, sourceOf } from './labels.ts'
@@ -59,18 +57,16 @@ export function recordStackRevision(
   changed?: readonly string[],
 ): { readonly revision: number; readonly warnings: readonly string[] } {
   const [cluster] = tx.list('cluster')
-  if (!mayWrite(cluster, STACK_REVISIONS_FORMAT)) return { revision: 0, warnings: [] }
   const kept = revisionsOf(tx, stack.id)
   const number = (kept.at(-1)?.number ?? 0) + 1
   const content = contentOf(tx, stack)
-  const outcome =
-    changed && mayWrite(cluster, DEPLOY_OUTCOME_FORMAT)
-      ? make(v1.DeployOutcome, {
-          services: awaited(content, changed, kept.at(-1)).map(name => ({ name })),
-          atomic: atomic !== undefined,
-          ...atomic,
-        })
-      : null
+  const outcome = changed
+    ? make(v1.DeployOutcome, {
+        services: awaited(content, changed, kept.at(-1)).map(name => ({ name })),
+        atomic: atomic !== undefined,
+        ...atomic,
+      })
+    : null
   const metadata = { stackId: stack.id, number, atMs: nowMs, author, message }
   const id = revisionId(stack.id, number)
   const whole = { ...make(v1.Revision, { id, ...metadata }), stack: content, outcome }

@@ -1,6 +1,6 @@
 // Makes the services of a deploy keep or renew their anonymous volumes.
 import { type Service, UpdateOrder, type Task } from '../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
 import {
   hasExplicitMount,
@@ -13,7 +13,7 @@ import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { desiredReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
 import { REMOUNT_ADVICE, leftVolumesText } from '../../data/left-volumes.ts'
 import { KEPT_SLOTS_MAX } from '../../state/kept-volumes.ts'
-import { mayWrite, requireFormat } from '../../state/store/log-format.ts'
+import { mayWrite, requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
@@ -33,9 +33,8 @@ export function deployKeptVolumes(
   declared: DeclaredStack,
   before: ReadonlyMap<string, Service | undefined>,
 ): readonly string[] {
-  if (declared.renewsVolumes)
-    requireFormat(tx.cluster(), PROJECT_DATA_FORMAT, 'deploys with --renew-anon-volumes')
-  const isSupported = mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)
+  if (declared.renewsVolumes) requireFeature(tx, 'keptVolumes', 'deploys with --renew-anon-volumes')
+  const isSupported = mayWrite(tx, 'keptVolumes')
   return [...before].flatMap(([id, stored]) => {
     const service = tx.get('service', id)
     if (!service?.spec || isJob(service.spec)) return []
@@ -87,11 +86,11 @@ function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
     )
   if ((desiredReplicas(spec) ?? tx.list('node').length) > KEPT_SLOTS_MAX)
     risks.push(`is kept for only ${KEPT_SLOTS_MAX} tasks`)
-  const isTooOld = ({ nodeId }: Task): boolean => {
+  const losesVolumes = ({ nodeId }: Task): boolean => {
     const description = tx.get('node', nodeId)?.description
-    return Boolean(description) && (description?.logFormat ?? 0) < PROJECT_DATA_FORMAT
+    return Boolean(description) && !supports(description, 'keptVolumes')
   }
-  if (tx.tasksOfService(id).filter(isActive).some(isTooOld))
+  if (tx.tasksOfService(id).filter(isActive).some(losesVolumes))
     risks.push(
       'is lost with its task on nodes that run an earlier release; run skein upgrade first',
     )

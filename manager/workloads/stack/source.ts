@@ -1,9 +1,7 @@
 // The compose file of a stack as it was written. Each version is an immutable object that the stack
 // and its revisions refer to, so that the text is written to the log once and is never watched.
 import type { ComposeSource, Stack } from '../../../proto/index.ts'
-import { STACK_SOURCE_FORMAT } from '../../../proto/log-format.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
 import type { Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './declared.ts'
 import { contentOf, revisionsOf } from './history.ts'
@@ -20,7 +18,6 @@ export function recordSource(
   { name, source, newId, author }: DeclaredStack,
   hasChanges: boolean,
 ): readonly string[] {
-  if (!mayWrite(tx.list('cluster')[0], STACK_SOURCE_FORMAT)) return []
   const current = tx.get('source', tx.byName('stack', name)[0]?.sourceId ?? '')
   // The current file still describes the stack, so only another file replaces it.
   if (!hasChanges && (!source || (source.text === '' && current?.content?.text))) return []

@@ -11,7 +11,6 @@ import {
   type Volume,
   type VolumeBackup,
 } from '../../../proto/index.ts'
-import { FAILOVER_FORMAT, BACKUP_DESTINATIONS_FORMAT } from '../../../proto/log-format.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { specName } from '../../../services/model/object-names.ts'
@@ -28,7 +27,7 @@ import { withPolicyDefaults, requireWorkingFailover } from '../failover/policy.t
 import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { foldName, nameOf } from '../../state/store/kinds.ts'
-import { requireFormat, mayWrite } from '../../state/store/log-format.ts'
+import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import {
   removedSchedules,
@@ -70,7 +69,6 @@ export function deployVolume(
       return undefined
     return step(StackChange.CHANGE, describeChange(stored, endPolicy(tx, stored)))
   }
-  requireFormat(tx.cluster(), FAILOVER_FORMAT, 'backup settings in a deploy')
   if (!backup || backupsOf(declared).some(({ everyMs }) => everyMs === 0))
     throw new StatusError('InvalidArgument', `volume ${name}: x-skein requires scheduled backups`)
   if (isRemote(spec?.driver ?? '', spec?.options ?? {}))
@@ -101,8 +99,7 @@ function withDeclared(
 ): Volume {
   const matches = backupsOf(declared).map(({ repository }) => findDestination(volume, repository))
   const undeclared = backupsOf(volume).filter(each => !matches.includes(each))
-  const isFirstPolicy =
-    volume.policyStack === '' && mayWrite(tx.cluster(), BACKUP_DESTINATIONS_FORMAT)
+  const isFirstPolicy = volume.policyStack === '' && mayWrite(tx, 'backupDestinations')
   const kept = undeclared.filter(({ manual, everyMs }) => manual || (isFirstPolicy && everyMs > 0))
   const replaced = undeclared.filter(each => !kept.includes(each))
   const applied = backupsOf(declared).map((settings, at) => {

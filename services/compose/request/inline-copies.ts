@@ -18,7 +18,7 @@ export class InlineCopies {
   readonly #deployed: readonly Service[]
   /** Copies that every cluster accepts, by path name. They are the first to get names and space. */
   readonly #basic = new Map<string, MountCopies>()
-  /** Copies that require CARRIED_FILES_FORMAT, such as writable ones, by path name. */
+  /** Copies that the managers must approve, such as writable ones, by path name. */
   readonly #extended = new Map<string, MountCopies>()
 
   constructor(

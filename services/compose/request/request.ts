@@ -11,7 +11,7 @@ import {
 import { StatusError } from '../../../runtime/errors.ts'
 import type { DeclaredObject, Stack, VolumeDeclaration } from '../stack.ts'
 import { LIMITS } from '../../spec/limits.ts'
-import { PROJECT_DATA_FORMAT } from '../../../proto/log-format.ts'
+import { supports } from '../../../proto/log-format.ts'
 
 const requests = codec(v1.DeployStackRequest)
 
@@ -69,7 +69,7 @@ export function requireAtomicSupport(plan: DeployStackResponse): void {
  * @throws StatusError FailedPrecondition
  */
 export function requireRenewalSupport(cluster: Pick<Cluster, 'logFormat'> | null): void {
-  if ((cluster?.logFormat ?? 0) >= PROJECT_DATA_FORMAT) return
+  if (supports(cluster, 'keptVolumes')) return
   throw new StatusError(
     'FailedPrecondition',
     'the cluster does not support --renew-anon-volumes yet; upgrade all managers, then run: skein upgrade --finish',

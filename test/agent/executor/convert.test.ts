@@ -382,9 +382,6 @@ t.test('a task joins the container that the managers chose', async t => {
   t.match(body(container, { task: { slot: 1, joinedTaskId: 't9' } }), {
     HostConfig: { NetworkMode: joined, PidMode: joined, IpcMode: undefined },
   })
-  t.throws(() => body(container), {
-    message: /namespaces of service vpn: the managers run an older release/,
-  })
 })
 
 t.test('resolv.conf is writable only for a container that can reconfigure its network', async t => {

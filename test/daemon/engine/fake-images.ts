@@ -153,10 +153,7 @@ class FakeEngine {
  * @param kinds engine kinds by node ID, starting with the leader m1. A kind may contain `arm`,
  * `containerd` and `qemu`.
  */
-export async function imageCluster<Id extends string>(
-  kinds: Readonly<Record<Id, string>>,
-  logFormat = LOG_FORMAT,
-) {
+export async function imageCluster<Id extends string>(kinds: Readonly<Record<Id, string>>) {
   const registry = new FakeRegistry()
   let ticks = 0
   const now = (): number => clock.now() + ++ticks
@@ -183,7 +180,7 @@ export async function imageCluster<Id extends string>(
     rateLimits: rateLimits as RegistryRateLimits,
   })
   await store.update(tx => {
-    tx.update('cluster', { ...tx.resolve('cluster', 'c1'), logFormat })
+    tx.update('cluster', { ...tx.resolve('cluster', 'c1'), logFormat: LOG_FORMAT })
     for (const [id, kind] of entries) {
       const storageDriver = kind.includes('containerd') ? 'overlayfs' : 'overlay2'
       const platform = { os: 'linux', architecture: engines[id as Id].architecture }

@@ -20,8 +20,8 @@ import { IMAGE, imageCluster } from './fake-images.ts'
 const { REMOVAL_ALLOWED, REMOVAL_LAST_COPY, REMOVAL_REVISION_NEEDS, REMOVAL_TASK_NEEDS } =
   RemovalVerdict
 
-async function rig(kind: string, logFormat?: number) {
-  const cluster = await imageCluster({ m1: kind, n2: kind, n3: 'graph' }, logFormat)
+async function rig(kind: string) {
+  const cluster = await imageCluster({ m1: kind, n2: kind, n3: 'graph' })
   const { control, store, clock, engines, open } = cluster
   type Id = keyof typeof engines
   await store.update(tx => {
@@ -121,11 +121,11 @@ for (const kind of ['graph', 'containerd']) {
   })
 }
 
-t.test('before an upgrade is finished, a tag must still refer to the image', async t => {
-  const { registry, engines, deploy, review } = await rig('graph', 4)
+t.test('if no version is recorded, a tag must still refer to the image', async t => {
+  const { registry, engines, deploy, review } = await rig('graph')
+  await deploy()
   registry.labels.push('v1')
   engines.n2.pull(IMAGE)
-  await deploy()
   t.equal(await review('n2', 'v1'), REMOVAL_ALLOWED)
   registry.labels.push('v2')
   t.equal(await review('n2', 'v1'), REMOVAL_REVISION_NEEDS)

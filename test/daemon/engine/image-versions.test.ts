@@ -11,8 +11,8 @@ import { IMAGE, digestOf, imageCluster } from './fake-images.ts'
 
 const DOWN = 'connection refused'
 
-async function rig<Id extends string>(kinds: Record<Id, string>, logFormat?: number) {
-  const cluster = await imageCluster(kinds, logFormat)
+async function rig<Id extends string>(kinds: Record<Id, string>) {
+  const cluster = await imageCluster(kinds)
   const { control, clock, service, start } = cluster
   const specOf = (container = {}) =>
     aSpec('web', { task: { container: { image: IMAGE, ...container } } })
@@ -225,16 +225,14 @@ t.test("concurrent first tasks and their service's hooks use the same image", as
 
 t.test('a service created by an earlier release keeps the image that it is running', async t => {
   const upgraded = async () => {
-    const cluster = await rig({ m1: '', n2: '' }, 4)
-    const { store, registry, engines, deploy, service, start } = cluster
-    registry.labels.push('v1')
+    const cluster = await rig({ m1: '', n2: '' })
+    const { registry, engines, deploy, service, start } = cluster
+    // No image exists yet, so the spec is not pinned, as in release 0.2.
     await deploy()
+    registry.labels.push('v1')
     engines.m1.pull(IMAGE)
     await start('m1', 'web', 'v1')
-    t.equal(await deploy(), false)
-    t.equal(await start('m1'), 'v1')
-    t.same([registry.queries, service().images], [0, []], 'nothing new is stored in format 4')
-    await store.update(tx => tx.update('cluster', { ...tx.resolve('cluster', 'c1'), logFormat: 5 }))
+    t.same([service().spec?.task?.container?.imageDigest, service().images], ['', []])
     t.equal(await deploy(), false, 'the upgrade restarts nothing')
     registry.labels.push('v2')
     return cluster
@@ -299,8 +297,8 @@ t.test(
 )
 
 t.test('an image is not copied to a node that cannot run it', async t => {
-  for (const logFormat of [4, 5]) {
-    const { engines, deploy, start } = await rig({ m1: '', n2: '' }, logFormat)
+  {
+    const { engines, deploy, start } = await rig({ m1: '', n2: '' })
     engines.m1.build('b1', 'arm64')
     await deploy()
     await t.rejects(start('n2'), { message: /for linux.arm64, but not for linux.amd64/ })
@@ -341,10 +339,16 @@ t.test("the registry's platforms are stored for tags and digests", async t => {
 })
 
 t.test('an existing service receives its platforms only with another change', async t => {
-  const { store, engines, deploy, platforms } = await rig({ m1: '' }, 4)
+  const { store, engines, deploy, platforms } = await rig({ m1: '' })
   engines.m1.build('b1')
   await deploy()
-  await store.update(tx => tx.update('cluster', { ...tx.resolve('cluster', 'c1'), logFormat: 5 }))
+  await store.update(tx => {
+    const service = tx.resolve('service', 'web')
+    const task = service.spec?.task
+    const container = task?.container && { ...task.container, imagePlatforms: [] }
+    if (service.spec && task && container)
+      tx.update('service', { ...service, spec: { ...service.spec, task: { ...task, container } } })
+  })
   t.same([await deploy(), platforms()], [false, ''])
   await deploy({ env: ['A=1'] })
   t.equal(platforms(), 'linux/amd64')

@@ -51,7 +51,7 @@ t.test('settings are normalized, and kept by clients that omit them', async t =>
 })
 
 t.test('invalid settings are rejected with the cause', async t => {
-  const { set, create, store, update } = await setUp(t)
+  const { set, create } = await setUp(t)
   await create('web', { endpoint: { ports: [{ target: 80, published: 8443 }] } })
   const cases: readonly [Settings, RegExp][] = [
     [{ httpsPort: 8443 }, /port 8443 is published by service web/],
@@ -73,9 +73,6 @@ t.test('invalid settings are rejected with the cause', async t => {
     [{ acme: { ...ACME, dnsHook: 'web' } }, /web is not a job/],
   ]
   for (const [settings, message] of cases) await t.rejects(set(settings), { message })
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
-  await t.rejects(set({ readLabels: true }), { message: /skein upgrade --finish/ })
-  await t.resolves(update({ taskHistoryLimit: 9 }))
 })
 
 t.test('a role is limited to the host names that its stacks route', async t => {

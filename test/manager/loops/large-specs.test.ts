@@ -1,11 +1,10 @@
 // Goal: neither large specs nor objects that cannot be updated block other work.
 // Method: use an in-memory store, virtual time, and in-memory agents that follow their assignments.
 import t from 'tap'
-import { make } from '../../../proto/codec.ts'
-import { NodeState, type Service, TaskState, v1 } from '../../../proto/index.ts'
+import { NodeState, type Service, TaskState } from '../../../proto/index.ts'
 import { loopDeps } from '../../../manager/loops/loop.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { aNode, aService, aTaskSpec, aWorld, SECOND, World } from '../world.ts'
+import { aService, aTaskSpec, aWorld, SECOND, World } from '../world.ts'
 
 const KIB = 1024
 
@@ -57,31 +56,6 @@ t.test(
     await w.until(
       () => w.running(service.id).filter(task => task.nodeId === 'n1').length === 100,
       10 * SECOND,
-    )
-  },
-)
-
-t.test(
-  'tasks are logged in full for managers of an earlier release, and lost tasks are still replaced',
-  async t => {
-    const w = await aWorld(t, ['n1', 'n2', 'n3'])
-    // This manager does not report its log format version.
-    await w.store.update(tx =>
-      tx.create('node', { ...aNode('old'), manager: make(v1.ManagerStatus, { raftId: 1 }) }),
-    )
-    const large: Service[] = []
-    for (const n of [1, 2, 3, 4, 5])
-      large.push(await w.create(withEnvironment(`big${n}`, 400 * KIB, 1)))
-    const many = await w.create(withEnvironment('many', 19 * KIB, 100))
-    const isWhole = () =>
-      large.every(({ id }) => w.running(id).length === 1) && w.running(many.id).length === 100
-    await w.until(isWhole, 15 * SECOND)
-    w.agent('n2').silent = true
-    await w.until(
-      () =>
-        isWhole() &&
-        [...large, many].every(({ id }) => w.running(id).every(task => task.nodeId !== 'n2')),
-      30 * SECOND,
     )
   },
 )

@@ -9,7 +9,7 @@ import { payloadFiles } from '../../../agent/executor/docker/payloads.ts'
 import { TaskFiles } from '../../../agent/executor/files.ts'
 import { findPath } from '../../../cli/find-path.ts'
 import { make } from '../../../proto/codec.ts'
-import { type DirectoryEntryInit, MountType, v1 } from '../../../proto/index.ts'
+import { type DirectoryEntryInit, MountType, v1, type ServiceSpec } from '../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import { MemoryPrivateFiles } from '../../../runtime/private-files.ts'
 import { parseCompose } from '../../../services/compose/parse.ts'
@@ -22,6 +22,7 @@ import { serviceSpecObject } from '../../../services/docker/swarm/write-service.
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { bench, caller } from '../../manager/api/fixture.ts'
+import { withoutEntries } from '../../../services/model/carried-files.ts'
 
 /**
  * Creates a project directory. Each value is a file's content, `-> target` for a symlink, or `dir`.
@@ -57,14 +58,17 @@ async function read(dir: string, keys: string, rest = ''): Promise<Stack> {
   return (await (await cluster()).located(dir, keys, rest)).stack
 }
 
-async function cluster(logFormat = LOG_FORMAT) {
+async function cluster() {
   const { control, store } = await bench()
-  const setFormat = (format: number) =>
-    store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: format }))
-  await setFormat(logFormat)
-  const deploy = async (stack: Stack) => {
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
+  /** @param stored `withoutEntries` stores the services as release 0.2 did */
+  const deploy = async (stack: Stack, stored = (spec: ServiceSpec): ServiceSpec => spec) => {
     const request = deployRequest(stack, { prune: false, dryRun: false, message: '' })
-    const response = await control.deployStack(make(v1.DeployStackRequest, request), caller)
+    const whole = make(v1.DeployStackRequest, request)
+    const response = await control.deployStack(
+      { ...whole, services: whole.services.map(stored) },
+      caller,
+    )
     const { steps, services, warnings } = make(v1.DeployStackResponse, response)
     const restarts = steps.some(step => step.replacesTasks)
     return { restarts, warnings, spec: services[0]?.spec?.task ?? null }
@@ -112,7 +116,7 @@ async function cluster(logFormat = LOG_FORMAT) {
           await control.locatePaths(make(v1.LocatePathsRequest, request), caller),
         ),
     })
-  return { control, deploy, located, mounted, setFormat }
+  return { control, deploy, located, mounted }
 }
 
 t.test('a directory keeps its modes, empty subdirectories and links', async t => {
@@ -216,70 +220,40 @@ t.test('each task of a global service gets a writable copy, with a warning', asy
   )
 })
 
-t.test(
-  'a writable copy never replaces existing data, a shared directory or a mount from log format 4',
-  async t => {
-    const dir = project(t, { 'conf/x': 'x', 'a.conf': 'a' })
-    const typesOf = ({ stack }: { readonly stack: Stack }) =>
-      stack.services.get('a')?.task?.container?.mounts?.map(({ type }) => type)
-    t.strictSame(typesOf(await (await cluster(4)).located(dir, GLOBAL)), [
-      MountType.BIND,
-      MountType.BIND,
-    ])
-    const { control, located } = await cluster()
-    const reader = '  b: { image: "x:1", volumes: ["./conf:/c:ro"] }'
-    t.strictSame(typesOf(await located(dir, GLOBAL, reader)), [MountType.VOLUME], 'shared')
-    const labels = { [STACK_LABEL]: 'app', [PATH_LABEL]: './conf' }
-    const spec = { annotations: { name: 'app_path-conf', labels } }
-    await control.createVolume(make(v1.CreateVolumeRequest, { spec }), caller)
-    t.strictSame(typesOf(await located(dir, GLOBAL)), [MountType.VOLUME])
-  },
-)
+t.test('a writable copy never replaces existing data or a shared directory', async t => {
+  const dir = project(t, { 'conf/x': 'x', 'a.conf': 'a' })
+  const typesOf = ({ stack }: { readonly stack: Stack }) =>
+    stack.services.get('a')?.task?.container?.mounts?.map(({ type }) => type)
+  const { control, located } = await cluster()
+  const reader = '  b: { image: "x:1", volumes: ["./conf:/c:ro"] }'
+  t.strictSame(typesOf(await located(dir, GLOBAL, reader)), [MountType.VOLUME], 'shared')
+  const labels = { [STACK_LABEL]: 'app', [PATH_LABEL]: './conf' }
+  const spec = { annotations: { name: 'app_path-conf', labels } }
+  await control.createVolume(make(v1.CreateVolumeRequest, { spec }), caller)
+  t.strictSame(typesOf(await located(dir, GLOBAL)), [MountType.VOLUME])
+})
 
-t.test(
-  'a cluster with log format 4 receives the files, with a warning about what is missing',
-  async t => {
-    const dir = project(t, { 'conf/a': 'a', 'conf/b': '-> a', 'conf/empty': 'dir' })
-    const stack = await read(dir, 'volumes: ["./conf:/c:ro"]')
-    const { deploy, setFormat } = await cluster(4)
-    const { spec, warnings } = await deploy(stack)
-    t.strictSame(spec?.container?.mounts, [
-      make(v1.Mount, { type: MountType.TMPFS, target: '/c', readOnly: true }),
-    ])
-    t.strictSame(
-      spec?.container?.configs.map(({ file }) => file?.name),
-      ['/c/a', '/c/b'],
-    )
-    t.match(
-      warnings.join(),
-      /app_a: only regular files were copied to \/c; .* skein upgrade --finish/,
-    )
-    await setFormat(LOG_FORMAT)
-    t.hasStrict(
-      await deploy(stack),
-      { restarts: true },
-      'the service restarts because it needs the empty directory',
-    )
-  },
-)
+t.test('a service that 0.2 stored restarts if it needs an empty directory', async t => {
+  const dir = project(t, { 'conf/a': 'a', 'conf/b': '-> a', 'conf/empty': 'dir' })
+  const stack = await read(dir, 'volumes: ["./conf:/c:ro"]')
+  const { deploy } = await cluster()
+  await deploy(stack, withoutEntries)
+  t.equal((await deploy(stack)).restarts, true)
+})
 
-t.test(
-  'entries that have no effect do not restart a service deployed with log format 4',
-  async t => {
-    const dir = project(t, { 'conf/a': 'a', 'conf/sub/b': 'b', 'conf 775': 'dir' })
-    const stack = await read(dir, 'volumes: ["./conf:/c:ro"]')
-    const { deploy, setFormat } = await cluster(4)
-    t.strictSame((await deploy(stack)).warnings, [])
-    await setFormat(LOG_FORMAT)
-    t.equal((await deploy(stack)).restarts, false)
-    const changed = await deploy(await read(dir, 'user: me, volumes: ["./conf:/c:ro"]'))
-    t.equal(
-      changed.spec?.container?.mounts[0]?.entries.length,
-      2,
-      'the entries are added with the next change',
-    )
-  },
-)
+t.test('entries that have no effect do not restart a service that 0.2 stored', async t => {
+  const dir = project(t, { 'conf/a': 'a', 'conf/sub/b': 'b', 'conf 775': 'dir' })
+  const stack = await read(dir, 'volumes: ["./conf:/c:ro"]')
+  const { deploy } = await cluster()
+  await deploy(stack, withoutEntries)
+  t.equal((await deploy(stack)).restarts, false)
+  const changed = await deploy(await read(dir, 'user: me, volumes: ["./conf:/c:ro"]'))
+  t.equal(
+    changed.spec?.container?.mounts[0]?.entries.length,
+    2,
+    'the entries are added with the next change',
+  )
+})
 
 t.test('entries cannot escape their directory', async t => {
   const validate =

@@ -9,8 +9,8 @@ export const PROMISES: readonly Mistake[] = [
     edits: [
       edit(
         'manager/data/paths/placement.ts',
-        'if (!context.paths.isEnabled) return []',
-        'return []',
+        'const homes = pathsOfTask(task).map(',
+        'const homes = pathsOfTask(task).slice(0, 0).map(',
       ),
     ],
   },

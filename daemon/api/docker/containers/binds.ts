@@ -1,7 +1,7 @@
 // Resolves the bind mounts of a new container. Finds the nodes on which the mount sources exist,
 // and collects the small files to store with the container.
 import type { Node, Task } from '../../../../proto/index.ts'
-import { HOST_PATHS_FORMAT } from '../../../../proto/log-format.ts'
+import { isTooOld, PREVIOUS_RELEASE } from '../../../../proto/log-format.ts'
 import type { PlacementRequirement } from '../../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../../services/docker/containers/read-run.ts'
 import { type BoundPath, boundPaths, isSystemPath } from '../../../../services/model/host-path.ts'
@@ -10,6 +10,7 @@ import { pathsRequest } from '../../../../services/model/paths-request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { findOnNodes } from '../engines/request.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
 
 /**
  * Maximum size of a file that is stored with the container. Larger files are assumed to be data
@@ -32,12 +33,6 @@ export interface ResolvedBinds {
    * Mount sources that do not exist on any node. The engine on the container's node creates them.
    */
   readonly newPaths: readonly string[]
-  /**
-   * Whether the managers track host paths and keep the container on a node that has them. While a
-   * cluster upgrade has not been finalized, this is false and placement constraints are used
-   * instead.
-   */
-  readonly isRecorded: boolean
 }
 
 /**
@@ -51,11 +46,17 @@ export async function bindsFor(
   nodes: readonly Node[],
 ): Promise<ResolvedBinds> {
   const paths = boundPaths(run.binds)
-  if (paths.length === 0) return { needs: [], files: [], newPaths: [], isRecorded: true }
+  if (paths.length === 0) return { needs: [], files: [], newPaths: [] }
   const [answers, { cluster }] = await Promise.all([
     findOnNodes(backend, call, pathsRequest(paths.map(({ path }) => path))),
     backend.control.getCluster({}),
   ])
+  // A leader of the previous release would not keep the container on the node that has its data.
+  if (isTooOld(cluster))
+    throw new StatusError(
+      'FailedPrecondition',
+      `bind mounts are not available until the upgrade to ${PREVIOUS_RELEASE.version} is finished; run: skein upgrade --finish`,
+    )
   const needs: PlacementRequirement[] = []
   const files: ResolvedBinds['files'][number][] = []
   const newPaths: string[] = []
@@ -71,7 +72,7 @@ export async function bindsFor(
     else if (!isEverywhere)
       needs.push({ what: path, nodeIds: new Set(matching.map(({ node }) => node.id)) })
   }
-  return { needs, files, newPaths, isRecorded: (cluster?.logFormat ?? 0) >= HOST_PATHS_FORMAT }
+  return { needs, files, newPaths }
 }
 
 /** Returns warnings about mounts that behave differently than on a single Docker Engine. */

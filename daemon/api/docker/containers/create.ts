@@ -3,7 +3,6 @@
 import { type StandaloneContainerSpec, type Task, TaskState } from '../../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../../runtime/errors.ts'
 import { randomName } from '../../../../services/model/random-name.ts'
-import { releasedTaskReason } from '../../../../services/model/released-messages.ts'
 import { isTerminal, observedState } from '../../../../services/model/task.ts'
 import {
   readRun,
@@ -67,10 +66,6 @@ export async function createContainer(
   const id = container?.id ?? ''
   try {
     const task = await untilCreated(backend, call, id)
-    // Pin the container to this node, because its newly created directories exist only here. On
-    // another node it would start without its data.
-    if (placement.newPaths.length > 0 && !placement.isRecorded)
-      await control.updateContainer({ id, pinToNode: true })
     const { containerId = '', warnings = [] } = task.status?.container ?? {}
     const mountWarnings = await bindWarnings(backend, run, placement, task)
     return created({ Id: containerId, Warnings: [...warnings, ...mountWarnings] })
@@ -148,7 +143,7 @@ async function untilCreated(backend: Backend, call: DockerApiCall, id: string): 
 
 function creationFailure({ status }: Task): StatusError {
   const message = status?.error || 'the node could not create the container'
-  const reason = status?.reason || releasedTaskReason(message)
+  const reason = status?.reason
   // Return NotFound, which makes clients pull the image for the requested platform.
   if (reason === 'other-platform') return new StatusError('NotFound', message)
   const code = reason === 'in-use' || reason === 'port' ? 'AlreadyExists' : 'Unknown'

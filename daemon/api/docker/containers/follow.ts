@@ -8,10 +8,7 @@ import type { DockerApiCall } from '../call.ts'
  * changes.
  */
 const WAIT_MS = 1_000
-/**
- * Polling interval to use with managers that run an earlier release and do not support long
- * polling.
- */
+/** Polling interval to use if the manager cannot wait for a change. */
 const PAUSE_MS = 40
 
 /**

@@ -43,8 +43,7 @@ export async function placementFor(
   // are not stored as placement constraints, because the scheduler tracks where the data is, even
   // after it moves.
   constraintsFor([...image, ...beside, ...volumes, ...paths], names)
-  const needs = [...image, ...beside, ...(binds.isRecorded ? [] : paths)]
-  return { constraints: constraintsFor(needs, names), ...binds }
+  return { constraints: constraintsFor([...image, ...beside], names), ...binds }
 }
 
 /**

@@ -1,6 +1,6 @@
 // Implements `docker start` and `restart`. The managers assign the ports, and the node's engine
 // starts the container. The response is sent once the other nodes can resolve the container's name.
-import { StatusError, hasCode, ignoreCodes } from '../../../../runtime/errors.ts'
+import { StatusError, hasCode } from '../../../../runtime/errors.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
@@ -26,10 +26,8 @@ export async function startContainer(
   const publishes = (container?.spec?.ports.length ?? 0) > 0
   if (!container || !publishes) return startOnNode(backend, call, action, owner)
   const { control } = backend
-  // Ignore Unimplemented. A leader that runs an earlier version has already assigned the ports,
-  // when the container was created.
   const reservePorts = (release: boolean): Promise<unknown> =>
-    control.takePorts({ id: container.id, release }).catch(ignoreCodes('Unimplemented'))
+    control.takePorts({ id: container.id, release })
   try {
     await reservePorts(false)
   } catch (error) {

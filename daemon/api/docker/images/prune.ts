@@ -1,7 +1,7 @@
 // Implements `docker image prune`. Images used by a stored service or stack revision are retained,
 // so that a rollback works without a registry or after the registry has deleted the image.
 import type { ImageVersion, Node, Revision } from '../../../../proto/index.ts'
-import { hasCode, ignoreCodes } from '../../../../runtime/errors.ts'
+import { ignoreCodes } from '../../../../runtime/errors.ts'
 import { mayMatchContent } from '../../../../services/docker/images/content.ts'
 import {
   isKnownVersion,
@@ -60,17 +60,12 @@ export async function listUnusedImages(
 async function pinsOfRevisions({ control }: Backend): Promise<readonly ImageVersion[]> {
   const revisions: Revision[] = []
   const { services } = await control.listServices({})
-  try {
-    for (const { id } of services)
-      revisions.push(...(await revisionsOf(control.listRevisions({ id }))))
-    for (const { stack } of (await control.listStacks({})).stacks) {
-      const name = nameOf(stack)
-      if (stack && stack.id !== '')
-        revisions.push(...(await revisionsOf(control.listStackRevisions({ name }))))
-    }
-  } catch (error) {
-    // A leader running an earlier release does not store revisions.
-    if (!hasCode(error, 'Unimplemented')) throw error
+  for (const { id } of services)
+    revisions.push(...(await revisionsOf(control.listRevisions({ id }))))
+  for (const { stack } of (await control.listStacks({})).stacks) {
+    const name = nameOf(stack)
+    if (stack && stack.id !== '')
+      revisions.push(...(await revisionsOf(control.listStackRevisions({ name }))))
   }
   const containers = [
     ...services.flatMap(({ spec, previousSpec }) => [spec, previousSpec]),

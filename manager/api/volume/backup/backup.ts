@@ -5,14 +5,12 @@ import {
   type VolumeBackup,
   type CancelVolumeBackupRequest,
 } from '../../../../proto/index.ts'
-import { BACKUP_HOLDERS_FORMAT, VOLUMES_FORMAT } from '../../../../proto/log-format.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { displayName } from '../../../../services/model/object-names.ts'
 import { type Principal, userOf } from '../../../access/principal.ts'
 import { requireWorkingFailover } from '../../../workloads/failover/policy.ts'
 import { ownerOf } from '../../../state/owner.ts'
-import { requireFormat } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { backupHome } from '../../../data/volumes/backup/home.ts'
 import {
@@ -68,7 +66,6 @@ export async function backupVolume(
     const volume = path
       ? volumeForPath(tx, path, { node, id: newId(deps.random), nowMs: run.nowMs })
       : tx.resolve('volume', id)
-    requireFormat(tx.cluster(), VOLUMES_FORMAT, 'volume backups')
     const nodeId = backupHome(volume)
     const stored = requestedDestination(volume, request)
     const user = userOf(tx, caller, run.nowMs)
@@ -76,12 +73,9 @@ export async function backupVolume(
     const opened = resolveRepository(tx, settings, displayName(volume))
     requireUsableSecret(tx, volume, stored, settings)
     requireDirectoryBackup(tx, volume, { ...settings, repository: opened.repository })
-    if (settings.repository === CLUSTER_REPOSITORY) {
-      requireFormat(tx.cluster(), BACKUP_HOLDERS_FORMAT, 'backups on other nodes')
-      requireHolders(tx, volume, nodeId)
-    }
+    if (settings.repository === CLUSTER_REPOSITORY) requireHolders(tx, volume)
     const wanted = { ...run, settings, isExtra, update: request.update ?? null }
-    const { backup, runId } = requestBackup(tx.cluster(), stored, wanted)
+    const { backup, runId } = requestBackup(stored, wanted)
     const after = withRequested(tx, volume, stored, backup)
     if (backup.everyMs !== stored.everyMs || backup.repository !== stored.repository)
       requireWorkingFailover(tx, after)
@@ -160,7 +154,7 @@ export function authorizedSettings(
     authorizeSettings(tx, user, volume, make(v1.VolumeBackup, { repository }))
   const destination = repository !== undefined && { repository: storedForm(tx, repository, volume) }
   const { settings: merged, isExtra } = mergeSettings(stored, { ...specified, ...destination })
-  const settings = withStorableRetention(tx.cluster(), merged, specified)
+  const settings = withStorableRetention(tx, merged, specified)
   const name = displayName(volume)
   if (settings.repository === '')
     throw failedPrecondition(

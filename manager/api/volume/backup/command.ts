@@ -1,10 +1,8 @@
 // Determines which service the `--before` command runs in.
 import type { Task, Volume, VolumeBackup } from '../../../../proto/index.ts'
-import { BACKUP_SETS_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { hasProcess, isStandalone, isDesired } from '../../../../services/model/task.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import { mayWrite, requireFormat } from '../../../state/store/log-format.ts'
 import { bindsWithin } from '../../../data/volumes/directories/limits.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { backupHome } from '../../../data/volumes/backup/home.ts'
@@ -23,10 +21,9 @@ export function commandService(tx: ReadTx, volume: Volume, settings: VolumeBacku
   if (beforeService !== '') {
     if (before === '')
       throw new StatusError('InvalidArgument', '--before-service requires --before')
-    requireFormat(tx.cluster(), BACKUP_SETS_FORMAT, 'backups with --before-service')
     return beforeService
   }
-  if (before === '' || !mayWrite(tx.cluster(), BACKUP_SETS_FORMAT)) return ''
+  if (before === '') return ''
   if (before === volume.backup?.before) return volume.backup.beforeService
   const tasks = candidates(tx, volume, settings.confined)
   const names = [...new Set(tasks.map(({ serviceName }) => serviceName))].sort()

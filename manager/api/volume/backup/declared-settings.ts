@@ -31,7 +31,7 @@ export function declaredSettings(caller: CallerIdentity, nowMs: number): ApplyBa
           `the backup destination of volume ${name}`,
         )
       : declared.repository
-    const kept = declaredRetention(tx.cluster(), declared, stored)
+    const kept = declaredRetention(tx, declared, stored)
     const request = { settings: { ...declared, repository, ...kept } }
     const settingsFor = (user: Principal | undefined): VolumeBackup =>
       authorizedSettings(tx, user, volume, stored, request).settings

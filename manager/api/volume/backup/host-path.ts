@@ -2,13 +2,12 @@
 import { createHash } from 'node:crypto'
 import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume } from '../../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { boundDirectory, directoryOn } from '../../../../services/model/bound-volume.ts'
 import { isSystemPath, normalPath } from '../../../../services/model/host-path.ts'
 import { directoryFields } from '../../../workloads/stack/paths/adopt.ts'
 import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { requireFormat } from '../../../state/store/log-format.ts'
+import { requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { pathWords } from '../../../workloads/stack/paths/known-locations.ts'
 import { failedPrecondition } from '../../sequence.ts'
@@ -38,7 +37,7 @@ export function volumeForPath(
   path: string,
   { node, id, nowMs }: { readonly node: string; readonly id: string; readonly nowMs: number },
 ): Volume {
-  requireFormat(tx.cluster(), PROJECT_DATA_FORMAT, 'backups of host paths')
+  requireFeature(tx, 'directoryVolumes')
   const nodeId = nodeWith(tx, path, node)
   const known = tx.list('volume').find(volume => directoryOn(volume, nodeId) === path)
   if (known) return known

@@ -1,6 +1,4 @@
-import type { Cluster, VolumeBackup } from '../../../../proto/index.ts'
-import { BACKUP_REQUESTS_FORMAT } from '../../../../proto/log-format.ts'
-import { mayWrite, requireFormat } from '../../../state/store/log-format.ts'
+import type { VolumeBackup } from '../../../../proto/index.ts'
 import {
   enqueueBackup,
   extraBackupOf,
@@ -22,23 +20,19 @@ interface BackupRequest extends Pick<SettingsRequest, 'update'> {
  * error from enqueueBackup()
  */
 export function requestBackup(
-  cluster: Cluster,
   stored: VolumeBackup,
   { settings, isExtra, update, runId, nowMs }: BackupRequest,
 ): { readonly backup: VolumeBackup; readonly runId: string } {
   const newRepository = update?.newRepository ?? false
-  if (isExtra) {
-    requireFormat(cluster, BACKUP_REQUESTS_FORMAT, 'extra backups to another destination')
+  if (isExtra)
     return enqueueBackup(
       stored,
       { id: runId, extra: extraBackupOf(settings), newRepository },
       nowMs,
     )
-  }
   const backup = withSettings(stored, settings, nowMs)
-  // Clients from earlier releases wait for the current backup run rather than a queued one, so
-  // their request must replace the current run.
-  if (!update || !mayWrite(cluster, BACKUP_REQUESTS_FORMAT))
-    return { backup: restartBackup(backup, runId, nowMs), runId }
+  // A client that sends no `update` waits for the current backup run rather than a queued one, so
+  // its request must replace the current run.
+  if (!update) return { backup: restartBackup(backup, runId, nowMs), runId }
   return enqueueBackup(backup, { id: runId, extra: null, newRepository }, nowMs)
 }

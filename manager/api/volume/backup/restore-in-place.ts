@@ -1,7 +1,6 @@
 // Plans a user-requested in-place restore: which volumes to restore, from which backups, and on
 // which node.
 import { type Node, NodeState, type Volume, type VolumeRestore } from '../../../../proto/index.ts'
-import { RESTORE_IN_PLACE_FORMAT } from '../../../../proto/log-format.ts'
 import { hasExclusiveVolume } from '../../../../services/model/fencing.ts'
 import type { Principal } from '../../../access/principal.ts'
 import { DestinationPlanner } from '../../../workloads/scheduler/data-groups/destination.ts'
@@ -92,10 +91,6 @@ function otherNode(
 function requireCapable(node: Node | undefined): string {
   if (node?.status?.state !== NodeState.NODE_READY)
     throw failedPrecondition(`${hostOf(node)} is not ready`)
-  if ((node.description?.logFormat ?? 0) < RESTORE_IN_PLACE_FORMAT)
-    throw failedPrecondition(
-      `${hostOf(node)} runs an earlier version of Skein; upgrade it, or use --as`,
-    )
   return node.id
 }
 

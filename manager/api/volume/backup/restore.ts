@@ -5,7 +5,6 @@ import {
   type Volume,
   type VolumeRestore,
 } from '../../../../proto/index.ts'
-import { VOLUMES_FORMAT } from '../../../../proto/log-format.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
@@ -14,7 +13,6 @@ import { checkObjectName } from '../../../../services/model/names.ts'
 import { userOf } from '../../../access/principal.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import { requireFormat } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { parseTargetReference } from '../../../../services/model/backup-repository.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
@@ -95,7 +93,6 @@ function authorizedSource(
   caller: Caller,
   nowMs: number,
 ) {
-  requireFormat(tx.cluster(), VOLUMES_FORMAT, 'volume backups')
   const [existing] = name === undefined ? [] : tx.byName('volume', name)
   if (existing && request.name !== '')
     throw new StatusError(

@@ -1,6 +1,5 @@
 // Creates, lists and removes backup targets. They are stored in the cluster object.
 import type { BackupTarget, CreateBackupTargetRequest } from '../../../../proto/index.ts'
-import { BACKUP_TARGETS_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { checkObjectName } from '../../../../services/model/names.ts'
 import { matches } from '../../../../services/model/permissions.ts'
@@ -8,7 +7,6 @@ import { isStackPattern } from '../../../access/built-in-roles.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import { requireFormat } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { environmentOf, locationOf } from '../../../../services/model/backup-repository.ts'
 import type { ControlDeps } from '../../deps.ts'
@@ -33,7 +31,6 @@ export async function createBackupTarget(
   const repository = locationOf(request.repository)
   const environment = await store.update(tx => {
     const cluster = tx.cluster()
-    requireFormat(cluster, BACKUP_TARGETS_FORMAT, 'backup targets')
     if (cluster.backupTargets.some(other => other.name === name))
       throw new StatusError('AlreadyExists', `backup target ${name} already exists`)
     if (cluster.backupTargets.length >= MAX_TARGETS)

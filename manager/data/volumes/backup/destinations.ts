@@ -1,6 +1,5 @@
 // The rules that commands and deploys share when they change a volume's list of destinations.
 import type { Volume } from '../../../../proto/index.ts'
-import { BACKUP_DESTINATIONS_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import {
   backupsOf,
@@ -9,7 +8,7 @@ import {
   MAX_DESTINATIONS,
 } from '../../../../services/model/backup-destinations.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
-import { requireFormat } from '../../../state/store/log-format.ts'
+import { requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 /** @throws StatusError InvalidArgument, or FailedPrecondition during an upgrade */
@@ -25,7 +24,7 @@ export function requireValidDestinations(tx: ReadTx, volume: Volume): void {
       'InvalidArgument',
       `${what} has too many backup destinations (limit ${MAX_DESTINATIONS}); remove one first`,
     )
-  requireFormat(tx.cluster(), BACKUP_DESTINATIONS_FORMAT, `${what}: several backup destinations`)
+  requireFeature(tx, 'backupDestinations', `${what}: several backup destinations`)
 }
 
 /** Returns the names of the destinations that had a schedule and have been removed. */

@@ -104,7 +104,7 @@ async function runBackup(
       // known repository. Instead, the store tracks which nodes have backups.
       const own = destination.holderId === '' ? report : { ...report, knownRepositories: [] }
       summaries.set(member.id, {
-        ...store.view(tx => storableSummary(tx, own)),
+        ...storableSummary(own),
         ...capture,
         holderId: destination.holderId,
         damage: report.damage,
@@ -120,18 +120,10 @@ async function runBackup(
         log.warn('failed to stop or restart tasks for backup', { error: messageOf(error) }),
       )
   })
-  if (!wasRead)
-    throw new StatusError(
-      'Unimplemented',
-      "the volume's node runs an older version of Skein that cannot stop tasks for a backup; upgrade the node",
-    )
   return new Map(members.map(({ id }) => [id, summaryOf(summaries, id)]))
 }
 
-/**
- * A single volume is sent as a plain backup request, which agents from earlier releases also
- * support.
- */
+/** A single volume is sent as a plain backup request. */
 function setOrder(
   setId: string,
   members: SetMembers,

@@ -1,6 +1,5 @@
 import assert from 'node:assert'
 import type { BackupOrder, Volume } from '../../../../proto/index.ts'
-import { BACKUP_TARGETS_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { containerAccessOf } from '../../../access/container-access.ts'
 import { ownerOf } from '../../../state/owner.ts'
@@ -36,13 +35,6 @@ export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupO
     dataSinceMs: dataSinceMs(volume),
   }
   if (!backup.confined) return { ...source, backup, environment, containerIds: [], link: null }
-  // An agent from an earlier release would ignore the container list and run the command in any
-  // container.
-  if ((tx.get('node', nodeId)?.description?.logFormat ?? 0) < BACKUP_TARGETS_FORMAT)
-    throw new StatusError(
-      'FailedPrecondition',
-      `--before requires the "host" permission until the node that holds volume ${name} is upgraded`,
-    )
   const containerIds = confinedContainers(tx, volume, nodeId)
   if (containerIds.length > 0) return { ...source, backup, environment, containerIds, link: null }
   throw new StatusError(

@@ -4,10 +4,7 @@ import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
 
 const PROBE_MS = 3_000
 
-/**
- * Inspects a node's storage. Returns undefined if the node does not respond in time or runs an
- * earlier release.
- */
+/** Inspects a node's storage. Returns undefined if the node does not respond in time. */
 export async function probeStorage(
   deps: NodeOrdersDeps,
   nodeId: string,

@@ -1,10 +1,10 @@
 // Defaults and validation for the retention settings of a volume's backups.
-import type { Cluster, Volume, VolumeBackup } from '../../../../proto/index.ts'
-import { BACKUP_HISTORY_FORMAT } from '../../../../proto/log-format.ts'
+import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { retentionSettings, rulesOf } from '../../../../services/model/retention.ts'
-import { mayWrite, requireFormat } from '../../../state/store/log-format.ts'
+import { mayWrite, requireFeature } from '../../../state/store/log-format.ts'
+import { type ReadTx } from '../../../state/store/types.ts'
 
 type Settings = Pick<VolumeBackup, 'keep' | 'retention'>
 
@@ -34,13 +34,13 @@ export function specifiedRetention({ keep, retention }: Partial<Settings>): Part
 
 /** Returns the retention for a deploy. A schedule that has the earlier default keeps it. */
 export function declaredRetention(
-  cluster: Cluster,
+  tx: ReadTx,
   { repository, keep, retention }: VolumeBackup,
   stored: VolumeBackup,
 ): Settings {
   if (keep > 0 || retention || repository !== CLUSTER_REPOSITORY) return { keep, retention }
   const isUnchanged = stored.repository === repository && stored.keep === HELD_COUNT.keep
-  return isUnchanged || !mayWrite(cluster, BACKUP_HISTORY_FORMAT) ? HELD_COUNT : HELD_RETENTION
+  return isUnchanged || !mayWrite(tx, 'retentionByAge') ? HELD_COUNT : HELD_RETENTION
 }
 
 /**
@@ -48,12 +48,12 @@ export function declaredRetention(
  * @throws StatusError FailedPrecondition if the user specified rules that cannot be stored yet
  */
 export function withStorableRetention(
-  cluster: Cluster,
+  tx: ReadTx,
   settings: VolumeBackup,
   specified: Partial<Settings>,
 ): VolumeBackup {
-  if (specified.retention) requireFormat(cluster, BACKUP_HISTORY_FORMAT, 'retention rules by age')
-  const isStorable = !settings.retention || mayWrite(cluster, BACKUP_HISTORY_FORMAT)
+  if (specified.retention) requireFeature(tx, 'retentionByAge')
+  const isStorable = !settings.retention || mayWrite(tx, 'retentionByAge')
   return isStorable ? settings : { ...settings, ...HELD_COUNT }
 }
 

@@ -2,7 +2,7 @@
 // and schedule. They are captured at the same point in time, and their results are stored in one
 // transaction.
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
-import { BACKUP_SETS_FORMAT, BACKUP_DESTINATIONS_FORMAT } from '../../../../proto/log-format.ts'
+import { supports } from '../../../../proto/log-format.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { runningExtra, runSettings } from './requests.ts'
@@ -33,7 +33,6 @@ export function perDestination(volume: Volume): readonly SetMember[] {
 export function backupSet(tx: ReadTx, volume: SetMember): readonly SetMember[] {
   const nodeId = soleNode(volume)
   if (nodeId === undefined || runningExtra(volume.backup)) return [volume]
-  if (nodeFormat(tx, volume) < BACKUP_SETS_FORMAT) return [volume]
   const key = setKey(volume)
   const others = volumesTogether(tx, volume, nodeId)
     .slice(1)
@@ -72,7 +71,8 @@ export function readySet(
  * a volume's backup to one destination when it receives a request for another.
  */
 export function exclusionKey(tx: ReadTx, member: SetMember): string {
-  const isConcurrent = nodeFormat(tx, member) >= BACKUP_DESTINATIONS_FORMAT
+  const node = tx.get('node', homeNodeIds(member)[0] ?? '')
+  const isConcurrent = supports(node?.description, 'backupDestinations')
   return isConcurrent ? `${member.id} ${member.backup.repository}` : member.id
 }
 
@@ -127,10 +127,6 @@ export const runKey = (members: SetMembers): string =>
 function soleNode({ copies }: Volume): string | undefined {
   const nodes = new Set(copies.filter(({ unclaimed }) => !unclaimed).map(({ nodeId }) => nodeId))
   return nodes.size === 1 ? [...nodes][0] : undefined
-}
-
-function nodeFormat(tx: ReadTx, volume: Volume): number {
-  return tx.get('node', homeNodeIds(volume)[0] ?? '')?.description?.logFormat ?? 0
 }
 
 function setKey(volume: SetMember): string {

@@ -1,6 +1,6 @@
 // The operations that are not possible while a volume's data is in the user's directory.
 import { type Node, type Task, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
+import { supports } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { boundDirectory, withoutBindVolumes } from '../../../../services/model/bound-volume.ts'
@@ -21,7 +21,7 @@ import { isLostNode } from '../../../../services/model/node.ts'
 /** Returns the reason why the node cannot work with the volume, or ''. */
 export function releaseObstacle(volume: Volume, node: Node | undefined): string {
   if (!volume.directory || !node) return ''
-  if ((node.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT) return ''
+  if (supports(node.description, 'directoryVolumes')) return ''
   return `${nodeName(node)} runs a version of Skein that cannot use ${volume.directory.path} as a volume; upgrade the node`
 }
 

@@ -1,7 +1,6 @@
 // A backup is first written to one of the nodes that store backups. The other nodes then copy it
 // from that node (see loop.ts).
 import { type BackupOrder, type RepositoryLink, type Volume } from '../../../../proto/index.ts'
-import { BACKUP_HOLDERS_FORMAT } from '../../../../proto/log-format.ts'
 import { messageOf, StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import type { LoopDeps } from '../../../loops/loop.ts'
@@ -34,12 +33,7 @@ export interface BackupDestination {
  * Returns the nodes that a backup can currently be written to, in order of preference.
  * @throws StatusError FailedPrecondition if there are none
  */
-export function requireHolders(tx: ReadTx, volume: Volume, homeId: string): readonly string[] {
-  if ((tx.get('node', homeId)?.description?.logFormat ?? 0) < BACKUP_HOLDERS_FORMAT)
-    throw new StatusError(
-      'FailedPrecondition',
-      `node ${nodeNameOf(tx, homeId)} runs a version of Skein that cannot back up to other nodes; upgrade it first`,
-    )
+export function requireHolders(tx: ReadTx, volume: Volume): readonly string[] {
   const placement = placementOf(tx, volume)
   const first = firstHolder(tx, placement)
   if (first !== undefined) return [first, ...placement.ranking.filter(id => id !== first)]
@@ -67,7 +61,7 @@ export async function withDestination<T>(
   const homeId = backupHome(volumes[0])
   const reasons: string[] = []
   for (const holderId of store.view(tx =>
-    requireHolders(tx, tx.get('volume', volumes[0].id) ?? volumes[0], homeId),
+    requireHolders(tx, tx.get('volume', volumes[0].id) ?? volumes[0]),
   )) {
     let hasBegun = false
     try {

@@ -6,7 +6,6 @@ import {
   NodeState,
   type Volume,
 } from '../../../../proto/index.ts'
-import { BACKUP_HOLDERS_FORMAT } from '../../../../proto/log-format.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -112,10 +111,6 @@ function candidatesFor(tx: ReadTx, volumes: readonly Volume[]): readonly HolderC
     })
 }
 
-function mayHold({ spec, status, description }: Node): boolean {
-  return (
-    spec?.availability !== NodeAvailability.DRAIN &&
-    status?.state !== NodeState.DOWN &&
-    (description?.logFormat ?? 0) >= BACKUP_HOLDERS_FORMAT
-  )
+function mayHold({ spec, status }: Node): boolean {
+  return spec?.availability !== NodeAvailability.DRAIN && status?.state !== NodeState.DOWN
 }

@@ -2,7 +2,6 @@
 // repositories the node stores and which of them it has repaired.
 import { SetMap } from '../../../../runtime/collections.ts'
 import type { Volume, VolumeReport } from '../../../../proto/index.ts'
-import { BACKUP_HOLDERS_FORMAT } from '../../../../proto/log-format.ts'
 import type { LoopDeps } from '../../../loops/loop.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
@@ -56,11 +55,7 @@ export class RepositorySweeper {
   due(): readonly LeaderOperation<CopiedBackups>[] {
     const { store, clock } = this.#deps
     const nodes = store.view(tx => tx.list('node'))
-    const available = new Set(
-      nodes
-        .filter(node => (node.description?.logFormat ?? 0) >= BACKUP_HOLDERS_FORMAT)
-        .flatMap(node => (isAgentUp(node) ? node.id : [])),
-    )
+    const available = new Set(nodes.filter(isAgentUp).map(({ id }) => id))
     for (const id of this.#sweptAtMs.keys()) if (!available.has(id)) this.#sweptAtMs.delete(id)
     for (const pending of [this.#replaced, this.#suspected])
       for (const id of pending.keys()) if (!nodes.some(node => node.id === id)) pending.delete(id)

@@ -2,10 +2,8 @@
 // another node. It is stored as a `VolumeMove` with `restore` and `fromNodeId` set.
 import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume, type VolumeRestore } from '../../../../proto/index.ts'
-import { RESTORE_IN_PLACE_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import { requireFormat } from '../../../state/store/log-format.ts'
 import { relocationObstacle } from '../directories/limits.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { cancelBackups } from '../backup/requests.ts'
@@ -56,7 +54,6 @@ export function beginRestore(
   volumes: readonly Volume[],
   plan: RestorePlan,
 ): readonly Volume[] {
-  requireFormat(tx.cluster(), RESTORE_IN_PLACE_FORMAT, 'in-place restores')
   return volumes.map((volume, at) => {
     const name = nameOf('volume', volume)
     if (volume.move) throw new StatusError('FailedPrecondition', busyReason(volume))

@@ -7,7 +7,6 @@ import {
   type VolumeSpec,
   v1,
 } from '../../../../proto/index.ts'
-import { HOST_PATHS_FORMAT } from '../../../../proto/log-format.ts'
 import { abortAfter } from '../../../../runtime/deadline.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
@@ -110,8 +109,6 @@ function seedHome(tx: ReadTx, id: string, step: SeedStepInit): SeedHome {
   if (!node) throw reject(`is on node ${host}, which has left the cluster`)
   if (node.status?.state === NodeState.DOWN)
     throw reject(`is on node ${host}, which is down; deploy again when the node is back`)
-  if ((node.description?.logFormat ?? 0) < HOST_PATHS_FORMAT)
-    throw reject(`is on node ${host}, whose version of Skein cannot seed volumes; upgrade the node`)
   if (isReverting(stored.seed) && !('revert' in step)) {
     // A deploy that has not changed anything yet can wait. Any other has an outdated plan.
     if (!('list' in step)) throw reject('is being rolled back; deploy again')

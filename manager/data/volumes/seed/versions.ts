@@ -2,7 +2,6 @@
 // the numbers, and the volume's node keeps the files that each change replaced.
 import { make } from '../../../../proto/codec.ts'
 import { type ServiceSpec, type Volume, v1 } from '../../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
@@ -28,7 +27,7 @@ export function versionedVolumes(
  * @throws StatusError FailedPrecondition during a rollback
  */
 export function beginChange(tx: Tx, volume: Volume): { readonly version?: number } {
-  if (!mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)) return {}
+  if (!mayWrite(tx, 'seedVersions')) return {}
   if (isReverting(volume.seed))
     throw new StatusError(
       'FailedPrecondition',

@@ -1,5 +1,5 @@
 import type { Task } from '../../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
+import { supports } from '../../../../proto/log-format.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import type { Filter } from './filter.ts'
@@ -32,5 +32,5 @@ function hasNewMounts({ spec, slot }: Task): boolean {
 }
 
 function passes({ node }: SchedulerNodeInfo): boolean {
-  return (node.description?.logFormat ?? 0) >= PROJECT_DATA_FORMAT
+  return supports(node.description, 'bundles')
 }

@@ -1,5 +1,6 @@
-// Rules for mounts that apply only to services that 0.2 stored, and to clusters that still use its
-// log format. 0.2 uploaded only a directory's regular files, and recorded no path locations.
+// Keeps the tasks and data of services that 0.2 stored when they are deployed again. 0.2 uploaded
+// only a directory's regular files, and recorded no path locations. Converting such a service
+// would replace its tasks.
 import { make } from '../../../../proto/codec.ts'
 import {
   type LocatePathsRequest,
@@ -10,7 +11,6 @@ import {
   type ServiceSpec,
   v1,
 } from '../../../../proto/index.ts'
-import { CARRIED_FILES_FORMAT } from '../../../../proto/log-format.ts'
 import {
   hasCarriedFileFields,
   mountsNeedingEntries,
@@ -18,32 +18,8 @@ import {
 } from '../../../../services/model/carried-files.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
 import { admitServiceUpdate } from '../../admission/service.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { hasOneNode } from '../../../data/paths/advice.ts'
-import { recordsPaths } from '../../../data/paths/record.ts'
 import { currentMountSource, isWritten } from './usage.ts'
-
-/**
- * Omits the additional directory entries (`entries`) of read-only mounts until the cluster upgrade
- * is finished.
- */
-export function withSupportedEntries(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
-  return supportsEntries(tx) ? spec : withoutEntries(spec)
-}
-
-/**
- * Returns a warning for each directory from which `withSupportedEntries` omits required entries.
- */
-export function entryWarnings(tx: ReadTx, specs: readonly ServiceSpec[]): readonly string[] {
-  if (supportsEntries(tx)) return []
-  return specs.flatMap(spec =>
-    mountsNeedingEntries(spec).map(
-      ({ target }) =>
-        `service ${spec.annotations?.name}: only regular files were copied to ${target}; to include empty directories, directory modes, links and nested mounts, run skein upgrade --finish and deploy again`,
-    ),
-  )
-}
 
 /**
  * Like admitServiceUpdate(), but if the service was stored without entries for its mounted
@@ -68,33 +44,20 @@ export const updatedWithoutRestart: typeof admitServiceUpdate = (tx, service, re
   return admitServiceUpdate(tx, service, requested, how)
 }
 
-function supportsEntries(tx: ReadTx): boolean {
-  return mayWrite(tx.list('cluster')[0], CARRIED_FILES_FORMAT)
-}
-
 /**
  * Preserves a mount's stored `bindCreateSource` flag, so that tasks are not replaced just because
- * the flag differs. Until the cluster upgrade is finished, this flag is the only way to create a
- * directory. During that time, it is also set if only one node can run the service, because it is
- * then safe to do so.
+ * the flag differs.
  */
-export function withCreatedSources(
-  tx: ReadTx,
-  spec: ServiceSpec,
-  stored: ServiceSpec | null | undefined,
-): ServiceSpec {
+export function withCreatedSources(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
   const container = spec.task?.container
   if (!spec.task || !container) return spec
-  const isSettled = (): boolean => tx.list('node').length <= 1 || hasOneNode(spec)
   const mounts = container.mounts.map(mount => {
     if (mount.type !== MountType.BIND || mount.bindMustExist) return mount
     const wasSet = stored?.task?.container?.mounts.some(
       ({ source, target, bindCreateSource }) =>
         bindCreateSource && source === mount.source && target === mount.target,
     )
-    return wasSet || (!recordsPaths(tx) && isSettled())
-      ? { ...mount, bindCreateSource: true }
-      : mount
+    return wasSet ? { ...mount, bindCreateSource: true } : mount
   })
   return { ...spec, task: { ...spec.task, container: { ...container, mounts } } }
 }

@@ -22,7 +22,7 @@ import { homeVolume } from '../../../data/volumes/record.ts'
 import { describePath, firstTask, pathContextOf } from '../../../data/paths/advice.ts'
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { hostnames, pathHome } from '../../../data/paths/placement.ts'
-import { changeCopies, recordsPaths, withUser } from '../../../data/paths/record.ts'
+import { changeCopies, withUser } from '../../../data/paths/record.ts'
 import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
 import { requireCurrentMounts } from '../../../data/volumes/directories/release.ts'
 
@@ -43,7 +43,6 @@ export interface DeployedPaths {
  */
 export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep[] {
   const { stack, locations, nowMs } = deployed
-  if (!recordsPaths(tx)) return []
   const specs = deployed.specs.map(spec => withHostDirectories(tx, spec))
   const paths = new Set(specs.flatMap(dataPaths))
   const before = new Map([...paths].map(path => [path, tx.get('path', path)]))

@@ -10,7 +10,6 @@ import {
   type ServiceSpec,
   v1,
 } from '../../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
 import { objectError } from '../../../../runtime/errors.ts'
 import { deployedFiles } from '../../../../services/model/carried-files.ts'
 import { specName } from '../../../../services/model/object-names.ts'
@@ -72,7 +71,7 @@ export function locateProjectPaths(
 }
 
 export function acceptsBundles(tx: ReadTx): boolean {
-  return mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT)
+  return mayWrite(tx, 'bundles')
 }
 
 /**

@@ -8,7 +8,6 @@ import {
   type HostPath,
   type Volume,
 } from '../../../../proto/index.ts'
-import { PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import type { PathFacts } from '../../../../runtime/host-paths.ts'
 import { newId } from '../../../../runtime/random.ts'
@@ -109,7 +108,7 @@ export function directoryVolumes(
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
-    if (!store.view(tx => mayWrite(tx.list('cluster')[0], PROJECT_DATA_FORMAT))) return undefined
+    if (!store.view(tx => mayWrite(tx, 'directoryVolumes'))) return undefined
     const stacks = new Set(store.view(bindingServices).flatMap(service => stackOf(service) ?? []))
     if (stacks.size === 0) return undefined
     let isComplete = true

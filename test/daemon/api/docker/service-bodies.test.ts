@@ -79,12 +79,6 @@ t.test('returns a restart window of 0 if it was sent, without replacing any task
   const before = task()
   t.strictSame(await updated(policy), policy)
   t.strictSame(task(), before)
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
-  t.strictSame(
-    await updated({ ...policy, Window: 0 }),
-    policy,
-    'the value is not stored during an upgrade',
-  )
 })
 
 t.test(

@@ -4,7 +4,6 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
 import { BODY, type Engine, ID, image, rig } from './engines.ts'
 
 const { FAILED, READY, RUNNING, SHUTDOWN } = TaskState
@@ -69,14 +68,10 @@ t.test('an unmanaged container takes precedence', async t => {
   t.equal(await reached('db.1'), 'bb')
 })
 
-t.test('port-forward: invalid port, earlier release', async t => {
-  const { api } = await withSlot(t, [[RUNNING, RUNNING]], line => {
-    if (line !== 'POST /_skein/port-forward?container=aa0&port=80') return undefined
-    throw new StatusError('PermissionDenied', 'cannot be forwarded')
-  })
+t.test('port-forward rejects an invalid port', async t => {
+  const { api } = await withSlot(t, [[RUNNING, RUNNING]])
   const forward = (port: string) =>
     api.ask('POST', `/_skein/containers/db.1/port-forward?port=${port}`)
   for (const port of ['', '0', '65536', '80%26container=bb'])
     t.equal((await forward(port)).status, 400, port)
-  t.match(await forward('80'), { status: 501, text: /w1 runs a version of Skein that cannot/ })
 })

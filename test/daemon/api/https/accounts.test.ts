@@ -163,13 +163,6 @@ t.test("a single caller cannot exhaust the cluster's credential limit", async t 
   await t.rejects(create(token, 'more'), { code: 'ResourceExhausted' })
 })
 
-t.test('dependent credentials cannot be created until an upgrade has finished', async t => {
-  const { store, issue, create } = await managerFor(t)
-  const ann = await issue('a', { userId: 'ann' })
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
-  await t.rejects(create(ann, 'x'), { code: 'FailedPrecondition', message: /upgrade --finish/ })
-})
-
 t.test(
   'changing a password requires the current password, and attempts are rate-limited',
   async t => {

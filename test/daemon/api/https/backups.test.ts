@@ -203,7 +203,7 @@ t.test('a restored volume belongs to a stack of the caller', async t => {
 })
 
 t.test('--before requires "exec", and also "host" for a container with host access', async t => {
-  const { shop, userOf, addContainer, order, setNodeFormat } = await setUp(t)
+  const { shop, userOf, addContainer, order } = await setUp(t)
   const before = { before: 'pg_dump', confined: false }
   const deployer = await userOf('no-exec', [], 'shop')
   await t.rejects(deployer.backup(before), { ...DENIED, message: /exec/ })
@@ -214,14 +214,12 @@ t.test('--before requires "exec", and also "host" for a container with host acce
   await addContainer('shop_db', 'shop')
   await shop.request('backupVolume', { id: 'shop_data' })
   t.same([order().backup?.confined, order().containerIds], [true, ['shop_db']])
-  await setNodeFormat(4)
-  t.throws(order, { message: /is upgraded/ })
   await (await userOf('root', ['exec', 'host'], 'shop')).backup(before)
   t.equal(order().backup?.confined, false)
 })
 
 t.test('invalid targets are rejected', async t => {
-  const { store, addTarget, addSecret } = await setUp(t)
+  const { addTarget, addSecret } = await setUp(t)
   await addSecret('shop_key', 'shop')
   await t.rejects(addTarget(), { code: 'AlreadyExists' })
   for (const changes of [
@@ -234,8 +232,6 @@ t.test('invalid targets are rejected', async t => {
     { secret: 'shop_key' },
   ])
     await t.rejects(addTarget({ name: 'other', ...changes }), INVALID, JSON.stringify(changes))
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
-  await t.rejects(addTarget({ name: 'other' }), { message: /upgrade --finish/ })
 })
 
 t.test('a role can store backups on other nodes, where they are tied to the volume ID', async t => {

@@ -97,11 +97,3 @@ t.test('a variable that only provides a secret is not stored', async t => {
   t.match(await deploy(text, `${variables}A=new`), { text: /"versionName":"shop_a-/ })
   t.match(await deploy(text, 'TAG=1\nnot valid'), { status: 400, text: '.env: line 2' })
 })
-
-t.test('a cluster that has not finished its upgrade deploys without the file', async t => {
-  const { deploy, files, store, stored } = await withConsole(t)
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
-  t.match(await deploy(TEXT, 'TAG=1'), { status: 200 })
-  t.same(stored(), [])
-  t.match(await files(), { written: null, text: 'db:1' })
-})

@@ -22,7 +22,7 @@ t.test(
   'backs up hourly, retries after a failure, and reports the backup as overdue after two intervals',
   async t => {
     const { control, store, clock } = await bench()
-    await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 2 }))
+    await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
     const data = new TextEncoder().encode('RESTIC_PASSWORD=x\nAWS_ACCESS_KEY_ID=y\n')
     await control.createSecret(
       { spec: make(v1.SecretSpec, { annotations: { name: 'keys' }, data }) },
@@ -58,11 +58,7 @@ t.test(
     t.match(backup(), { runId: '', error: '', snapshot: 's1', late: false })
     await pass(HOUR_MS)
     t.equal(seen.length, 2)
-    t.same(
-      backup()?.knownRepositories,
-      [],
-      'a manager of an earlier release would drop the known repositories',
-    )
+    t.same(backup()?.knownRepositories, [{ location: 'b', id: 'ab' }])
     isBroken = true
     await pass(HOUR_MS)
     t.match(backup(), { runId: '', error: 'no route to the bucket', snapshot: 's2', late: false })
@@ -95,8 +91,7 @@ t.test('rejects a cluster backup without a password', async t => {
   const { control, store } = await bench()
   const backUp = (settings: object) =>
     control.backupCluster({ settings: make(v1.VolumeBackup, settings), update: null }, caller)
-  await t.rejects(backUp({ repository: '/b' }), { message: /skein upgrade --finish/ })
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 2 }))
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
   await t.rejects(backUp({ repository: '/b' }), { message: /use --secret NAME .* RESTIC_PASSWORD/ })
   await t.rejects(backUp({ repository: '/b', secret: 'none' }), { code: 'NotFound' })
   await t.rejects(control.backupCluster({ settings: null, update: null }, caller), {

@@ -7,7 +7,7 @@ import { withMoveAborted, withMoveCommitted } from '../../../../manager/data/vol
 import { commitRestore } from '../../../../manager/data/volumes/restore/end.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type StreamFrame, TaskState, v1 } from '../../../../proto/index.ts'
-import { LOG_FORMAT, PROJECT_DATA_FORMAT } from '../../../../proto/log-format.ts'
+import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { observedState } from '../../../../services/model/task.ts'
 import { aDescription, type FakeAgent, SECOND } from '../../world.ts'
@@ -158,18 +158,18 @@ t.test('finishing the upgrade marks existing data and restarts no task', async t
     r.world.store.update(tx => {
       for (const cluster of tx.list('cluster')) tx.update('cluster', { ...cluster, logFormat })
     })
-  await setFormat(PROJECT_DATA_FORMAT - 1)
+  await setFormat(LOG_FORMAT - 1)
   await r.deploy(stack('data'))
   const first = r.running()
   t.same(r.volume()?.marks, [])
   await t.rejects(r.accept('shop_data'), /upgrade --finish/)
-  await setFormat(PROJECT_DATA_FORMAT)
+  await setFormat(LOG_FORMAT)
   await r.world.run(SECOND)
   t.same([r.volume()?.marks.length, r.running()], [1, first])
 })
 
 t.test('a node that runs 0.3 is not asked for marks', async t => {
-  const r = await rig(t, PROJECT_DATA_FORMAT - 1)
+  const r = await rig(t, LOG_FORMAT - 1)
   await r.deploy(stack('data'))
   t.same(r.volume()?.marks, [])
 })

@@ -5,7 +5,6 @@ import t from 'tap'
 import { createContainer, removeContainer } from '../../../../manager/api/container/container.ts'
 import { make } from '../../../../proto/codec.ts'
 import { StackChange, v1 } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { SECOND } from '../../world.ts'
 import { aPathWorld, constrained, NODES, type PathWorld, planOf, service } from './path-world.ts'
 
@@ -224,15 +223,11 @@ t.test('the wait for an unresponsive node ends even if the clock is set back', a
   t.match(p.where('db')[0], /^n\d$/)
 })
 
-t.test('tasks of the previous release keep their nodes once the upgrade is finished', async t => {
+t.test('tasks that 0.2 placed keep their nodes', async t => {
   const p = await aPathWorld(t, Object.fromEntries(NODES.map(id => [`${id} /opt/db`, 'directory'])))
-  const setFormat = (logFormat: number) =>
-    p.world.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
-  await setFormat(4)
-  t.match((await p.deploy(DB)).warnings.join(), 'skein upgrade --finish')
-  t.equal(p.world.store.view(tx => tx.list('path')).length, 0)
+  await p.deploy(DB)
   const [node = ''] = p.where('db')
-  await setFormat(LOG_FORMAT)
+  await p.forgetPaths()
   await p.lose(node)
   t.match(p.where('db')[0], `path /opt/db is on node ${node}, which is down`)
 })

@@ -100,6 +100,16 @@ export class PathWorld {
     return response
   }
 
+  /** Leaves the state as release 0.2 stored it, without path records, and starts a new term. */
+  async forgetPaths(): Promise<void> {
+    const { store, parts } = this.world
+    await this.world.stop()
+    await store.update(tx => tx.list('path').forEach(({ id }) => tx.delete('path', id)))
+    for (const loop of parts.loops) loop.start()
+    for (const id of NODES) this.connect(id)
+    await this.world.run(5 * SECOND)
+  }
+
   async remove(name = 'shop'): Promise<void> {
     await removeStack(this.deps, { name })
     await this.world.until(tx => tx.list('stack').length === 0, 60 * SECOND)

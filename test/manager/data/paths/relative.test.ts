@@ -3,12 +3,14 @@
 // Method: run the leader's loops in virtual time, with three nodes that each have their own disk.
 import t from 'tap'
 import { volumeName } from '../../../../manager/workloads/stack/paths/known-locations.ts'
-import { MountType, StackChange } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
+import { MountType, StackChange, v1 } from '../../../../proto/index.ts'
 import { parseCompose } from '../../../../services/compose/parse.ts'
 import { pendingTasks } from '../../../compose/placement.ts'
 import { SECOND } from '../../world.ts'
 import { aPathWorld, constrained, type PathWorld, planOf, service } from './path-world.ts'
+import { make } from '../../../../proto/codec.ts'
+import { deployRequest } from '../../../../services/compose/request/request.ts'
+import { deployStack } from '../../../../manager/api/stack/stack.ts'
 
 const DB = service('db', ['./data:/data'])
 
@@ -131,16 +133,20 @@ t.test('a read-only path follows the directory of each release', async t => {
   t.same(mountsOf(p, 'web'), ['/r2/site at /site'])
 })
 
-t.test('a stack of the previous release keeps its path and its tasks', async t => {
+t.test('a stack that 0.2 deployed keeps its path and its tasks', async t => {
   const p = await aPathWorld(t, { 'n1 /app/data': 'directory' })
-  const setFormat = (logFormat: number) =>
-    p.world.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
   const text = service('db', ['./data:/data'], constrained('n2'))
-  await setFormat(4)
-  await p.deploy(text, { on: 'n1' })
+  // Release 0.2 mounted the client's path on any node, where the engine created it.
+  const options = { fileName: 'compose.yml', env: {}, projectName: 'shop', directory: '/app' }
+  const stack = parseCompose(`services:\n${text}`, options)
+  const request = make(v1.DeployStackRequest, deployRequest(stack, { prune: true, dryRun: false }))
+  for (const mount of request.services[0]?.task?.container?.mounts ?? [])
+    Object.assign(mount, { source: '/app/data', bindCreateSource: true })
+  await p.during(deployStack(p.deps, request, { nodeId: 'test', role: 'local', address: '' }))
+  await p.world.run(SECOND)
   const before = p.tasks('db').map(({ id }) => id)
   t.same(p.having('/app/data'), ['n1', 'n2'])
-  await setFormat(LOG_FORMAT)
+  await p.forgetPaths()
   t.same(planOf(await p.deploy(text, { on: 'n1' })), ['./data: /app/data on n2'])
   await p.deploy(text, { directory: '/ci/build-7' })
   t.same(

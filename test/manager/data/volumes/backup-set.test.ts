@@ -101,14 +101,6 @@ t.test('cancelling one volume cancels its set', async t => {
   t.same([backup('a').cancelled, backup('b').cancelled], [true, true])
 })
 
-t.test('a node of the previous release backs up single volumes', async t => {
-  const { w, backup, configure, orders } = await running(t, 4)
-  for (const name of ['a', 'b']) await configure(name)
-  await w.run(MINUTE + SECOND)
-  t.same(orders().sort(), ['a', 'b'])
-  t.not(backup('a').setId, backup('b').setId)
-})
-
 t.test('a new command is bound to the only writer, and rejected if there are several', async t => {
   const { w, serve, volume, configure } = await running(t)
   const service = (settings: Partial<VolumeBackup>): string =>

@@ -57,10 +57,9 @@ t.test('validates and merges the backup settings', async t => {
   t.throws(() => mergeSettings(moved, { copies: 6 }), /limit 5/)
 })
 
-t.test('without another node of this release there is no holder', async t => {
-  const h = await cluster(t, 2)
-  await h.changeNode('n2', node => ({ description: { ...node.description, logFormat: 4 } }))
-  t.throws(() => h.world.store.view(tx => requireHolders(tx, h.volume(), 'n1')), /no other node/)
+t.test('without another node there is no holder', async t => {
+  const h = await cluster(t, 1)
+  t.throws(() => h.world.store.view(tx => requireHolders(tx, h.volume())), /no other node/)
 })
 
 t.test('a backup set shares its holder nodes, and the home node writes to one of them', async t => {

@@ -266,19 +266,6 @@ t.test('the move is aborted before stopping a task that also mounts another volu
 })
 
 t.test(
-  'rejects a move while an earlier release, which would discard it, could become leader',
-  async t => {
-    const { w } = await running(t)
-    await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 0 }))
-    const order = { id: volumeOf(w).id, toNode: '', fromNode: '', keepSource: false }
-    await t.rejects(moveVolume({ ...w.deps, nodeId: () => 'n1' }, order), {
-      code: 'FailedPrecondition',
-      message: /^volume moves are not available until the cluster upgrade is finished/,
-    })
-  },
-)
-
-t.test(
   'the move is aborted before anything stops if the destination has insufficient resources',
   async t => {
     const reservations = { nanoCpus: 1e9, memoryBytes: 0, generic: [] }

@@ -65,13 +65,8 @@ const content = (table: NetworkTable | undefined): string =>
       : value,
   )
 
-const diffMessage = (
-  before: NodeAssignmentSet,
-  after: NodeAssignmentSet,
-  from: number,
-  takesPatches = true,
-) => {
-  const changes = difference(before, after, from, from + 1, new TableChanges(takesPatches))
+const diffMessage = (before: NodeAssignmentSet, after: NodeAssignmentSet, from: number) => {
+  const changes = difference(before, after, from, from + 1, new TableChanges())
   return changes && assignmentsOf(changes)
 }
 
@@ -125,17 +120,15 @@ const anySet = fc
 t.test(
   'applying the messages in order yields the desired set, and equal sets produce no message',
   t => {
-    const follows = (sets: readonly NodeAssignmentSet[], takesPatches: boolean): void => {
+    const follows = (sets: readonly NodeAssignmentSet[]): void => {
       const mirror = new Mirror()
       let sent: NodeAssignmentSet | undefined
       for (const set of sets) {
         const { revision } = mirror
         const message = sent
-          ? diffMessage(sent, set, revision, takesPatches)
-          : assignmentsOf(completeSet(set, revision + 1, new TableChanges(takesPatches)))
+          ? diffMessage(sent, set, revision)
+          : assignmentsOf(completeSet(set, revision + 1, new TableChanges()))
         if (message) mirror.apply(message)
-        if (!takesPatches)
-          assert.deepEqual([message?.frames ?? [], message?.patches ?? []], [[], []])
         sent = set
         assert.equal(diffMessage(set, set, revision), undefined)
         for (const [id, table] of set.networks)
@@ -154,7 +147,7 @@ t.test(
         ])
       }
     }
-    fc.assert(fc.property(fc.array(anySet, { minLength: 1, maxLength: 6 }), fc.boolean(), follows))
+    fc.assert(fc.property(fc.array(anySet, { minLength: 1, maxLength: 6 }), follows))
     t.end()
   },
 )
@@ -171,7 +164,7 @@ t.test('agents with the same table share one encoding of its change', async t =>
     networks: new Map([['net1', of]]),
   })
   const [before, after] = [set(table(starting, ready)), set(table(ready, ready, starting))]
-  const shared = new TableChanges(true)
+  const shared = new TableChanges()
   const [one, other] = [7, 3].map(revision =>
     difference(before, after, revision, revision + 1, shared),
   )

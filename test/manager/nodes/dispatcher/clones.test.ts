@@ -33,7 +33,7 @@ async function setUp(t: Test) {
       send({ heartbeat: {} })
       w.clock.after(SECOND, beat)
     }
-    send({ hello: { description: aDescription('n1'), protocol: 1, instance } })
+    send({ hello: { description: aDescription('n1'), protocol: 1, takesPatches: true, instance } })
     beat()
     await w.run(200)
     return agent

@@ -12,7 +12,7 @@ import {
   TaskState,
   v1,
 } from '../../../../proto/index.ts'
-import { CRASH_LOOP_FORMAT } from '../../../../proto/log-format.ts'
+import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { aDescription, aNode, aService, aTask, SECOND, World } from '../../world.ts'
 
@@ -79,7 +79,7 @@ t.test(
     const mute = dial(w, 'n1')
     await w.run(5 * SECOND)
     t.match(mute.end.error, /DeadlineExceeded: the agent did not send a hello message within 5 s/)
-    const hello = { description: aDescription('x'), protocol: 1 }
+    const hello = { description: aDescription('x'), protocol: 1, takesPatches: true }
     const cases: [string, object, RegExp][] = [
       ['n1', { heartbeat: {} }, /InvalidArgument: the first message of a session must be a hello/],
       [
@@ -87,6 +87,7 @@ t.test(
         { hello: { ...hello, protocol: 7 } },
         /FailedPrecondition: the agent uses protocol version 7, but this manager uses version 1/,
       ],
+      ['n1', { hello: { ...hello, takesPatches: false } }, /the agent is too old/],
       ['gone', { hello }, /NotFound: node gone is not in the cluster/],
     ]
     for (const [node, message, error] of cases) {
@@ -107,7 +108,7 @@ t.test(
   async t => {
     const w = await world(t, ['n1'])
     const agent = dial(w, 'n1')
-    agent.send({ hello: { description: aDescription('x'), protocol: 1 } })
+    agent.send({ hello: { description: aDescription('x'), protocol: 1, takesPatches: true } })
     const beat = async (): Promise<readonly number[]> => {
       await w.run(SECOND)
       agent.send({ heartbeat: { needsNoAck: true } })
@@ -130,7 +131,7 @@ t.test(
   'a node that opens sessions repeatedly is rate limited and keeps its current session',
   async t => {
     const w = await world(t, ['n1', 'n2'])
-    const hello = { hello: { description: aDescription('x'), protocol: 1 } }
+    const hello = { hello: { description: aDescription('x'), protocol: 1, takesPatches: true } }
     const open = async (nodeId: string) => {
       const session = dial(w, nodeId)
       session.send(hello)
@@ -156,7 +157,9 @@ t.test(
   async t => {
     const w = await world(t, ['n1'])
     const session = dial(w, 'n1')
-    session.send({ hello: { description: aDescription('renamed'), protocol: 1 } })
+    session.send({
+      hello: { description: aDescription('renamed'), protocol: 1, takesPatches: true },
+    })
     await w.run(50)
     t.same(
       session.got.map(m => m.message),
@@ -324,7 +327,7 @@ t.test('matches streams by ID and node, within a limit', async t => {
   await caught
 })
 
-t.test('a crash loop is stored only in a log format that supports it', async t => {
+t.test('listening ports are stored only in a log format that supports them', async t => {
   const w = await world(t, ['n1'])
   const task = aTask(aService('web'), { serviceId: '', containerWorkloadId: 'c1' })
   await w.store.update(tx => {
@@ -344,7 +347,7 @@ t.test('a crash loop is stored only in a log format that supports it', async t =
       const cluster = tx.cluster()
       if (cluster) tx.update('cluster', { ...cluster, logFormat })
     })
-    const container = { state: 'restarting', crashLoop: { restarts: 3 } }
+    const container = { state: 'restarting', crashLoop: { restarts: 3 }, listeners: {} }
     const status = { state: TaskState.RUNNING, observedAtMs: w.clock.now(), container }
     w.agent('n1').send({
       report: { sequence: 100 + logFormat, tasks: [{ taskId: task.id, status }] },
@@ -352,6 +355,20 @@ t.test('a crash loop is stored only in a log format that supports it', async t =
     await w.run(SECOND)
     return w.store.view(tx => tx.get('task', task.id)?.status?.container)
   }
-  t.match(await storedWith(CRASH_LOOP_FORMAT - 1), { state: 'restarting', crashLoop: null })
-  t.match(await storedWith(CRASH_LOOP_FORMAT), { crashLoop: { restarts: 3 } })
+  t.match(await storedWith(LOG_FORMAT - 1), { crashLoop: { restarts: 3 }, listeners: null })
+  t.ok((await storedWith(LOG_FORMAT))?.listeners)
 })
+
+t.test(
+  'a node before the previous release keeps its session, but gets no volume order',
+  async t => {
+    const w = await world(t, ['n1'])
+    w.agent('n1').send({ description: { ...aDescription('n1'), logFormat: 4 } })
+    await w.run(SECOND)
+    t.same(w.dispatcher.connected(), ['n1'])
+    await t.rejects(w.dispatcher.openStream('n1', make(v1.StreamRequest, { volume: {} })), {
+      code: 'FailedPrecondition',
+      message: 'node n1 runs a release before 0.3.0; upgrade it',
+    })
+  },
+)

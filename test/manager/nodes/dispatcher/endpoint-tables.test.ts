@@ -188,7 +188,7 @@ t.test(
           const { version } = store
           // The agent has applied changes that its last heartbeat did not report.
           for (const step of seen) await store.update(step)
-          const shared = new TableChanges(true)
+          const shared = new TableChanges()
           const before = store.view(tx => {
             const set = setOf(tx, new NetworkTables(), had)
             return applyNetworks(NO_TABLES, assignmentsOf(completeSet(set, 1, shared)))

@@ -21,7 +21,7 @@ async function setUp(t: Test) {
     const [agent, manager] = duplexPair<ManagerMessage, AgentMessage>()
     agent.onMessage(() => undefined)
     w.dispatcher.session({ nodeId: 'n1', address }, manager)
-    agent.send(make(v1.AgentMessage, { hello: { description, protocol: 1 } }))
+    agent.send(make(v1.AgentMessage, { hello: { description, protocol: 1, takesPatches: true } }))
     await w.run(50)
     return agent
   }

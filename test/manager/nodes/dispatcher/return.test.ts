@@ -68,16 +68,15 @@ t.test('notifies an agent that its session is queued', async t => {
   })
   dispatcher.start()
   t.teardown(() => dispatcher.stop())
-  const answers = async (takesReceived: boolean): Promise<readonly (string | undefined)[]> => {
+  const answers = async (): Promise<readonly (string | undefined)[]> => {
     const [agent, manager] = duplexPair<ManagerMessage, AgentMessage>()
     const messages: (string | undefined)[] = []
     agent.onMessage(({ message }) => messages.push(message))
     dispatcher.session({ nodeId: 'n1', address: '10.1.1.1:99' }, manager)
-    const hello = { description: aDescription('h1'), protocol: 1, takesReceived }
+    const hello = { description: aDescription('h1'), protocol: 1, takesPatches: true }
     agent.send(make(v1.AgentMessage, { hello }))
     await w.run(4 * SECOND)
     return messages.slice(0, 2)
   }
-  t.same(await answers(true), ['received', 'welcome'])
-  t.same(await answers(false), ['welcome', 'managers'], 'an agent of an earlier release')
+  t.same(await answers(), ['received', 'welcome'])
 })

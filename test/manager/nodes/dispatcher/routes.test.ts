@@ -47,7 +47,13 @@ class RouteAgent {
     })
     dispatcher.session({ nodeId, address: '10.1.1.1:99' }, theirs)
     const knownRoutes = this.updates.at(-1)?.digest ?? ''
-    const hello = { description: aDescription(nodeId), protocol: 1, takesRoutes, knownRoutes }
+    const hello = {
+      description: aDescription(nodeId),
+      protocol: 1,
+      takesPatches: true,
+      takesRoutes,
+      knownRoutes,
+    }
     ours.send(make(v1.AgentMessage, { hello }))
     return this
   }
@@ -150,14 +156,13 @@ t.test("a node's table follows its labels, its availability and the floating add
   t.same([n1.table.certificates.size, n2.table.certificates.size], [0, 1])
 })
 
-t.test('an agent of an earlier release is sent no routes or keys', async t => {
+t.test('an agent without a proxy is sent no routes or keys', async t => {
   const { w, dispatcher, change } = await cluster(t)
   await change(tx => tx.create('service', site('shop')))
   const old = new RouteAgent().connect(dispatcher, 'n2', false)
   await w.run(50)
   await change(tx => tx.create('service', site('blog')))
   t.same(old.updates, [])
-  t.same([dispatcher.ignoresRoutes('n1'), dispatcher.ignoresRoutes('n2')], [false, true])
 })
 
 t.test('a large table is sent in pieces, and not again by the next leader', async t => {

@@ -30,7 +30,7 @@ t.test(
       const table = make(v1.NetworkTable, { networkId: 'back', endpoints })
       session.assign(
         { ...EMPTY_SET, networks: new Map([['back', table]]) },
-        { shared: new TableChanges(true), kept: undefined, reportWithinMs: 0, tablesVersion: 1 },
+        { shared: new TableChanges(), kept: undefined, reportWithinMs: 0, tablesVersion: 1 },
       )
     }
     send(EndpointState.ENDPOINT_STARTING)
@@ -66,7 +66,7 @@ t.test(
       const table = make(v1.NetworkTable, { networkId: 'back', endpoints })
       session.assign(
         { ...EMPTY_SET, networks: new Map([['back', table]]) },
-        { shared: new TableChanges(true), kept: undefined, reportWithinMs: 0, tablesVersion: 1 },
+        { shared: new TableChanges(), kept: undefined, reportWithinMs: 0, tablesVersion: 1 },
       )
     }
     send(task.id)

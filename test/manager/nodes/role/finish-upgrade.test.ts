@@ -5,8 +5,8 @@ import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
-import { requireFormat } from '../../../../manager/state/store/log-format.ts'
-import { aNode, aTask, bench, caller } from '../../api/fixture.ts'
+import { requireFeature } from '../../../../manager/state/store/log-format.ts'
+import { aNode, bench, caller } from '../../api/fixture.ts'
 
 const runs = (skeinVersion: string, logFormat: number) =>
   make(v1.NodeDescription, { skeinVersion, logFormat })
@@ -20,8 +20,11 @@ t.test('features wait until all managers have the release and the upgrade is fin
     tx.create('node', { ...m2, description: { ...runs('1.9.0', 0), hostname: 'h2' } })
     tx.create('node', { ...aNode('w1'), description: runs('1.9.0', 0) })
   })
-  const feature = () => store.view(tx => requireFormat(tx.cluster(), 1, 'users'))
-  t.throws(feature, { code: 'FailedPrecondition', message: /^users are .*skein upgrade --finish$/ })
+  const feature = () => store.view(tx => requireFeature(tx, 'bundles'))
+  t.throws(feature, {
+    code: 'FailedPrecondition',
+    message: /^large project files are .*skein upgrade --finish$/,
+  })
   await t.rejects(control.finishUpgrade({}, caller), {
     code: 'FailedPrecondition',
     message: /older release: h2 \(1\.9\.0\); upgrade or demote/,
@@ -37,23 +40,6 @@ t.test('features wait until all managers have the release and the upgrade is fin
     store.view(tx => tx.cluster().logRelease),
     '2.0.0',
   )
-})
-
-t.test('tasks are logged in full until the upgrade is finished', async t => {
-  const { store } = await bench()
-  const actions = async () => {
-    let count = 0
-    await store.update(tx => {
-      const task = aTask('a')
-      for (const id of ['a', 'b']) tx.create('task', { ...task, id: `${id}${store.version}` })
-      const written = tx as unknown as { actions(): { object: string }[] }
-      count = written.actions().filter(({ object }) => object === 'shortTask').length
-    })
-    return count
-  }
-  t.equal(await actions(), 0)
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 1 }))
-  t.equal(await actions(), 1)
 })
 
 t.test('a manager rejects the log of a later release', async t => {

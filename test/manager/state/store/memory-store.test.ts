@@ -18,7 +18,6 @@ import type { ChangeBatch, Proposer } from '../../../../manager/state/store/type
 import { decodeTransaction, encodeTransaction } from '../../../../manager/state/store/wire.ts'
 import { make } from '../../../../proto/codec.ts'
 import { ActionKind, type StoreAction, type Task, TaskState, v1 } from '../../../../proto/index.ts'
-import { REQUIREMENTS_FORMAT, TASK_CHANGES_FORMAT } from '../../../../proto/log-format.ts'
 import { aService, aTask } from './builders.ts'
 import { storeContract } from './contract.ts'
 
@@ -213,37 +212,26 @@ t.test('a rejected transaction leaves nothing behind', t => {
   t.end()
 })
 
-t.test(
-  'a requirement is encoded compactly, but the full object is written if a manager runs an earlier release',
-  t => {
-    const tables = new TableSet()
-    const seed = new Transaction(tables, 0, 1)
-    for (const id of ['t1', 't2']) seed.create('task', aTask(id, { serviceId: 's', slot: 1 }))
-    applyActions(tables, 1, seed.actions())
-    const written = (format?: number): StoreAction[] => {
-      const tx = new Transaction(tables, 1, 1, format)
-      tx.require('task', 't2')
-      tx.update('task', { ...tx.resolve('task', 't1'), slot: 7 })
-      return tx.actions()
-    }
-    t.same(
-      written().map(({ kind }) => kind),
-      [ActionKind.UPDATE, ActionKind.REQUIRE],
-    )
-    const bytes = (actions: readonly StoreAction[]): number => encodeTransaction(actions, '').length
-    t.ok(bytes(written()) - bytes(written().slice(0, 1)) < 20)
-    const earlier = written(REQUIREMENTS_FORMAT - 1)
-    t.same(
-      earlier.map(({ kind, baseVersion }) => [kind, baseVersion]),
-      [
-        [ActionKind.UPDATE, 1],
-        [ActionKind.UPDATE, 1],
-      ],
-    )
-    t.equal(applyActions(tables, 2, earlier).conflict, false)
-    t.end()
-  },
-)
+t.test('a requirement is encoded compactly', t => {
+  const tables = new TableSet()
+  const seed = new Transaction(tables, 0, 1)
+  for (const id of ['t1', 't2']) seed.create('task', aTask(id, { serviceId: 's', slot: 1 }))
+  applyActions(tables, 1, seed.actions())
+  const written = (): StoreAction[] => {
+    const tx = new Transaction(tables, 1, 1)
+    tx.require('task', 't2')
+    tx.update('task', { ...tx.resolve('task', 't1'), slot: 7 })
+    return tx.actions()
+  }
+  t.same(
+    written().map(({ kind }) => kind),
+    [ActionKind.UPDATE, ActionKind.REQUIRE],
+  )
+  const bytes = (actions: readonly StoreAction[]): number => encodeTransaction(actions, '').length
+  t.ok(bytes(written()) - bytes(written().slice(0, 1)) < 20)
+  t.equal(applyActions(tables, 2, written()).conflict, false)
+  t.end()
+})
 
 t.test('a malformed entry is rejected and logged, and later entries still apply', t => {
   const log = new MemoryLog()
@@ -268,15 +256,14 @@ t.test(
     seed.create('task', make(v1.Task, { id: 't1', slot: 1, status, networks }))
     applyActions(tables, 1, seed.actions())
     const before = tables.of('task').get('t1')
-    const written = (format?: number): StoreAction[] => {
-      const tx = new Transaction(tables, 1, 5, format)
+    const written = (): StoreAction[] => {
+      const tx = new Transaction(tables, 1, 5)
       const task = tx.resolve('task', 't1')
       const assigned = task.status && { ...task.status, state: TaskState.ASSIGNED, error: '' }
       tx.update('task', { ...task, nodeId: 'n1', status: assigned, networks: [] })
       return decodeTransaction(encodeTransaction(tx.actions(), '')).actions as StoreAction[]
     }
     t.match(written(), [{ object: 'changedTask' }])
-    t.match(written(TASK_CHANGES_FORMAT - 1), [{ object: 'shortTask' }])
     applyActions(tables, 2, written())
     const after = tables.of('task').get('t1')
     t.match(after, {

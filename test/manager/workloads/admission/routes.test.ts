@@ -3,7 +3,6 @@
 // Method: run the CLI against the control API with an in-memory store and no control loops.
 import t from 'tap'
 import { buildRouteTable } from '../../../../manager/nodes/routes/table.ts'
-import { ROUTES_FORMAT } from '../../../../proto/log-format.ts'
 import { caller } from '../../api/fixture.ts'
 import { routed, routedCluster } from './routed-cluster.ts'
 
@@ -132,14 +131,6 @@ t.test('a forward auth service needs a route', async t => {
   t.match(await create('a', '--route x.example,forward_auth=auth'), /service auth does not exist/)
   t.match(await deploy({ web, auth: {} }), /cannot reach forward auth service shop_auth/)
   t.equal(await deploy({ web, auth: routed('auth.example') }), '')
-})
-
-t.test('routes require a finished upgrade', async t => {
-  const { create, run, store } = await routedCluster(t)
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: ROUTES_FORMAT - 1 }))
-  t.match(await create('a', '--route x.example'), /routes are not available.*upgrade --finish/)
-  await t.rejects(run('web', { Labels: { 'skein.route': 'x.example' } }), /upgrade --finish/)
-  t.equal(await create('a', '--replicas 1'), '')
 })
 
 t.test('the options of log format 6 require a finished upgrade', async t => {

@@ -6,7 +6,6 @@ import { Registry } from 'prom-client'
 import { controlHandlers } from '../../../../manager/api/control.ts'
 import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { anAdmin, aSpec, caller } from '../../api/fixture.ts'
 import { aService, aWorld, SECOND, type World } from '../../world.ts'
 
@@ -126,16 +125,12 @@ t.test('two concurrent changes create two revisions', async t => {
   )
 })
 
-t.test('a service of an earlier release gets a revision when the upgrade is finished', async t => {
+t.test('a service of an earlier release gets a revision with its next change', async t => {
   const w = await aWorld(t, ['n1'])
-  const withFormat = (logFormat: number) =>
-    w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
-  await withFormat(0)
   await w.create(aService('web'))
   await w.run(SECOND)
   const revisions = () => w.store.view(tx => tx.list('revision'))
-  t.same(revisions(), [], 'a manager of an earlier release would stop on an unknown object kind')
-  await withFormat(LOG_FORMAT)
+  t.same(revisions(), [])
   const control = controlOf(w)
   t.match((await control.listRevisions({ id: 'web' }, caller)).revisions, [{ number: 1 }])
   await control.updateService({ ...change, id: 'web', spec: withImage('web:2') }, caller)
@@ -151,19 +146,6 @@ t.test('a revision is in the transaction of its spec, and reports that version',
   const version = service?.meta?.specVersion
   t.equal(w.store.view(tx => tx.get('revision', `${id}.2`))?.meta?.version, version)
   t.equal((await history()).at(-1)?.specVersion, version)
-})
-
-t.test('until the upgrade is finished, a revision is stored with its version', async t => {
-  const { w, control, id } = await withService(t)
-  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
-  const { service } = await control.updateService(
-    { ...change, id, spec: withImage('web:2') },
-    caller,
-  )
-  t.match(
-    w.store.view(tx => tx.get('revision', `${id}.2`)),
-    { specVersion: service?.meta?.specVersion, author: 'm1' },
-  )
 })
 
 t.test(

@@ -14,7 +14,6 @@ import {
   UpdateState,
   v1,
 } from '../../../../proto/index.ts'
-import { ROLLOUT_FORMAT } from '../../../../proto/log-format.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
 import { SECOND, type World } from '../../world.ts'
 import { aCluster, CANARY, MINUTE, THREE } from './cluster.ts'
@@ -349,26 +348,4 @@ t.test('a deploy shows the phases and restarts the dependents of a replaced serv
   t.same(images('shop_db'), ['db:2'])
   const after = w.running(w.store.view(tx => tx.byName('service', 'shop_web')[0]?.id ?? ''))
   t.not(after[0]?.id, before[0]?.id)
-})
-
-t.test('before an upgrade is finished, services start as in the earlier release', async t => {
-  const { w, control, service, deploy, images } = await aCluster(t, ['n1'])
-  await w.store.update(tx => {
-    const [cluster] = tx.list('cluster')
-    if (cluster) tx.update('cluster', { ...cluster, logFormat: ROLLOUT_FORMAT - 1 })
-  })
-  const answer = await control.deployStack(
-    make(v1.DeployStackRequest, {
-      name: 'shop',
-      services: [aSpec('web', { rollout: needs('db', DEPENDENCY_HEALTHY) })],
-    }),
-    caller,
-  )
-  await w.run(SECOND)
-  t.same([images('web').length, service('web').rollout], [1, null])
-  t.match(answer.warnings?.[0], /depends_on is ignored until the cluster upgrade is finished/)
-  await t.rejects(deploy('api', 'api:1', { before: { command: ['migrate'] } }), {
-    code: 'FailedPrecondition',
-    message: /^hooks and canaries are not available until the cluster upgrade/,
-  })
 })

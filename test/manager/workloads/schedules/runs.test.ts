@@ -169,27 +169,3 @@ t.test('a job can be run manually, with or without a schedule', async t => {
     message: /service web is a long-running service, not a job/,
   })
 })
-
-t.test('schedules are unavailable until the upgrade is finished', async t => {
-  const { w, control } = await withJob(t, {})
-  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 2 }))
-  const { service } = await control.getService({ id: 'job' }, caller)
-  const spec = { ...service?.spec, annotations: { name: 'other', labels: {} } } as never
-  await t.rejects(control.createService({ spec }, caller), {
-    code: 'FailedPrecondition',
-    message: /job schedules are not available until the cluster upgrade/,
-  })
-})
-
-t.test('syntax that the previous release cannot parse requires a finished upgrade', async t => {
-  const { w, control, now } = await withJob(t, { cron: '@every 1h' })
-  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
-  const create = (cron: string) => {
-    const annotations = { name: 'other', labels: {} }
-    const spec = { ...now()?.spec, annotations, schedule: make(v1.Schedule, { cron }) } as never
-    return control.createService({ spec }, caller)
-  }
-  for (const cron of ['@every 1h', '0/30 * * * *', '0 3 * * monday', '0 3 * * 6-0'])
-    await t.rejects(create(cron), { code: 'FailedPrecondition', message: /upgrade --finish/ }, cron)
-  await t.resolves(create('30 2,14 */2 * MON'))
-})

@@ -11,6 +11,7 @@ import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { silentLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
 import { aSpec, bench, caller } from '../../api/fixture.ts'
+import { convertState } from '../../../../manager/upgrade/convert.ts'
 
 async function withStack(t: Test, logFormat = LOG_FORMAT) {
   const b = await bench()
@@ -161,12 +162,12 @@ t.test('prunes the oldest unpinned revisions and the objects that only they refe
   )
 })
 
-t.test('a stack of an earlier release gets a revision when the upgrade is finished', async t => {
+t.test('a stack of an earlier release gets a revision when the state is converted', async t => {
   const s = await withStack(t, 2)
   await s.deploy(1)
-  t.same(await s.history(), [])
-  await s.withFormat(LOG_FORMAT)
-  await s.settle()
+  await s.store.update(tx => tx.list('revision').forEach(({ id }) => tx.delete('revision', id)))
+  const member = { store: s.store, transferLeadership: async () => undefined }
+  await convertState({ nodeId: 'm1', member, ask: async () => make(v1.ManagerFacts, {}) })
   t.match(await s.history(), [
     { number: 1, stack: { services: { length: 1 }, payloads: { length: 2 } } },
   ])

@@ -12,7 +12,6 @@ import {
   TaskState,
   v1,
 } from '../../../../proto/index.ts'
-import { DEPLOY_OUTCOME_FORMAT } from '../../../../proto/log-format.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import {
   isUnfinished,
@@ -262,17 +261,4 @@ t.test('an automatic rollback has only the permissions of the deploy’s author'
   await s.deploy(bad, ATOMIC, ci)
   t.match(s.results().at(-1), /^failed: shop_web failed.*\nnot rolled back: .*host/s)
   t.equal(s.running()['shop_api'], 'v2', 'no part of the rollback is applied')
-})
-
-t.test('until the upgrade is finished there are no outcomes and no atomic deploys', async t => {
-  const s = await aStack(t)
-  const logFormat = DEPLOY_OUTCOME_FORMAT - 1
-  await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
-  await s.deploy(s.both('v1'))
-  t.same(s.results(), [''])
-  for (const option of [ATOMIC, { declaresAtomic: true, atomic: false }])
-    await t.rejects(s.start(s.both('v3'), option), {
-      code: 'FailedPrecondition',
-      message: /^atomic deploys are not available until the cluster upgrade/,
-    })
 })
