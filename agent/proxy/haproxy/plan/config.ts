@@ -83,10 +83,11 @@ ${optional.map(line => `  ${line}\n`).join('')}  stats socket ${dir}/${RUNTIME_S
   fd-hard-limit 131072
   # After a reload, the previous worker keeps its WebSockets and uploads for this long.
   hard-stop-after 24h
-  # Accepts 32 kB of headers. An upload fills that part of the buffer, so the rest must hold all
-  # the headers that a route and its auth service add.
-  tune.bufsize 65536
-  tune.maxrewrite 32768
+  # Accepts 24 kB of headers. An upload fills that part of the buffer, so the rest must hold all
+  # the headers that a route and its auth service add. A request that may be retried costs time in
+  # proportion to the size of the whole buffer.
+  tune.bufsize 36864
+  tune.maxrewrite 12288
   tune.http.maxhdr 512
   # An HTTP/2 upload sends at most this much in each round trip.
   tune.h2.${major * 100 + minor >= 208 ? 'fe.' : ''}initial-window-size 1048576

@@ -15,7 +15,7 @@ const PAGES = {
   'too-large': [
     431,
     'Headers too large',
-    'The headers of this request and those that this site adds exceed 64 kB. Delete the cookies of this site, and try again.',
+    'The headers of this request and those that this site adds exceed 36 kB. Delete the cookies of this site, and try again.',
   ],
   'no-task': [
     503,

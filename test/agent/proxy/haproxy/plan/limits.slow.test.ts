@@ -104,7 +104,7 @@ testEachVersion(t, 'passes many and large headers in both directions', async (t,
   const proxy = await serve(t, version, await listen(t, app))
   const many = Object.fromEntries(Array.from({ length: 400 }, (_, index) => [`x-${index}`, '1']))
   t.equal((await proxy.get('http://a.test', { headers: many })).headers['x-399'], '1')
-  for (const headers of [many, { 'x-399': 'x'.repeat(30_000) }]) {
+  for (const headers of [many, { 'x-399': 'x'.repeat(23_000) }]) {
     const request = openSession(t, proxy).request({ ...SITE, ...headers })
     const [received] = (await once(request, 'response')) as [http2.IncomingHttpHeaders]
     t.equal(received['x-399']?.length, headers['x-399']?.length)
@@ -131,7 +131,7 @@ testEachVersion(t, 'never drops a header from forward auth', async (t, version) 
     ],
   })
   const body = 'x'.repeat(1_000_000)
-  for (const size of [10_000, 28_000]) {
+  for (const size of [10_000, 11_500]) {
     const headers = { 'x-size': size }
     const upload = openSession(t, proxy)
       .request({ ...SITE, ...headers, ':method': 'PUT' })
@@ -142,7 +142,12 @@ testEachVersion(t, 'never drops a header from forward auth', async (t, version) 
     ])
       t.strictSame([echo.headers['x-token']?.length, echo.bytes], [size, 1_000_000])
   }
-  const headers = { 'x-size': 28_000, cookie: 'x'.repeat(29_000) }
+  const large = { 'x-size': 20_000 }
+  t.equal(
+    (await proxy.echo('http://a.test', { headers: large })).headers['x-token']?.length,
+    20_000,
+  )
+  const headers = { 'x-size': 11_500, cookie: 'x'.repeat(20_000) }
   t.equal(await proxy.reach('http://full.test', { headers }), 431)
 })
 
