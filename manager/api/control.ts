@@ -20,6 +20,7 @@ import { getObject, listObjects } from './objects.ts'
 import { createConfig, createSecret, removePayload, updatePayload } from './payload.ts'
 import { BundleUploads } from '../nodes/content/uploads.ts'
 import { putBundle } from './stack/bundle.ts'
+import { dryRunStore } from './stack/dry-run.ts'
 import { locatePaths } from './stack/paths.ts'
 import { listEvents } from './watch/events.ts'
 import { finishUpgrade } from '../nodes/role/finish-upgrade.ts'
@@ -95,6 +96,8 @@ export function controlHandlers(
     await shared.current?.()
     return call(handler)(request, caller)
   }
+  const dryRun: Binding = handler => (request, caller) =>
+    handler(depsFor({ ...shared, store: dryRunStore(shared.store) }, caller), request, caller)
   return {
     getCluster: read(getCluster),
     // The proxy's ports depend on published ports. A root rotation may wait for an external CA.
@@ -163,13 +166,15 @@ export function controlHandlers(
     updateConfig: call((deps, request) => updatePayload(deps, 'config', request)),
     removeConfig: serialized((deps, request) => removePayload(deps, 'config', request)),
 
-    locatePaths: call(locatePaths),
+    locatePaths: dryRun(locatePaths),
     putBundle: call((deps, request) => putBundle(deps, request, uploads)),
-    deployStack: serialized(deployStack),
+    deployStack: (request, caller) =>
+      serialize((request.dryRun ? dryRun : call)(deployStack), request, caller),
     listStackRevisions: read(listStackRevisions),
     getStackSource: read(getStackSource),
     pinStackRevision: call(pinStackRevision),
-    rollBackStack: serialized(rollBackStack),
+    rollBackStack: (request, caller) =>
+      serialize((request.dryRun ? dryRun : call)(rollBackStack), request, caller),
     listStacks: read(listStacks),
     removeStack: serialized(removeStack),
 
@@ -187,7 +192,10 @@ export function controlHandlers(
     removeBackupTarget: call(removeBackupTarget),
     restoreVolume: call(restoreVolume),
     prepareSeed: call(prepareSeed),
-    readSeed: read(readSeed),
+    readSeed: async (request, caller) => {
+      await shared.current?.()
+      return dryRun(readSeed)(request, caller)
+    },
     writeSeed: read(writeSeed),
     cancelVolumeMove: call(cancelVolumeMove),
     acceptData: call(acceptData),

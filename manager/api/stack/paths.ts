@@ -14,8 +14,8 @@ import type { ControlDeps } from '../deps.ts'
 import { withLateFiles } from './late-files.ts'
 
 /**
- * Determines where the relative paths of a compose file are located. It does not modify the stack;
- * the deploy records the locations.
+ * Determines where the relative paths of a compose file are located. It runs as a dry run; the
+ * deploy records the locations.
  * @throws StatusError InvalidArgument, Unavailable if the client's node does not respond, or any
  * error from locateProjectPaths()
  */

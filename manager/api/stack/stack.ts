@@ -43,6 +43,7 @@ import { requireOriginalDirectories } from '../../data/marks/replaced.ts'
 import { inDryRun } from './dry-run.ts'
 import type { ControlDeps } from '../deps.ts'
 import { copyWarnings } from '../../workloads/stack/data-checks.ts'
+import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
 import { storeLateRevisions } from '../service/revision.ts'
 import { serviceWarnings } from '../service/warnings.ts'
 
@@ -61,7 +62,9 @@ export async function deployStack(
   const specs = declared.services.map(({ spec }) => spec)
   const scope = request.keepImages ? 'nodes' : 'registry'
   const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages)
-  await discoverMountedData(deps, specs)
+  // If a relative path moves, a rollback returns to its earlier directory only if that has files.
+  const earlier = deps.store.view(tx => earlierPaths(tx, declared.name, []))
+  await discoverMountedData(deps, specs, null, request.locations.length > 0 ? earlier : [])
   if (!request.dryRun) await requirePreviousDeploymentStopped(deps, declared.name, specs)
   await requireOriginalDirectories(deps, declared.name, specs, request.locations)
   const isAtomic = request.atomic ?? declared.declaresAtomic

@@ -48,6 +48,8 @@ export async function readSeed(
   request: ReadSeedRequest,
 ): Promise<{ report: SeedReport }> {
   const { id, stepId } = request
+  // A dry run has not called prepareSeed(), so the volume may not be recorded yet.
+  await discoverVolumes(deps, [id])
   if (request.kind === 'list') return runStep(deps, id, { stepId, list: request.list })
   if (request.kind !== 'plan')
     throw new StatusError('InvalidArgument', 'seed: the request must set either list or plan')

@@ -113,6 +113,10 @@ export class MemoryStore implements Store {
     }
   }
 
+  draft(): Transaction {
+    return new Transaction(this.#tables, this.#version, this.#options.clock.now())
+  }
+
   async update<T>(change: (tx: Tx) => Synchronous<T>, options: UpdateOptions = {}): Promise<T> {
     const { clock } = this.#options
     const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
@@ -230,7 +234,7 @@ export class MemoryStore implements Store {
       await proposer.confirm?.(timeoutMs)
       return this.#try(change, options, timeoutMs - (clock.monotonic() - startMs), true)
     }
-    const tx = new Transaction(this.#tables, this.#version, clock.now())
+    const tx = this.draft()
     let value: T
     try {
       value = change(tx)

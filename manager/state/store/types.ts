@@ -96,6 +96,8 @@ export type Synchronous<T> = T extends PromiseLike<unknown> ? never : T
 
 export interface Store {
   view<T>(read: (tx: ReadTx) => Synchronous<T>): T
+  /** Returns a transaction on the current state that cannot be committed. */
+  draft(): Tx
   /**
    * Runs `change` on the current state and commits its writes through the Proposer. Resolves with
    * the return value of `change` once the writes have been replicated to a quorum and applied

@@ -13,11 +13,13 @@ import { literalVolumes } from '../../data/volumes/mounted.ts'
  * are accepted.
  * @param before the service's stored spec. Its mounts are not queried again, so that an
  * unresponsive node does not delay scaling.
+ * @param otherPaths host paths to query as well, regardless of the caller's permissions
  */
 export async function discoverMountedData(
   deps: VolumeDiscoveryDeps & { readonly permits?: (permission: 'host') => boolean },
   specs: readonly ServiceSpec[],
   before: ServiceSpec | null = null,
+  otherPaths: readonly string[] = [],
 ): Promise<void> {
   const added = (namesOf: (spec: ServiceSpec) => readonly string[]): readonly string[] => {
     const known = before ? namesOf(before) : []
@@ -26,7 +28,7 @@ export async function discoverMountedData(
   const isConfined = deps.permits?.('host') === false
   // A template can expand to any engine volume, including one that exposes a host path.
   if (isConfined && added(templatesOf).length > 0) await discoverAllVolumes(deps)
-  const paths = isConfined ? [] : added(pathsOf)
+  const paths = [...otherPaths, ...(isConfined ? [] : added(pathsOf))]
   await Promise.all([discoverVolumes(deps, added(volumesOf)), discoverPaths(deps, paths)])
 }
 

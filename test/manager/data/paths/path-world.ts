@@ -1,12 +1,14 @@
 // A simulated cluster in which each node has its own disk, with helpers to deploy a Compose file
 // from one of the nodes or from a remote client.
+import { Registry } from 'prom-client'
 import type { Test } from 'tap'
+import { controlHandlers } from '../../../../manager/api/control.ts'
 import type { ControlDeps } from '../../../../manager/api/deps.ts'
-import { locatePaths } from '../../../../manager/api/stack/paths.ts'
-import { deployStack, removeStack } from '../../../../manager/api/stack/stack.ts'
+import { removeStack } from '../../../../manager/api/stack/stack.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
   type DeployStackResponse,
+  type LocatePathsRequest,
   MountType,
   type StreamFrame,
   type StreamRequest,
@@ -47,6 +49,8 @@ export class PathWorld {
   readonly disk = new Map<string, PathState>()
   /** Paths on shared storage: every node that has such a path sees the same directory. */
   readonly shared = new Set<string>()
+  /** The volumes in the engines, as `<node> <name>`. */
+  readonly volumes = new Set<string>()
   /** Nodes that are connected but do not respond to requests. */
   readonly mute = new Set<string>()
   readonly deps: ControlDeps = {
@@ -86,18 +90,19 @@ export class PathWorld {
     { on = '', dryRun = false, atomic = false }: DeployOrigin,
     findPath: ComposeOptions['findPath'],
   ): Promise<DeployStackResponse> {
+    const control = controlHandlers({ ...this.deps, registry: new Registry() })
+    const caller = { nodeId: 'test', role: 'local', address: '' } as const
     const client = {
       files: { fileName: 'compose.yml', env: {}, ...(findPath && { findPath }) },
       nodeId: async () => on,
-      locatePaths: (request: Parameters<typeof locatePaths>[1]) => locatePaths(this.deps, request),
+      locatePaths: async (request: LocatePathsRequest) =>
+        make(v1.LocatePathsResponse, await control.locatePaths(request, caller)),
     }
     const { stack, locations } = await this.during(locate(read, client))
     const request = deployRequest(stack, { prune: true, dryRun, atomic, locations })
-    const response = await this.during(
-      deployStack(this.deps, request, { nodeId: 'test', role: 'local', address: '' }),
-    )
+    const response = await this.during(control.deployStack(request, caller))
     await this.world.run(SECOND / 2)
-    return response
+    return make(v1.DeployStackResponse, response)
   }
 
   /** Leaves the state as release 0.2 stored it, without path records, and starts a new term. */
@@ -177,9 +182,16 @@ export class PathWorld {
     const states = Object.fromEntries(
       asked.filter(path => facts(path).state).map(path => [path, facts(path)]),
     )
-    const data = Buffer.from(JSON.stringify(states))
+    const Name = request.engine.path.replace('/volumes/', '')
+    const isVolume = this.volumes.has(`${nodeId} ${Name}`)
+    const data = Buffer.from(JSON.stringify(isVolume ? { Name } : states))
     ours.send(
-      make(v1.StreamFrame, { streamId, httpStatus: isForPaths ? 200 : 404, data, end: true }),
+      make(v1.StreamFrame, {
+        streamId,
+        httpStatus: isForPaths || isVolume ? 200 : 404,
+        data,
+        end: true,
+      }),
     )
   }
 }
