@@ -1,6 +1,6 @@
 // The document process, which parses and renders users' documents for the console. The daemon
 // starts it (api/console/documents/process.ts), and it exits when the daemon disconnects.
-import type { ComposeQueries } from './api/console/documents/compose.ts'
+import type { PlanQueries } from '../services/compose/deploy/queries.ts'
 import { DOCUMENT_JOBS } from './api/console/documents/jobs.ts'
 import {
   type DocumentReply,
@@ -17,14 +17,15 @@ const send = (message: FromDocumentProcess): void => void process.send?.(message
 const idle = setInterval(() => send({ idle: true }), IDLE_MS)
 let onReply: ((reply: DocumentReply) => void) | undefined
 
-async function runQuery<T>(query: keyof ComposeQueries, input: unknown): Promise<T> {
+async function runQuery<T>(query: keyof PlanQueries, input: unknown): Promise<T> {
   send({ query, input })
   return replyValue(await new Promise(resolve => (onReply = resolve))) as T
 }
 
-const queries: ComposeQueries = {
+const queries: PlanQueries = {
   objects: input => runQuery('objects', input),
   locatePaths: input => runQuery('locatePaths', input),
+  cluster: () => runQuery('cluster', undefined),
 }
 
 process.on('disconnect', () => process.exit())

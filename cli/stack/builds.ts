@@ -1,6 +1,5 @@
 // Builds the images of `build:` sections with BuildKit on one node, through the cluster's Docker
 // API. The images are then available on every node.
-import { type DeployStackResponse, StackChange } from '../../proto/index.ts'
 import type { ComposeBuild, Stack } from '../../services/compose/stack.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import type { Api } from '../connection.ts'
@@ -14,22 +13,19 @@ const REGISTRY_LIMIT_MS = 10_000
 export interface BuildFlags {
   readonly build?: boolean
   readonly push?: boolean
-  readonly dryRun?: boolean
 }
 
 /**
- * With `--build`, builds all images. Otherwise builds only the images that are missing from all
- * nodes and from their registry.
- * @returns the images that were built or, in a dry run, would be built
- * @throws Failure (usage) if an image to push has no registry or the builds form a cycle;
- * StatusError if a build fails
+ * Returns the builds to run, in order. With `--build`, these are all builds. Otherwise they are
+ * those whose images are missing from all nodes and from their registry.
+ * @throws Failure (usage) if an image to push has no registry or the builds form a cycle
  */
-export async function buildImages(
+export async function planBuilds(
   context: CommandContext,
   api: Api,
   stack: Stack,
   flags: BuildFlags,
-): Promise<ReadonlySet<string>> {
+): Promise<readonly ComposeBuild[]> {
   const { builds } = stack
   if (flags.push === true) requireRegistryNames(builds)
   // Services may share an image, which is then built once.
@@ -48,36 +44,24 @@ export async function buildImages(
       context.stderr.write(
         `Warning: ${build.place}: skipped because image ${build.image} already exists; use --build to rebuild it\n`,
       )
-  for (const build of wanted) {
-    context.stdout.write(
-      `${flags.dryRun === true ? 'Would build' : 'Building'} ${build.image} from ${build.context}\n`,
-    )
-    if (flags.dryRun === true) continue
-    await docker(context, api, buildArguments(context, build), build.dockerfile)
-    if (flags.push === true) await docker(context, api, ['push', build.image])
-  }
-  return new Set(wanted.map(({ image }) => image))
+  return wanted
 }
 
-/**
- * Adds the builds that a dry run skipped to the deploy plan. Without building, it is unknown
- * whether an image would change, so services that use these images are never reported as unchanged.
- */
-export function withSkippedBuilds(
-  plan: DeployStackResponse,
-  stack: Stack,
-  images: ReadonlySet<string>,
-): DeployStackResponse {
-  const imageOf = new Map(
-    [...stack.services.values()].map(spec => [spec.annotations?.name, spec.task?.container?.image]),
-  )
-  const steps = plan.steps.map(step => {
-    const image = (step.kind === 'service' && imageOf.get(step.name)) || ''
-    if (!images.has(image) || step.change === StackChange.ADD) return step
-    const detail = `image ${image} would be built; tasks are replaced if the image changes`
-    return { ...step, change: StackChange.CHANGE, details: [...step.details, detail] }
-  })
-  return { ...plan, steps }
+/** @throws StatusError if a build fails */
+export async function runBuilds(
+  context: CommandContext,
+  api: Api,
+  builds: readonly ComposeBuild[],
+  { dryRun, push }: { readonly dryRun: boolean; readonly push: boolean },
+): Promise<void> {
+  for (const build of builds) {
+    context.stdout.write(
+      `${dryRun ? 'Would build' : 'Building'} ${build.image} from ${build.context}\n`,
+    )
+    if (dryRun) continue
+    await docker(context, api, buildArguments(context, build), build.dockerfile)
+    if (push) await docker(context, api, ['push', build.image])
+  }
 }
 
 /**

@@ -1,29 +1,21 @@
 import { delimiter, posix } from 'node:path'
 import { messageOf } from '../../runtime/errors.ts'
-import { withExistingNames } from '../../services/compose/existing-names.ts'
+import {
+  type ComposeFiles,
+  type LoadedProject,
+  loadProject,
+} from '../../services/compose/deploy/project.ts'
 import type { ComposeVariables } from '../../services/compose/file/interpolate.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
-import { composeTree, parseComposeFiles, parseProject } from '../../services/compose/parse.ts'
+import { composeTree, parseProject } from '../../services/compose/parse.ts'
 import { normalizeProjectName } from '../../services/compose/file/project-name.ts'
-import type { ComposeOptions, ComposeText, Stack } from '../../services/compose/stack.ts'
+import type { ComposeOptions, ComposeText } from '../../services/compose/stack.ts'
 import type { ComposeNode } from '../../services/compose/file/tree.ts'
 import { decodeText } from '../../services/format/text-file.ts'
 import { isObjectName } from '../../services/model/names.ts'
-import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { posixPath } from '../local-files.ts'
-
-/** Compose files in the order they are merged, with the options for reading them. */
-export interface ComposeFiles {
-  readonly files: readonly ComposeText[]
-  readonly options: ComposeOptions
-  /**
-   * The variables to use in legacy mode (ComposeOptions.legacy), in which an env file cannot
-   * reference variables from another env file.
-   */
-  readonly legacyEnv: ComposeVariables
-}
 
 /** Flags that determine how compose files are read. */
 export interface ReadFlags {
@@ -145,38 +137,14 @@ function parseIndependently(
  * @throws StatusError with the position of each error; Failure if a file from standard input has no
  * name
  */
-export function readStack(files: ComposeFiles, name: string | undefined): Stack {
+export function readProject(files: ComposeFiles, name: string | undefined): LoadedProject {
   const options = namedOptions(files, name)
   if (options.projectName === undefined && options.fileName === '-') {
     const { tree } = composeTree(files.files, options)
     if (tree.kind !== 'map' || !tree.entries.has('name'))
       throw usage('--name is required when the compose file is read from standard input')
   }
-  return parseComposeFiles(files.files, options)
-}
-
-/**
- * Keeps the object names under which an earlier Skein release deployed the stack and stored its
- * data.
- */
-export async function withDeployedNames(
-  { control }: Api,
-  read: Stack,
-  files: ComposeFiles,
-  name: string | undefined,
-): Promise<Stack> {
-  const [{ services }, { volumes }] = await Promise.all([
-    control.listServices({}),
-    control.listVolumes({}),
-  ])
-  const options = namedOptions(files, name)
-  return withExistingNames(read, { services, volumes }, changes =>
-    parseComposeFiles(files.files, {
-      ...options,
-      ...(changes.legacy === true && { env: files.legacyEnv }),
-      ...changes,
-    }),
-  )
+  return loadProject({ ...files, options })
 }
 
 /** Merges the files into one tree and validates it as a deploy would. No stack name is required. */

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream'
 import t from 'tap'
 import type { Api } from '../../cli/connection.ts'
 import type { CommandContext } from '../../cli/context.ts'
-import { buildImages } from '../../cli/stack/builds.ts'
+import { planBuilds } from '../../cli/stack/builds.ts'
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
@@ -32,7 +32,7 @@ async function built(found: readonly string[], builds = [WEB], build = false): P
   const context = { stdout: output, stderr: output } as unknown as CommandContext
   const specs = new Map(builds.map(each => [each.service, specOf(each)]))
   const stack = { builds, services: specs } as unknown as Stack
-  return [...(await buildImages(context, api, stack, { build, dryRun: true }))]
+  return (await planBuilds(context, api, stack, { build })).map(({ image }) => image)
 }
 
 t.test('builds only on request, or if no node has the deployed image', async t => {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { findPath } from '../../cli/find-path.ts'
-import { readStack } from '../../cli/stack/file.ts'
+import { readProject } from '../../cli/stack/file.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { generateProject } from './generate/project.ts'
 import type { Project } from './project.ts'
@@ -49,7 +49,7 @@ async function check(title: string, project: Project): Promise<void> {
   const cleanups: (() => unknown)[] = []
   try {
     const files = await skeinFiles(project, findPath)
-    const stack = readStack(files, undefined)
+    const stack = readProject(files, undefined).stack
     const manager = await stackConsole({ teardown: cleanup => void cleanups.push(cleanup) })
     await manager.createExternals(stack)
     await manager.deployFiles(stack, files.options)

@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs'
 import type { CommandContext } from '../../cli/context.ts'
 import { findPath } from '../../cli/find-path.ts'
-import { type ComposeFiles, composeFiles, readStack } from '../../cli/stack/file.ts'
+import type { ComposeFiles } from '../../services/compose/deploy/project.ts'
+import { composeFiles, readProject } from '../../cli/stack/file.ts'
 import { make } from '../../proto/codec.ts'
 import { type NetworkSpecInit, type SecretSpecInit, v1 } from '../../proto/index.ts'
 import type { DeclaredObject, Stack } from '../../services/compose/stack.ts'
@@ -21,7 +22,7 @@ const EMPTY = '{{""}}'
  * @throws an error that lists every problem, one per line
  */
 export async function skeinStack(project: Project, find = findPath): Promise<Stack> {
-  return readStack(await skeinFiles(project, find), undefined)
+  return readProject(await skeinFiles(project, find), undefined).stack
 }
 
 export function skeinFiles({ files, env }: Project, find: typeof findPath): Promise<ComposeFiles> {

@@ -2,7 +2,7 @@
 // Method: run jobs in real document processes, with a simulated clock or a small heap.
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
-import type { ComposeQueries } from '../../daemon/api/console/documents/compose.ts'
+import type { PlanQueries } from '../../services/compose/deploy/queries.ts'
 import { DocumentProcess } from '../../daemon/api/console/documents/process.ts'
 import { DocumentQueue } from '../../daemon/api/console/documents/queue.ts'
 import { SimClock } from '../../runtime/clock.ts'
@@ -10,8 +10,9 @@ import { StatusError } from '../../runtime/errors.ts'
 import { setResourceLimits } from '../../runtime/resources.ts'
 
 const FILE = 'services: { web: { image: web } }\n'
-const QUERIES: ComposeQueries = {
+const QUERIES: PlanQueries = {
   objects: async () => ({ services: [], volumes: [] }),
+  cluster: async () => ({ logFormat: 6 }),
   locatePaths: () => Promise.reject(new StatusError('PermissionDenied', 'no host access')),
 }
 
@@ -30,14 +31,14 @@ function queueFor(t: Test, heapMib?: number) {
     { text = FILE, queries = QUERIES, signal = new AbortController().signal } = {},
   ) => {
     const input = { name, text, variables: '', prune: false, dryRun: true, storedNames: new Map() }
-    return (await queue.runnerFor(name, signal)('prepareDeploy', input, queries)).request.name
+    return (await queue.runnerFor(name, signal)('planText', input, queries)).plan.request.name
   }
   return { clock, queue, parse }
 }
 
 t.test('a job is stopped at the time limit, and the next job runs', async t => {
   const { clock, parse } = queueFor(t)
-  const objects: ComposeQueries['objects'] = stacks => {
+  const objects: PlanQueries['objects'] = stacks => {
     clock.advance(60_000)
     return QUERIES.objects(stacks)
   }

@@ -1,12 +1,10 @@
 // Plans and deploys a compose file submitted from the console.
-import { make } from '../../../proto/codec.ts'
 import type { ComposeDeployRequest } from '../../../proto/console.ts'
-import { type DeployStackResponse, StackChange, v1 } from '../../../proto/index.ts'
+import type { DeployStackResponse } from '../../../proto/index.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
-import type { ClusterObjects } from '../../../services/compose/existing-names.ts'
-import { withSourcePositions } from '../../../services/compose/request/error-positions.ts'
-import { requireAtomicSupport } from '../../../services/compose/request/request.ts'
-import { SOURCE_LABEL, STACK_LABEL } from '../../../services/compose/stack.ts'
+import { applyPlan } from '../../../services/compose/deploy/apply.ts'
+import { planQueries } from '../../../services/compose/deploy/queries.ts'
+import { SOURCE_LABEL } from '../../../services/compose/stack.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { Control } from '../docker/backend.ts'
 import type { DocumentContext } from './documents/queue.ts'
@@ -20,47 +18,9 @@ export async function deployText(
   body: unknown,
 ): Promise<DeployStackResponse> {
   const input = { ...parseDeployRequest(body), storedNames: await storedNames(control) }
-  const { request, places, warnings } = await run('prepareDeploy', input, {
-    objects: stacks => objectsOf(control, stacks),
-    locatePaths: control.locatePaths,
-  })
-  try {
-    if (request.atomic)
-      requireAtomicSupport(await control.deployStack({ ...request, dryRun: true }))
-    const response = await control.deployStack(request)
-    return { ...response, warnings: [...warnings, ...emptyPaths(response), ...response.warnings] }
-  } catch (error) {
-    throw withSourcePositions(error, places)
-  }
-}
-
-/** Omits what the parser does not need, because the result is copied to another process. */
-async function objectsOf(control: Control, stacks: readonly string[]): Promise<ClusterObjects> {
-  const [{ services }, { volumes }] = await Promise.all([
-    control.listServices({}),
-    control.listVolumes({}),
-  ])
-  return {
-    services: services.filter(({ spec }) =>
-      stacks.includes(spec?.annotations?.labels[STACK_LABEL] ?? ''),
-    ),
-    volumes: volumes.map(({ spec }) =>
-      make(v1.Volume, { spec: { annotations: spec?.annotations ?? null } }),
-    ),
-  }
-}
-
-/** Returns warnings about relative mount paths that are replaced with an empty volume. */
-function emptyPaths({ steps }: DeployStackResponse): readonly string[] {
-  return steps
-    .filter(
-      ({ kind, name, change }) =>
-        kind === 'path' && name.startsWith('.') && change === StackChange.ADD,
-    )
-    .map(
-      ({ name }) =>
-        `${name} will start as an empty directory because the console cannot upload local files; use skein deploy to copy them`,
-    )
+  const { plan, fileWarnings } = await run('planText', input, planQueries(control))
+  const response = await applyPlan(plan, control, input)
+  return { ...response, warnings: [...fileWarnings, ...response.warnings] }
 }
 
 function parseDeployRequest(body: unknown): ComposeDeployRequest {

@@ -29,7 +29,7 @@ export interface DeployClient extends ProjectFileSource {
   /** Returns the deployed services. */
   services?(): Promise<readonly Service[]>
   /** Whether a path's volume holds nothing but an earlier version of the client's files. */
-  isOutdated?(volume: PathLocation, all: readonly PathLocation[]): Promise<boolean>
+  isOutdated?(volume: PathLocation, located: LocatedStack): Promise<boolean>
 }
 
 export interface LocatedStack {
@@ -95,7 +95,7 @@ async function findData(
   })
   const first = await query(stack, client, open)
   const leaving = first.acceptsBundles
-    ? await outdatedPaths(client, first)
+    ? await outdatedPaths(stack, client, first)
     : filesBeforeUpgrade(first.paths, inline)
   if (leaving.length === 0) return first
   return query(
@@ -129,6 +129,7 @@ async function query(
 
 /** Returns the read-only paths that become project files instead of staying in their volumes. */
 async function outdatedPaths(
+  stack: Stack,
   client: DeployClient,
   { paths, locations }: LocatedData,
 ): Promise<readonly ProjectPath[]> {
@@ -142,7 +143,8 @@ async function outdatedPaths(
     const isMisfit = inside.some(
       ({ name, isFile }) => name === location.name && isFile !== isFileVolume,
     )
-    if (isMisfit || (await client.isOutdated?.(location, locations))) outdated.push(...inside)
+    if (isMisfit || (await client.isOutdated?.(location, { stack, paths, locations })))
+      outdated.push(...inside)
   }
   return outdated
 }

@@ -3,7 +3,6 @@ import {
   type ComposeSource,
   type DeclaredVolume,
   type DeployStackRequest,
-  type DeployStackResponse,
   type PathLocation,
   v1,
   type Cluster,
@@ -15,25 +14,24 @@ import { supports } from '../../../proto/log-format.ts'
 
 const requests = codec(v1.DeployStackRequest)
 
+export interface RequestOptions {
+  readonly prune: boolean
+  readonly dryRun: boolean
+  readonly message?: string
+  readonly locations?: readonly PathLocation[]
+  readonly keepImages?: boolean
+  readonly avoidEarlierImages?: boolean
+  readonly renewAnonymousVolumes?: boolean
+  readonly source?: ComposeSource | null
+  /** Whether the deploy is atomic. Defaults to the setting in the file. */
+  readonly atomic?: boolean | undefined
+}
+
 /**
  * Builds a single deploy request that contains everything the files declare.
  * @throws StatusError ResourceExhausted if the request exceeds the managers' size limit
  */
-export function deployRequest(
-  stack: Stack,
-  options: {
-    readonly prune: boolean
-    readonly dryRun: boolean
-    readonly message?: string
-    readonly locations?: readonly PathLocation[]
-    readonly keepImages?: boolean
-    readonly avoidEarlierImages?: boolean
-    readonly renewAnonymousVolumes?: boolean
-    readonly source?: ComposeSource | null
-    /** Whether the deploy is atomic. Defaults to the setting in the file. */
-    readonly atomic?: boolean | undefined
-  },
-): DeployStackRequest {
+export function deployRequest(stack: Stack, options: RequestOptions): DeployStackRequest {
   const request = make(v1.DeployStackRequest, {
     name: stack.name,
     services: [...stack.services.values()],
@@ -45,23 +43,7 @@ export function deployRequest(
     ...options,
     atomic: options.atomic ?? stack.isAtomic,
   })
-  if (request.source && requests.encode(request).length > LIMITS.requestBytes.most)
-    return deployRequest(stack, { ...options, source: null })
-  checkSize(request)
-  return request
-}
-
-/**
- * Verifies from the dry-run response that the leader supports atomic deploys. A leader running an
- * earlier release would ignore the option.
- * @throws StatusError FailedPrecondition
- */
-export function requireAtomicSupport(plan: DeployStackResponse): void {
-  if (plan.atomic) return
-  throw new StatusError(
-    'FailedPrecondition',
-    'the leader does not support atomic deploys; upgrade all managers, then run: skein upgrade --finish',
-  )
+  return withinRequestLimit(request)
 }
 
 /**
@@ -78,12 +60,13 @@ export function requireRenewalSupport(cluster: Pick<Cluster, 'logFormat'> | null
 
 /**
  * Checks the size on the client, because managers reject an oversized request without reading it
- * and so cannot suggest a fix.
+ * and so cannot suggest a fix. The compose file's text is omitted if that makes the request fit.
  */
-function checkSize(request: DeployStackRequest): void {
+export function withinRequestLimit(request: DeployStackRequest): DeployStackRequest {
   const { most } = LIMITS.requestBytes
   const { length } = requests.encode(request)
-  if (length <= most) return
+  if (length <= most) return request
+  if (request.source) return withinRequestLimit({ ...request, source: null })
   throw new StatusError(
     'ResourceExhausted',
     `stack ${request.name}: the deploy request is too large (${length} bytes, limit ${most}); split the services across several files and deploy each as ${request.name} without --prune`,

@@ -2,7 +2,7 @@
 // project files unless nothing is lost or the file says so.
 // Method: classify an in-memory project with the real control API.
 import t from 'tap'
-import { withProjectFiles } from '../../../cli/stack/bundle/plan.ts'
+import { withProjectFiles } from '../../../services/compose/deploy/steps.ts'
 import { stepLines } from '../../../cli/stack/steps.ts'
 import { make } from '../../../proto/codec.ts'
 import { MountType, v1 } from '../../../proto/index.ts'

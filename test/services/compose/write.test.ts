@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { findPath } from '../../../cli/find-path.ts'
-import { readStack } from '../../../cli/stack/file.ts'
+import { readProject } from '../../../cli/stack/file.ts'
 import { make } from '../../../proto/codec.ts'
 import { type ContainerSpec, StackChange, v1 } from '../../../proto/index.ts'
 import { parseCompose } from '../../../services/compose/parse.ts'
@@ -52,7 +52,7 @@ const HEAD = 'name: shop\nservices:\n  db:\n    image: db:1\n'
 async function deploySample(manager: StackConsole, directory: string): Promise<string> {
   const file = join(import.meta.dirname, '../../compose', directory, 'compose.yaml')
   const files = await skeinFiles({ files: [file], env: { HOME: '/home/user' } }, findPath)
-  const stack = readStack(files, undefined)
+  const stack = readProject(files, undefined).stack
   await manager.createExternals(stack)
   await manager.deployFiles(stack, files.options)
   return stack.name

@@ -4,7 +4,7 @@ import {
   type ComposeExportObjects,
   composeText,
 } from '../../../../services/compose/write/compose-text.ts'
-import { prepareDeploy } from './compose.ts'
+import { planText } from './compose.ts'
 import { describeRevisions } from './revisions.ts'
 
 interface ExportInput extends ComposeExportObjects {
@@ -13,7 +13,7 @@ interface ExportInput extends ComposeExportObjects {
 }
 
 export const DOCUMENT_JOBS = {
-  prepareDeploy,
+  planText,
   describeRevisions,
   composeText: (input: ExportInput): string => composeText(input.stack, input.services, input),
 }

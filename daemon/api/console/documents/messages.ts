@@ -1,7 +1,7 @@
 // The messages between the daemon and the document process. At most one job is running, and it has
 // at most one open query, so messages need no IDs.
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
-import type { ComposeQueries } from './compose.ts'
+import type { PlanQueries } from '../../../../services/compose/deploy/queries.ts'
 import type { DocumentJobs } from './jobs.ts'
 
 export interface DocumentJob {
@@ -17,7 +17,7 @@ export type DocumentReply =
 export type ToDocumentProcess = DocumentJob | DocumentReply
 export type FromDocumentProcess =
   | DocumentReply
-  | { readonly query: keyof ComposeQueries; readonly input: unknown }
+  | { readonly query: keyof PlanQueries; readonly input: unknown }
   | { readonly idle: true }
 
 export async function replyOf(work: () => unknown): Promise<DocumentReply> {

@@ -7,7 +7,7 @@ import { resolve } from 'node:path'
 import { dropOomProtection } from '../../../../agent/tools/priority.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../../runtime/errors.ts'
-import type { ComposeQueries } from './compose.ts'
+import type { PlanQueries } from '../../../../services/compose/deploy/queries.ts'
 import {
   type DocumentJob,
   type DocumentReply,
@@ -22,7 +22,7 @@ const STDERR_MAX = 500
 const REMEDY = 'split the stack, or use the CLI instead of the console'
 
 interface RunningJob {
-  readonly queries: ComposeQueries | undefined
+  readonly queries: PlanQueries | undefined
   readonly finish: (reply: DocumentReply) => void
 }
 
@@ -42,7 +42,7 @@ export class DocumentProcess {
    * Runs a job. The previous job must have finished.
    * @throws StatusError from the job, or ResourceExhausted if it exceeds a limit
    */
-  async run(job: DocumentJob, queries?: ComposeQueries): Promise<unknown> {
+  async run(job: DocumentJob, queries?: PlanQueries): Promise<unknown> {
     const child = (this.#child ??= this.#start())
     const cancel = this.#clock.after(TIMEOUT_MS, () =>
       this.stop(exceeded(`${TIMEOUT_MS / 1_000} s`)),

@@ -5,7 +5,7 @@ import type { Registry } from 'prom-client'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { ResourcePool } from '../../../../runtime/resources.ts'
 import type { Control } from '../../docker/backend.ts'
-import type { ComposeQueries } from './compose.ts'
+import type { PlanQueries } from '../../../../services/compose/deploy/queries.ts'
 import type { DocumentJobs } from './jobs.ts'
 import type { DocumentProcess } from './process.ts'
 
@@ -45,7 +45,7 @@ export class DocumentQueue {
     const run = (
       job: keyof DocumentJobs,
       input: unknown,
-      queries?: ComposeQueries,
+      queries?: PlanQueries,
     ): Promise<unknown> =>
       this.#enqueue(user, () => {
         if (signal?.aborted) throw new StatusError('Cancelled', 'the client disconnected')

@@ -8,7 +8,7 @@ import { backupsOf, destinationName } from '../../../../services/model/backup-de
 import { parseCompose } from '../../../../services/compose/parse.ts'
 import { roundTrip, stackConsole } from '../../../compose/round-trip.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
-import { ignoredDestinations } from '../../../../cli/stack/warnings.ts'
+import { ignoredDestinations } from '../../../../services/compose/deploy/warnings.ts'
 
 const CLUSTER = '{ to: cluster, every: 1m }'
 const BOTH = `[{ to: 'rest:https://me:private@far', every: 24h }, ${CLUSTER}]`
@@ -72,10 +72,7 @@ t.test('the CLI warns if the leader is too old to apply a second destination', a
   const text = `name: shop\nservices: { db: { image: db, volumes: ['data:/d'] } }\nvolumes: { data: { x-skein: { backup: ${BOTH} } } }`
   const stack = parseCompose(text, { fileName: 'compose.yaml', env: {} })
   const warnings = (logFormat: number) =>
-    ignoredDestinations(
-      { control: { getCluster: async () => ({ cluster: { logFormat } }) } } as never,
-      stack,
-    )
+    ignoredDestinations({ cluster: async () => ({ logFormat }) }, stack)
   t.match((await warnings(5))[0], 'only to its first destination')
   t.strictSame(await warnings(6), [])
 })

@@ -1,51 +1,41 @@
-// Determines where a deploy stores the files that its relative paths refer to, and reports which
-// local files are copied there.
-import { make } from '../../proto/codec.ts'
-import { type ProjectPath, v1 } from '../../proto/index.ts'
-import { projectDirectory } from '../../services/compose/reader/path.ts'
-import { type ClassifiedStack, locate } from '../../services/compose/request/locate.ts'
-import type { ComposeOptions, Stack } from '../../services/compose/stack.ts'
-import { locationOf } from '../../services/model/project-path.ts'
-import { desiredReplicas } from '../../services/model/service.ts'
-import type { Api } from '../connection.ts'
-import type { CommandContext } from '../context.ts'
-import { packBundle } from './bundle/pack.ts'
-import { compareSeed } from './seed/compare.ts'
-import { seedsOf } from './seed/seeds.ts'
+// Warnings about the parts of a compose file that a deploy does not apply as written.
+import { make } from '../../../proto/codec.ts'
+import { type ProjectPath, v1 } from '../../../proto/index.ts'
+import { supports } from '../../../proto/log-format.ts'
+import { locationOf } from '../../model/project-path.ts'
+import { desiredReplicas } from '../../model/service.ts'
+import type { ClassifiedStack } from '../request/locate.ts'
+import type { Stack } from '../stack.ts'
+import type { LocalProject } from './local.ts'
+import type { PlanQueries } from './queries.ts'
 
-export function locatePaths(
-  context: CommandContext,
-  api: Api,
-  stack: Stack,
-  files: ComposeOptions,
-): Promise<ClassifiedStack> {
-  return locate(stack, {
-    files,
-    pack: (tree, isWritable) => packBundle(tree, isWritable, context.interrupt),
-    nodeId: async () => (isLocal(api) ? (await api.local.info({})).nodeId : ''),
-    services: async () => (await api.control.listServices({})).services,
-    locatePaths: request => api.control.locatePaths(request),
-    async isOutdated({ name }, locations) {
-      const seeds = seedsOf({ stack, paths: [], locations }, projectDirectory(files))
-      const seed = seeds.find(each => each.name === name)
-      // A volume without a node never receives the client's files.
-      return seed === undefined || (await compareSeed(context, api, seed)) === 'changed'
-    },
-  })
+/** A leader of release 0.3 applies only the first of a volume's backup destinations. */
+export async function ignoredDestinations(
+  queries: Pick<PlanQueries, 'cluster'>,
+  { volumes }: Stack,
+): Promise<readonly string[]> {
+  const affected = [...volumes.values()].filter(
+    each => !each.external && each.spec.policy?.otherBackups.length,
+  )
+  if (affected.length === 0) return []
+  const cluster = await queries.cluster()
+  if (supports(cluster, 'backupDestinations')) return []
+  return affected.map(
+    ({ name }) =>
+      `volume ${name} will be backed up only to its first destination: several destinations require upgrading the managers`,
+  )
 }
-
-const isLocal = ({ dockerHost }: Api): boolean => dockerHost.startsWith('unix:')
 
 /** Returns warnings about local files that are not copied to the services. */
 export async function pathWarnings(
-  api: Api,
   { stack, paths, locations, kept }: ClassifiedStack,
+  local: LocalProject | undefined,
 ): Promise<readonly string[]> {
   const onNodes = paths.flatMap(path => {
     const location = locationOf(path.name, locations)?.location
     return path.hasContent && location?.path ? { path, location } : []
   })
-  const nodeId = onNodes.length > 0 && isLocal(api) ? (await api.local.info({})).nodeId : ''
+  const nodeId = onNodes.length > 0 && local ? await local.nodeId() : ''
   const ignored = onNodes
     .filter(
       ({ path, location }) =>
@@ -55,9 +45,10 @@ export async function pathWarnings(
       ({ path, location }) =>
         `${path.name} remains in ${location.path} on its node, where an earlier deploy put it; the local files in ${path.source} are not copied there`,
     )
-  const missing = kept.map(
-    name =>
-      `${name} is missing or empty on this machine, so its deployed files are kept; to remove them, remove the mount, or deploy a directory that contains only a file named .empty`,
+  const missing = kept.map(name =>
+    local
+      ? `${name} is missing or empty on this machine, so its deployed files are kept; to remove them, remove the mount, or deploy a directory that contains only a file named .empty`
+      : `${name} keeps its deployed files because the console cannot upload local files; use skein deploy to update them`,
   )
   const unseeded = paths
     .filter(({ name, hasContent }) => {

@@ -1,0 +1,57 @@
+// The parts of a deploy that use this machine's files, programs and credentials.
+import type { LocalProject } from '../../services/compose/deploy/local.ts'
+import type { LoadedProject } from '../../services/compose/deploy/project.ts'
+import { projectDirectory } from '../../services/compose/reader/path.ts'
+import { pinnedImage, withStoredAuth } from '../commands/image.ts'
+import type { Api } from '../connection.ts'
+import type { CommandContext } from '../context.ts'
+import { type BuildFlags, planBuilds, runBuilds } from './builds.ts'
+import { packBundle } from './bundle/pack.ts'
+import { uploadBundle } from './bundle/upload.ts'
+import { compareSeed } from './seed/compare.ts'
+import { seedWarnings, withSeeded } from './seed/report.ts'
+import { seedVolumes } from './seed/seed-volumes.ts'
+import { seedsOf, syncedPaths } from './seed/seeds.ts'
+
+export interface LocalFlags extends BuildFlags {
+  readonly sync?: readonly string[]
+  readonly withRegistryAuth?: boolean
+}
+
+/** @param onChanged called for each changed file that a rollback would restore */
+export function localProject(
+  context: CommandContext,
+  api: Api,
+  project: LoadedProject,
+  flags: LocalFlags,
+  onChanged: (path: string) => void,
+): LocalProject {
+  const directory = projectDirectory(project.options)
+  return {
+    pack: (tree, isWritable) => packBundle(tree, isWritable, context.interrupt),
+    nodeId: async () =>
+      api.dockerHost.startsWith('unix:') ? (await api.local.info({})).nodeId : '',
+    async isOutdated({ name }, located) {
+      const seed = seedsOf(located, directory).find(each => each.name === name)
+      // A volume without a node never receives the client's files.
+      return seed === undefined || (await compareSeed(context, api, seed)) === 'changed'
+    },
+    async planWork(located) {
+      const seeds = seedsOf(located, directory, syncedPaths(located, directory, flags.sync))
+      const builds = await planBuilds(context, api, located.stack, flags)
+      return {
+        images: new Set(builds.map(({ image }) => image)),
+        hasSeeds: seeds.length > 0,
+        build: dryRun => runBuilds(context, api, builds, { dryRun, push: flags.push === true }),
+        withCredentials: async spec =>
+          flags.withRegistryAuth ? withStoredAuth(context, spec) : spec,
+        withDigest: spec => pinnedImage(context, spec),
+        upload: bundle => uploadBundle(context, api, located.stack.name, bundle),
+        async seed(paths, dryRun) {
+          const seeded = await seedVolumes(context, api, seeds, { dryRun, onChanged })
+          return { steps: withSeeded(paths, seeded), warnings: seedWarnings(seeds, seeded) }
+        },
+      }
+    },
+  }
+}

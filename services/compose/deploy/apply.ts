@@ -1,0 +1,76 @@
+// The second half of every deploy: previews or executes a plan (plan.ts). It parses nothing.
+import type { CallsOf } from '../../../proto/handlers.ts'
+import type {
+  DeployStackRequest,
+  DeployStackResponse,
+  ServiceSpec,
+  StackStep,
+} from '../../../proto/index.ts'
+import { nameOf, specName } from '../../model/object-names.ts'
+import { withSourcePositions } from '../request/error-positions.ts'
+import { withPinnedImage } from '../request/pinned.ts'
+import { withinRequestLimit } from '../request/request.ts'
+import type { DeployPlan } from './plan.ts'
+import { emptyPathWarnings, withProjectFiles, withSkippedBuilds } from './steps.ts'
+
+/**
+ * Executes the plan, and returns its steps and warnings. A dry run returns what would happen, and
+ * changes nothing.
+ * @throws StatusError that lists each error and its position, one per line
+ */
+export async function applyPlan(
+  plan: DeployPlan,
+  control: Pick<CallsOf<'Control'>, 'deployStack' | 'listServices'>,
+  { dryRun }: { readonly dryRun: boolean },
+): Promise<DeployStackResponse> {
+  const { work, bundles } = plan
+  await work?.build(dryRun)
+  const request = await withResolvedImages(plan, control)
+  const send = (isDryRun: boolean): Promise<DeployStackResponse> =>
+    control.deployStack({ ...request, dryRun: isDryRun }).catch((error: unknown) => {
+      throw withSourcePositions(error, plan.places)
+    })
+  // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
+  const preview = dryRun || work?.hasSeeds || bundles.length > 0 ? await send(true) : undefined
+  if (!dryRun) for (const { bundle } of bundles) await work?.upload(bundle)
+  // The steps for paths come from the dry run. Copying the files creates their volumes, which
+  // should still be reported as new.
+  const seeded = preview && (await work?.seed(preview.steps.filter(isPath), dryRun))
+  const response = preview && dryRun ? withSkippedBuilds(preview, plan) : await send(false)
+  const paths = withProjectFiles(seeded?.steps ?? response.steps.filter(isPath), plan)
+  const warnings = [
+    ...response.warnings,
+    ...(seeded?.warnings ?? []),
+    ...plan.warnings,
+    ...(work ? [] : emptyPathWarnings(paths)),
+  ]
+  return {
+    ...response,
+    steps: [...response.steps.filter(step => !isPath(step)), ...paths],
+    warnings,
+  }
+}
+
+const isPath = ({ kind }: StackStep): boolean => kind === 'path'
+
+/**
+ * If the file specifies the same image as the service's current spec, the service keeps its pinned
+ * digest, so that redeploying an unchanged file restarts nothing. A built image always replaces it.
+ * This runs after the builds, which may push the images.
+ */
+async function withResolvedImages(
+  { request, resolveImage = 'never', work }: DeployPlan,
+  control: Pick<CallsOf<'Control'>, 'listServices'>,
+): Promise<DeployStackRequest> {
+  const present = new Map(
+    (await control.listServices({})).services.map(each => [nameOf(each), each]),
+  )
+  const services: ServiceSpec[] = []
+  for (const declared of request.services) {
+    const spec = (await work?.withCredentials(declared)) ?? declared
+    const isNew = resolveImage === 'always' || work?.images.has(spec.task?.container?.image ?? '')
+    const kept = isNew ? undefined : withPinnedImage(spec, present.get(specName(spec)))
+    services.push(kept ?? (work && resolveImage !== 'never' ? await work.withDigest(spec) : spec))
+  }
+  return withinRequestLimit({ ...request, services })
+}

@@ -1,0 +1,56 @@
+// Adds what only the client knows to the steps that the managers return.
+import { make } from '../../../proto/codec.ts'
+import { type DeployStackResponse, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
+import { pluralize } from '../../format/counted.ts'
+import { humanSize } from '../../format/size.ts'
+import { specName } from '../../model/object-names.ts'
+import type { DeployPlan } from './plan.ts'
+
+const CHANGES = { new: StackChange.ADD, changed: StackChange.CHANGE, same: StackChange.KEEP }
+
+/** Adds a step for each bundle, and explains why read-only paths are data. */
+export function withProjectFiles(
+  steps: readonly StackStep[],
+  { bundles, dataReasons }: Pick<DeployPlan, 'bundles' | 'dataReasons'>,
+): readonly StackStep[] {
+  const explained = steps.map(step => {
+    const reason = step.kind === 'path' ? dataReasons.get(step.name) : undefined
+    if (reason === undefined) return step
+    return { ...step, details: [...step.details, `treated as data, because ${reason}`] }
+  })
+  const added = bundles.map(({ name, tree, state }) => {
+    const location = `project files (${pluralize(tree.files.size, 'file')}, ${humanSize(tree.bytes)})`
+    return make(v1.StackStep, { kind: 'path', change: CHANGES[state], name, location })
+  })
+  return [...explained, ...added]
+}
+
+/**
+ * Adds the builds that a dry run skipped to its steps. Without building, it is unknown whether an
+ * image would change, so services that use these images are never reported as unchanged.
+ */
+export function withSkippedBuilds(
+  preview: DeployStackResponse,
+  { request, work }: DeployPlan,
+): DeployStackResponse {
+  const imageOf = new Map(
+    request.services.map(spec => [specName(spec), spec.task?.container?.image]),
+  )
+  const steps = preview.steps.map(step => {
+    const image = (step.kind === 'service' && imageOf.get(step.name)) || ''
+    if (!work?.images.has(image) || step.change === StackChange.ADD) return step
+    const detail = `image ${image} would be built; tasks are replaced if the image changes`
+    return { ...step, change: StackChange.CHANGE, details: [...step.details, detail] }
+  })
+  return { ...preview, steps }
+}
+
+/** Returns warnings about relative mount paths that are replaced with an empty volume. */
+export function emptyPathWarnings(paths: readonly StackStep[]): readonly string[] {
+  return paths
+    .filter(({ name, change }) => name.startsWith('.') && change === StackChange.ADD)
+    .map(
+      ({ name }) =>
+        `${name} will start as an empty directory because the console cannot upload local files; use skein deploy to copy them`,
+    )
+}
