@@ -207,6 +207,16 @@ export interface ComposeDeployRequest {
   readonly keepImages?: boolean
 }
 
+/** The body of `POST /api/containers`. */
+export interface ContainerLaunch {
+  readonly name: string
+  /** The body of Docker's request to create a container. */
+  readonly body: Readonly<Record<string, unknown>>
+  readonly platform?: string
+  /** The engine's ID of the container that currently has the name. */
+  readonly replaces?: string
+}
+
 /** The compose files that the editor can offer for a stack. */
 export interface StackFiles {
   /** A file generated from the stack's current services. */

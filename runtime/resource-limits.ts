@@ -113,6 +113,12 @@ export const RESOURCE_LIMITS = {
     per: 'manager (a quarter for each user)',
     whenFull: 'rejected',
   },
+  console_launches: {
+    limit: 128,
+    what: 'containers that the console is creating or replacing',
+    per: 'manager',
+    whenFull: 'rejected',
+  },
   // Parsing a request body takes several times the body's size in memory. The limit allows four
   // bodies of the maximum size.
   console_request_bytes: {

@@ -26,6 +26,7 @@ export const COUNTS: Readonly<Record<ResourceName, 'calls' | 'no request' | 'wor
   https_connections: 'calls',
   console_sockets: 'calls',
   console_documents: 'calls',
+  console_launches: 'calls',
   docker_connections: 'calls',
   engine_calls: 'calls',
   agent_streams: 'calls',

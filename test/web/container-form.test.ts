@@ -1,8 +1,6 @@
-// Goal: editing a container preserves its settings and data, and a failed edit is undone.
-// Method: edit create bodies through the form, and replace a container in a fake Docker API that
-// fails at each step in turn.
+// Goal: editing a container preserves its settings and data.
+// Method: edit create bodies through the form.
 import t from 'tap'
-import { StatusError } from '../../runtime/errors.ts'
 import { readRun } from '../../services/docker/containers/read-run.ts'
 import type { Json } from '../../services/docker/json.ts'
 import { shellLine } from '../../web/screens/form/command-line.ts'
@@ -10,7 +8,6 @@ import { currentBody, hostOf } from '../../web/screens/form/container-body.ts'
 import { editContainer } from '../../web/screens/form/container-edit.ts'
 import { containerForm } from '../../web/screens/form/container-form.ts'
 import { BLANK_FORM, type WorkloadForm } from '../../web/screens/form/fields.ts'
-import { ContainerLauncher } from '../../web/screens/form/recreate.ts'
 import { omittedSettings, runCommand } from '../../web/screens/form/run-command.ts'
 import { validateForm } from '../../web/screens/form/validate.ts'
 
@@ -101,58 +98,4 @@ t.test('a hidden value is never written to a container', async t => {
     volumes: new Map(),
   } as const
   t.match(validateForm({ initial: form, form }, context).get('env.0.value'), 'enter it again')
-})
-
-/** Replaces a running container with one whose image is missing. Returns the resulting state. */
-async function replace(failing: string, hasAddress = false): Promise<string> {
-  const containers = new Map([['old', { name: 'app', isRunning: true }]])
-  const fixed = { IPAMConfig: { IPv4Address: '10.0.1.9' } }
-  let [hasImage, holdsAddress] = [false, hasAddress]
-  const request = async (method: string, target: string): Promise<string> => {
-    const { pathname, searchParams } = new URL(target, 'http://docker')
-    const [, kind, id = '', action = method] = pathname.split('/')
-    const name = searchParams.get('name') ?? ''
-    if (kind === 'images') {
-      hasImage = pathname !== failing
-      return hasImage ? '{"status":"done"}\r\n' : '{"error":"failed"}\r\n'
-    }
-    if (pathname === failing) throw new Error('failed')
-    if ([...containers.values()].some(each => each.name === name)) throw new Error('name in use')
-    if (id === 'create' && !hasImage) throw new StatusError('NotFound', 'No such image')
-    if (kind === 'networks') holdsAddress = action === 'connect'
-    if (id === 'create' && holdsAddress)
-      throw new Error('address is already in use by task app-old-old')
-    if (id === 'create') containers.set('new', { name, isRunning: false })
-    const container = containers.get(id)
-    if (container && action === 'rename') container.name = name
-    if (container && /start|stop/.test(action)) container.isRunning = action === 'start'
-    if (action === 'DELETE') containers.delete(id)
-    return JSON.stringify({
-      Id: 'new',
-      NetworkSettings: { Networks: { fixed } },
-      State: { Running: container?.isRunning },
-    })
-  }
-  const outcome = await new ContainerLauncher(request, () => {})
-    .replace('old', { name: 'app', body })
-    .catch((error: Error) => error.message)
-  const states = [...containers].map(([id, { name, isRunning }]) => `${id} ${name} ${isRunning}`)
-  return `${states.join(', ')}${holdsAddress ? ' with its address' : ''}: ${outcome}`
-}
-
-t.test('the old container is restored if any step fails', async t => {
-  t.equal(await replace(''), 'new app true: ')
-  for (const path of [
-    '/images/create',
-    '/containers/create',
-    '/containers/old/stop',
-    '/containers/new/start',
-  ])
-    t.equal(await replace(path), 'old app true: failed\nThe previous container was restored.', path)
-  t.match(await replace('/containers/old'), /new app true: app-old-old could not be removed/)
-})
-
-t.test('a static address moves to the new container, and back after a failure', async t => {
-  t.equal(await replace('', true), 'new app true: ')
-  t.match(await replace('/containers/new/start', true), 'old app true with its address: failed')
 })

@@ -2,6 +2,7 @@
 import type { CallsOf, ServiceName } from '../../proto/handlers.ts'
 import type {
   ComposeDeployRequest,
+  ContainerLaunch,
   PastRevision,
   ConsoleErrorResponse,
   ServiceActivity,
@@ -39,6 +40,10 @@ export function get<P extends keyof Responses>(path: P): Promise<Responses[P]> {
 
 export function deploy(file: ComposeDeployRequest): Promise<DeployStackResponse> {
   return apiRequest('POST', '/api/stack', file)
+}
+
+export function launchContainer(launch: ContainerLaunch): Promise<{ readonly warning: string }> {
+  return apiRequest('POST', '/api/containers', launch)
 }
 
 /** @throws StatusError */

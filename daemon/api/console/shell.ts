@@ -2,15 +2,14 @@
 // messages contain the terminal's input and output. JSON messages contain the terminal size and the
 // exit status.
 import type { Writable } from 'node:stream'
-import { tryParseJson } from '../../../runtime/json.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { onAbort } from '../../../runtime/abort.ts'
-import { StatusError, messageOf } from '../../../runtime/errors.ts'
-import { readResponseText } from '../../engine/http.ts'
+import { messageOf } from '../../../runtime/errors.ts'
 import type { HttpResponse } from '../http/response.ts'
 import { internalCall } from '../docker/call.ts'
 import { MAX_VERSION } from '../docker/wire/versions.ts'
 import type { UserCalls } from '../https/site.ts'
+import { dockerResult } from './docker-result.ts'
 import type { ConsoleSocket } from './sockets.ts'
 
 /** Starts bash if the image has it, and sh otherwise. */
@@ -51,7 +50,7 @@ async function run(
     calls.docker(internalCall({ ...sender, method, isUpgrade }, path, body), caller)
   const container = query.get('container') ?? ''
   const size = [Number(query.get('rows')) || 24, Number(query.get('columns')) || 80] as const
-  const { Id: id } = await jsonOf(
+  const { Id: id } = await dockerResult(
     await request('POST', `/containers/${encodeURIComponent(container)}/exec`, {
       AttachStdin: true,
       AttachStdout: true,
@@ -68,11 +67,11 @@ async function run(
     request('POST', `${session}/resize?h=${height}&w=${width}`).catch(() => undefined)
   const response = await request('POST', `${session}/start`, { Detach: false, Tty: true }, true)
   const { input, stream } = 'stream' in response ? response : {}
-  if (!input || !stream) return void (await jsonOf({ ...response, status: 500 }))
+  if (!input || !stream) return void (await dockerResult({ ...response, status: 500 }))
   connect(client, input, resize)
   await resize(size)
   for await (const chunk of stream) await client.send(chunk)
-  const { ExitCode: exit } = await jsonOf(await request('GET', `${session}/json`))
+  const { ExitCode: exit } = await dockerResult(await request('GET', `${session}/json`))
   await client.send({ exit })
 }
 
@@ -94,20 +93,4 @@ function connect(
     const [, rows, columns] = /^\[(\d{1,4}),(\d{1,4})\]$/.exec(data.toString()) ?? []
     if (rows !== undefined) resize([Number(rows), Number(columns)]).catch(() => connection.close())
   })
-}
-
-/** @throws StatusError with the engine's error message if the engine rejected the request */
-async function jsonOf(response: HttpResponse): Promise<Readonly<Record<string, unknown>>> {
-  const json =
-    'json' in response ? response.json : 'stream' in response ? await parsed(response.stream) : {}
-  if (response.status < 300) return json as Readonly<Record<string, unknown>>
-  const { message } = (json ?? {}) as { readonly message?: unknown }
-  const reason =
-    typeof message === 'string' ? message : 'Docker Engine returned an error without a message'
-  throw new StatusError('Unavailable', reason)
-}
-
-async function parsed(stream: AsyncIterable<Uint8Array>): Promise<unknown> {
-  const text = await readResponseText(stream)
-  return tryParseJson(text) ?? { message: text.slice(0, 500) }
 }

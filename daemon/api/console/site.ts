@@ -25,6 +25,8 @@ import { Router, splitTarget } from '../http/router.ts'
 import type { UserCalls, ConsoleSite } from '../https/site.ts'
 import { bytesFromJson, bytesToJson, callMethod, controlOf } from './bridge.ts'
 import { streamChanges } from './changes.ts'
+import { ContainerClient } from './containers/client.ts'
+import { launchContainer } from './containers/launch.ts'
 import { ServiceActivityReader } from './day-reader.ts'
 import { DocumentProcess } from './documents/process.ts'
 import { type DocumentContext, DocumentQueue } from './documents/queue.ts'
@@ -52,6 +54,7 @@ export interface ConsoleDeps {
 
 interface RouteDeps extends Omit<ConsoleDeps, 'registry'> {
   readonly documents: DocumentQueue
+  readonly launches: ResourcePool
   readonly days?: ServiceActivityReader
 }
 
@@ -77,7 +80,8 @@ export function consoleSite(deps: ConsoleDeps): ConsoleSite & { close(): void } 
   const days = new ServiceActivityReader(deps.calls, clock)
   days.start()
   const documents = deps.documents ?? new DocumentQueue(new DocumentProcess(clock), registry)
-  const router = Router.of(routesOf({ ...deps, days, documents }))
+  const launches = new ResourcePool(registry, 'console_launches')
+  const router = Router.of(routesOf({ ...deps, days, documents, launches }))
   const sockets = new ConsoleSocketServer(clock, new ResourcePool(registry, 'console_sockets'))
   const bodies = new ByteSemaphore(new ResourcePool(registry, 'console_request_bytes'))
   return {
@@ -118,6 +122,7 @@ export function routesOf({
   calls,
   clock,
   documents,
+  launches,
   directory = pagesDirectory(),
   days = new ServiceActivityReader(calls, clock),
 }: RouteDeps): Readonly<Record<string, Handle>> {
@@ -156,6 +161,14 @@ export function routesOf({
         typeof body['name'] === 'string' ? body['name'] : '',
       )
       return deployText(context(call, caller), body)
+    }),
+    'POST /api/containers': json(async (call, caller) => {
+      calls.precheck('/skein.v1.Control/CreateContainer', caller)
+      const body = asObject(await jsonOf(call))
+      const docker = new ContainerClient(calls, caller, clock)
+      const release = launches.acquire()
+      const launched = launchContainer({ docker, control: control(caller), clock }, body)
+      return { warning: await launched.finally(release) }
     }),
     // Image and disk usage information is available only through the Docker API.
     'GET /api/docker/{path+}': forwardToDocker,

@@ -61,6 +61,7 @@ export const CONSOLE_DRILLS: readonly Drill[] = [
   page('GET /api/networks/check'),
   page('GET /api/stack/{name}', { rest: BASE }),
   page('POST /api/stack', { body: { name: 'planned', text: COMPOSE, dryRun: true } }),
+  page('POST /api/containers', { body: { name: 'none', replaces: 'none' }, status: 404 }),
   page('GET /api/root'),
   page('GET /api/oidc'),
   page('GET /api/oidc/login', { status: 404 }),

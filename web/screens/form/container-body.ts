@@ -2,7 +2,8 @@
 import type { StandaloneContainerSpec } from '../../../proto/index.ts'
 import { asObject } from '../../../runtime/json.ts'
 import { clientBody } from '../../../services/docker/containers/client-body.ts'
-import { type Json, omitEmpty } from '../../../services/docker/json.ts'
+import { currentEndpoints } from '../../../services/docker/containers/replacement.ts'
+import type { Json } from '../../../services/docker/json.ts'
 import { stacksOfLabels } from '../../../services/model/compose-project.ts'
 import { stackLabels } from './command-line.ts'
 
@@ -10,8 +11,6 @@ export const listIn = <T>(object: Json, key: string): readonly T[] => (object[ke
 export const textIn = (object: Json, key: string): string => (object[key] ?? '') as string
 export const hostOf = (body: Json): Json => asObject(body['HostConfig'])
 export const labelsOf = (body: Json) => asObject(body['Labels']) as Readonly<Record<string, string>>
-export const endpointsOf = (body: Json): Json =>
-  asObject(asObject(body['NetworkingConfig'])['EndpointsConfig'])
 
 /** The settings that `docker update` changes without telling the managers. */
 const UPDATABLE = [
@@ -54,18 +53,6 @@ export function currentBody(
       NetworkingConfig: { EndpointsConfig: currentEndpoints(body, inspected) },
     },
     listIn(inspected, 'Mounts'),
-  )
-}
-
-/** Includes the networks that were connected after the container was created. */
-export function currentEndpoints(body: Json, inspected: Json): Json {
-  const networks = asObject(asObject(inspected['NetworkSettings'])['Networks'])
-  return Object.fromEntries(
-    Object.entries(networks).map(([name, endpoint]) => {
-      const { Aliases, Links, IPAMConfig, DriverOpts, GwPriority } = asObject(endpoint)
-      const { MacAddress } = asObject(endpointsOf(body)[name])
-      return [name, omitEmpty({ Aliases, Links, IPAMConfig, DriverOpts, GwPriority, MacAddress })]
-    }),
   )
 }
 

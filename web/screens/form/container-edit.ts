@@ -2,10 +2,11 @@
 // are written, so everything else in the body is preserved.
 import { equal } from '../../../runtime/equal.ts'
 import { asObject } from '../../../runtime/json.ts'
+import { endpointsOf } from '../../../services/docker/containers/replacement.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { shellWords } from '../../../services/format/shell-words.ts'
 import { stackLabels } from './command-line.ts'
-import { endpointsOf, hostOf, labelsOf } from './container-body.ts'
+import { hostOf, labelsOf } from './container-body.ts'
 import { CONSTRAINT, NS_PER_MS, routeLabel } from './container-form.ts'
 import {
   aliasOf,

@@ -2,7 +2,8 @@
 import { asObject } from '../../../runtime/json.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { stacksOfLabels } from '../../../services/model/compose-project.ts'
-import { endpointsOf, hostOf, labelsOf, listIn, textIn } from './container-body.ts'
+import { endpointsOf } from '../../../services/docker/containers/replacement.ts'
+import { hostOf, labelsOf, listIn, textIn } from './container-body.ts'
 import {
   BLANK_FORM,
   type MountFormRow,

@@ -1,12 +1,12 @@
 // The pages that create and edit a standalone container.
 import { useState } from 'preact/hooks'
-import type { StandaloneContainerSpec } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { requireReplaceable } from '../../../services/docker/containers/replacement.ts'
 import type { Json } from '../../../services/docker/json.ts'
 import { COMPOSE_LABEL } from '../../../services/model/compose-project.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { specName } from '../../../services/model/object-names.ts'
-import { apiRequest, apiResponse, bytesOf, control } from '../../live/call.ts'
+import { apiRequest, bytesOf, control, launchContainer } from '../../live/call.ts'
 import { containers } from '../../live/containers.ts'
 import { useKeptState } from '../../live/kept-state.ts'
 import { may, mayInAnyStack } from '../../live/permissions.ts'
@@ -22,18 +22,9 @@ import { containerForm } from './container-form.ts'
 import { formContext, suggestedFields } from './context.ts'
 import { BLANK_FORM, filledRows, fullName, rebased } from './fields.ts'
 import { Conflict, Form, type FormOutcome } from './form.tsx'
-import { ContainerLauncher, type DockerRequester } from './recreate.ts'
 import { omittedSettings, runCommand } from './run-command.ts'
 
 const CONTAINERS = ['Containers', '#/containers'] as const
-
-const docker: DockerRequester = async (method, path, body) => {
-  const response = await apiResponse(`/api/docker${path}`, {
-    method,
-    ...(body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }),
-  })
-  return response.text()
-}
 
 export function NewContainer() {
   const [suggested] = useState(() => ({
@@ -49,8 +40,8 @@ export function NewContainer() {
     return {
       effects: ['Starts one container. The image is pulled if it is missing.'],
       commands: [runCommand(name, body)],
-      save: async report => {
-        await new ContainerLauncher(docker, report).run({ name, body })
+      save: async () => {
+        await launchContainer({ name, body })
         return saved(`Created ${name}`, name)
       },
     }
@@ -79,15 +70,13 @@ interface ContainerSnapshot {
 async function loadContainer(reference: string): Promise<ContainerSnapshot> {
   const id = containerByReference(containers.value, reference)?.id ?? reference
   const { container, task } = await control.getContainer({ id })
-  if (!container?.spec) throw new Error('this container belongs to a service; edit the service')
-  const { spec } = container
+  const spec = requireReplaceable(container)
   const name = specName(spec)
   const containerId = task?.status?.container?.containerId ?? ''
   if (containerId === '') throw new Error(`container ${name} has not been created on a node yet`)
-  requireReplaceable(spec)
   const inspected = await apiRequest<Json>('GET', `/api/docker/containers/${containerId}/json`)
   const decoded = { ...spec, asked: bytesOf(spec.asked), engineConfig: bytesOf(spec.engineConfig) }
-  const owner = container.owner || name
+  const owner = container?.owner || name
   return {
     name,
     containerId,
@@ -96,16 +85,6 @@ async function loadContainer(reference: string): Promise<ContainerSnapshot> {
     platform: spec.task?.container?.platform ?? '',
     body: currentBody(decoded, inspected, owner),
   }
-}
-
-function requireReplaceable(spec: StandaloneContainerSpec): void {
-  const reason = spec.autoRemove
-    ? 'it was started with --rm, so it could not be restored if the new container failed'
-    : spec.files.length > 0 && 'it mounts files from the host where it was created'
-  if (reason)
-    throw new Error(
-      `${specName(spec)} cannot be edited here: ${reason}; recreate it with docker run`,
-    )
 }
 
 export function EditContainer({ reference }: { readonly reference: string }) {
@@ -166,13 +145,13 @@ function ContainerEditor({
         omitted && `These settings are kept, but are missing from the command: ${omitted}.`,
       ].filter(Boolean),
       commands: [['docker', 'stop', name], ['docker', 'rm', name], runCommand(name, body)],
-      save: async report => {
+      save: async () => {
         // Not every change to a container reaches the change stream, so check just before saving.
         const current = await loadContainer(name)
         setLatest(current)
         if (!equal(current, base)) throw new Error('nothing was saved; merge the changes first')
-        const launcher = new ContainerLauncher(docker, report)
-        const warning = await launcher.replace(base.containerId, { ...base, body })
+        const { containerId: replaces, platform } = base
+        const { warning } = await launchContainer({ name, body, platform, replaces })
         return saved(`Recreated ${name}${warning && `. Warning: ${warning}`}`, name)
       },
     }

@@ -26,11 +26,8 @@ export interface FormOutcome {
   /** Sentences about the effect on running tasks or containers. */
   readonly effects: readonly string[]
   readonly commands: readonly (readonly CommandWord[])[]
-  /**
-   * @param report shows the current step
-   * @returns the path of the page to open
-   */
-  readonly save: (report: (step: string) => void) => Promise<string>
+  /** @returns the path of the page to open */
+  readonly save: () => Promise<string>
 }
 
 export interface FormProps {
@@ -51,7 +48,7 @@ export function Form(props: FormProps) {
   const { form } = edit
   const [isRevealed, setRevealed] = useState(false)
   const [isSubmitted, setSubmitted] = useState(false)
-  const [step, setStep] = useState('')
+  const [isSaving, setSaving] = useState(false)
   const [failure, setFailure] = useState('')
   // The variable that a link adds is not the user's edit.
   const opened = withVariable(suggested, useQueryParameters().get('env'))
@@ -63,18 +60,18 @@ export function Form(props: FormProps) {
   const networks = missingNetworks(edit, context)
   const changes = describeEdit(edit, isRevealed)
   const outcome = errors.size === 0 && changes.length > 0 ? props.outcome() : undefined
-  const isBlocked = step !== '' || changes.length === 0 || Boolean(conflict)
+  const isBlocked = isSaving || changes.length === 0 || Boolean(conflict)
   const submit = async (): Promise<void> => {
     setSubmitted(true)
     setFailure('')
     if (!outcome) return focusFirstError()
-    setStep('Working…')
+    setSaving(true)
     try {
       await createNetworks(networks, form.stack)
-      leave(await outcome.save(setStep))
+      leave(await outcome.save())
     } catch (thrown) {
       setFailure(capitalize(messageOf(thrown)))
-      setStep('')
+      setSaving(false)
     }
   }
   const change = (fields: Partial<WorkloadForm>): void => setForm({ ...form, ...fields })
@@ -83,6 +80,7 @@ export function Form(props: FormProps) {
     ...outcome.commands,
   ]
   const reveal = <RevealButton isRevealed={isRevealed} setRevealed={setRevealed} />
+  const action = context.isNew ? `Create ${context.kind}` : 'Save changes'
   const problem = `Correct ${pluralize(errors.size, 'field')} to continue.`
   return (
     <form
@@ -94,7 +92,7 @@ export function Form(props: FormProps) {
       }}
     >
       <Controls.Provider value={{ form, errors, isSubmitted, change }}>
-        <div inert={step !== ''}>
+        <div inert={isSaving}>
           <General {...context} />
           <Card name="environment" title="Environment" actions={form.env.length > 0 && reveal}>
             <EnvironmentRows isRevealed={isRevealed} />
@@ -106,7 +104,7 @@ export function Form(props: FormProps) {
       </Controls.Provider>
       <div class="review">
         <Section title="Plan">
-          {step === '' && conflict}
+          {!isSaving && conflict}
           {changes.length === 0 && <p class="soft">No changes.</p>}
           <Plan lines={[...networks.map(name => `Create network ${name}`), ...changes]} />
           {outcome?.effects.map(effect => (
@@ -122,7 +120,7 @@ export function Form(props: FormProps) {
             <div class="buttons">
               <button type="submit" class="main" disabled={isBlocked}>
                 {context.isNew ? <Plus /> : <Check />}
-                {step || (context.isNew ? `Create ${context.kind}` : 'Save changes')}
+                {isSaving ? 'Working…' : action}
               </button>
               <LinkButton href={props.cancelHref}>Cancel</LinkButton>
             </div>

@@ -150,10 +150,14 @@ async function rename(backend: Backend, call: DockerApiCall): Promise<HttpRespon
   const before = nameOf(container)
   if (container) await control.updateContainer({ id: container.id, name })
   const path = `/containers/${id}/rename?name=${encodeURIComponent(name)}`
-  const response = await requestNode(backend, call, node, path, { method: 'POST' })
-  if (response.status === 204) return done(204)
-  if (container) await control.updateContainer({ id: container.id, name: before })
-  throw errorOfResponse(response)
+  try {
+    const response = await requestNode(backend, call, node, path, { method: 'POST' })
+    if (response.status === 204) return done(204)
+    throw errorOfResponse(response)
+  } catch (error) {
+    if (container) await control.updateContainer({ id: container.id, name: before })
+    throw error
+  }
 }
 
 /**

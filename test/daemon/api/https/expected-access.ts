@@ -147,7 +147,7 @@ export const CONSOLE_ACCESS = byEntry({
     GET /api/stream, GET /api/day, GET /api/history/{kind}/{name}, GET /api/stack/{name}
     GET /api/docker/{path+}`,
   logs: 'GET /api/logs, WS /api/logs',
-  deploy: 'POST /api/stack',
+  deploy: 'POST /api/stack, POST /api/containers',
   exec: 'WS /api/shell',
   images: 'POST /api/docker/{path+}, DELETE /api/docker/{path+}',
   nodes: 'GET /api/networks/check',

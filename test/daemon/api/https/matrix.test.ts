@@ -185,7 +185,9 @@ t.test('Docker API routes enforce their permissions for plain and upgrade reques
 
 t.test('console routes enforce their permissions over HTTP and WebSocket', async t => {
   const { usersFor, port, ask } = await managerFor(t)
-  const routes = Object.keys(routesOf({ documents, calls: {} as UserCalls, ...deps }))
+  const routes = Object.keys(
+    routesOf({ documents, calls: {} as UserCalls, launches: {} as never, ...deps }),
+  )
   const sockets = Object.keys(SOCKETS)
   t.strictSame([...routes, ...sockets].toSorted(), [...CONSOLE_ACCESS.keys()].toSorted())
   const examples: Readonly<Record<string, string>> = {
