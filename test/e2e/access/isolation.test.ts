@@ -282,3 +282,42 @@ await t.test('a build on the host network requires the "host" permission', async
   for (const user of [builder, team]) t.equal((await build(user, 'host')).status, 403)
   t.match((await build(admin, 'host')).text, host.address, 'the build saw the host’s address')
 })
+
+await t.test('a container that is edited in the console keeps its data and address', async t => {
+  const network = [
+    '--attachable',
+    '--subnet=10.77.0.0/24',
+    '--label=com.docker.stack.namespace=shop',
+  ]
+  await root('network', 'create', ...network, 'shop_fixed')
+  const name = 'shop-app'
+  const inspect = async () => JSON.parse((await team.http(`GET /containers/${name}/json`)).text)
+  const launch = (replaces: string, binds: readonly string[], fields: object = {}) => {
+    const HostConfig = {
+      NetworkMode: 'shop_fixed',
+      RestartPolicy: { Name: 'always' },
+      Binds: binds,
+    }
+    const EndpointsConfig = { shop_fixed: { IPAMConfig: { IPv4Address: '10.77.0.9' } } }
+    const process = { Image: IMAGE, Cmd: IDLE.command, StopSignal: 'SIGKILL' }
+    const body = { ...process, HostConfig, NetworkingConfig: { EndpointsConfig }, ...fields }
+    return team.http('POST /api/containers', { name, replaces, body })
+  }
+  t.match(await launch('', [], { Volumes: { '/data': {} } }), { status: 200 })
+  await team.exec(name, 'echo kept > /data/file')
+  const { Id, Mounts, State } = await inspect()
+  const binds = [`${Mounts[0].Name}:/data`]
+  const running = {
+    State: { Running: true },
+    HostConfig: { RestartPolicy: { Name: 'always' } },
+    NetworkSettings: { Networks: { shop_fixed: { IPAddress: '10.77.0.9' } } },
+  }
+  t.match((await launch(Id, [...binds, '/etc:/host'])).text, /requires the \\"host/)
+  t.match(await inspect(), { Id, State: { StartedAt: State.StartedAt } })
+  t.match((await launch(Id, binds, { Cmd: ['/missing'] })).text, 'previous container was restored')
+  t.match(await inspect(), { ...running, Id })
+  t.match((await launch(Id, binds, { Env: ['VERSION=2'] })).text, '{"warning":""}')
+  t.match(await inspect(), running)
+  t.match((await team.exec(name, 'echo $VERSION $(cat /data/file)')).text, '2 kept')
+  t.notMatch((await team.http('GET /containers/json?all=1')).text, `${name}-`)
+})
