@@ -52,6 +52,11 @@ export const COMMAND_SECTIONS: Readonly<Record<string, readonly (LeafCommand | C
       load: () => import('./commands/container/exec.ts'),
     },
     {
+      name: 'restart',
+      summary: 'restart stacks or services one task at a time',
+      load: () => import('./commands/cluster/restart.ts'),
+    },
+    {
       name: 'ui',
       summary: 'print a login link for the web console',
       load: () => import('./commands/ui.ts'),

@@ -34,6 +34,7 @@ export const NEW_FEATURES = {
   retentionByAge: 'retention rules by age',
   routeOptions: 'backend_tls, cors and forward auth cookies',
   seedVersions: 'rollbacks of the files in a volume',
+  stoppedStacks: 'stopped stacks',
   subnetPolicy: 'allowed subnets and subnet quotas',
 } as const
 

@@ -60,7 +60,9 @@ export async function failuresOfAll(
     const name = displayName(service)
     display.print(`${name}: ${pauseText(service)}; to resume, run: skein service resume ${name}`)
   }
-  const going = services.filter(service => !isPausedManually(service))
+  for (const service of services.filter(({ stopped }) => stopped))
+    display.print(`${displayName(service)} is stopped; the change applies when its stack starts`)
+  const going = services.filter(service => !isPausedManually(service) && !service.stopped)
   const timeoutMs = timeoutOf(flags)
   const companions = new ServiceWaitGroup(going.map(({ id }) => id))
   const actionOf = typeof action === 'function' ? action : () => action
@@ -86,7 +88,7 @@ export async function failuresOfAll(
   }
 }
 
-/** Waits until the tasks of removed services have stopped. */
+/** Waits until the tasks of removed or stopped services have stopped. */
 export async function waitUntilAllGone(
   context: CommandContext,
   api: Api,

@@ -9,6 +9,7 @@ import { shortId } from './lookup.ts'
 export function replicasText(service: Service, count: ReplicaCount): string {
   const base = `${count.running}/${count.desired}`
   const spec = service.spec
+  if (service.stopped) return `${base} (stopped)`
   if (spec?.mode === 'replicatedJob') {
     return `${base} (${count.completed}/${count.completions} completed)`
   }

@@ -47,6 +47,16 @@ export const STACK: CommandGroup = {
       load: shared('stack', () => import('../commands/revision/pin.ts')),
     },
     {
+      name: 'stop',
+      summary: 'stop stacks, keeping their data and settings',
+      load: () => import('../commands/stack/stop.ts'),
+    },
+    {
+      name: 'start',
+      summary: 'start stopped stacks',
+      load: () => import('../commands/stack/start.ts'),
+    },
+    {
       name: 'rm',
       summary: 'remove stacks',
       aliases: ['remove', 'down'],

@@ -1,4 +1,4 @@
-// Waits until the tasks of removed services have stopped.
+// Waits until the tasks of removed or stopped services have stopped.
 import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { observedState, taskName } from '../../services/model/task.ts'
@@ -39,7 +39,7 @@ export async function waitUntilGone(
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: waitLimitMs(context, timeoutMs),
-    continues: `service ${name} was removed, but its tasks are still stopping`,
+    continues: `service ${name} was ${service.stopped ? 'stopped' : 'removed'}, but its tasks are still stopping`,
     next: ['skein ps'],
   }
   let total = 0

@@ -91,6 +91,10 @@ export interface EvaluatedSnapshot {
  */
 export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number): WaitOutcome {
   const { service, tasks, slots, missing, isSteady, stuckMs, memory } = seen
+  if (service.stopped) {
+    const reason = `${displayName(service)} was stopped while the command was waiting for it`
+    return { kind: 'failed', exit: Exit.FAILED, reason, task: undefined }
+  }
   const outcome =
     ofRollout(goal, seen) ??
     ofUpdate(goal, service, tasks, isSteady) ??

@@ -100,7 +100,7 @@ function desiredSlotKeys(
   nodes: readonly Node[],
 ): readonly string[] {
   const spec = service.spec
-  if (spec === null || isBetweenRuns(service)) return []
+  if (spec === null || isBetweenRuns(service) || service.stopped) return []
   if (isGlobal(spec)) return eligibleNodes(service, nodes).map(node => node.id)
   const wanted =
     spec.mode === 'replicatedJob'

@@ -37,6 +37,7 @@ import { getRouteTraffic } from './route/traffic.ts'
 import { rebalance } from './cluster/rebalance.ts'
 import { listRoutes } from './route/list.ts'
 import { runJob } from './service/job.ts'
+import { restartService, restartStack, startStack, stopStack } from './stack/lifecycle.ts'
 import { listRevisions, pinRevision } from './service/revision.ts'
 import { decideRollout, pauseUpdate } from './service/rollout.ts'
 import { createService, removeService, updateService } from './service/service.ts'
@@ -131,6 +132,7 @@ export function controlHandlers(
     listRevisions: read(listRevisions),
     decideRollout: call(decideRollout),
     pauseUpdate: call(pauseUpdate),
+    restartService: serialized(restartService),
     pinRevision: call(pinRevision),
     runJob: call(runJob),
     removeService: call(removeService),
@@ -177,6 +179,9 @@ export function controlHandlers(
       serialize((request.dryRun ? dryRun : call)(rollBackStack), request, caller),
     listStacks: read(listStacks),
     removeStack: serialized(removeStack),
+    restartStack: serialized(restartStack),
+    stopStack: serialized(stopStack),
+    startStack: serialized(startStack),
 
     createVolume: call(createVolume),
     listVolumes: read(listVolumes),

@@ -111,6 +111,7 @@ export const NODE = message<P.Node>({
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
+  ...status('stopped'),
   ...each('spec previousSpec', SERVICE_SPEC),
 })
 

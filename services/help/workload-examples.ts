@@ -88,6 +88,12 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
   'stack diff': [['Compare revisions 3 and 5', 'shop 3 5']],
   'stack rollback': [['Preview a rollback to revision 3', '--to 3 --dry-run shop']],
   'stack pin': [['Keep revision 3 regardless of the revision limit', 'shop 3']],
+  restart: [
+    ['Restart all services of the shop stack', 'shop'],
+    ['Restart one service', 'shop_web'],
+  ],
+  'stack stop': [['Stop the shop stack until it is needed again', 'shop']],
+  'stack start': [['Start the stopped shop stack', 'shop']],
   'stack rm': [['Remove the shop stack but keep its volumes', 'shop']],
   'stack config': [
     ['Print the result of merging two Compose files', '-c compose.yaml -c compose.prod.yaml'],

@@ -61,6 +61,8 @@ const CAUSES: Readonly<Record<CauseCode, (cause: EventCause) => string>> = {
   [CauseCode.CAUSE_NODE_REMOVED]: ({ name }) => `node ${name} was removed`,
   [CauseCode.CAUSE_NODE_DOWN]: ({ name }) => `node ${name} is down`,
   [CauseCode.CAUSE_NODE_DRAINED]: ({ name }) => `node ${name} is drained`,
+  [CauseCode.CAUSE_STACK_STOPPED]: () => 'its stack was stopped',
+  [CauseCode.CAUSE_STACK_STARTED]: () => 'its stack was started',
 }
 
 function ending(state: TaskState): string {
@@ -84,6 +86,8 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'rollback-begin': 'rollback started',
   'rollback-complete': 'rolled back',
   'rollback-pause': 'rollback paused',
+  'stack-stop': 'stopped with its stack',
+  'stack-start': 'started with its stack',
   'volume-lost': 'lost an anonymous volume',
   assign: 'placed',
   running: 'started',

@@ -35,6 +35,7 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
   const windowMs = policy?.windowMs ?? 0
   const restarts = siblings
     .filter(other => other.specVersion === task.specVersion && !lackedData(other))
+    .filter(other => !other.leaving?.suspended)
     .toSorted(byAge)
     .slice(1)
     .filter(other => windowMs === 0 || createdAtMs(other) > failedAtMs - windowMs)
@@ -43,11 +44,12 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
 
 /**
  * Whether a new task is created for a slot whose tasks have all been shut down. A task that was
- * stopped ahead of its replacement, e.g. to move its volume, is always replaced.
+ * stopped ahead of its replacement, e.g. to move its volume, or with its stack, is always replaced.
  * @param last the newest of `siblings`
  */
 export function willBeReplaced(last: Task, siblings: readonly Task[]): boolean {
-  return (last.leaving?.stopFirst ?? '') !== '' || mayRestart(last, siblings)
+  const { stopFirst = '', suspended = false } = last.leaving ?? {}
+  return stopFirst !== '' || suspended || mayRestart(last, siblings)
 }
 
 /**

@@ -44,6 +44,7 @@ export const NO_ROLLOUT: Rollout = {
   updateReason: null,
   updateStartedAtMs: 0,
   updateCompletedAtMs: 0,
+  restart: false,
 }
 
 /** Pairs of rollout stages and the phases that they map to directly. */

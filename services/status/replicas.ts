@@ -22,7 +22,7 @@ export interface ReplicaCount {
   readonly completions: number
 }
 
-type CountedService = Pick<Service, 'spec' | 'jobStatus'>
+type CountedService = Pick<Service, 'spec' | 'jobStatus' | 'stopped'>
 type CountedTask = Pick<ConsoleTaskRow, 'nodeId' | 'state' | 'desired' | 'iteration' | 'health'>
 export type NodesById = ReadonlyMap<string, Node>
 
@@ -49,7 +49,7 @@ export function countReplicas(
 
 /** Like countReplicas(), for the rows that the console has instead of tasks. */
 export function countReplicaRows(
-  { spec, jobStatus }: CountedService,
+  { spec, jobStatus, stopped }: CountedService,
   all: readonly CountedTask[],
   nodes: NodesById,
 ): ReplicaCount {
@@ -64,10 +64,10 @@ export function countReplicaRows(
   // During an update, a global service may have two tasks on a node.
   const nodeCount = new Set((job ? active : wanted).map(({ nodeId }) => nodeId)).size
   const requested = spec ? desiredReplicas(spec) : 1
+  const concurrent = spec?.mode === 'replicatedJob' ? spec.replicatedJob.maxConcurrent : requested
   return {
     running: started.filter(({ health }) => health !== 'unhealthy').length,
-    desired:
-      spec?.mode === 'replicatedJob' ? spec.replicatedJob.maxConcurrent : (requested ?? nodeCount),
+    desired: stopped ? 0 : (concurrent ?? nodeCount),
     active: active.length,
     unknown: assigned.length - known.length,
     starting: known.length - started.length,

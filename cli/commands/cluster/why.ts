@@ -9,6 +9,7 @@ import {
   brokenPathText,
   pathsToTasks,
 } from '../../../services/model/broken-paths.ts'
+import { projectOfService } from '../../../services/model/compose-project.ts'
 import { shutdownDelayText } from '../../../services/model/task-shutdown.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
@@ -85,6 +86,11 @@ async function whyService(
   const names = new NodeNameLookup(nodes)
   const count = replicasText(service, countReplicas(service, tasks, byId(nodes)))
   const lines = [`${displayName(service)}  ${count} running`]
+  if (service.stopped)
+    return [
+      ...lines,
+      `its stack is stopped; to start it: skein stack start ${projectOfService(service)}`,
+    ]
   const status = service.updateStatus
   if (status !== null && status.state !== 0) {
     lines.push(pauseText(service) || `update ${updateStateName(status.state)}: ${status.message}`)

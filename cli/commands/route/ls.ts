@@ -13,7 +13,16 @@ import { timeReport } from '../../output/report.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 
 const FILTERS = ['host', 'target', 'state']
-const STATES = ['serving', 'closed', 'no task', 'no port', 'not listening', 'no node', 'unknown']
+const STATES = [
+  'serving',
+  'closed',
+  'no task',
+  'no port',
+  'not listening',
+  'no node',
+  'unknown',
+  'stopped',
+]
 
 function fields(nodes: string, nowMs: number): readonly ListField<RouteStatus>[] {
   return [

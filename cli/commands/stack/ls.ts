@@ -14,7 +14,8 @@ const FIELDS: readonly ListField<StackSummary>[] = [
   { name: 'Configs', value: row => String(row.configs), hidden: true },
   {
     name: 'State',
-    value: ({ stack }) => (stack?.removing ? 'removing' : 'deployed'),
+    value: ({ stack, stopped }) =>
+      stack?.removing ? 'removing' : stopped ? 'stopped' : 'deployed',
     hidden: true,
   },
 ]
@@ -27,7 +28,12 @@ export function command(context: CommandContext): Command {
       const api = await context.connect()
       const { stacks } = await api.control.listStacks({})
       const rows = stacks.toSorted((a, b) => naturalCompare(stackName(a), stackName(b)))
-      context.stdout.write(renderList(rows, FIELDS, flags))
+      // The table has Docker's columns, unless it would hide that a stack is stopped.
+      const showsState = rows.some(row => row.stopped)
+      const fields = FIELDS.map(field =>
+        field.name === 'State' ? { ...field, hidden: !showsState } : field,
+      )
+      context.stdout.write(renderList(rows, fields, flags))
     })
 }
 

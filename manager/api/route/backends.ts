@@ -15,6 +15,7 @@ import { onlyExposedPort } from '../../../services/routes/servers.ts'
 import type { RoutedWorkload } from '../../nodes/routed-workloads.ts'
 import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { stackOf } from '../../workloads/stack/labels.ts'
 import { closedPortProblem, doubtfulPortProblem, portOfTask, SET_PORT } from './ports.ts'
 
 const PATHS_MAX = 5
@@ -50,6 +51,8 @@ export function backendsOf(tx: ReadTx, resolved: ResolvedRoute): RouteBackends {
     const warnings = [closed, doubtfulPortProblem(tx, resolved, ready[0])]
     return { ...counts, warnings: warnings.flatMap(each => each ?? []) }
   }
+  const stopped = stoppedFailure(tx, [workload, ...peers])
+  if (stopped) return { ...counts, failure: stopped }
   if (closed) return { ...counts, failure: { state: 'not listening', problem: closed } }
   const portless = running.find(task => route.port === 0 && task.routePorts.includes(0))
   const failure = portless
@@ -108,6 +111,17 @@ export function pathProblems(
   return pathsToTasks(paths, tasks)
     .slice(0, PATHS_MAX)
     .map(path => ({ part: 'network', reason: brokenPathText(path), next: brokenPathRemedy(path) }))
+}
+
+function stoppedFailure(tx: ReadTx, workloads: readonly Workload[]): RouteBackends['failure'] {
+  const services = workloads.map(({ id }) => tx.get('service', id))
+  if (!services[0] || !services.every(service => service?.stopped)) return undefined
+  const stack = stackOf(services[0])
+  const reason = `stack ${stack} is stopped, so requests get status 503`
+  return {
+    state: 'stopped',
+    problem: { part: 'tasks', reason, next: `skein stack start ${stack}` },
+  }
 }
 
 function isUp(tx: ReadTx, task: Task): boolean {

@@ -26,6 +26,7 @@ function withRequestedRun(service: Service, nowMs: number): Service {
   const name = specName(spec) || service.id
   if (!spec || !isJob(spec))
     throw failedPrecondition(`service ${name} is a long-running service, not a job`)
+  if (service.stopped) throw failedPrecondition(`job ${name} is stopped; start its stack first`)
   const overlap = spec.schedule?.overlap ?? Overlap.OVERLAP_SKIP
   if (!runs?.current || overlap === Overlap.OVERLAP_REPLACE)
     return beginRun(service, { dueAtMs: 0, nowMs })

@@ -208,7 +208,9 @@ export async function listStacks(deps: ControlDeps): Promise<{ stacks: StackSumm
     for (const kind of PART_KINDS) {
       for (const object of tx.list(kind)) {
         const name = stackOf(object)
-        if (name !== undefined) of(name)[`${kind}s`] += 1
+        if (name === undefined) continue
+        of(name)[`${kind}s`] += 1
+        if ('stopped' in object && object.stopped) of(name).stopped = true
       }
     }
     return { stacks: [...summaries.values()] }

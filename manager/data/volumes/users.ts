@@ -81,6 +81,10 @@ export function volumeUses(tx: ReadTx): ReadonlyMap<string, VolumeUse> {
         if (isStandalone(task)) use.containers.add(taskName(task))
         else if (!use.services.has(task.serviceName)) use.tasks.add(taskName(task))
       }
+    // Only the tasks of a stopped service show the names of its per-slot and per-node volumes.
+    else if (task.leaving?.suspended && tx.get('service', task.serviceId)?.stopped)
+      for (const volume of namesOf(task, tx.get('node', task.nodeId)))
+        of(volume).services.add(task.serviceName)
   return uses
 }
 

@@ -7,6 +7,7 @@ import { Reconciler } from '../../loops/reconciler.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
 import { homeNodeIds, isOutOfService } from '../../data/volumes/restore/state.ts'
+import { hasOnlyStoppedUsers } from '../../data/volumes/backup/stopped-users.ts'
 import { volumeUses } from '../../data/volumes/users.ts'
 import { beginFailover, type FailoverPlan, planFailover } from './begin.ts'
 import { hasLeases, type LeasedData, leasedVolumes, withLeases } from './leases.ts'
@@ -106,9 +107,9 @@ function planned(
   const isHomeLost =
     volume && homeNodeIds(volume).some(nodeId => isOutOfService(tx.get('node', nodeId)))
   if (!volume?.failover || !isHomeLost) return { volume, plan: { do: 'wait' } }
-  // If the volume is unused, no task is waiting for it, so a failover would lose its latest writes
-  // for no benefit.
-  if (!volumeUses(tx).has(nameOf('volume', volume)))
+  // If the volume is unused or its stack is stopped, no task is waiting for it, so a failover would
+  // lose its latest writes for no benefit.
+  if (!volumeUses(tx).has(nameOf('volume', volume)) || hasOnlyStoppedUsers(tx, volume))
     return { volume, plan: { do: 'wait', dueMs: nowMs + RECHECK_MS } }
   return { volume, plan: planFailover(tx, volume, { mode: 'automatic', nowMs }) }
 }

@@ -63,6 +63,9 @@ export interface ReconcileInput {
   isDataMissing?(task: Task): boolean
   /** Whether a host without a running daemon may send requests to the task. */
   hasStaleSender?(task: Task): boolean
+  /** Whether a stopped service must wait for the tasks of the services that depend on it. */
+  hasLiveDependents?(): boolean
+  hasUnmetDependencies?(): boolean
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
   /** The tasks of each service that joins this one. */
@@ -307,6 +310,15 @@ export class PlanDraft {
     if (task.leaving === null) return
     const { fallback: _, ...leaving } = task.leaving
     this.#put({ ...task, leaving })
+  }
+
+  /** Records that a task was stopped with its stack, and must never get traffic again. */
+  suspend(task: Task): void {
+    const { nowMs } = this
+    const current = this.#tasks.get(task.id) ?? task
+    const { fallback: _, ...leaving } =
+      current.leaving ?? make(v1.Leaving, { sinceMs: nowMs, withdrawnAtMs: nowMs })
+    this.#put({ ...current, leaving: { ...leaving, suspended: true } })
   }
 
   /** Cancels the task's move to another node. */

@@ -27,6 +27,7 @@ import { violators } from './enforcer.ts'
 import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
 import { reconcile } from './reconcile.ts'
 import { NO_CHANGES, isSettled } from './settled.ts'
+import { hasLiveDependents, hasUnmetDependencies } from './stopped.ts'
 import { isGlobal } from '../../../services/model/service.ts'
 import { isRunnable } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
@@ -206,6 +207,8 @@ export function orchestrator(
             literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
               isHeldForRollback(tx.byName('volume', name)[0]),
             ),
+          hasLiveDependents: () => hasLiveDependents(tx, service),
+          hasUnmetDependencies: () => hasUnmetDependencies(tx, service, nodes),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           hasStaleSender: task => findStaleSender?.(task) !== undefined,
           portConflict: spec =>

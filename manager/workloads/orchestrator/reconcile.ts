@@ -8,6 +8,7 @@ import { scale } from './replicated.ts'
 import { restartSlot } from './restart.ts'
 import { settleSlot } from './settle-slot.ts'
 import { slotsOf } from './slots.ts'
+import { awaitsStart, stopSlots } from './stopped.ts'
 import { endFallbacks, resolveTakeovers } from './takeover.ts'
 import { stepUpdate } from './update.ts'
 import { reconcileKeptVolumes } from './kept-volumes.ts'
@@ -24,11 +25,13 @@ export function reconcile(input: ReconcileInput): ReconcilePlan {
   const { spec } = draft.service
   // A service has no tasks while its first revision is waiting to be rolled out.
   if (!spec) return draft.plan()
+  if (!draft.service.stopped && awaitsStart(draft)) return draft.plan()
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const before = draft.writes
     draft.beginRound()
     reconcileKeptVolumes(draft)
-    if (isJob(spec)) runJob(draft, isGlobal(spec))
+    if (draft.service.stopped) stopSlots(draft)
+    else if (isJob(spec)) runJob(draft, isGlobal(spec))
     else runRound(draft, isGlobal(spec))
     if (draft.writes === before || draft.rolledBack) break
   }

@@ -30,6 +30,7 @@ export const NO_CHANGES: ReconcilePlan = {
  */
 export function isSettled({ service, tasks, nodes }: ReconcileInput): boolean {
   const { spec, meta } = service
+  if (service.stopped) return false
   if (spec?.mode !== 'replicated' || service.rollout?.number || isUpdating(service)) return false
   const [slots, filled] = [new Set<number>(), new Set<number>()]
   for (const task of tasks) {

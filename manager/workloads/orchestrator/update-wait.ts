@@ -57,7 +57,7 @@ export function awaitsDaemon(draft: PlanDraft, task: Task): boolean {
 }
 
 /** A task that started before its service kept anonymous volumes has to report them first. */
-function awaitsVolumeReport(draft: PlanDraft, slot: TaskSlot): boolean {
+export function awaitsVolumeReport(draft: PlanDraft, slot: TaskSlot): boolean {
   if (!draft.service.keptVolumes) return false
   return wanted(slot).some(
     task =>

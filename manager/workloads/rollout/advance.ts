@@ -11,13 +11,13 @@ import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { isRunnable, observedState } from '../../../services/model/task.ts'
-import { isRollback } from '../../../services/model/update.ts'
+import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
 import { unmetCondition } from './dependencies.ts'
 import { type HookKind, hookJob, hookName, hookResult, mayBeRunning } from './hook.ts'
 import { type RolloutStep, transition } from './machine.ts'
-import type { RolloutInput } from './input.ts'
+import type { RolloutInput, ServiceTasks } from './input.ts'
 
 /** The changes that are needed to advance a rollout. */
 export interface RolloutChanges {
@@ -38,6 +38,11 @@ export interface RolloutChanges {
 type Checked = RolloutStep & { readonly job?: Service; readonly stop?: readonly Task[] }
 
 const PASS: RolloutStep = { kind: 'pass' }
+const RESTART_SKIPS: readonly RolloutStage[] = [
+  RolloutStage.STAGE_BEFORE,
+  RolloutStage.STAGE_CANARY,
+  RolloutStage.STAGE_AFTER,
+]
 
 /**
  * Advances a rollout as far as possible. This is a pure function. Once its changes have been
@@ -48,6 +53,7 @@ export function advance(input: RolloutInput): RolloutChanges {
   let step: Checked = PASS
   const stop: Task[] = []
   for (let rollout = rolloutOf(service); rollout.open; rollout = rolloutOf(service)) {
+    if (service.stopped) break
     step = check({ ...input, service }, rollout)
     stop.push(...(step.stop ?? []))
     service = transition(service, step, input.nowMs)
@@ -74,6 +80,7 @@ function begun(service: Service): Service {
 function check(input: RolloutInput, rollout: Rollout): Checked {
   const { stage } = rollout
   if (stage === RolloutStage.STAGE_WAITING) return wait(input, rollout)
+  if (rollout.restart && RESTART_SKIPS.includes(stage)) return PASS
   if (stage === RolloutStage.STAGE_BEFORE) return runHook(input, rollout, 'before')
   if (stage === RolloutStage.STAGE_CANARY) return evaluateCanary(input, rollout)
   if (stage === RolloutStage.STAGE_AFTER) return runHook(input, rollout, 'after')
@@ -82,7 +89,10 @@ function check(input: RolloutInput, rollout: Rollout): Checked {
 
 function wait({ service, find, nodes, nowMs }: RolloutInput, rollout: Rollout): RolloutStep {
   const { dependsOn = [], waitLimitMs = 0 } = service.spec?.rollout ?? {}
-  const unmet = dependsOn.flatMap(each => unmetCondition(each, find(each.service), nodes) ?? [])
+  // A restart is often an attempt at repair, so it waits only for dependencies that restart too.
+  const unmet = dependsOn
+    .filter(each => !rollout.restart || isRestarting(find(each.service), nodes))
+    .flatMap(each => unmetCondition(each, find(each.service), nodes) ?? [])
   if (unmet.length === 0) {
     const names = dependsOn.map(each => each.service)
     const durationMs = Math.floor((nowMs - rollout.sinceMs) / 1_000) * 1_000
@@ -100,6 +110,12 @@ function wait({ service, find, nodes, nowMs }: RolloutInput, rollout: Rollout): 
     kind: 'fail',
     reason: { ...reason, code: RolloutCode.DEPENDENCIES_TIMED_OUT, durationMs },
   }
+}
+
+function isRestarting(found: ServiceTasks | undefined, nodes: RolloutInput['nodes']): boolean {
+  if (!found || !rolloutOf(found.service).restart) return false
+  const isOld = (task: Task): boolean => isDirty(task, found.service, nodes.get(task.nodeId))
+  return isUpdating(found.service) || found.tasks.some(task => isRunnable(task) && isOld(task))
 }
 
 function runHook(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked {

@@ -102,6 +102,7 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
  * evaluated.
  */
 export function isBaked(service: Service, nowMs: number): boolean {
+  if (service.stopped) return false
   const { phase, runningAtMs = 0 } = service.rollout ?? {}
   if (phase !== RolloutPhase.ROLLOUT_CANARY || runningAtMs === 0) return false
   return nowMs >= runningAtMs + bakeTimeMs(service)

@@ -44,6 +44,10 @@ export type RolloutEvent =
   | { readonly kind: 'replace'; readonly reason?: RolloutReason }
   | { readonly kind: 'complete' | 'pause'; readonly reason: RolloutReason }
   | { readonly kind: 'resume' }
+  /** The spec that was just accepted only restarts the tasks. */
+  | { readonly kind: 'restart' }
+  /** The service's stack was started after a stop. */
+  | { readonly kind: 'start' }
   /** A user has requested a rollback to an earlier spec. */
   | { readonly kind: 'rollBack'; readonly spec: ServiceSpec; readonly message: string }
 
@@ -114,6 +118,11 @@ function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: n
       // Restart the phase's timer, so that time spent paused does not count towards its timeout.
       return to({ pause: null, updateReason, sinceMs: isHeld ? nowMs : rollout.sinceMs })
     }
+    case 'restart':
+      return to({ restart: true })
+    case 'start':
+      // Time spent stopped counts neither towards a phase's timeout nor as a canary's bake time.
+      return to(isHeld ? { sinceMs: nowMs, runningAtMs: 0 } : {})
     case 'rollBack': {
       const updateReason = reasonOf(RolloutCode.ROLLBACK_REQUESTED, { stage })
       const back = { ...NO_ROLLOUT, number, ...rollingBack(updateReason, nowMs) }

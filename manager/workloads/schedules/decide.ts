@@ -18,7 +18,7 @@ export const ON_TIME_GRACE_MS = 60_000
  */
 export function decideTicks(service: Service, nowMs: number): Service {
   const schedule = service.spec?.schedule
-  if (!schedule || !service.runs) return service
+  if (!schedule || !service.runs || service.stopped) return service
   const ticks = dueTicks(schedule, service.runs.tickedAtMs, nowMs)
   let next = beginQueued(service, nowMs)
   for (const tick of ticks.run) next = onTick(next, tick, nowMs)
@@ -27,8 +27,8 @@ export function decideTicks(service: Service, nowMs: number): Service {
 }
 
 /** Returns the job's next scheduled time, in Unix ms. */
-export function nextDecisionMs({ spec, runs }: Service): number | undefined {
-  return spec?.schedule && runs ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
+export function nextDecisionMs({ spec, runs, stopped }: Service): number | undefined {
+  return spec?.schedule && runs && !stopped ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
 }
 
 /**

@@ -56,6 +56,14 @@ export function beginRun<T extends RunState>(
   }
 }
 
+/** Skips the scheduled times that passed during a stop, and renews an interrupted run's deadline. */
+export function withResumedRuns(job: Service, nowMs: number): Service {
+  const { runs, spec } = job
+  if (!runs || !spec?.schedule) return job
+  const current = runs.current && { ...runs.current, startedAtMs: nowMs }
+  return { ...job, runs: { ...runs, current, tickedAtMs: nowMs } }
+}
+
 /** Moves the current run to the list of finished runs. */
 export function recordRunEnd<T extends RunState>(
   job: T,

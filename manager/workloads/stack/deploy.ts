@@ -47,6 +47,7 @@ import { restartDependents } from './restarts.ts'
 import { deploySeededFiles } from './seeded-files.ts'
 import { checkSize, fits } from './size.ts'
 import { recordSource } from './source.ts'
+import { startServices } from './stop.ts'
 import { withStoredOrder } from './stored-order.ts'
 import { withStoredIds } from './stored-references.ts'
 import {
@@ -146,6 +147,7 @@ class Deploy {
     const paths = deployPaths(this.#tx, { stack: name, specs, locations, nowMs })
     const files = deploySeededFiles(this.#tx, this.#declared, specs)
     const isChanged = changes.length + files.services.length > 0
+    const started = startServices(this.#tx, name, nowMs)
     const { author } = this.#declared
     checkSize(this.#tx, name, author)
     const history =
@@ -156,7 +158,7 @@ class Deploy {
     if (!fits(this.#tx, author)) for (const id of revisions) this.#tx.delete('revision', id)
     const sourceWarnings = recordSource(this.#tx, this.#declared, isChanged)
     return {
-      steps: [...steps, ...paths, ...files.steps],
+      steps: [...steps, ...paths, ...files.steps, ...started],
       services: this.#services,
       revision: history.revision,
       warnings: [

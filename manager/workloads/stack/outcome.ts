@@ -99,7 +99,7 @@ function evaluateService(
 ): ServiceOutcome {
   const as = (result: ServiceResult): ServiceOutcome => ({ name, result, reason: null })
   const found = services.get(name)
-  if (!found?.service) return as(ServiceResult.SERVICE_SUPERSEDED)
+  if (!found?.service || found.service.stopped) return as(ServiceResult.SERVICE_SUPERSEDED)
   const { service, tasks } = found
   const outcome = rolloutOutcome(service)
   if (differs(found))

@@ -69,6 +69,19 @@ export const STACKS: readonly CommandScenario[] = [
     await c.ok('shop', /Rolling back to revision 4\n.*shop_c: 1 of 1/s)
     await c.fails('--to 1 nope', /nope/)
   }),
+  scenario('restart', async c => {
+    await c.ok('shop', /shop_c: 1 of 1/)
+    await c.ok('shop_a', /shop_a: 1 of 1/)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('stack stop', async c => {
+    await c.ok('shop', /^shop$/m)
+    await c.fails('nope', /nope/)
+  }),
+  scenario('stack start', async c => {
+    await c.ok('shop', /shop_c: 1 of 1/)
+    await c.fails('nope', /nope/)
+  }),
   scenario('stack rm', async c => {
     await c.ok('shop canary', /Removing service shop_a/)
     await c.failsWithoutDaemon('shop')

@@ -81,7 +81,7 @@ export const RPC_CYCLES: readonly Drill[] = [
   ),
   cycle(
     'Control',
-    'locatePaths deployStack pinStackRevision rollBackStack removeStack',
+    'locatePaths deployStack pinStackRevision rollBackStack stopStack startStack removeStack',
     async ({ control }, { name }) => {
       const stack = { name, services: [idleService(`${name}_a`)] }
       const mounts = [{ service: `${name}_a`, target: '/data' }]
@@ -90,9 +90,17 @@ export const RPC_CYCLES: readonly Drill[] = [
       await control.deployStack({ name, services: [idleService(`${name}_a`, ['UPDATED=yes'])] })
       await control.pinStackRevision({ name, number: 1, pinned: true })
       await control.rollBackStack({ name, revision: 1 })
+      await control.stopStack({ name })
+      await control.startStack({ name })
       await control.removeStack({ name })
     },
   ),
+  cycle('Control', 'restartService restartStack', async ({ control }, { name }) => {
+    await control.deployStack({ name, services: [idleService(`${name}_a`)] })
+    await control.restartService({ id: `${name}_a` })
+    await control.restartStack({ name })
+    await control.removeStack({ name })
+  }),
   cycle('Control', 'updateNode', async ({ control }, { task }) => {
     const { id = '', meta, spec = null } = (await control.getNode({ id: task.nodeId })).node ?? {}
     await control.updateNode({ id, specVersion: meta?.specVersion ?? 0, spec }).catch(unlessStale)

@@ -21,6 +21,7 @@ import {
   isDefaultRun,
 } from './set.ts'
 import { awaitsFirstData } from './first-backup.ts'
+import { awaitsStackStart } from './stopped-users.ts'
 import { type NodeOrdersDeps, withNodes } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
 
@@ -42,7 +43,7 @@ export function volumeBackups(
    * running.
    */
   let sets: readonly SetMembers[] = []
-  /** Whether the start of a task could cause a volume's first backup to become due. */
+  /** Whether the start of a task could cause a delayed backup to become due. */
   let awaitsTasks = false
   const configured = (): readonly SetMember[] =>
     store.view(tx => {
@@ -50,7 +51,9 @@ export function volumeBackups(
         .list('volume')
         .flatMap(perDestination)
         .filter(each => !isScheduleSuspended(each))
-      const filled = volumes.filter(volume => !awaitsFirstData(tx, volume, clock.now()))
+      const filled = volumes.filter(
+        volume => !awaitsFirstData(tx, volume, clock.now()) && !awaitsStackStart(tx, volume),
+      )
       awaitsTasks = filled.length < volumes.length
       return filled
     })

@@ -54,6 +54,7 @@ export function whyCreated(task: Task, facts: EventContext): Cause {
     const code = wanted === undefined ? CauseCode.CAUSE_GLOBAL : CauseCode.CAUSE_SCALED
     return ofService(code, task, wanted)
   }
+  if (before.leaving?.suspended) return ofService(CauseCode.CAUSE_STACK_STARTED, task)
   const name = before.id.slice(0, SHORT_ID)
   const state = observedState(before)
   if (isTerminal(state) && state !== TaskState.SHUTDOWN) {
@@ -73,6 +74,7 @@ export function whyStopped(task: Task, facts: EventContext): Cause {
   if (isStandalone(task)) return whyContainerStopped(task, facts)
   const service = facts.get('service', task.serviceId)
   if (!service) return ofService(CauseCode.CAUSE_SERVICE_REMOVED, task)
+  if (service.stopped) return ofService(CauseCode.CAUSE_STACK_STOPPED, task)
   const wanted = service.spec ? desiredReplicas(service.spec) : undefined
   if (wanted !== undefined && task.slot > wanted)
     return ofService(CauseCode.CAUSE_SCALED, task, wanted)

@@ -161,6 +161,8 @@ function emitServiceEvents(
     const [old, size] = [sizeOf(before), sizeOf(after)]
     to.tell(subject, 'update', old === size ? {} : { from: old, to: size })
   }
+  if (before.stopped !== after.stopped)
+    to.tell(subject, after.stopped ? 'stack-stop' : 'stack-start')
   const shortage = after.contentProblem ?? ''
   if (shortage !== (before.contentProblem ?? ''))
     to.tell(subject, shortage ? 'copies-missing' : 'copies-complete', { detail: shortage })

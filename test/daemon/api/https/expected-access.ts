@@ -59,6 +59,7 @@ export const METHOD_ACCESS = byEntry({
     Control.decideRollout, Control.pauseUpdate, Control.pinRevision
     Control.locatePaths, Control.putBundle, Control.renewCertificate
     Control.deployStack, Control.rollBackStack, Control.pinStackRevision, Control.removeStack
+    Control.restartService, Control.restartStack, Control.stopStack, Control.startStack
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork

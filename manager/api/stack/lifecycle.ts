@@ -1,0 +1,155 @@
+// Handlers that restart, stop and start workloads without changing what they run.
+import { type LifecycleResponse, type Service, TaskState } from '../../../proto/index.ts'
+import type { Caller } from '../../../proto/service.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { redact } from '../../../services/kinds/redact.ts'
+import { isDirty } from '../../../services/model/outdated.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { willBeReplaced } from '../../../services/model/restart.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
+import { isJob } from '../../../services/model/service.ts'
+import { byAge, isRunnable, observedState } from '../../../services/model/task.ts'
+import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { admitServiceUpdate } from '../../workloads/admission/service.ts'
+import { saveService } from '../../workloads/revisions/history.ts'
+import { transition } from '../../workloads/rollout/machine.ts'
+import { partsOf, stackOf } from '../../workloads/stack/labels.ts'
+import { startServices, stopServices } from '../../workloads/stack/stop.ts'
+import { authorOf } from '../author.ts'
+import type { ControlDeps } from '../deps.ts'
+import { failedPrecondition } from '../sequence.ts'
+import { storeLateRevisions } from '../service/revision.ts'
+
+interface StackRequest {
+  readonly name: string
+}
+
+/** Restarts a service, and the services of its stack whose `depends_on` sets `restart: true`. */
+export function restartService(
+  deps: ControlDeps,
+  { id }: { readonly id: string },
+  caller: Caller,
+): Promise<LifecycleResponse> {
+  return restart(deps, caller, tx => {
+    const service = tx.resolve('service', id)
+    const name = nameOf(service)
+    if (service.spec && isJob(service.spec))
+      throw failedPrecondition(`service ${name} is a job; to run it again: skein job run ${name}`)
+    const stack = stackOf(service)
+    const others = stack === undefined ? [] : restartable(tx, partsOf(tx, 'service', stack))
+    const chosen = new Set([service])
+    for (const cause of chosen)
+      for (const other of others) {
+        const { dependsOn = [] } = other.spec?.rollout ?? {}
+        if (dependsOn.some(each => each.restart && each.service === nameOf(cause)))
+          chosen.add(other)
+      }
+    return [...chosen]
+  })
+}
+
+export function restartStack(
+  deps: ControlDeps,
+  { name }: StackRequest,
+  caller: Caller,
+): Promise<LifecycleResponse> {
+  return restart(deps, caller, tx => restartable(tx, servicesOf(tx, name)))
+}
+
+export async function stopStack(
+  deps: ControlDeps,
+  { name }: StackRequest,
+): Promise<LifecycleResponse> {
+  const { services, updating } = await deps.store.update(tx => {
+    const services = servicesOf(tx, name)
+    stopServices(tx, name)
+    return { services, updating: services.filter(each => hasOutdatedTasks(tx, each)) }
+  })
+  const warnings = updating.map(
+    each =>
+      `service ${nameOf(each)} has an unfinished update, so all of its tasks will start with the new version; to prevent that, run: skein service rollback ${nameOf(each)}`,
+  )
+  return { services: committed(deps, services), warnings }
+}
+
+export async function startStack(
+  deps: ControlDeps,
+  { name }: StackRequest,
+): Promise<LifecycleResponse> {
+  const services = await deps.store.update(tx => {
+    startServices(tx, name, deps.clock.now())
+    return servicesOf(tx, name).filter(each => !each.rollout?.hookOf)
+  })
+  return { services: committed(deps, services), warnings: [] }
+}
+
+/** Replaces the tasks in a rolling update that keeps the image and skips hooks and the canary. */
+async function restart(
+  deps: ControlDeps,
+  caller: Caller,
+  choose: (tx: Tx) => readonly Service[],
+): Promise<LifecycleResponse> {
+  const origin = { nowMs: deps.clock.now(), images: new Map(), message: 'restart' }
+  const services = await deps.store.update(tx => {
+    const chosen = choose(tx)
+    for (const service of chosen) {
+      requireRestartable(service)
+      const { spec } = service
+      const task = spec?.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 }
+      const next = task && admitServiceUpdate(tx, service, { ...spec, task }, origin)
+      if (next)
+        saveService(tx, transition(next, { kind: 'restart' }, origin.nowMs), authorOf(caller))
+    }
+    return chosen
+  })
+  await storeLateRevisions(
+    deps,
+    services.map(({ id }) => id),
+  )
+  return { services: committed(deps, services), warnings: [] }
+}
+
+/** A restart would take over an unfinished update, without its phases and its rollback target. */
+function requireRestartable(service: Service): void {
+  const name = nameOf(service)
+  if (service.stopped)
+    throw failedPrecondition(
+      `service ${name} is stopped; to start it, run: skein stack start ${stackOf(service)}`,
+    )
+  const { open, restart } = rolloutOf(service)
+  if (!restart && (open || isUpdating(service) || isPaused(service) || isRolloutHeld(service)))
+    throw failedPrecondition(
+      `service ${name} has an unfinished update; wait for it, or resume or roll it back (see: skein why ${name})`,
+    )
+}
+
+/** Omits jobs, and one-off services whose tasks have all finished. */
+function restartable(tx: ReadTx, services: readonly Service[]): readonly Service[] {
+  return services.filter(({ id, spec }) => {
+    const tasks = tx.tasksOfService(id).toSorted(byAge)
+    const last = tasks.at(-1)
+    const hasFinished =
+      last && observedState(last) === TaskState.COMPLETE && !willBeReplaced(last, tasks)
+    return spec !== null && !isJob(spec) && (!hasFinished || tasks.some(isRunnable))
+  })
+}
+
+function hasOutdatedTasks(tx: ReadTx, service: Service): boolean {
+  if (isRolloutHeld(service) || rolloutOf(service).restart) return false
+  return tx
+    .tasksOfService(service.id)
+    .some(task => isRunnable(task) && isDirty(task, service, tx.get('node', task.nodeId)))
+}
+
+function servicesOf(tx: ReadTx, stack: string): readonly Service[] {
+  const services = partsOf(tx, 'service', stack)
+  if (services.length === 0) throw new StatusError('NotFound', `stack ${stack} not found`)
+  return services
+}
+
+function committed({ store }: ControlDeps, services: readonly Service[]): readonly Service[] {
+  const stored = store.view(tx => services.flatMap(({ id }) => tx.get('service', id) ?? []))
+  return stored.map(service => redact('service', service))
+}

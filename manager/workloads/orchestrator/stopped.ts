@@ -1,0 +1,80 @@
+// Stops and starts the tasks of a stack's services in dependency order. A stopped slot keeps its
+// last task, so it starts again with the same number, node-bound data and log history.
+// @see docs/design/stacks.md#stop-start-and-restart
+import { type Node, RolloutStage, type Service, TaskState } from '../../../proto/index.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { isGlobal } from '../../../services/model/service.ts'
+import { isActive, isRunnable, isVacating } from '../../../services/model/task.ts'
+import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
+import { referencedService } from '../../state/name-binding.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { unmetCondition } from '../rollout/dependencies.ts'
+import type { PlanDraft } from './draft.ts'
+import { newest, slotsOf } from './slots.ts'
+import { awaitsVolumeReport } from './update-wait.ts'
+
+/** How long a service waits for its turn, so that one faulty service cannot block the others. */
+const ORDER_LIMIT_MS = 120_000
+const RECHECK_MS = 250
+
+/** Shuts down the tasks of a stopped service, and marks their slots to be started again. */
+export function stopSlots(draft: PlanDraft): void {
+  const { spec } = draft.service
+  const slots = slotsOf(draft, spec !== null && isGlobal(spec)).filter(({ tasks }) =>
+    tasks.some(isRunnable),
+  )
+  if (slots.length === 0) return
+  const isEarly =
+    slots.some(slot => awaitsVolumeReport(draft, slot)) || draft.situation.hasLiveDependents?.()
+  if (isEarly && waitsForTurn(draft)) return
+  for (const slot of slots) {
+    for (const task of slot.tasks.filter(isRunnable)) draft.end(task, TaskState.SHUTDOWN)
+    for (const task of slot.tasks)
+      if (isRunnable(task) || task === newest(slot)) draft.suspend(task)
+  }
+}
+
+/** Whether a service whose stack was started must wait for its dependencies or its next revision. */
+export function awaitsStart(draft: PlanDraft): boolean {
+  const { service, tasks } = draft.situation
+  if (!tasks.some(task => task.leaving?.suspended) || tasks.some(isRunnable)) return false
+  const slots = slotsOf(draft, service.spec !== null && isGlobal(service.spec))
+  if (!slots.some(slot => newest(slot)?.leaving?.suspended)) return false
+  // Tasks that started now would run the revision that is about to be replaced.
+  const isOutdated = rolloutOf(service).stage < RolloutStage.STAGE_CANARY
+  return (isOutdated || draft.situation.hasUnmetDependencies?.() === true) && waitsForTurn(draft)
+}
+
+/** Schedules another check and returns true, unless the service has waited long enough. */
+function waitsForTurn(draft: PlanDraft): boolean {
+  const waitedMs = draft.nowMs - (draft.situation.service.meta?.updatedAtMs ?? 0)
+  if (waitedMs >= ORDER_LIMIT_MS || waitedMs < -CLOCK_TOLERANCE_MS) return false
+  draft.due(draft.nowMs + RECHECK_MS)
+  return true
+}
+
+/** Whether a stopped service that depends on `service` still has tasks that can be waited for. */
+export function hasLiveDependents(tx: ReadTx, service: Service): boolean {
+  const dependsOnIt = ({ spec }: Service): boolean =>
+    spec?.rollout?.dependsOn.some(each => each.service === nameOf(service)) ?? false
+  return tx
+    .list('service')
+    .filter(other => other.stopped && dependsOnIt(other))
+    .flatMap(({ id }) => tx.tasksOfService(id))
+    .some(task => isActive(task) || isVacating(task, tx.get('node', task.nodeId)))
+}
+
+export function hasUnmetDependencies(
+  tx: ReadTx,
+  service: Service,
+  nodes: ReadonlyMap<string, Node>,
+): boolean {
+  return (service.spec?.rollout?.dependsOn ?? []).some(dependency => {
+    const other = referencedService(tx, service, dependency.service)
+    if (!other) return false
+    // A task from before the stop does not show that the dependency has started again.
+    const tasks = tx.tasksOfService(other.id).filter(task => !task.leaving?.suspended)
+    return unmetCondition(dependency, { service: other, tasks }, nodes) !== undefined
+  })
+}

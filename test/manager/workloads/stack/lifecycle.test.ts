@@ -1,0 +1,369 @@
+// Goal: a restart replaces running tasks and nothing else. A stop keeps all data and settings, and
+// a start brings back what ran, in dependency order.
+// Method: run the leader's loops and the Control API with in-memory agents in virtual time.
+import t, { type Test } from 'tap'
+import { volumeUses } from '../../../../manager/data/volumes/users.ts'
+import { leaderLoops } from '../../../../manager/leader-loops.ts'
+import { make } from '../../../../proto/codec.ts'
+import {
+  DependencyCondition,
+  DeployState,
+  NodeAvailability,
+  RestartCondition,
+  type Service,
+  type ServiceSpec,
+  type ServiceSpecInit,
+  TaskState,
+  UpdateOrder,
+  v1,
+  type Volume,
+} from '../../../../proto/index.ts'
+import { aSpec } from '../../api/fixture.ts'
+import { volumeCluster } from '../../data/anonymous/volume-cluster.ts'
+import { aWorld, SECOND } from '../../world.ts'
+import { drainCluster, LOCAL, mounting } from '../drain/cluster.ts'
+
+const MINUTE = 60 * SECOND
+const SHOP = { name: 'shop' }
+const DATA = { annotations: { name: 'data' } }
+const ONCE = { replicatedJob: { maxConcurrent: 1, totalCompletions: 1 } }
+const NEVER = { condition: RestartCondition.NONE }
+const NEEDS_DB = { service: 'shop_db', condition: DependencyCondition.DEPENDENCY_HEALTHY }
+
+const spec = (name: string, more: ServiceSpecInit = {}): ServiceSpec =>
+  aSpec(`shop_${name}`, { task: { container: { image: `${name}:1` } }, ...more })
+
+async function aShop(t: Test, services: readonly ServiceSpec[]) {
+  const w = await aWorld(t, ['n1', 'n2'])
+  const { control } = drainCluster(w)
+  for (const agent of w.agents.values()) {
+    const { outcome } = agent
+    agent.outcome = task => (task.serviceName === 'shop_setup' ? TaskState.COMPLETE : outcome(task))
+  }
+  const settled = async <T>(call: T, ms = 20 * SECOND): Promise<Awaited<T>> => {
+    const response = await call
+    await w.run(ms)
+    return response
+  }
+  const deploy = (specs: readonly ServiceSpec[], more: object = {}) =>
+    control.deployStack(make(v1.DeployStackRequest, { ...SHOP, services: specs, ...more }), LOCAL)
+  const service = (name: string): Service =>
+    w.store.view(tx => tx.resolve('service', `shop_${name}`))
+  await control.createVolume(make(v1.CreateVolumeRequest, { spec: DATA }), LOCAL)
+  await settled(deploy(services))
+  return {
+    w,
+    control,
+    service,
+    settled,
+    deploy,
+    stop: (ms?: number) => settled(control.stopStack(SHOP, LOCAL), ms),
+    start: (ms?: number) => settled(control.startStack(SHOP, LOCAL), ms),
+    tasks: (name: string) => w.tasks(service(name).id),
+    up: (name: string) => w.running(service(name).id),
+    running: (): readonly string[] =>
+      w.store
+        .view(tx => tx.list('task'))
+        .filter(task => task.status?.state === TaskState.RUNNING)
+        .map(task => `${task.serviceName}.${task.slot || task.nodeId}`)
+        .toSorted(),
+    /** The services of the tasks that had this event, after the version that `mark` returned. */
+    order: (action: string, since: number): readonly string[] =>
+      w.store.events
+        .filter(event => event.kind === 'task' && event.action === action && event.version > since)
+        .map(event => event.serviceName),
+    mark: (): number => w.store.events.at(-1)?.version ?? 0,
+    changeVolume: (name: string, change: Partial<Volume>) =>
+      w.store.update(tx => tx.update('volume', { ...tx.resolve('volume', name), ...change })),
+    volume: (name: string): Volume => w.store.view(tx => tx.resolve('volume', name)),
+  }
+}
+
+const MIXED = [
+  spec('web', { replicated: { replicas: 2 }, endpoint: { ports: [{ target: 80 }] } }),
+  spec('agent', { global: {} }),
+  spec('worker', { task: { container: { image: 'worker:1' }, restart: NEVER } }),
+  spec('setup', { task: { container: { image: 'setup:1' }, restart: NEVER } }),
+  spec('migrate', ONCE),
+]
+const ALL = ['shop_agent.n1', 'shop_agent.n2', 'shop_web.1', 'shop_web.2', 'shop_worker.1']
+
+t.test('a start brings back what ran, with the same settings and ports', async t => {
+  const { stop, start, running, service, tasks, w } = await aShop(t, MIXED)
+  t.same(running(), ALL)
+  const before = service('web')
+  await stop()
+  t.strictSame(running(), [])
+  t.match(
+    w.store.events.findLast(({ action }) => action === 'stop'),
+    {
+      cause: 'its stack was stopped',
+    },
+  )
+  await stop()
+  await start()
+  await start()
+  t.same(running(), ALL)
+  const after = service('web')
+  t.same([after.spec, after.endpoint], [before.spec, before.endpoint])
+  t.equal(after.meta?.specVersion, before.meta?.specVersion)
+  t.same([tasks('setup').length, tasks('migrate').length, tasks('web').length], [1, 1, 4])
+})
+
+t.test('a stack stays stopped under a new leader', async t => {
+  const { stop, w, running, tasks } = await aShop(t, MIXED)
+  await stop()
+  await w.stop()
+  const { loops } = leaderLoops(w.deps)
+  for (const loop of loops) loop.start()
+  await w.run(3 * MINUTE)
+  t.same([running(), tasks('web').length], [[], 2])
+  for (const loop of loops.toReversed()) await loop.stop()
+})
+
+t.test('stops do not use up restart attempts', async t => {
+  const restart = { condition: RestartCondition.ON_FAILURE, maxAttempts: 1, delayMs: SECOND }
+  const web = spec('web', { task: { container: { image: 'web:1' }, restart } })
+  const { stop, start, up, w } = await aShop(t, [web])
+  await stop()
+  await start()
+  for (const task of up('web')) w.agent(task.nodeId).report(task, TaskState.FAILED)
+  await w.run(20 * SECOND)
+  t.equal(up('web').length, 1)
+})
+
+t.test('services stop before their dependencies, and start after them', async t => {
+  const web = spec('web', { rollout: { dependsOn: [NEEDS_DB] } })
+  const { stop, start, w, running, up } = await aShop(t, [spec('db'), web])
+  const webNode = w.agent(up('web')[0]?.nodeId ?? '')
+  const [webTask] = up('web')
+  const report = webNode.report.bind(webNode)
+  webNode.report = (task, state) => (task.id === webTask?.id ? undefined : report(task, state))
+  await stop()
+  t.same(running(), ['shop_db.1', 'shop_web.1'], 'the database waits for a slow shutdown')
+  await w.run(2 * MINUTE)
+  t.same(running(), ['shop_web.1'], 'but not forever')
+  if (webTask) report(webTask, TaskState.SHUTDOWN)
+  for (const agent of w.agents.values())
+    agent.outcome = task =>
+      task.serviceName === 'shop_db' ? TaskState.STARTING : TaskState.RUNNING
+  await start()
+  t.strictSame(running(), [], 'the web service waits for a slow database')
+  await w.run(2 * MINUTE)
+  t.same(running(), ['shop_web.1'], 'but not forever')
+})
+
+t.test('a schedule does not run during a stop, and does not catch up afterwards', async t => {
+  const schedule = { cron: '* * * * *', catchUp: v1.CatchUp.CATCH_UP_LAST }
+  const { stop, start, w, service, control } = await aShop(t, [spec('job', { ...ONCE, schedule })])
+  const runs = (): number => service('job').runs?.ended.length ?? 0
+  const before = runs()
+  await stop(3 * MINUTE)
+  await t.rejects(control.runJob({ id: 'shop_job' }, LOCAL), /job shop_job is stopped/)
+  await start(SECOND)
+  t.equal(runs(), before)
+  await w.run(MINUTE)
+  t.equal(runs(), before + 1)
+})
+
+t.test('an interrupted job runs again, with a new deadline', async t => {
+  const schedule = { cron: '0 0 1 1 *', deadlineMs: MINUTE }
+  const shop = await aShop(t, [spec('job', { ...ONCE, schedule })])
+  for (const agent of shop.w.agents.values()) agent.outcome = () => TaskState.RUNNING
+  await shop.settled(shop.control.runJob({ id: 'shop_job' }, LOCAL), SECOND)
+  await shop.stop(3 * MINUTE)
+  t.strictSame(shop.running(), [])
+  await shop.start(5 * SECOND)
+  t.same([shop.running(), shop.service('job').runs?.ended], [['shop_job.1'], []])
+})
+
+t.test(
+  'a deploy or a stack rollback starts a stopped stack, and a service update does not',
+  async t => {
+    const db = spec('db')
+    const web = (image: string, replicas = 1) =>
+      spec('web', {
+        task: { container: { image } },
+        replicated: { replicas },
+        rollout: { dependsOn: [NEEDS_DB] },
+      })
+    const { stop, start, deploy, settled, running, tasks, control, service } = await aShop(t, [
+      db,
+      web('web:1'),
+    ])
+    await stop()
+    const plan = await settled(deploy([db, web('web:1')], { dryRun: true }))
+    t.same(plan.steps?.at(-1)?.details, ['stopped → running'])
+    t.strictSame(running(), [])
+    await settled(deploy([db, web('web:2')]))
+    t.same(running(), ['shop_db.1', 'shop_web.1'])
+    const images = tasks('web').map(task => task.spec?.container?.image)
+    t.same(images.toSorted(), ['web:1', 'web:2'], 'the old version does not start again')
+    await stop()
+    await settled(
+      control.rollBackStack(make(v1.RollBackStackRequest, { ...SHOP, revision: 1 }), LOCAL),
+    )
+    t.same(running(), ['shop_db.1', 'shop_web.1'])
+    await stop()
+    const scaled = { ...service('web').spec, replicated: { replicas: 2 } } as ServiceSpec
+    await settled(control.updateService({ id: 'shop_web', spec: scaled, specVersion: 0, rollback: false }, LOCAL))
+    t.strictSame(running(), [])
+    await start()
+    t.same(running(), ['shop_db.1', 'shop_web.1', 'shop_web.2'])
+  },
+)
+
+t.test('a stop during an atomic deploy neither fails nor reverts it', async t => {
+  const rollout = { waitLimitMs: MINUTE, canary: { tasks: 1, bakeMs: MINUTE } }
+  const web = (image: string) => spec('web', { task: { container: { image } }, rollout })
+  const { stop, start, deploy, settled, running, up, w } = await aShop(t, [web('web:1')])
+  await settled(deploy([web('web:2')], { atomic: true }), 10 * SECOND)
+  await stop(3 * MINUTE)
+  t.strictSame(running(), [])
+  const outcomes = w.store.view(tx => tx.list('revision').flatMap(each => each.outcome ?? []))
+  t.equal(outcomes.at(-1)?.state, DeployState.DEPLOY_SUPERSEDED)
+  const images = () => up('web').map(task => task.spec?.container?.image)
+  await start(30 * SECOND)
+  t.same(images().toSorted(), ['web:1', 'web:2'], 'the canary bakes again')
+  await w.run(2 * MINUTE)
+  t.same(images(), ['web:2'])
+})
+
+t.test('a stop warns about an unfinished update, and is rejected while a hook runs', async t => {
+  const web = (image: string, more: Pick<ServiceSpecInit, 'update' | 'rollout'>) =>
+    spec('web', { task: { container: { image } }, replicated: { replicas: 2 }, ...more })
+  const { stop, deploy, settled, w, control } = await aShop(t, [web('web:1', {})])
+  await settled(deploy([web('web:2', { update: { parallelism: 1, delayMs: 10 * MINUTE } })]))
+  await t.rejects(control.restartStack(SHOP, LOCAL), /shop_web has an unfinished update/)
+  t.match((await stop()).warnings, [/all of its tasks will start with the new version/])
+  await t.rejects(control.restartStack(SHOP, LOCAL), /skein stack start shop$/)
+  for (const agent of w.agents.values()) agent.outcome = () => TaskState.RUNNING
+  await settled(deploy([web('web:3', { rollout: { before: { command: ['migrate'] } } })]))
+  await t.rejects(stop(), /hook shop_web-before is running/)
+  await t.rejects(control.stopStack({ name: 'nope' }, LOCAL), { code: 'NotFound' })
+})
+
+t.test('a stop is rejected until the upgrade is finished', async t => {
+  const { w, stop } = await aShop(t, [spec('web')])
+  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
+  await t.rejects(stop(), /stopped stacks are not available until the cluster upgrade/)
+})
+
+t.test('anonymous volumes are kept, and a start waits for their node', async t => {
+  const { w, control, deploy, data, task, losses, node } = await volumeCluster(t)
+  await deploy(spec('db'))
+  const [original, home] = [data(), task().nodeId]
+  const setAvailability = (availability: NodeAvailability) =>
+    w.store.update(tx =>
+      tx.update('node', { ...node(home), spec: make(v1.NodeSpec, { availability }) }),
+    )
+  await control.stopStack(SHOP, LOCAL)
+  await w.run(MINUTE)
+  await setAvailability(NodeAvailability.DRAIN)
+  await t.rejects(
+    control.startStack(SHOP, LOCAL),
+    /volume at \/data is on node n\d, which is drained/,
+  )
+  await t.rejects(deploy(spec('db')), /which is drained/)
+  await setAvailability(NodeAvailability.ACTIVE)
+  await control.startStack(SHOP, LOCAL)
+  await w.run(20 * SECOND)
+  t.same([data(), losses()], [original, []])
+})
+
+t.test('a stop keeps the anonymous volumes of a service that another client deployed', async t => {
+  const { w, control, task, data } = await volumeCluster(t)
+  const annotations = { name: 'shop_db', labels: { 'com.docker.stack.namespace': 'shop' } }
+  await control.createService({ spec: spec('db', { annotations }) }, LOCAL)
+  await w.run(MINUTE)
+  const original = data()
+  t.notOk(task().storage?.keepsVolumes)
+  await control.stopStack(SHOP, LOCAL)
+  await w.run(MINUTE)
+  t.equal(data(), '')
+  await control.startStack(SHOP, LOCAL)
+  await w.run(MINUTE)
+  t.equal(data(), original)
+})
+
+t.test('per-slot volumes stay in use, so that no prune removes them', async t => {
+  const db = spec('db', { task: mounting('data-{{.Task.Slot}}'), replicated: { replicas: 2 } })
+  const { stop, start, w, up } = await aShop(t, [db])
+  const places = () => up('db').map(task => `${task.slot} ${task.nodeId}`)
+  const before = places().toSorted()
+  await stop()
+  t.same([...w.store.view(volumeUses).keys()].toSorted(), ['data-1', 'data-2'])
+  await start()
+  t.same(places().toSorted(), before)
+})
+
+t.test('the volume of a stopped stack fails over only after a start', async t => {
+  const shop = await aShop(t, [spec('db', { task: mounting('data') })])
+  const home = shop.up('db')[0]?.nodeId ?? ''
+  await shop.changeVolume('data', { failover: { afterMs: MINUTE, maxAgeMs: MINUTE } })
+  await shop.stop()
+  shop.w.agent(home).silent = true
+  await shop.w.run(3 * MINUTE)
+  t.equal(shop.volume('data').failoverObstacle, '')
+  await shop.start()
+  t.match(shop.volume('data').failoverObstacle, /no available node has a verified backup/)
+})
+
+t.test('a scheduled backup that needs a running container waits for the start', async t => {
+  const shop = await aShop(t, [spec('db', { task: mounting('data') })])
+  await shop.stop()
+  const askedAtMs = shop.w.clock.now()
+  const settings = { repository: '/backups', everyMs: MINUTE, before: 'dump', askedAtMs }
+  await shop.changeVolume('data', { backup: make(v1.VolumeBackup, settings) })
+  await shop.w.run(3 * MINUTE)
+  t.has(shop.volume('data').backup, { askedAtMs, runId: '', error: '', late: false })
+  await shop.start(5 * SECOND)
+  t.not(shop.volume('data').backup?.askedAtMs, askedAtMs)
+})
+
+t.test('a restart replaces running tasks, and repeats no job, hook or canary', async t => {
+  const rollout = {
+    dependsOn: [NEEDS_DB],
+    before: { command: ['migrate'] },
+    canary: { tasks: 1, manual: true },
+  }
+  const update = { order: UpdateOrder.START_FIRST, parallelism: 1 }
+  const app = spec('app', { rollout, update })
+  const shop = await aShop(t, [...MIXED, spec('db'), app])
+  const [before, since] = [shop.running(), shop.mark()]
+  const { services } = await shop.settled(shop.control.restartStack(SHOP, LOCAL), 2 * MINUTE)
+  t.equal(services?.length, 5)
+  t.same(shop.running(), before)
+  const started = shop.order('create', since)
+  t.same(started.toSorted(), [
+    ...['shop_agent', 'shop_agent', 'shop_app', 'shop_db'],
+    ...['shop_web', 'shop_web', 'shop_worker'],
+  ])
+  const runningAtMs = shop.up('db')[0]?.status?.runningAtMs ?? Infinity
+  t.ok(runningAtMs <= (shop.up('app')[0]?.meta?.createdAtMs ?? 0), 'dependencies restart first')
+  const { steps } = await shop.deploy([...MIXED, spec('db'), app], { dryRun: true })
+  t.notOk(
+    steps?.some(step => step.replacesTasks),
+    'the next deploy changes nothing',
+  )
+  await shop.settled(shop.deploy([{ ...app, task: spec('other').task }]))
+  t.equal(shop.order('create', since).filter(name => name === 'shop_app-before').length, 1)
+})
+
+t.test('a restart of one service includes only dependents with `restart: true`', async t => {
+  const shop = await aShop(t, [
+    spec('db'),
+    spec('web', { rollout: { dependsOn: [{ ...NEEDS_DB, restart: true }] } }),
+    spec('api', { rollout: { dependsOn: [NEEDS_DB] } }),
+    spec('migrate', ONCE),
+  ])
+  const restart = async (id: string): Promise<readonly string[]> => {
+    const since = shop.mark()
+    await shop.settled(shop.control.restartService({ id }, LOCAL))
+    return shop.order('create', since)
+  }
+  t.same(await restart('shop_db'), ['shop_db', 'shop_web'])
+  await t.rejects(restart('shop_migrate'), /skein job run shop_migrate$/)
+  await shop.control.removeService({ id: 'shop_db' }, LOCAL)
+  t.same(await restart('shop_api'), ['shop_api'], 'a missing dependency does not block it')
+})
