@@ -78,15 +78,30 @@ const HANDLERS: {
   async restart({ team, episode, app, oracle }, { via }) {
     episode.changed.add(app.id)
     const id = serviceOf(app)
-    if (via === 'cli') return (await team.skein(`service update --force ${WAIT} ${id}`)).code === 0
-    const read = await team.console('/api/call/Control/getService', { id })
-    if (read.code !== 0) return false
-    const { spec, meta } = JSON.parse(read.stdout).service
-    spec.task.forceUpdate += 1
+    if (via === 'cli') return (await team.skein(`restart ${WAIT} ${id}`)).code === 0
     const old = oracle.containers.running(app.id)
-    const request = { id, spec, specVersion: meta.specVersion, refreshImage: false }
-    if ((await team.console('/api/call/Control/updateService', request)).code !== 0) return false
+    if ((await team.console('/api/call/Control/restartService', { id })).code !== 0) return false
     return oracle.containers.untilStopped(old)
+  },
+
+  async 'restart-stack'({ team, episode }) {
+    for (const { id } of team.live) episode.changed.add(id)
+    return (await team.skein(`restart ${WAIT} ${team.stack}`)).code === 0
+  },
+
+  async 'stop-and-start'({ site, team, episode, oracle, app }, { by }) {
+    for (const { id } of team.live) {
+      episode.changed.add(id)
+      episode.stopped.add(id)
+    }
+    const old = team.live.flatMap(({ id }) => oracle.containers.running(id))
+    const node = site.cluster.lab.host(oracle.containers.nodeOf(app.id))
+    if ((await team.skein(`stack stop ${WAIT} ${team.stack}`)).code !== 0) return false
+    const hasStopped = await oracle.containers.untilStopped(old)
+    await site.run(site.manager, 'skein volume prune --all --force')
+    await site.run(node, 'docker system prune --force')
+    if (by === 'deploy') return (await team.deploy(episode, team.live, 'laptop')) && hasStopped
+    return (await team.skein(`stack start ${WAIT} ${team.stack}`)).code === 0 && hasStopped
   },
 
   async rename({ team, episode, app }, { prune }) {

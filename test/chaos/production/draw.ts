@@ -46,6 +46,8 @@ const PARAMETERS: {
     },
   'roll-back': () => ({}),
   restart: (_, choose) => ({ via: choose('cli', 'console') }),
+  'restart-stack': () => ({}),
+  'stop-and-start': (_, choose) => ({ by: choose('start', 'start', 'deploy') }),
   rename: (_, choose) => ({ prune: choose(true, false) }),
   scale: () => ({}),
   'remove-and-redeploy': (_, choose) => ({ from: choose(...ORIGINS) }),

@@ -37,6 +37,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'ship-bad-version': { flaw: ['crash', 'wrong-port', 'bad-settings'], unnoticedSeconds: 'number' },
   'roll-back': {},
   restart: { via: ['cli', 'console'] },
+  'restart-stack': {},
+  'stop-and-start': { by: ['start', 'deploy'] },
   rename: { prune: 'boolean' },
   scale: {},
   'remove-and-redeploy': { from },

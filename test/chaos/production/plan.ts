@@ -46,6 +46,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'ship-bad-version'; readonly flaw: Flaw; readonly unnoticedSeconds: number }
   | { readonly do: 'roll-back' }
   | { readonly do: 'restart'; readonly via: 'cli' | 'console' }
+  | { readonly do: 'restart-stack' }
+  | { readonly do: 'stop-and-start'; readonly by: 'start' | 'deploy' }
   | { readonly do: 'rename'; readonly prune: boolean }
   | { readonly do: 'scale' }
   | { readonly do: 'remove-and-redeploy'; readonly from: Origin }

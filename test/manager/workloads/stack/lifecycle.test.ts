@@ -206,7 +206,12 @@ t.test(
     t.same(running(), ['shop_db.1', 'shop_web.1'])
     await stop()
     const scaled = { ...service('web').spec, replicated: { replicas: 2 } } as ServiceSpec
-    await settled(control.updateService({ id: 'shop_web', spec: scaled, specVersion: 0, rollback: false }, LOCAL))
+    await settled(
+      control.updateService(
+        { id: 'shop_web', spec: scaled, specVersion: 0, rollback: false },
+        LOCAL,
+      ),
+    )
     t.strictSame(running(), [])
     await start()
     t.same(running(), ['shop_db.1', 'shop_web.1', 'shop_web.2'])
