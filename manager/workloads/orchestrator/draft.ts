@@ -68,8 +68,8 @@ export interface ReconcileInput {
   hasUnmetDependencies?(): boolean
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
-  /** The tasks of each service that joins this one. */
-  readonly sidecars?: readonly (readonly Task[])[]
+  /** The tasks of the services that join this one. */
+  readonly sidecars?: readonly Task[]
   /** The cluster's default log driver, for tasks whose service does not specify one. */
   readonly defaultLogDriver: LogDriver | null
 }
@@ -224,10 +224,7 @@ export class PlanDraft {
     this.#precedent ??= { task: precedentOf(input.tasks) }
     let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
     if (portWait && input.sidecars?.length)
-      portWait = sidecarWait(portWait, blank, this.#precedent.task, {
-        own: this.tasks,
-        sidecars: input.sidecars.flat(),
-      })
+      portWait = sidecarWait(portWait, blank, this.#precedent.task, input.sidecars)
     const task = withKeptVolumes(portWait ? { ...blank, portWait } : blank, service)
     this.#tasks.set(task.id, task)
     this.#created.add(task.id)

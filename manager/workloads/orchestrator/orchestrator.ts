@@ -96,6 +96,7 @@ export function orchestrator(
     const same =
       before?.status?.state === after?.status?.state &&
       before?.status?.reason === after?.status?.reason &&
+      !before?.status?.error === !after?.status?.error &&
       before?.status?.monitoring === after?.status?.monitoring &&
       before?.status?.filesVersion === after?.status?.filesVersion &&
       !before?.status?.anonymousVolumes === !after?.status?.anonymousVolumes &&
@@ -196,7 +197,7 @@ export function orchestrator(
           nextOrder: () => createdOrder(tx, made++),
           defaultLogDriver,
           mayAwaitPorts: storesListeners,
-          sidecars: Array.from(joining.of(nameOf(service)), each => tx.tasksOfService(each)),
+          sidecars: [...joining.of(nameOf(service))].flatMap(each => tx.tasksOfService(each)),
           isServed: task => tables.isServed(task),
           roomFor: (task, predecessors) => {
             const known = rooms.get(task.id) ?? capacityOutlook(task, predecessors, tx)

@@ -8,7 +8,7 @@ import {
   UpdateFailureAction,
 } from '../../../proto/index.ts'
 import { isSameSlot } from '../../../services/model/joined.ts'
-import { publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
+import { awaitsPorts, publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, observedState } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
@@ -60,14 +60,21 @@ export function sidecarWait(
   wait: PortWait,
   task: Task,
   precedent: Task | undefined,
-  { own, sidecars }: Readonly<Record<'own' | 'sidecars', readonly Task[]>>,
+  sidecars: readonly Task[],
 ): PortWait | null {
-  const sharesSlot = (other: Task): boolean => isDesired(other) && isSameSlot(task, other)
-  // A sidecar stays with the slot's old task until that task is told to stop.
-  if (!precedent || own.some(sharesSlot) || !sidecars.some(sharesSlot)) return null
+  if (!precedent || !sidecars.some(each => isDesired(each) && isSameSlot(task, each))) return null
   // The revision that opens a new port may depend on this task.
   const ports = wait.ports.filter(port => listensOn(precedent, port))
   return ports.length === 0 ? null : { ...wait, ports, required: false }
+}
+
+/**
+ * A sidecar stays with the slot's old task until that task is told to stop. If the new task has not
+ * opened its ports in the usual time, the sidecar is taken to be the listener.
+ */
+export function needsSidecarOf(task: Task, old: Task, sidecars: readonly Task[]): boolean {
+  if (!awaitsPorts(task) || !task.status?.error || task.portWait?.required) return false
+  return sidecars.some(each => isDesired(each) && each.joinedTaskId === old.id)
 }
 
 function declaredPorts(task: Task): readonly number[] {

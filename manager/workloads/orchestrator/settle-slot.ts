@@ -4,6 +4,7 @@ import { exclusiveReason, isMoving } from '../../../services/model/task-shutdown
 import { observedState } from '../../../services/model/task.ts'
 import { isPaused } from '../../../services/model/update.ts'
 import { type PlanDraft, onDrainedNode } from './draft.ts'
+import { needsSidecarOf } from './port-wait.ts'
 import { isRunning, isStopped, type TaskSlot, wanted } from './slots.ts'
 import { isAbsent, isStandby, isUnconfirmed, ONE_WRITER } from './takeover.ts'
 import { awaitsDaemon } from './update-wait.ts'
@@ -20,6 +21,7 @@ export function settleSlot(draft: PlanDraft, slot: TaskSlot): void {
   // The older task's node may have just returned, and not yet have reported the task's state.
   const [older, newer] = clean
   if (older && newer && !isRunning(newer) && isUnconfirmed(draft, older)) return
+  if (older && !isPaused(draft.service) && releaseSidecars(draft, older, live)) return
   const current =
     clean.findLast(isRunning) ?? (clean.length === live.length ? clean.at(-1) : undefined)
   // An abandoned start-first update may leave two old tasks. Keep only one of them, even if a newer
@@ -47,6 +49,15 @@ export function settleSlot(draft: PlanDraft, slot: TaskSlot): void {
   const staysToo = current ? live.filter(task => awaitsDaemon(draft, task)) : clean
   for (const task of live)
     if (task !== keep && !staysToo.includes(task)) draft.supersede(task, keep)
+}
+
+/** Stops the old task first if its sidecar opens the ports. Returns whether it did. */
+function releaseSidecars(draft: PlanDraft, next: Task, live: readonly Task[]): boolean {
+  const { sidecars = [] } = draft.situation
+  const old = live.find(task => task !== next && needsSidecarOf(next, task, sidecars))
+  if (!old || awaitsDaemon(draft, old)) return false
+  draft.end(old, TaskState.SHUTDOWN, 'its sidecar opens the port, and joins one task at a time')
+  return true
 }
 
 /**

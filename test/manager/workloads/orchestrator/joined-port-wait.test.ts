@@ -27,7 +27,11 @@ async function deploy(t: Test, vpnSpec: SpecInit = {}, appSpec: SpecInit = {}) {
   await world.store.update(tx => tx.create('network', aNetwork('ingress', { spec })))
   const agent = world.agent('n1')
   const open = new Set<string>()
-  agent.details = ({ id }) => ({ container: { listeners: { ports: open.has(id) ? [3000] : [] } } })
+  const late = new Set<string>()
+  agent.details = ({ id }) => ({
+    container: { listeners: { ports: open.has(id) ? [3000] : [] } },
+    error: late.has(id) && !open.has(id) ? 'nothing listens on port 3000' : '',
+  })
   agent.outcome = task => {
     world.clock.after(3_000, () => {
       const target = agent.tasks.get(task.joinedTaskId)
@@ -37,6 +41,11 @@ async function deploy(t: Test, vpnSpec: SpecInit = {}, appSpec: SpecInit = {}) {
     })
     if (!task.portWait) return RUNNING
     world.clock.after(500, () => agent.report(task, STARTING, 'awaiting-port'))
+    world.clock.after(15_000, () => {
+      if (open.has(task.id) || !isDesired(agent.tasks.get(task.id) ?? task)) return
+      late.add(task.id)
+      agent.report(task, STARTING, 'awaiting-port')
+    })
     return STARTING
   }
   const endpoint = endpointOf(3000)
@@ -52,17 +61,30 @@ async function deploy(t: Test, vpnSpec: SpecInit = {}, appSpec: SpecInit = {}) {
   return { world, vpn, app, open, force, updated }
 }
 
-t.test('an update waits for the sidecar of each task', async t => {
-  const { world, vpn, open, force, updated } = await deploy(t)
+for (const order of ['STOP_FIRST', 'START_FIRST'] as const)
+  t.test(`a ${order} update waits for the sidecar of each task`, async t => {
+    const update = { order: UpdateOrder[order], parallelism: 1 }
+    const { world, vpn, open, force, updated } = await deploy(t, { update })
+    await force(vpn)
+    let outages = 0
+    await world.until(() => {
+      const serving = world.running(vpn.id)
+      if (serving.length === 0 || serving.some(({ id }) => !open.has(id))) outages += 1
+      return updated(vpn).length === 2
+    }, 60_000)
+    t.equal(outages, 0)
+    t.has(updated(vpn)[0]?.portWait, { required: false }, 'a broken sidecar cannot block it')
+  })
+
+t.test('a start-first update first gives the new task time to listen itself', async t => {
+  const { world, vpn, force } = await deploy(t, { update: { order: UpdateOrder.START_FIRST } })
+  const old = world.running(vpn.id).map(({ id }) => id)
   await force(vpn)
-  let outages = 0
-  await world.until(() => {
-    const serving = world.running(vpn.id)
-    if (serving.length === 0 || serving.some(({ id }) => !open.has(id))) outages += 1
-    return updated(vpn).length === 2
-  }, 30_000)
-  t.equal(outages, 0)
-  t.has(updated(vpn)[0]?.portWait, { required: false }, 'a broken sidecar cannot block the update')
+  await world.run(10_000)
+  t.strictSame(
+    world.running(vpn.id).map(({ id }) => id),
+    old,
+  )
 })
 
 for (const port of [3000, 3001])
@@ -74,17 +96,12 @@ for (const port of [3000, 3001])
     t.same([updated(vpn).length, updated(app).length], [2, 2])
   })
 
-const UNATTENDED: Record<string, readonly [SpecInit, SpecInit]> = {
-  'stays with the old task': [{ update: { order: UpdateOrder.START_FIRST } }, {}],
-  'has fewer replicas': [{}, { replicated: { replicas: 1 } }],
-}
-for (const [name, specs] of Object.entries(UNATTENDED))
-  t.test(`an update does not wait for a sidecar that ${name}`, async t => {
-    const { world, vpn, force, updated } = await deploy(t, ...specs)
-    await force(vpn)
-    await world.run(30_000)
-    t.equal(updated(vpn).length, 2)
-  })
+t.test('an update does not wait for a sidecar that has fewer replicas', async t => {
+  const { world, vpn, force, updated } = await deploy(t, {}, { replicated: { replicas: 1 } })
+  await force(vpn)
+  await world.run(30_000)
+  t.equal(updated(vpn).length, 2)
+})
 
 t.test('a new route does not wait for a sidecar that has depends_on', async t => {
   await deploy(t, { routes: [{ host: 'x.test', port: 3000 }] }, AFTER_VPN)
