@@ -12,6 +12,8 @@ const MAX_DEPARTED_TASKS_PER_ROUTE = 100
 /** The number of requests over which HAProxy averages the response time. */
 const MEAN_WINDOW = 1_024
 
+type RecentOutcomes = Pick<TaskCounters, 'failureStreak' | 'idleMs'>
+
 interface RouteTotals {
   readonly backend: string
   readonly counts: ProxyCounts
@@ -29,6 +31,8 @@ export class RouteLedger {
   readonly #rows = new Map<string, Map<string, HaproxyStatRow>>()
   /** The latest responses, by the totals that they were added to. */
   readonly #latest = new WeakMap<ProxyCounts, { failureStreak: number; atMs: number }>()
+  /** The backends that have had a ready server ever since their latest sample. */
+  readonly #served = new Set<string>()
   #backends: HaproxyPlan['backends'] = new Map()
 
   constructor(clock: Clock) {
@@ -54,6 +58,8 @@ export class RouteLedger {
   assign(backends: HaproxyPlan['backends']): void {
     for (const [name, backend] of backends)
       if (backend.routeId !== '' && backend !== this.#backends.get(name)) this.#track(name, backend)
+    for (const name of this.#served)
+      if (!hasReadyServer(backends.get(name))) this.#served.delete(name)
     for (const [id, route] of this.#routes) {
       if (backends.get(route.backend)?.routeId !== id) this.#routes.delete(id)
     }
@@ -66,7 +72,8 @@ export class RouteLedger {
     const outcomes = serverOutcomes(rows, row => this.#previousOf(row))
     for (const { row, successes, failures } of outcomes) {
       const totals = this.#totalsOf(row)
-      if (!totals || successes + failures === 0) continue
+      if (!totals || (row.server === BACKEND_ROW && !this.#hadTasks(row.backend))) continue
+      if (successes + failures === 0) continue
       const streak = (this.#latest.get(totals)?.failureStreak ?? 0) + failures
       this.#latest.set(totals, { failureStreak: successes > 0 ? 0 : streak, atMs })
     }
@@ -123,6 +130,7 @@ export class RouteLedger {
     return {
       routeId,
       total: { ...total, inFlight: rows?.get(BACKEND_ROW)?.inFlight ?? 0 },
+      ...this.#latestOf(route.counts, nowMs),
       tasks: [...route.tasks].map(([taskId, counts]) => ({
         taskId,
         counters: summarize(counts, byTask.get(taskId) ?? []),
@@ -131,13 +139,20 @@ export class RouteLedger {
     }
   }
 
+  /** Whether a backend has had a ready server since its previous sample. Call once per sample. */
+  #hadTasks(backend: string): boolean {
+    const hadTasks = this.#served.has(backend)
+    if (hasReadyServer(this.#backends.get(backend))) this.#served.add(backend)
+    return hadTasks
+  }
+
   /** Returns undefined if the counters are new or have been reset. */
   #previousOf({ backend, server, attempts }: HaproxyStatRow): HaproxyStatRow | undefined {
     const previous = this.#rows.get(backend)?.get(server)
     return previous && previous.attempts <= attempts ? previous : undefined
   }
 
-  #latestOf(counts: ProxyCounts, nowMs: number): Partial<TaskCounters> | undefined {
+  #latestOf(counts: ProxyCounts, nowMs: number): RecentOutcomes | undefined {
     const latest = this.#latest.get(counts)
     return (
       latest && { failureStreak: latest.failureStreak, idleMs: Math.round(nowMs - latest.atMs) }
@@ -176,6 +191,10 @@ export class RouteLedger {
       tasks.delete(taskId)
     }
   }
+}
+
+function hasReadyServer(backend: HaproxyBackend | undefined): boolean {
+  return [...(backend?.servers.values() ?? [])].some(({ isReady }) => isReady)
 }
 
 function noCounts(): ProxyCounts {

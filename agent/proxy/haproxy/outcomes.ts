@@ -29,8 +29,10 @@ export function serverOutcomes(
     )
     limits.set(row.backend, failed)
   }
-  return rows.flatMap(row => {
+  const reached = new Set<string>()
+  const servers = rows.flatMap(row => {
     if (row.server === BACKEND_ROW) return []
+    if (increase(row, ({ attempts }) => attempts) > 0) reached.add(row.backend)
     const errors = increase(row, ({ counts }) => counts.status_5xx)
     const lost = increase(row, each => each.attempts - each.clientAborts - successesOf(each))
     const limit = limits.get(row.backend)
@@ -38,6 +40,15 @@ export function serverOutcomes(
     if (limit) limits.set(row.backend, limit - failures)
     return { row, successes: increase(row, successesOf), failures }
   })
+  // A backend's own outcomes are its proxy's responses. Reaching any server counts as a success.
+  const backends = rows
+    .filter(({ server }) => server === BACKEND_ROW)
+    .map(row => ({
+      row,
+      successes: increase(row, successesOf) + Number(reached.has(row.backend)),
+      failures: increase(row, ({ counts }) => counts.status_5xx),
+    }))
+  return [...servers, ...backends]
 }
 
 function successesOf({ counts }: HaproxyStatRow): number {

@@ -1,5 +1,5 @@
 // Detects a route whose tasks fail every request, from the counters of the nodes' proxies.
-import type { RouteCounters, RouteStatus } from '../../../proto/index.ts'
+import type { RouteCounters, RouteProblem, RouteStatus } from '../../../proto/index.ts'
 import { portsText } from '../../../services/model/listening.ts'
 import { isDesired, isServing } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -8,32 +8,65 @@ const MIN_FAILURES = 3
 /** Older failures say little about the present. */
 const MAX_AGE_MS = 10 * 60_000
 
+type Streak = Pick<RouteCounters, 'failureStreak' | 'idleMs'>
+
 export function withResponses(
   tx: Pick<ReadTx, 'get'>,
   route: RouteStatus,
   counters: readonly RouteCounters[],
 ): RouteStatus {
   if (route.state !== 'serving') return route
-  const latest = counters
-    .flatMap(({ routeId, tasks }) => (routeId === route.id ? tasks : []))
-    .flatMap(({ taskId, failureStreak = 0, idleMs }) => {
-      const task = tx.get('task', taskId)
-      const isCurrent = task && isDesired(task) && isServing(task)
-      return isCurrent && idleMs !== undefined ? { task, failureStreak, idleMs } : []
+  const own = counters.filter(({ routeId }) => routeId === route.id)
+  const problem = authProblem(route, own) ?? taskProblem(tx, route, own)
+  return problem ? { ...route, state: 'failing', problems: [problem, ...route.problems] } : route
+}
+
+/** While a route has ready tasks, only its auth service can make the proxy respond with a 5xx. */
+function authProblem(
+  route: RouteStatus,
+  counters: readonly RouteCounters[],
+): RouteProblem | undefined {
+  const failures = failuresOf(failingAmong(counters))
+  if (failures < MIN_FAILURES || !route.features.includes('forward auth')) return undefined
+  return {
+    part: 'tasks',
+    reason: `forward authentication: the last ${failures} requests all got a 5xx status, because the auth service did not respond or failed`,
+    next: "check the port in the route's forward_auth, and the auth service's logs",
+  }
+}
+
+function taskProblem(
+  tx: Pick<ReadTx, 'get'>,
+  route: RouteStatus,
+  counters: readonly RouteCounters[],
+): RouteProblem | undefined {
+  const current = counters
+    .flatMap(({ tasks }) => tasks)
+    .flatMap(each => {
+      const task = tx.get('task', each.taskId)
+      return task && isDesired(task) && isServing(task) ? { ...each, task } : []
     })
-  const successAgeMs = Math.min(
-    MAX_AGE_MS,
-    ...latest.flatMap(each => (each.failureStreak === 0 ? each.idleMs : [])),
-  )
-  const failing = latest.filter(({ idleMs }) => idleMs < successAgeMs)
-  const failures = failing.reduce((sum, { failureStreak }) => sum + failureStreak, 0)
-  if (failures < MIN_FAILURES) return route
+  const failing = failingAmong(current)
+  const failures = failuresOf(failing)
+  if (failures < MIN_FAILURES) return undefined
   const listeners = failing[0]?.task.status?.container?.listeners
   const ports = listeners ? `; the container listens on ${portsText(listeners.ports)}` : ''
-  const problem = {
+  return {
     part: 'tasks',
     reason: `the last ${failures} requests to port ${route.port} all got a 5xx status or no response${ports}`,
     next: "check the application's logs, and that the port serves the route's protocol (HTTPS requires backend_tls)",
   }
-  return { ...route, state: 'failing', problems: [problem, ...route.problems] }
+}
+
+/** Returns the counters whose failures are recent, and newer than every success. */
+function failingAmong<T extends Streak>(counters: readonly T[]): readonly T[] {
+  const successAgeMs = Math.min(
+    MAX_AGE_MS,
+    ...counters.flatMap(({ failureStreak, idleMs }) => (failureStreak ? [] : (idleMs ?? []))),
+  )
+  return counters.filter(({ idleMs = Infinity }) => idleMs < successAgeMs)
+}
+
+function failuresOf(counters: readonly Streak[]): number {
+  return counters.reduce((sum, { failureStreak = 0 }) => sum + failureStreak, 0)
 }

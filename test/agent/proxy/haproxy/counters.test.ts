@@ -87,3 +87,28 @@ t.test('a route is failing while its latest responses are all errors', async t =
   t.match(after(0, 10, 9), { state: 'failing', problems: [{ reason: /last 4 .* ports 22, 3000/ }] })
   t.equal(after(1, 1, 0).state, 'serving', 'a later success on any node ends it')
 })
+
+t.test('a route is failing while its auth service does not respond', async t => {
+  const clock = new SimClock()
+  const ledger = new RouteLedger(clock)
+  ledger.assign(backends('r', 'task'))
+  const tx = { get: () => undefined } as unknown as ReadTx
+  const after = (good: number, bad: number, features = ['forward auth']) => {
+    clock.advance(15_000)
+    const header = '# pxname,svname,stot,hrsp_2xx,hrsp_5xx'
+    const rows = `b,task,${good},${good},0\nb,BACKEND,${good + bad},${good},${bad}`
+    ledger.record(parseStats(`${header}\n${rows}`))
+    const route = make(v1.RouteStatus, { id: 'r', state: 'serving', features })
+    return withResponses(tx, route, [ledger.countersOf('r')!])
+  }
+  t.equal(after(5, 1).state, 'serving')
+  t.match(after(5, 4), {
+    state: 'failing',
+    problems: [{ reason: /forward authentication: the last 3 requests/, next: /port/ }],
+  })
+  t.equal(after(5, 4, []).state, 'serving')
+  t.equal(after(6, 4).state, 'serving')
+  ledger.assign(backends('r'))
+  ledger.assign(backends('r', 'task'))
+  t.equal(after(6, 9).state, 'serving', 'requests that failed without a task are not its fault')
+})
