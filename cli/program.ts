@@ -12,12 +12,16 @@ import { COMMAND_SECTIONS, TREE } from './tree.ts'
  * Builds the commander program for one invocation. Only the invoked command is loaded; all other
  * commands are stubs that provide a name and a summary for the help.
  * @param words the arguments after the global flags
- * @returns the program and the arguments to pass to it
+ * @returns the program, the invoked command, and the arguments to pass to the program
  */
 export async function programFor(
   context: CommandContext,
   words: readonly string[],
-): Promise<{ readonly program: Command; readonly words: readonly string[] }> {
+): Promise<{
+  readonly program: Command
+  readonly called: Command | undefined
+  readonly words: readonly string[]
+}> {
   const program = rootCommand(context)
   let called: Command | undefined
   const [first = '', second = ''] = words
@@ -42,7 +46,11 @@ export async function programFor(
     program.addCommand(group)
   }
   program.addCommand(new Command('daemon').summary('run the Skein daemon on this node'))
-  return { program, words: called === undefined ? words : normalizeBooleanFlags(words, called) }
+  return {
+    program,
+    called,
+    words: called === undefined ? words : normalizeBooleanFlags(words, called),
+  }
 }
 
 function headingOf(entry: LeafCommand | CommandGroup): string {

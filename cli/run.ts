@@ -9,6 +9,7 @@ import { sanitizingSink } from './output/sink.ts'
 import { pathOf, programFor, requireKnownCommand } from './program.ts'
 import type { RemoteAccess } from './remote.ts'
 import { Scope } from './scope.ts'
+import { withServiceSuggestion } from './suggest.ts'
 
 /** The I/O and other dependencies that the process injects into the CLI. */
 export interface CliDeps
@@ -86,8 +87,13 @@ export async function run(argv: readonly string[], deps: CliDeps): Promise<numbe
       return Exit.DONE
     }
     requireKnownCommand(rest)
-    const { program, words } = await programFor(context, rest)
-    await program.parseAsync([...words], { from: 'user' })
+    const { program, called: command = program, words } = await programFor(context, rest)
+    await program.parseAsync([...words], { from: 'user' }).catch(async (error: unknown) => {
+      throw await withServiceSuggestion(error, command, async () => {
+        const { OBJECT_NAMES } = await import('./commands/get.ts')
+        return OBJECT_NAMES.service(await context.connect())
+      })
+    })
     return Exit.DONE
   } catch (thrown) {
     if (thrown instanceof RemoteExit) return thrown.exitCode

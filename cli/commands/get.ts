@@ -1,12 +1,12 @@
 // Looks up a single object by name, ID or ID prefix. If nothing matches, the error suggests a
 // similar name.
 import type { Config, Network, Node, Secret, Service, Volume } from '../../proto/index.ts'
-import { nearest } from '../../services/format/suggest.ts'
 import { nameOf, nodeName } from '../../services/model/object-names.ts'
 import type { Api } from '../connection.ts'
 import { Failure, unlessMissing } from '../failure.ts'
 import { find } from '../model/lookup.ts'
 import { named } from '../spec/references.ts'
+import { didYouMean } from '../suggest.ts'
 
 /** Functions that list the names of all objects, by object kind. */
 export const OBJECT_NAMES = {
@@ -63,8 +63,6 @@ async function get<Kind extends keyof typeof OBJECT_NAMES, Response extends Reco
 ): Promise<NonNullable<Response[Kind]>> {
   const found = (await unlessMissing(response))?.[kind]
   if (found) return found
-  const near = nearest(reference, await OBJECT_NAMES[kind](api))
-  throw new Failure(`no such ${what}: ${reference}`, {
-    next: [near === undefined ? `skein ${kind} ls` : `did you mean ${near}?`],
-  })
+  const suggestion = didYouMean(reference, await OBJECT_NAMES[kind](api))
+  throw new Failure(`no such ${what}: ${reference}`, { next: [suggestion ?? `skein ${kind} ls`] })
 }

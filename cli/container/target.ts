@@ -1,7 +1,6 @@
 // Resolves the TARGET argument of `exec`, `cp` and `port-forward` to a container.
 import type { Task } from '../../proto/index.ts'
 import { ignoreCodes } from '../../runtime/errors.ts'
-import { nearest } from '../../services/format/suggest.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import {
   containerIdOf,
@@ -14,6 +13,7 @@ import type { Api } from '../connection.ts'
 import { Failure, usage } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import type { ContainerClient } from './client.ts'
+import { didYouMean } from '../suggest.ts'
 
 export const TARGET_HELP = 'service (web), slot (db.1), or the name or ID of a task or container'
 
@@ -63,9 +63,9 @@ export async function findTarget(
     return select(nodes, await tasksOf(service.id), nameOf(service), state)
   if (service)
     throw new Failure(`no such slot: ${reference}`, { next: [`skein ps ${nameOf(service)}`] })
-  const near = nearest(serviceName, await OBJECT_NAMES.service(api))
+  const suggestion = didYouMean(reference, await OBJECT_NAMES.service(api))
   throw new Failure(`no such service, task or container: ${reference}`, {
-    next: [near === undefined ? 'skein ps' : `did you mean ${near}?`],
+    next: [suggestion ?? 'skein ps'],
   })
 }
 

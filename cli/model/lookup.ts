@@ -1,8 +1,8 @@
 import type { Node } from '../../proto/index.ts'
-import { nearest } from '../../services/format/suggest.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { isUnreachable } from '../../services/status/replicas.ts'
 import { Failure } from '../failure.ts'
+import { didYouMean } from '../suggest.ts'
 
 /** Length of a shortened ID in listings. */
 const SHORT_ID = 12
@@ -61,11 +61,11 @@ export function find<T extends NamedObject>(
       next: ['specify a longer ID prefix, or the name'],
     })
   }
-  const near = nearest(
+  const suggestion = didYouMean(
     reference,
     candidates.map(candidate => candidate.name),
   )
   throw new Failure(`no such ${kind}: ${reference}`, {
-    next: near === undefined ? [] : [`did you mean ${near}?`],
+    next: suggestion === undefined ? [] : [suggestion],
   })
 }

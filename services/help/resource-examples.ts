@@ -45,6 +45,7 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
   'volume restore': [
     ["Replace the volume's data with the latest backup", 'pgdata'],
     ['Restore the latest backup into a new volume', '--as pgdata-copy pgdata'],
+    ['Cancel a restore', '--cancel pgdata'],
   ],
   'volume failover': [
     ['Restore a volume on node2 after its node was lost', '--to node2 pgdata'],

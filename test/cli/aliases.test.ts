@@ -28,6 +28,20 @@ t.test('role create accepts --permission, --right, or both', async t => {
     t.match(await requestOf(`role create ${flags} reader`), { spec: { rights: ['view', 'logs'] } })
 })
 
+t.test('--plan and --check select the same flags as their replacements', async t => {
+  const flagsOf = async (line: string): Promise<object | undefined> => {
+    const { program, called, words } = await programFor(unusedContext(), line.split(' '))
+    called?.action(() => undefined)
+    await program.parseAsync([...words], { from: 'user' })
+    return called?.opts()
+  }
+  t.has(await flagsOf('node drain --plan n1'), { dryRun: true })
+  t.has(await flagsOf('rebalance --plan'), { dryRun: true })
+  t.has(await flagsOf('upgrade --check'), { dryRun: true, verify: true })
+  t.has(await flagsOf('upgrade --verify'), { dryRun: true, verify: true })
+  t.notHas(await flagsOf('upgrade --dry-run'), { verify: true })
+})
+
 t.test('audit accepts --failed or --refused', async t => {
   t.match(await requestOf('audit'), { refused: false })
   t.match(await requestOf('audit --failed'), { refused: true })

@@ -70,3 +70,12 @@ t.test('a stack can be rolled back to an earlier revision', async t => {
   t.equal((await skein('stack', 'pin', 'shop', '1')).stdout, 'shop 1\n')
   t.match((await skein('stack', 'diff', 'shop', '9')).stderr, /stack shop has no revision 9/)
 })
+
+t.test('a job keeps running after --timeout', async t => {
+  const { skein } = await finished(t)
+  await skein('service', 'create', '-d', '--name', 'nightly', '--schedule', '0 3 * * *', 'redis:7')
+  t.match(await skein('job', 'run', '--timeout', '1ms', 'nightly'), {
+    code: 3,
+    stderr: 'timed out: job nightly is still running',
+  })
+})

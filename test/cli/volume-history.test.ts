@@ -6,7 +6,6 @@ import { commitRestore } from '../../manager/data/volumes/restore/end.ts'
 import { make } from '../../proto/codec.ts'
 import { MountType, TaskState, v1 } from '../../proto/index.ts'
 import { backupAt } from '../../cli/volume/backup-at.ts'
-import { until } from '../support/cluster.ts'
 import { aNode, aSpec, aTask, caller } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
 import { Exit } from '../../cli/failure.ts'
@@ -90,6 +89,23 @@ t.test('--at selects the last backup up to that time', async t => {
     t.match(await run(`volume restore data ${flags}`), { code: Exit.USAGE, stderr: /--at/ }, flags)
 })
 
+t.test('a backup and a restore outlive --timeout, and are cancelled as advised', async t => {
+  const { run, volume } = await setUp(t)
+  for (const start of ['volume backup data --to /b', 'volume restore data']) {
+    const { code, stderr } = await run(`${start} --timeout 1ms`)
+    t.match([code, stderr], [Exit.TIMEOUT, /timed out: volume data is still being/])
+    const cancel = `${start.split(' ', 2).join(' ')} --cancel data`
+    t.match(stderr, `skein ${cancel}`)
+    t.match(await run(cancel), { code: 0, stdout: 'data\n' })
+  }
+  t.equal(volume().move, null)
+  await run('volume restore -d data')
+  t.match(await run('volume restore data --as copy --cancel'), { code: 1, stderr: 'copy' })
+  t.ok(volume().move, 'with --as, the original volume is left alone')
+  t.equal((await run('volume move --cancel data')).code, 0, 'the released spelling')
+  t.equal(volume().move, null)
+})
+
 t.test('a restore waits for its tasks, and counts only their new failures', async t => {
   const { store, control, clock, run, backUp, volume } = await setUp(t)
   const mounts = ['data', 'wal'].map(source => ({
@@ -115,18 +131,13 @@ t.test('a restore waits for its tasks, and counts only their new failures', asyn
       await store.update(tx => tx.create('task', task))
     }
   }
-  const restore = async () => {
-    const result = run('volume restore data --timeout 1ms')
-    await until(
-      async () => volume().move !== null,
-      30_000,
-      () => 'the restore has not begun',
-    )
-    await store.update(tx =>
-      commitRestore(tx, volume(), { hasSetAside: false, id: 'x', nowMs: clock.now() }),
-    )
-    return result
-  }
+  // Restores the data before the command first polls, so that it only has to wait for the tasks.
+  store.watch(() => {
+    if (!volume().move) return
+    const result = { hasSetAside: false, id: 'x', nowMs: clock.now() }
+    queueMicrotask(() => void store.update(tx => commitRestore(tx, volume(), result)))
+  })
+  const restore = () => run('volume restore data --timeout 1ms')
   const { FAILED, STARTING, RUNNING } = TaskState
   await backUp('--to /b')
   await add(FAILED, FAILED, FAILED, STARTING)

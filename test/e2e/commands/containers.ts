@@ -24,6 +24,7 @@ export const CONTAINERS: readonly CommandScenario[] = [
     await c.fails(['db', '--', 'sh', '-c', 'echo no >&2; exit 42'], /^no\n$/, { exit: 42 as Exit })
     await c.ok('-i db head -n 1', /^y\n$/, { input: 'y\n'.repeat(10_000_000) })
     await c.fails('db.2 true', /no such slot: db\.2/)
+    await c.fails('bd true', /did you mean db\?/)
   }),
   scenario('cp', async c => {
     mkdirSync(c.path('site'))

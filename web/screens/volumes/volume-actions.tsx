@@ -214,7 +214,11 @@ function CancelMove({ volume }: { readonly volume: Volume }) {
     <Action
       label={`Cancel ${what}…`}
       title={`Cancel the ${what} of ${name}`}
-      command={commandLine(`skein volume ${what} --cancel`, {}, name)}
+      command={commandLine(
+        what === 'move' ? 'skein volume move --cancel' : 'skein volume restore --cancel',
+        {},
+        name,
+      )}
       run={async () => {
         await control.cancelVolumeMove({ id: volume.id })
         return `${name}: ${what} cancelled`
