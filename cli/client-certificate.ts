@@ -1,14 +1,18 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
+import { API_NAME_LABEL } from '../proto/certificate.ts'
 import { certificateRequest } from '../proto/csr.ts'
 import { CredentialKind, type CredentialSpecInit } from '../proto/index.ts'
+import { splitAddress } from '../runtime/address.ts'
 import type { Api } from './connection.ts'
 import type { CommandContext } from './context.ts'
+import { httpsAddress, isHttps } from './contexts/address.ts'
 
 /**
  * Has the cluster issue a client certificate for the Docker CLI, and writes ca.pem, cert.pem and
  * key.pem to `directory`. The private key is generated locally and is never sent to a manager.
+ * The managers add the address of this connection to their own certificates.
  * @returns the ID of the new credential
  */
 export async function writeClientCertificate(
@@ -19,8 +23,15 @@ export async function writeClientCertificate(
 ): Promise<string> {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const keyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
+  const labels = isHttps(api.dockerHost)
+    ? { [API_NAME_LABEL]: splitAddress(httpsAddress(api.dockerHost)).host }
+    : {}
   const made = await api.access.createCredential({
-    spec: { ...spec, kind: CredentialKind.CERTIFICATE },
+    spec: {
+      ...spec,
+      annotations: { ...spec.annotations, labels },
+      kind: CredentialKind.CERTIFICATE,
+    },
     csrPem: certificateRequest(keyPem),
   })
   const id = made.credential?.id ?? ''

@@ -103,3 +103,9 @@ export function verifyNodeCertificate(
   }
   return { ok: true, identity }
 }
+
+/**
+ * Label of a client certificate's credential, with the name or address at which its holder reaches
+ * the managers. The managers add it to their HTTPS certificates, because Docker verifies it.
+ */
+export const API_NAME_LABEL = 'skein.api-name'

@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { splitAddress } from '../../runtime/address.ts'
+import { sleep } from '../../runtime/clock.ts'
 import { hasCode, ignoreCodes, messageOf } from '../../runtime/errors.ts'
 import { writeClientCertificate } from '../client-certificate.ts'
 import type { Api } from '../connection.ts'
@@ -12,6 +13,10 @@ import { Failure } from '../failure.ts'
 import { presentedChain } from '../server-trust.ts'
 import { httpsAddress } from './address.ts'
 import { ContextStore, type SavedContext } from './store.ts'
+
+/** A manager checks every 5 s whether its certificate has to be reissued. */
+const REISSUE_MS = 15_000
+const POLL_MS = 500
 
 /** The description marks the Docker contexts that Skein may replace or remove. */
 const descriptionOf = ({ name }: SavedContext): string => `Skein context ${name}`
@@ -80,12 +85,12 @@ async function withCertificate(
   write: (fields: readonly string[]) => Promise<unknown>,
 ): Promise<string> {
   const ca = saved.trust?.ca
-  await requireValidForAddress(context, httpsAddress(saved.host), ca)
   const directory = new ContextStore(context.env).scratch(saved.name)
   const field = (name: string): string => `${name}=${join(directory, `${name}.pem`)}`
   let id: string | undefined
   try {
     id = await writeClientCertificate(context, api, {}, directory)
+    await requireValidForAddress(context, httpsAddress(saved.host), ca)
     // With a custom server certificate, the CA that Docker must trust is not the cluster's.
     if (ca !== undefined)
       await context.writePrivateFile(join(directory, 'ca.pem'), Readable.from([Buffer.from(ca)]))
@@ -101,20 +106,29 @@ async function withCertificate(
   }
 }
 
-/** Unlike the skein CLI, Docker always checks that the certificate lists the server's address. */
+/**
+ * Waits until the manager's certificate lists the address. Unlike the skein CLI, Docker always
+ * checks that.
+ */
 async function requireValidForAddress(
   context: CommandContext,
   address: string,
   ca: string | undefined,
 ): Promise<void> {
-  const { rejection } = await presentedChain(address, { verify: 'hostname', ca }, context.interrupt)
-  if (rejection === undefined) return
-  throw new Failure(`Docker would reject the certificate of ${address}`, {
-    why: [rejection],
-    next: [
-      `add ${splitAddress(address).host} to api-names in /etc/skein/skein.yml on the managers, and restart their daemons`,
-    ],
-  })
+  const { clock, interrupt } = context
+  const endMs = clock.monotonic() + REISSUE_MS
+  for (;;) {
+    const { rejection } = await presentedChain(address, { verify: 'hostname', ca }, interrupt)
+    if (rejection === undefined) return
+    if (clock.monotonic() > endMs)
+      throw new Failure(`Docker would reject the certificate of ${address}`, {
+        why: [rejection],
+        next: [
+          `add ${splitAddress(address).host} to api-names in /etc/skein/skein.yml on the managers, and restart their daemons`,
+        ],
+      })
+    await sleep(clock, POLL_MS, interrupt)
+  }
 }
 
 /** Returns the description of each Docker context, by name. */

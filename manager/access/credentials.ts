@@ -1,3 +1,4 @@
+import { API_NAME_LABEL } from '../../proto/certificate.ts'
 import { make } from '../../proto/codec.ts'
 import {
   type CreateCredentialResponse,
@@ -16,6 +17,7 @@ import { nameOf } from '../../services/model/object-names.ts'
 import { originsOf } from '../../services/net/origin.ts'
 import { resolve } from '../state/store/lookup.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
+import { apiNameOf } from './api-names.ts'
 import { issueUserCertificate } from './certificate.ts'
 import { type AccessDeps, requireGrantableRoles } from './deps.ts'
 import { isOwnCredential, lineageOf, ownCredential } from './own-credentials.ts'
@@ -120,7 +122,11 @@ function plan(
       : spec.kind === CredentialKind.CERTIFICATE && requested.expiresAtMs === 0
         ? Math.min(nowMs + CERTIFICATE_MS, spec.expiresAtMs || Infinity)
         : spec.expiresAtMs
-  return { spec: { ...spec, expiresAtMs }, parentId }
+  const apiName = apiNameOf(requested)
+  const annotations = apiName
+    ? { name: name ?? '', labels: { ...spec.annotations?.labels, [API_NAME_LABEL]: apiName } }
+    : spec.annotations
+  return { spec: { ...spec, annotations, expiresAtMs }, parentId }
 }
 
 /**

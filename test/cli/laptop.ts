@@ -23,6 +23,7 @@ const BASE = { clock: systemClock, random: systemRandom, interrupt: new AbortCon
 export function aLaptop(
   t: Test,
   connectTo: CliDeps['connect'] = (host, access) => connect(host, { ...BASE, ...access }),
+  programs: Partial<Pick<CliDeps, 'runProgram' | 'writePrivateFile'>> = {},
 ): {
   readonly directory: string
   readonly skein: (line: string, input?: LaptopInput) => Promise<RunResult>
@@ -40,6 +41,7 @@ export function aLaptop(
       env: { HOME: home, ...input.env },
       readFile: async path => (path === '-' ? Buffer.from(input.stdin ?? '') : readFileSync(path)),
       runProgram: () => Promise.reject(new Error('no program can run here')),
+      ...programs,
       ask: async () => replies.shift(),
       connect: connectTo,
     })

@@ -3,25 +3,32 @@
 // Method: run the CLI against the HTTPS API of a real node without an engine.
 import 'reflect-metadata'
 import { X509Certificate, webcrypto } from 'node:crypto'
+import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import * as x509 from '@peculiar/x509'
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
 import { ContextStore } from '../../cli/contexts/store.ts'
+import { writePrivateFile } from '../../cli/private-file.ts'
 import { presentedChain } from '../../cli/server-trust.ts'
 import { consoleSite } from '../../daemon/api/console/site.ts'
 import { serveHttpsApi } from '../../daemon/api/https/listen.ts'
-import { accessOf } from '../../daemon/api/local/local.ts'
+import { accessOf, controlOf } from '../../daemon/api/local/local.ts'
 import { SIGNATURE, privateKeyPem } from '../../manager/nodes/ca/root.ts'
 import { API_SERVER_UNIT } from '../../proto/certificate.ts'
 import { make } from '../../proto/codec.ts'
 import { type CredentialSpecInit, v1 } from '../../proto/index.ts'
+import { splitAddress } from '../../runtime/address.ts'
 import { systemClock as clock } from '../../runtime/clock.ts'
 import { silentLog as log } from '../../runtime/log.ts'
 import { systemRandom as random } from '../../runtime/random.ts'
+import { STACK_LABEL } from '../../services/compose/stack.ts'
 import { ROOT } from '../daemon/api/https/fixture.ts'
 import { aConfig, aDaemon, freePort, init } from '../daemon/node-fixture.ts'
+import { runOk } from '../lab/run.ts'
 import { until } from '../support/cluster.ts'
 import { aLaptop } from './laptop.ts'
 
@@ -65,7 +72,7 @@ async function aManager(t: Test, options: object = {}) {
     return (credentials ?? []).map(({ spec }) => spec?.annotations?.name ?? '')
   }
   const fingerprint = (await peek()).chain.at(-1)?.fingerprint256 ?? ''
-  return { url: `https://${address}`, access, calls, token, names, fingerprint }
+  return { url: `https://${address}`, node, access, calls, token, names, fingerprint }
 }
 
 /** Writes a company's CA, and a certificate for `localhost` that resembles a manager's. */
@@ -146,6 +153,59 @@ t.test('a supplied token identifies the CA, and outlives the logout', async t =>
   for (const command of ['node ls', 'image ls', 'events'])
     t.match((await skein(command)).stderr, /was rejected[^]*log in again: skein login --name/)
   t.match((await skein('login --token-stdin', { stdin })).stderr, /rejected the token/)
+})
+
+t.test("Docker accepts an address that only the login knows, such as a NAT's", async t => {
+  const target = splitAddress(url.replace('https://', ''))
+  const nat = createServer(socket => pipeline(socket, connect(target), socket, () => undefined))
+  await once(nat.listen(target.port, '127.0.0.2'), 'listening')
+  t.teardown(() => void nat.close())
+  const config = t.testdir()
+  const docker = (args: readonly string[]): Promise<string> =>
+    runOk(['docker', '--config', config, ...args])
+  const runProgram = (_name: string, args: readonly string[]) => docker(args)
+  const { skein } = aLaptop(t, undefined, { runProgram, writePrivateFile })
+  const login = `login 127.0.0.2:${target.port} ${ANN} --fingerprint ${fingerprint} --name nat`
+  const nodes = () => docker(['--context', 'nat', 'node', 'ls'])
+  await skein(login, { stdin })
+  t.match(await skein('context docker'), { code: 0, stderr: /^$/ })
+  t.match(await nodes(), /h1/)
+  t.match(await skein(login, { stdin }), { code: 0, stderr: /^$/ })
+  t.match(await nodes(), /h1/, 'a new login renews the context')
+  await skein('logout')
+  const check = () =>
+    presentedChain(url.replace('https://', ''), { verify: 'hostname' }, AbortSignal.timeout(10_000))
+  await until(
+    async () => (await check()).chain[0]?.checkIP('127.0.0.2') === undefined,
+    30_000,
+    () => 'the certificate still lists the address after the logout',
+  )
+})
+
+t.test('suggests only services that the caller may view', async t => {
+  const { node, access, token, url } = await aManager(t)
+  for (const stack of ['blog', 'shop']) {
+    const annotations = { name: `${stack}_web`, labels: { [STACK_LABEL]: stack } }
+    const spec = {
+      annotations,
+      replicated: { replicas: 0 },
+      task: { container: { image: 'web:1' } },
+    }
+    await controlOf(node).createService(make(v1.CreateServiceRequest, { spec }), ROOT)
+  }
+  const spec = {
+    annotations: { name: 'blog' },
+    rights: ['view', 'deploy', 'logs'],
+    stacks: ['blog'],
+  }
+  await access.createRole(make(v1.CreateRoleRequest, { spec }), ROOT)
+  const stdin = await token({ annotations: { name: 'ci' }, roles: ['blog'] })
+  const { skein } = aLaptop(t)
+  await skein(`login --token-stdin ${url}`, { stdin })
+  for (const command of ['service inspect', 'service pause', 'logs', 'ps']) {
+    t.match(await skein(`${command} web`), { code: 1, stderr: 'did you mean blog_web?' })
+    t.notMatch((await skein(`${command} shop_wbe`)).stderr, 'shop_web')
+  }
 })
 
 t.test('a changed CA must be confirmed again', async t => {

@@ -1,5 +1,5 @@
 // The TLS certificate of the HTTPS API. It is either supplied by the operator, or issued by the
-// cluster's CA for all of this host's names and addresses.
+// cluster's CA for all of this host's names and addresses, and for those that clients use.
 import { networkInterfaces } from 'node:os'
 import type { SecureContextOptions } from 'node:tls'
 import { certificateRequest } from '../../../proto/csr.ts'
@@ -22,6 +22,7 @@ export async function httpsCertificate(
   { identity, place }: Pick<Membership, 'identity' | 'place'>,
   cluster: Cluster,
   { config, clock, random }: Pick<ListenerDeps, 'clock' | 'config' | 'random'>,
+  clientNames: readonly string[],
 ): Promise<SecureContextOptions> {
   const ca = [...rootsOf(cluster)]
   const common = { ca, minVersion: 'TLSv1.2' as const }
@@ -34,7 +35,10 @@ export async function httpsCertificate(
   }
   const key = await createKey()
   const nowMs = clock.now()
-  const names = namesOf(config, place.address, cluster.spec?.proxy?.consoleHost ?? '')
+  const names = namesOf(config, place.address, [
+    cluster.spec?.proxy?.consoleHost ?? '',
+    ...clientNames,
+  ])
   const request = { id: identity.nodeId, csrPem: certificateRequest(key), names }
   try {
     const leaf = await issueHttpsCertificate({ random, nowMs }, cluster, {
@@ -53,14 +57,14 @@ export async function httpsCertificate(
 function namesOf(
   { hostname, apiNames }: DaemonConfig,
   address: string,
-  consoleHost: string,
+  others: readonly string[],
 ): readonly string[] {
   const addresses = Object.values(networkInterfaces())
     .flatMap(each => each ?? [])
     .map(each => each.address.replace(/%.*$/, ''))
     .filter(each => !each.startsWith('fe80'))
   const given = apiNames.split(',').map(name => name.trim())
-  return [...new Set([hostname, 'localhost', address, ...addresses, ...given, consoleHost])].filter(
+  return [...new Set([hostname, 'localhost', address, ...addresses, ...given, ...others])].filter(
     Boolean,
   )
 }

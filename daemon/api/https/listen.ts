@@ -2,6 +2,7 @@
 import { createServer, type Server } from 'node:https'
 import type { Socket } from 'node:net'
 import type { SecureContextOptions, TlsOptions } from 'node:tls'
+import { credentialApiNames } from '../../../manager/access/api-names.ts'
 import type { ReadTx, Store } from '../../../manager/state/store/types.ts'
 import type { SiteCertificate } from '../../../proto/index.ts'
 import { splitAddress } from '../../../runtime/address.ts'
@@ -67,11 +68,12 @@ export function serveHttpsApi(node: SkeinNode, deps: HttpsListenerDeps): { close
     const { rootCa, spec } = cluster
     const managed = store.view(consoleCertificateOf)
     const inputs = [rootCa?.certificatePem, rootCa?.nextCertificatePem, spec?.proxy?.consoleHost]
-    const known = [...inputs, managed?.chainPem].join()
+    const clientNames = store.view(credentialApiNames)
+    const known = [...inputs, managed?.chainPem, ...clientNames].join()
     if (listener && known === served && clock.monotonic() < renewAtMs) return SLOW_POLL_MS
     // Imported on demand, so that workers never load the X.509 library or the HTTPS API.
     const { httpsCertificate } = await import('./certificate.ts')
-    const material = await httpsCertificate(membership, cluster, deps)
+    const material = await httpsCertificate(membership, cluster, deps, clientNames)
     if (listener) listener.server.setSecureContext(material)
     else {
       const created = await createHttpsServer(node, deps, material)
