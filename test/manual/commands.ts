@@ -1,25 +1,49 @@
 // Generates docs/reference/commands.md from the CLI's command and flag declarations.
-import type { Command, Option } from 'commander'
+import type { Command } from 'commander'
 import { EXIT_HELP } from '../../cli/failure.ts'
-import { groupOptions } from '../../cli/tree/option-groups.ts'
 import { TREE } from '../../cli/tree.ts'
-import { formatExamples } from '../../services/help/examples.ts'
+import { EXAMPLES } from '../../services/help/examples.ts'
 import { type BuiltCommand, builtCommands } from '../support/built-commands.ts'
-import { cell, table } from './table.ts'
+import { type FlagSet, flagList, flagsText, LIST_FLAGS, WAIT_FLAGS } from './command-flags.ts'
+import { table } from './table.ts'
 
 export async function commandsPage(): Promise<string> {
   const commands = await builtCommands()
-  const sections = TREE.filter(entry => 'children' in entry).map(({ name, summary }) => {
-    const inside = commands.filter(({ path }) => path.startsWith(`${name} `))
-    return `## skein ${name}\n${capital(summary)}.\n\n${inside.map(section).join('\n\n')}`
-  })
   const single = commands.filter(({ path }) => !path.includes(' ') && path !== 'daemon')
+  const groups = TREE.filter(entry => 'children' in entry).map(({ name, summary }) => ({
+    heading: `## skein ${name}\n${capital(summary)}.`,
+    inside: commands.filter(({ path }) => path.startsWith(`${name} `)),
+  }))
+  const order = [...single, ...groups.flatMap(({ inside }) => inside)]
+  const section = (built: BuiltCommand): string =>
+    sectionOf(built, order.slice(0, order.indexOf(built)))
+  const sections = groups.map(({ heading, inside }) =>
+    [heading, ...inside.map(section)].join('\n\n'),
+  )
   return `# Command-line reference
 
 Add \`--help\` to any command to see its flags and examples. Where Docker has an equivalent command (\`docker swarm\`, \`docker node\`,
 \`docker service\` and \`docker stack\`), Skein uses the same flags and output. To enable completion of commands, flags and object names, run
 \`source <(skein completion bash)\`. Scripts for zsh and fish are also available. For the options of \`skein daemon\`, see
 [configuration.md](configuration.md).
+
+## Conventions
+- **Previews.** \`--dry-run\` shows what a command would do, and changes nothing.
+- **Waiting.** \`--timeout\` limits a wait. The command then exits with code 3, and the operation continues. \`rebalance\`,
+  \`network update\` and \`upgrade\` start each step themselves, so run them again for the remaining steps.
+- **Cancelling.** If an operation can be cancelled, pass \`--cancel\` to the command that started it.
+- **Formats.** A \`--format\` value that the command does not list is a usage error. A Go template must contain \`{{\`.
+- **Names.** If a service name is mistyped or lacks its stack's prefix, the command fails and suggests a service that you may view.
+- **Aliases.** \`list\` is an alias of \`ls\`, and \`remove\` of \`rm\`. \`--plan\` is an alias of \`--dry-run\` in \`node drain\` and
+  \`rebalance\`, and \`upgrade --check\` of \`upgrade --dry-run --verify\`. \`volume move --cancel\` also cancels a restore.
+
+Where a command lists a flag that it also accepts by reference, its own description applies.
+
+### List flags
+${flagList(LIST_FLAGS.options)}
+
+### Wait flags
+${flagList(WAIT_FLAGS.options)}
 
 ## Global flags
 Global flags must appear before the command name.
@@ -81,28 +105,65 @@ function exitCodes(): string[][] {
   ])
 }
 
-function section({ path, entry, command }: BuiltCommand): string {
-  const also = (entry.aliases ?? []).map(name => `\`${name}\``).join(', ')
-  const options = command.options.filter(option => !option.hidden)
-  const groups = groupOptions(path, options)
-  const tables = [...groups].flatMap(([heading, group]) => {
-    const rows = group.map(option => [`\`${option.flags}\``, cell(describe(option))])
-    return [
-      ...(groups.size > 1 ? ['', `**${heading}**`] : []),
-      '',
-      table(['flag', 'description'], rows),
-    ]
-  })
+/** @param earlier the commands that precede this one on the page */
+function sectionOf(
+  { path, entry, command }: BuiltCommand,
+  earlier: readonly BuiltCommand[],
+): string {
+  const aliases = (entry.aliases ?? []).filter(name => name !== USUAL_ALIASES[entry.name])
+  const also =
+    aliases.length === 0 ? '' : ` Aliases: ${aliases.map(name => `\`${name}\``).join(', ')}.`
   const description = capital(command.description() || entry.summary).replace(/\.$/, '')
+  const original = earlier.find(each => EXAMPLES[each.path] === EXAMPLES[path])
+  const heading = `### skein ${path}${argumentsOf(command)}`
+  if (original) return `${heading}\nThe same as ${linkTo(original)}.`
+  const sets = earlier.map(
+    (each): FlagSet => ({
+      reference: `the flags of ${linkTo(each)}`,
+      options: visible(each.command),
+    }),
+  )
   return [
-    `### skein ${path}${argumentsOf(command)}`,
-    `${description}.${also === '' ? '' : ` Aliases: ${also}.`}`,
-    '',
-    '```',
-    formatExamples(path),
-    '```',
-    ...tables,
-  ].join('\n')
+    `${heading}\n${description}.${also}`,
+    examplesOf(path),
+    flagsText(path, visible(command), sets),
+  ]
+    .filter(Boolean)
+    .join('\n\n')
+}
+
+/** The aliases that the conventions state once. */
+const USUAL_ALIASES: Readonly<Record<string, string>> = { ls: 'list', rm: 'remove' }
+
+const visible = ({ options }: Command): Command['options'] =>
+  options.filter(({ hidden }) => !hidden)
+
+function linkTo({ path, command }: BuiltCommand): string {
+  const anchor = `skein ${path}${argumentsOf(command)}`
+    .replaceAll(/[^\w -]/g, '')
+    .replaceAll(' ', '-')
+  return `[\`skein ${path}\`](#${anchor.toLowerCase()})`
+}
+
+/** The commands whose simplest example says something that their description does not. */
+const TELLING = [
+  'completion',
+  'context use',
+  'deploy',
+  'node rm',
+  'node unfence',
+  'service revert',
+  'swarm join-token',
+  'swarm unlock',
+  'volume restore',
+]
+
+/** Omits an example that passes at most a name, because it only repeats the heading. */
+function examplesOf(path: string): string {
+  const lines = (EXAMPLES[path] ?? [])
+    .filter(([, args]) => TELLING.includes(path) || !/^(\w[\w-]*)?$/.test(args))
+    .map(([description, args]) => `# ${description}\nskein ${path} ${args}`)
+  return lines.length === 0 ? '' : ['```', ...lines, '```'].join('\n')
 }
 
 function argumentsOf(command: Command): string {
@@ -112,13 +173,6 @@ function argumentsOf(command: Command): string {
       return argument.required ? ` \\<${name}>` : ` [${name}]`
     })
     .join('')
-}
-
-function describe({ description, defaultValue, argChoices }: Option): string {
-  const choices = argChoices ? `: ${argChoices.join(', ')}` : ''
-  const isShown = typeof defaultValue === 'string' || typeof defaultValue === 'number'
-  const byDefault = isShown && defaultValue !== '' ? ` (default: ${defaultValue})` : ''
-  return `${description}${choices}${byDefault}`
 }
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
