@@ -19,6 +19,8 @@ export const Exit = {
   ROLLBACK_FAILED: 7,
   /** The output is incomplete because some nodes did not respond (--strict). */
   PARTIAL: 8,
+  /** The cluster has problems (status). */
+  PROBLEMS: 9,
   /** Invalid flags or arguments. */
   USAGE: 125,
   /** The command was interrupted with Ctrl-C. */
@@ -38,6 +40,7 @@ Exit codes:
   6    no node is suitable for the tasks
   7    the update and its rollback both failed
   8    some nodes did not respond (--strict)
+  9    the cluster has problems (status)
   125  invalid flags or arguments
   130  interrupted with Ctrl-C`
 

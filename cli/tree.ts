@@ -100,6 +100,11 @@ export const COMMAND_SECTIONS: Readonly<Record<string, readonly (LeafCommand | C
   ],
   'Troubleshooting commands': [
     {
+      name: 'status',
+      summary: 'list the problems that need attention, and how to fix them',
+      load: () => import('./commands/cluster/status.ts'),
+    },
+    {
       name: 'why',
       summary: 'explain why a service or task is pending or has failed',
       aliases: ['explain'],

@@ -1,7 +1,8 @@
 import { useEffect } from 'preact/hooks'
 import { Redirect, Route, Router, Switch } from 'wouter-preact'
 import { usePath } from './live/location.ts'
-import { useCertificateProblems, useRouteProblems } from './live/domain-problems.ts'
+import { loadProblems } from './live/problems.ts'
+import { repeat } from './live/repeat.ts'
 import { currentUser } from './live/session.ts'
 import { isLoaded, connection, tables } from './live/store.ts'
 import { Frame } from './parts/frame.tsx'
@@ -86,9 +87,8 @@ function TaskOrContainer({ id }: { readonly id: string }) {
 }
 
 function Pages() {
-  useCertificateProblems([])
   const [place] = usePath()
-  useRouteProblems(place === '/')
+  useEffect(() => repeat(loadProblems), [])
   useEffect(() => scrollTo(0, 0), [place])
   if (!isLoaded.value)
     return (

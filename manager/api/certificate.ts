@@ -2,6 +2,7 @@
 import { make } from '../../proto/codec.ts'
 import {
   CertificateIssuer,
+  type CertificateListing,
   type ListCertificatesResponse,
   type RemoveCertificateRequest,
   type RenewCertificateRequest,
@@ -20,18 +21,19 @@ import { failedPrecondition } from './sequence.ts'
 const { ISSUER_NONE, ISSUER_ACME, ISSUER_CLUSTER, ISSUER_SECRET } = CertificateIssuer
 
 export async function listCertificates({ store }: ControlDeps): Promise<ListCertificatesResponse> {
-  return store.view(tx => {
-    const wanted = wantedCertificates(tx)
-    const hosts = new Set([...wanted.keys(), ...tx.list('certificate').map(({ id }) => id)])
-    const certificates = [...hosts].toSorted().map(id => ({
-      certificate: redact(
-        'certificate',
-        tx.get('certificate', id) ?? make(v1.SiteCertificate, { id }),
-      ),
-      wantedIssuer: wanted.get(id)?.issuer ?? ISSUER_NONE,
-    }))
-    return { certificates }
-  })
+  return { certificates: store.view(certificateListings) }
+}
+
+export function certificateListings(tx: ReadTx): readonly CertificateListing[] {
+  const wanted = wantedCertificates(tx)
+  const hosts = new Set([...wanted.keys(), ...tx.list('certificate').map(({ id }) => id)])
+  return [...hosts].toSorted().map(id => ({
+    certificate: redact(
+      'certificate',
+      tx.get('certificate', id) ?? make(v1.SiteCertificate, { id }),
+    ),
+    wantedIssuer: wanted.get(id)?.issuer ?? ISSUER_NONE,
+  }))
 }
 
 /** Makes the renewal due now, and ends any back-off. The current certificate stays in service. */

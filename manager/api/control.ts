@@ -27,6 +27,7 @@ import { finishUpgrade } from '../nodes/role/finish-upgrade.ts'
 import { SharedWrites } from '../state/store/shared-writes.ts'
 import type { ControlDeps } from './deps.ts'
 import { getManagerStatus } from './cluster/manager-status.ts'
+import { listProblems } from './cluster/problems.ts'
 import { addSubnets, createNetwork, removeNetwork } from './network/network.ts'
 import { renumberIngress } from './network/renumber.ts'
 import { explainName, explainPath, checkNetworks } from './network/diagnostics.ts'
@@ -232,6 +233,7 @@ export function controlHandlers(
       watch(shared, request, outlet)
     },
     getManagerStatus: call(getManagerStatus),
+    listProblems: call(listProblems),
   }
 }
 
@@ -253,5 +255,6 @@ function depsFor(deps: ControlDeps, caller: Caller): ControlDeps {
 /** Methods that every manager serves locally from its replica. */
 export const LOCAL_METHODS = [
   'getManagerStatus',
+  'listProblems',
   'watch',
 ] as const satisfies readonly (keyof HandlersOf<'Control'>)[]

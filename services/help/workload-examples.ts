@@ -23,6 +23,10 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
     ['Make the database available on localhost:5432', 'db.1 5432'],
     ['Forward local port 8080 to port 80, and any free port to port 9090', 'web 8080:80 :9090'],
   ],
+  status: [
+    ['List the current problems', ''],
+    ['Print the problems for a script', '--format json'],
+  ],
   why: [
     ['Explain the state of the web service', 'web'],
     ['Explain the state of a single task', 'web.2'],

@@ -1,5 +1,9 @@
 import { CertificateIssuer, type CertificateListing } from '../../proto/index.ts'
 
+const EXPIRING_MS = 14 * 86_400_000
+/** How long a renewal may take before it is considered overdue. */
+const RENEWAL_MS = 3_600_000
+
 export type SiteCertificateState =
   | 'unused'
   | 'pending'
@@ -18,6 +22,13 @@ export function certificateStatus(
   if (certificate.notAfterMs <= nowMs) return 'expired'
   if (certificate.error !== '') return 'renewal failed'
   return certificate.order ? 'renewing' : 'valid'
+}
+
+/** Whether a certificate in use expires soon, and no renewal is on schedule. */
+export function isExpiring(listing: CertificateListing, nowMs: number): boolean {
+  const { notAfterMs = 0, renewAtMs = 0 } = listing.certificate ?? {}
+  const isServed = ['valid', 'renewing'].includes(certificateStatus(listing, nowMs))
+  return isServed && notAfterMs - nowMs < EXPIRING_MS && renewAtMs + RENEWAL_MS < nowMs
 }
 
 /** Returns the time of the next order or renewal, or 0 if none is scheduled. */

@@ -1,10 +1,21 @@
 // The codes of problems. Scripts depend on them, so a released code keeps its meaning.
-import type { Problem, ProblemFields } from '../../proto/index.ts'
+import type { Cluster, Problem, ProblemFields, Task } from '../../proto/index.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
+import type { ObjectKind, StoreTables } from '../kinds/tables.ts'
 
 export type { Problem }
 
-export type Severity = 'critical' | 'warning'
+/** The part of a manager's store that problems are derived from. */
+export interface StatusState {
+  get<K extends ObjectKind>(kind: K, id: string): StoreTables[K] | undefined
+  list<K extends ObjectKind>(kind: K): readonly StoreTables[K][]
+  byName<K extends ObjectKind>(kind: K, name: string): readonly StoreTables[K][]
+  tasksOfService(serviceId: string): readonly Task[]
+  tasksOnNode(nodeId: string): readonly Task[]
+  cluster(): Cluster
+}
+
+type Severity = 'critical' | 'warning'
 
 /** The default severity of each code. */
 export const PROBLEM_CODES = {
@@ -43,7 +54,7 @@ export const PROBLEM_CODES = {
 export type ProblemCode = keyof typeof PROBLEM_CODES
 
 /** The object that has a problem. */
-export type ProblemSubject = Pick<Problem, 'kind' | 'id' | 'name' | 'stack'>
+type ProblemSubject = Pick<Problem, 'kind' | 'id' | 'name' | 'stack'>
 
 /** What is wrong with an object. See `Problem` for the fields. */
 export interface Finding extends Partial<ProblemFields> {
@@ -57,11 +68,14 @@ export interface Finding extends Partial<ProblemFields> {
 
 const OUTPUT_LINES_MAX = 4
 const LINE_CHARACTERS_MAX = 500
+// oxlint-disable-next-line no-control-regex
+const COLOR = /\x1b\[[\d;:]*m/g
 
 export function problemOf(subject: ProblemSubject, finding: Finding): Problem {
   const { code, message, remedy, severity, output = [], sinceMs = 0, ...fields } = finding
   return {
     ...subject,
+    name: sanitizeLine(subject.name),
     code,
     severity: severity ?? PROBLEM_CODES[code],
     message: sanitizeLine(message),
@@ -69,8 +83,8 @@ export function problemOf(subject: ProblemSubject, finding: Finding): Problem {
     output: output
       .filter(line => line.trim() !== '')
       .slice(-OUTPUT_LINES_MAX)
-      .map(line => sanitizeLine(line).slice(0, LINE_CHARACTERS_MAX)),
+      .map(line => sanitizeLine(line.replace(COLOR, '')).slice(0, LINE_CHARACTERS_MAX)),
     sinceMs,
-    fields: { nodes: [], destinations: [], ...fields },
+    fields: { nodes: [], ...fields },
   }
 }

@@ -154,6 +154,27 @@ t.test('the folders within a layer form no cycle', async t => {
   }
 })
 
+/** Maps each file to the files that it imports, including type-only and dynamic imports. */
+function importsBetweenFiles(files: readonly string[]): Map<string, string[]> {
+  return new Map(
+    files.map(path => [
+      relative(root, path),
+      [...readFileSync(path, 'utf8').matchAll(/(?:from |import\()'(\.[^']+)'/g)].map(
+        ([, specifier = '']) => relative(root, resolve(dirname(path), specifier)),
+      ),
+    ]),
+  )
+}
+
+t.test("the console's files and folders form no cycle", async t => {
+  const files = importsBetweenFiles(sourcesOf('web'))
+  t.ok(files.get('web/parts/time.tsx')?.includes('web/model/time.ts'))
+  t.same(inCycles(files), [])
+  t.same(inCycles(importsBetweenFolders('web')), [])
+  const cycle = new Map(files).set('web/model/time.ts', ['web/parts/time.tsx'])
+  t.ok(inCycles(cycle).includes('web/model/time.ts'), 'a cycle is detected')
+})
+
 t.test('only manager/state/etcd imports the etcd3 package', async t => {
   const users = Object.keys(MAY_IMPORT)
     .flatMap(sourcesOf)

@@ -4,7 +4,7 @@ import t from 'tap'
 import { rowOf } from '../../daemon/api/console/rows.ts'
 import { type InitOf, make } from '../../proto/codec.ts'
 import type { ConsoleTaskRow } from '../../proto/console.ts'
-import { NodeState, TaskState, v1 } from '../../proto/index.ts'
+import { TaskState, v1 } from '../../proto/index.ts'
 import {
   composeProjects,
   containerByReference,
@@ -12,7 +12,6 @@ import {
   containerViews,
 } from '../../web/model/containers.ts'
 import { maskedInspect } from '../../web/model/masking.ts'
-import { problemsOf } from '../../web/model/problems.ts'
 import {
   appliesTo,
   fulfils,
@@ -24,7 +23,6 @@ import { execCommand, shellQuery } from '../../web/screens/shell/request.ts'
 import { aNode } from '../manager/world.ts'
 
 const up = aNode('n1')
-const down = { ...up, status: make(v1.NodeStatus, { state: NodeState.DOWN }) }
 
 function row(
   name: string,
@@ -43,45 +41,15 @@ function row(
   return rowOf('task', task)
 }
 const views = (...rows: readonly ConsoleTaskRow[]) => containerViews(rows, new Map([['n1', up]]))
-const problems = (task: ConsoleTaskRow, node = up) =>
-  problemsOf({
-    nowMs: 0,
-    nodes: [node],
-    tasks: [task],
-    services: [],
-    networks: [],
-    volumes: [],
-    cluster: undefined,
-  }).filter(({ subject }) => subject === task.name)
 const compose = (service: string, dependsOn = '') => ({
   'com.docker.compose.project': 'blog',
   'com.docker.compose.service': service,
   'com.docker.compose.depends_on': dependsOn,
 })
 
-t.test('crash-looping and unhealthy containers are problems; stopped ones are not', async t => {
-  const crashLoop = { restarts: 4, exitCode: 137, oomKilled: true }
-  const looping = row('a', {
-    state: 'running',
-    crashLoop,
-    lastLogLines: ['1', '2', '3', '\u001b[31m4'],
-  })
-  t.match(problems(looping), [
-    {
-      text: 'is crash-looping: restarted 4 times (exit code 137, out of memory)',
-      href: '#/containers/id-a',
-      lines: ['2', '3', '4'],
-    },
-  ])
+t.test('a container that has used up its restarts has failed', async t => {
   const exhausted = row('a', { state: 'exited', crashLoop: { restarts: 1, exitCode: 2 } })
-  t.match(problems(exhausted), [
-    { text: 'has failed after 1 restart and will not be restarted again (exit code 2)' },
-  ])
   t.match(views(exhausted), [{ look: 'failed', text: 'exited (2)' }])
-  t.same(problems(looping, down), [], 'a lost node is reported instead of its containers')
-  t.match(problems(row('a', { state: 'running', health: 'unhealthy' })), [{ text: 'is unhealthy' }])
-  for (const state of ['exited', 'paused', 'created', 'restarting'])
-    t.same(problems(row('a', { state, health: 'unhealthy', exitCode: 137 })), [], state)
 })
 
 t.test('each container is listed once, with its state', async t => {

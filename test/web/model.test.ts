@@ -6,7 +6,6 @@ import { type InitOf, make } from '../../proto/codec.ts'
 import {
   JobResult,
   NodeState,
-  Reachability,
   RolloutCode,
   RolloutPhase,
   RolloutStage,
@@ -22,7 +21,6 @@ import { displayStateOf, taskStatusLabel } from '../../web/model/display-state.t
 import { matchesFilter } from '../../web/model/map-filter.ts'
 import { fieldsOf } from '../../web/model/log-fields.ts'
 import { pausedText } from '../../web/model/policy.ts'
-import { problemsOf } from '../../web/model/problems.ts'
 import { stackOf } from '../../web/model/rights.ts'
 import { routeFindings } from '../../web/model/routes.ts'
 import { phasesOf } from '../../web/model/rollout.ts'
@@ -50,22 +48,26 @@ const row = (
 const n1 = aNode('n1')
 const nodes = new Map([['n1', n1]])
 
-t.test('a service shows its most severe problem and the reason', async t => {
-  const look = (...tasks: readonly ConsoleTaskRow[]) => serviceView(service, tasks, nodes)
-  t.match(look(row(), row({ slot: 2 })), { look: 'running', running: 2, wanted: 2 })
-  t.match(look(row()), { look: 'waiting', sentence: 'is missing 1 task' })
-  const waiting = row(
-    { slot: 2, nodeId: '', status: { state: TaskState.PENDING } },
-    { note: 'no suitable node' },
-  )
-  t.match(look(row(), waiting), {
+t.test('a service shows its problem and the reason, or else its progress', async t => {
+  t.match(serviceView(service, [row(), row({ slot: 2 })], nodes), { look: 'running', running: 2 })
+  const waiting = row({ slot: 2, nodeId: '', status: { state: TaskState.PENDING } })
+  const view = (...problems: readonly InitOf<typeof v1.Problem>[]) =>
+    serviceView(
+      service,
+      [row(), waiting],
+      nodes,
+      problems.map(each => make(v1.Problem, each)),
+    )
+  t.match(view(), { look: 'starting', text: '1 pending', running: 1, wanted: 2 })
+  t.match(view({ code: 'content-copies-missing' }), { look: 'starting' })
+  t.match(view({ code: 'tasks-pending', message: 'has a pending task: no suitable node' }), {
     look: 'waiting',
-    sentence: 'has a pending task: no suitable node',
+    detail: 'has a pending task: no suitable node',
   })
-  const failed = row({ status: { state: TaskState.FAILED } }, { note: 'exit 1: no table' })
-  t.match(look(failed, row({ status: { state: TaskState.READY } }, { crashes: 3 })), {
+  const crash = { code: 'crash-loop', severity: 'critical', output: ['no table'] }
+  t.match(view({ ...crash, fields: { failures: 3 } }), {
     look: 'failed',
-    sentence: 'has failed 3 times in a row: exit 1: no table',
+    detail: 'failed 3 times in a row: no table',
   })
 })
 
@@ -154,48 +156,14 @@ t.test('one manager suffices when etcd stores the state', async t => {
   t.match(line(true), /^The cluster tolerates the loss of 1 manager/)
 })
 
-t.test("a job's status is the result of its last run", async t => {
+t.test("a job's status is the progress of its run", async t => {
   const look = (ended: InitOf<typeof v1.JobRun>[]) => {
     const mode = { mode: 'replicatedJob', replicatedJob: { totalCompletions: 1 } }
     const job = aService('report', mode as never, { runs: { ended } })
     return serviceView(rowOf('service', job), [], nodes)
   }
   const failed = { result: JobResult.RUN_FAILED, error: 'exit 1' }
-  t.match(look([failed]), { look: 'failed', sentence: 'had a failed run: exit 1' })
   t.match(look([failed, { result: JobResult.RUN_COMPLETE }]), { text: '0 of 1 finished' })
-})
-
-t.test('problems are listed as sentences, most severe first', async t => {
-  const member = (id: string, reachability: Reachability) =>
-    aNode(id, { manager: { raftId: 1, address: `${id}:1`, reachability } })
-  const lost = aNode('n2', {
-    status: { state: NodeState.DOWN, sinceMs: 60_000, message: 'no heartbeat' },
-  })
-  const situation = {
-    nowMs: 300_000,
-    nodes: [member('m1', 2), member('m2', 2), member('m3', Reachability.UNREACHABLE), lost],
-    services: [serviceView(service, [row()], nodes)],
-    tasks: [row({ nodeId: 'n2' })],
-    networks: [
-      make(v1.Network, { spec: { annotations: { name: 'back' } }, blockedBy: 'no free subnet' }),
-    ],
-    volumes: [],
-    cluster: undefined,
-    oneSuffices: false,
-  }
-  t.same(
-    problemsOf(situation).map(({ subject, text }) => `${subject} ${text}`),
-    [
-      'Manager m3 is unreachable; one more manager failure would cause a loss of quorum',
-      'back is stuck: no free subnet',
-      'n2 has been down for 4 min: no heartbeat; 1 task may still be running there',
-      'web is missing 1 task',
-    ],
-  )
-  t.same(problemsOf({ ...situation, nodes: [], services: [], networks: [] }), [])
-  const description = { hostname: 'n3', proxy: { problem: 'port 80 is in use' } }
-  const edge = { nodes: [aNode('n3', { description })], services: [], networks: [] }
-  t.equal(problemsOf({ ...situation, ...edge })[0]?.text, 'has a proxy problem: port 80 is in use')
 })
 
 t.test(
@@ -291,17 +259,13 @@ t.test('a blocked rollout shows what it is waiting for', async t => {
     serviceView({ ...service, rollout: make(v1.Rollout, { phase, message }) }, [row()], nodes)
   t.match(held(RolloutPhase.ROLLOUT_CANARY, 'canary: 1 task, until 18:40'), {
     look: 'starting',
-    sentence: 'has a new revision: canary: 1 task, until 18:40',
+    detail: 'running a canary: canary: 1 task, until 18:40',
   })
   t.match(
     held(RolloutPhase.ROLLOUT_WAITING, ''),
-    { look: 'starting', sentence: /^has a new revision$/ },
+    { look: 'starting', detail: /^waiting for dependencies$/ },
     'shows the rollout as blocked even before the manager has set a message',
   )
-  t.match(held(RolloutPhase.ROLLOUT_STOPPED, 'not started: exit 1'), {
-    look: 'failed',
-    sentence: 'was not started: exit 1',
-  })
 })
 
 t.test('a job shows its runs, the latest first, each with its result', async t => {

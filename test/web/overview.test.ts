@@ -6,7 +6,7 @@ import { v1 } from '../../proto/index.ts'
 import { attentionFirst } from '../../web/model/attention.ts'
 import { isBadNews } from '../../web/model/event-groups.ts'
 import { fullnessOf } from '../../web/model/node-fullness.ts'
-import { routeProblemsOf } from '../../web/model/routes.ts'
+import { problemHref } from '../../web/model/problems.ts'
 import { domainStates, tallyOf } from '../../web/model/tally.ts'
 import { aNode } from '../manager/world.ts'
 
@@ -20,22 +20,27 @@ t.test('a tile shows the most severe state', async t => {
 })
 
 t.test('a domain counts once, and needs attention only if a problem is listed', async t => {
-  const route = (id: string, state: string, reason: string) =>
-    make(v1.RouteStatus, { id, host: id.charAt(0), state, problems: [{ reason }] })
+  const route = (id: string, state: string) => ({ id, host: id.charAt(0), state })
   const routes = [
-    route('a/api', 'no task', 'no task is ready'),
-    route('a/admin', 'no task', 'no task is ready'),
-    route('a', 'serving', 'browsers do not trust the certificate'),
-    route('b', 'serving', 'browsers do not trust the certificate'),
-    route('c', 'serving', 'the renewal failed'),
+    route('a', 'serving'),
+    route('a/api', 'no task'),
+    route('b', 'serving'),
+    route('c', 'serving'),
+    route('d', 'no task'),
   ]
-  const certificates = [{ subject: 'c', look: 'waiting' }] as const
-  t.same(domainStates(routes, certificates), ['failed', 'running', 'waiting'])
+  const problems = [
+    { code: 'route-failing', severity: 'critical', kind: 'route', id: 'a/api' },
+    { code: 'certificate-expiring', severity: 'warning', kind: 'certificate', id: 'c' },
+  ]
+  t.same(domainStates(routes, problems), ['failed', 'running', 'waiting', 'off'])
+})
+
+t.test('a problem links to the page of its object', async t => {
+  const href = (kind: string, code = '') => problemHref(make(v1.Problem, { kind, code, id: 'x' }))
   t.same(
-    routeProblemsOf(routes).map(({ subject, text }) => `${subject} ${text}`),
-    ['a/api, a/admin are unavailable: no task is ready'],
+    [href('container'), href('route'), href('volume'), href('cluster', 'backup-failed')],
+    ['#/containers/x', '#/domains', '#/volumes', '#/backups'],
   )
-  t.match(routeProblemsOf([route('d', 'unknown', 'why')]), [{ text: 'may be unavailable: why' }])
 })
 
 t.test('items that need attention come first, in their original order', async t => {

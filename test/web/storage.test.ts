@@ -7,7 +7,6 @@ import { mergeSettings, specifiedSettings } from '../../manager/data/volumes/bac
 import { make } from '../../proto/codec.ts'
 import { v1, type VolumeBackup } from '../../proto/index.ts'
 import { environmentOf, locationOf } from '../../services/model/backup-repository.ts'
-import { problemsOf } from '../../web/model/problems.ts'
 import {
   credentialsFile,
   locationText,
@@ -37,21 +36,6 @@ t.test('a backup turns amber when it is overdue and red when it is late', async 
   t.same(backupAge(null, 0), { tone: 'wait', text: 'Not backed up' })
   t.equal(backupOutcome({ ...hourly, error: 'disk full' }).text, 'Failed: disk full')
   t.equal(backupOutcome({ ...hourly, error: 'disk full', runId: 'r' }).look, 'starting')
-})
-
-t.test('failed and late backups are problems, but cancelled ones are not', async t => {
-  const problems = (fields: Partial<VolumeBackup>): readonly string[] => {
-    const backup = aBackup(fields)
-    const volumes = [make(v1.Volume, { spec: { annotations: { name: 'db' } }, backup })]
-    const empty = { nowMs: 0, nodes: [], services: [], tasks: [], networks: [] }
-    return problemsOf({ ...empty, volumes, cluster: make(v1.Cluster, { backup }) }).map(
-      ({ subject, href }) => `${subject} ${href}`,
-    )
-  }
-  const both = ['Volume db #/backups', 'The cluster state #/backups']
-  t.same(problems({ error: 'disk full' }), both)
-  t.same(problems({ late: true }), both)
-  t.same(problems({ error: 'cancelled', cancelled: true }), [])
 })
 
 t.test('saving an unedited schedule changes nothing', async t => {

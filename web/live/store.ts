@@ -7,12 +7,12 @@ import type {
   ConsoleTaskRow,
   ConsoleUpdate,
 } from '../../proto/console.ts'
+import type { Problem } from '../../proto/index.ts'
 import { Cadence } from '../../runtime/cadence.ts'
+import { groupBy } from '../../runtime/collections.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { nameOf, nodeName } from '../../services/model/object-names.ts'
-import { type Problem, problemsOf } from '../model/problems.ts'
 import { type ServiceView, serviceView } from '../model/service.ts'
-import { control } from './call.ts'
 import { follow, type ConnectionState } from './feed.ts'
 import { ManagerFailover } from './failover.ts'
 import { KINDS, ClusterMirror } from './replica.ts'
@@ -45,24 +45,11 @@ export const services = computed(() =>
   [...tables.service.value.values()].map(viewOf).toSorted((a, b) => naturalCompare(a.name, b.name)),
 )
 export const cluster = computed(() => [...tables.cluster.value.values()][0])
-const oneSuffices = signal<boolean | undefined>(undefined)
-/** Set by loadCertificates(). */
-export const certificateProblems = signal<readonly Problem[]>([])
-/** Set by loadRoutes(). */
-export const routeProblems = signal<readonly Problem[]>([])
-export const problems = computed(() =>
-  problemsOf({
-    nowMs: now.value,
-    nodes: nodes.value,
-    services: services.value,
-    tasks: [...tables.task.value.values()],
-    networks: [...tables.network.value.values()],
-    volumes: [...tables.volume.value.values()],
-    cluster: cluster.value,
-    oneSuffices: oneSuffices.value,
-    domains: [...routeProblems.value, ...certificateProblems.value],
-  }),
-)
+/** Set by loadProblems(). */
+export const problems = signal<readonly Problem[]>([])
+/** Why the problems may be outdated. Undefined until their first request has ended. */
+export const problemsError = signal<string | undefined>(undefined)
+const problemsById = computed(() => groupBy(problems.value, ({ id }) => id))
 
 /** Returns the objects of one kind, sorted by name. */
 export function named<K extends 'network' | 'secret' | 'config' | 'volume'>(
@@ -112,7 +99,8 @@ function unlessSame<T>(list: readonly T[], before: readonly T[] = []): readonly 
 const NONE: readonly ConsoleTaskRow[] = []
 
 function viewOf(service: ConsoleServiceRow): ServiceView {
-  const of = [tasksByService.value.get(service.id) ?? NONE, tables.node.value] as const
+  const tasks = tasksByService.value.get(service.id) ?? NONE
+  const of = [tasks, tables.node.value, problemsById.value.get(service.id)] as const
   const [known, view] = views.get(service) ?? []
   if (known && view && unlessSame(of, known) === known) return view
   const made = serviceView(service, ...of)
@@ -168,12 +156,6 @@ export function openFeed(identity: string): void {
   const setConnection = (next: ConnectionState): void => {
     connection.value = next
     failover.line(next)
-    if (next.state === 'live' && oneSuffices.peek() === undefined)
-      control.getManagerStatus({}).then(
-        status => (oneSuffices.value = status.oneSuffices),
-        // Until the next connection, the problems do not mention quorum.
-        () => undefined,
-      )
   }
   if (!('SharedWorker' in globalThis)) {
     subscribe = () =>

@@ -1,8 +1,6 @@
-import type { ListRoutesResponse, RouteStatus } from '../../proto/index.ts'
+import type { ListRoutesResponse } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { namesText } from '../../services/format/route-status.ts'
-import { plain } from './ansi.ts'
-import type { Problem } from './problems.ts'
 
 const PAUSE_MS = 3_000
 /** For very long lists, this limits polling to 100 routes per second. */
@@ -41,20 +39,4 @@ export function routeFindings({ routes, nodes }: ListRoutesResponse): readonly R
     const subjects = namesText(alike.map(({ name }) => name))
     return { subjects, reason, next: alike[0]?.next ?? '' }
   })
-}
-
-/** Reports the routes that are not served, once for each reason. */
-export function routeProblemsOf(
-  routes: readonly Pick<RouteStatus, 'id' | 'state' | 'problems'>[],
-): readonly Problem[] {
-  const failing = routes.filter(({ state }) => state !== 'serving')
-  return [...groupBy(failing, ({ problems }) => problems[0]?.reason ?? '')].map(
-    ([reason, alike]) => ({
-      look: 'failed',
-      subject: namesText(alike.map(({ id }) => id)),
-      href: '#/domains',
-      text: `${alike[0]?.state === 'unknown' ? 'may be' : alike.length === 1 ? 'is' : 'are'} unavailable: ${plain(reason)}`,
-      atMs: 0,
-    }),
-  )
 }

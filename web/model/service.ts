@@ -1,14 +1,15 @@
 // The view model of a service: its running and desired task counts, and its current status.
 import type { ConsoleServiceRow, ConsoleTaskRow } from '../../proto/console.ts'
-import { JobResult, type Node, RolloutPhase, RolloutVerdict, TaskState } from '../../proto/index.ts'
+import { type Node, type Problem, RolloutPhase, RolloutVerdict } from '../../proto/index.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { projectOfService } from '../../services/model/compose-project.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
-import { isPaused, isPausedManually, isRollback, isUpdating } from '../../services/model/update.ts'
+import { isRollback, isUpdating } from '../../services/model/update.ts'
+import type { ProblemCode } from '../../services/status/problem.ts'
 import { countReplicaRows } from '../../services/status/replicas.ts'
 import { isWanted, displayStateOf, type DisplayState } from './display-state.ts'
-import { count } from './text.ts'
+import { problemLook } from './problems.ts'
 
 export interface ServiceView {
   readonly service: ConsoleServiceRow
@@ -26,19 +27,15 @@ export interface ServiceView {
   readonly look: DisplayState
   /** A short status for lists. */
   readonly text: string
-  /**
-   * The status and its reason, phrased as the rest of a sentence that starts with the service's
-   * name.
-   */
-  readonly sentence: string
-  /** When the failure occurred or the task started waiting, or 0 if unknown. */
-  readonly atMs: number
+  /** The status with its reason. */
+  readonly detail: string
 }
 
 export function serviceView(
   service: ConsoleServiceRow,
   all: readonly ConsoleTaskRow[],
   nodes: ReadonlyMap<string, Node>,
+  problems: readonly Problem[] = [],
 ): ServiceView {
   const { spec } = service
   const mode =
@@ -47,9 +44,10 @@ export function serviceView(
   const tasks = own
     .filter(isWanted)
     .toSorted((a, b) => naturalCompare(a.name, b.name) || b.order - a.order)
+  const replicas = countReplicaRows(service, all, nodes)
+  const running = mode === 'job' ? replicas.completed : replicas.running
+  const wanted = mode === 'job' ? replicas.completions : replicas.desired
   const looks = tasks.map(task => displayStateOf(task, nodes.get(task.nodeId)))
-  const { running, desired, completed: done, completions } = countReplicaRows(service, all, nodes)
-  const wanted = mode === 'job' ? completions : desired
   return {
     service,
     id: service.id,
@@ -57,92 +55,54 @@ export function serviceView(
     stack: projectOfService(service),
     mode,
     tasks,
-    running: mode === 'job' ? done : running,
+    running,
     wanted,
-    ...summarizeService(service, all, tasks, looks, {
-      running,
-      done,
-      wanted,
-      isJob: mode === 'job',
-    }),
+    ...(problems.flatMap(problemSummary)[0] ??
+      summarizeService({ service, mode, tasks, running, wanted }, looks)),
   }
 }
 
 const iterationOf = (service: ConsoleServiceRow): number => service.jobStatus?.iteration ?? 0
 
-interface Counts {
-  readonly running: number
-  readonly done: number
-  readonly wanted: number
-  readonly isJob: boolean
-}
+type StatusSummary = Pick<ServiceView, 'look' | 'text' | 'detail'>
 
-type StatusSummary = Pick<ServiceView, 'atMs' | 'look' | 'text' | 'sentence'>
-
-const statusSummary = (
-  look: DisplayState,
-  text: string,
-  sentence = `is ${text}`,
-  atMs = 0,
-): StatusSummary => ({
+const statusSummary = (look: DisplayState, text: string, reason = ''): StatusSummary => ({
   look,
   text,
-  sentence,
-  atMs,
+  detail: reason === '' ? text : `${text}: ${reason}`,
 })
-const because = (text: string): string => (text === '' ? '' : `: ${text}`)
 
+/** Problems that do not keep the service from running have no label, and are not its status. */
+function problemSummary(problem: Problem): readonly StatusSummary[] {
+  const { tasks = 0, failures = 0 } = problem.fields ?? {}
+  const labels: Partial<Record<ProblemCode, string>> = {
+    blocked: 'stuck',
+    'rollout-stopped': 'not started',
+    'crash-loop': `failed ${failures} times in a row`,
+    'job-failed': 'last run failed',
+    'update-paused': 'update paused',
+    'tasks-pending': `${tasks} pending`,
+    unhealthy: `${tasks} unhealthy`,
+    'replicas-missing': `${tasks} missing`,
+  }
+  const text = labels[problem.code as ProblemCode]
+  if (text === undefined) return []
+  const reason = problem.output.at(-1)
+  const detail = reason ? `${text}: ${reason}` : problem.message
+  return [{ look: problemLook(problem), text, detail }]
+}
+
+/** Describes the progress of a service for which no problem is listed. */
 function summarizeService(
-  service: ConsoleServiceRow,
-  all: readonly ConsoleTaskRow[],
-  tasks: readonly ConsoleTaskRow[],
+  view: Pick<ServiceView, 'service' | 'mode' | 'tasks' | 'running' | 'wanted'>,
   looks: readonly DisplayState[],
-  { running, done, wanted, isJob }: Counts,
 ): StatusSummary {
+  const { service, tasks, running, wanted } = view
+  const { rollout, runs } = service
   const of = (look: DisplayState): number => looks.filter(each => each === look).length
-  const message = service.updateStatus?.message ?? ''
-  if (service.blockedBy !== '')
-    return statusSummary('failed', 'stuck', `is stuck: ${service.blockedBy}`)
-  const { rollout } = service
-  if (rollout?.phase === RolloutPhase.ROLLOUT_STOPPED)
-    return statusSummary('failed', 'not started', `was ${rollout.message}`)
-  const crashing = tasks.find(task => task.crashes > 0)
-  if (crashing) {
-    const failed = all
-      .filter(task => task.name === crashing.name && task.state === TaskState.FAILED)
-      .toSorted((a, b) => b.order - a.order)[0]
-    const times = `failed ${count(crashing.crashes, 'time')} in a row`
-    return statusSummary(
-      'failed',
-      times,
-      `has ${times}${because(failed?.note ?? '')}`,
-      failed?.sinceMs,
-    )
-  }
-  if (isPausedManually(service)) {
-    const article = isRollback(service) ? 'a' : 'an'
-    return statusSummary('waiting', 'update paused', `has ${article} ${message}`)
-  }
-  if (isPaused(service))
-    return statusSummary('failed', 'update paused', `has a paused update${because(message)}`)
-  const waiting = tasks[looks.indexOf('waiting')]
-  if (waiting) {
-    const tasks = of('waiting') === 1 ? 'a pending task' : `${of('waiting')} pending tasks`
-    const sentence = `has ${tasks}${because(waiting.note)}`
-    return statusSummary('waiting', `${of('waiting')} pending`, sentence, waiting.createdMs)
-  }
-  if (looks.includes('failed'))
-    return statusSummary(
-      'failed',
-      `${of('failed')} unhealthy`,
-      `has ${count(of('failed'), 'unhealthy task')}`,
-    )
+  if (service.stopped) return statusSummary('off', 'stopped')
   if (rollout && isRolloutHeld(service))
-    return statusSummary(
-      'starting',
-      HELD[rollout.phase] ?? 'new revision',
-      `has a new revision${because(rollout.message)}`,
-    )
+    return statusSummary('starting', HELD[rollout.phase] ?? 'new revision', rollout.message)
   if (isUpdating(service)) {
     const fresh = tasks.filter(
       (task, at) => looks[at] === 'running' && task.fingerprint === service.fingerprint,
@@ -150,25 +110,21 @@ function summarizeService(
     const verb = isRollback(service) ? 'rolling back' : 'updating'
     return statusSummary('starting', `${verb}, ${fresh.length} of ${wanted} done`)
   }
-  if (looks.includes('starting')) return statusSummary('starting', `${of('starting')} starting`)
-  if (isJob) return summarizeJob(service, done, wanted)
-  if (looks.includes('lost') && running < wanted)
+  if (of('waiting') > 0) return statusSummary('starting', `${of('waiting')} pending`)
+  if (of('failed') > 0) return statusSummary('starting', `${of('failed')} restarting`)
+  if (of('starting') > 0) return statusSummary('starting', `${of('starting')} starting`)
+  if (view.mode === 'job')
+    return service.spec?.schedule && !runs?.current && !runs?.ended.length
+      ? statusSummary('off', 'not run yet')
+      : statusSummary(running >= wanted ? 'done' : 'running', `${running} of ${wanted} finished`)
+  if (of('lost') > 0 && running < wanted)
     return statusSummary('lost', `${of('lost')} on an unreachable node`)
   if (wanted === 0) return statusSummary('off', 'scaled to 0')
-  if (running < wanted)
-    return statusSummary(
-      'waiting',
-      `${wanted - running} missing`,
-      `is missing ${count(wanted - running, 'task')}`,
-    )
+  if (running < wanted) return statusSummary('starting', `${wanted - running} missing`)
   if (rollout?.verdict === RolloutVerdict.ROLLOUT_REVERTED)
-    return statusSummary(
-      'running',
-      'last revision reverted',
-      'is running, but its last revision was reverted',
-    )
+    return statusSummary('running', 'last revision reverted')
   if (isRollback(service))
-    return statusSummary('running', 'rolled back', `was rolled back${because(message)}`)
+    return statusSummary('running', 'rolled back', service.updateStatus?.message)
   return statusSummary('running', 'running')
 }
 
@@ -177,16 +133,4 @@ const HELD: Readonly<Record<number, string>> = {
   [RolloutPhase.ROLLOUT_WAITING]: 'waiting for dependencies',
   [RolloutPhase.ROLLOUT_BEFORE]: 'running the pre-update hook',
   [RolloutPhase.ROLLOUT_CANARY]: 'running a canary',
-}
-
-/** Summarizes a job's status. Between runs, this is the status of the most recent run. */
-function summarizeJob(service: ConsoleServiceRow, done: number, wanted: number): StatusSummary {
-  const { runs, spec } = service
-  const last = runs?.current ? undefined : runs?.ended.at(-1)
-  if (last && (last.result === JobResult.RUN_FAILED || last.result === JobResult.RUN_EXPIRED)) {
-    const why = because(last.error || last.lastLines.at(-1) || '')
-    return statusSummary('failed', 'last run failed', `had a failed run${why}`)
-  }
-  if (spec?.schedule && !last && !runs?.current) return statusSummary('off', 'not run yet')
-  return statusSummary(done >= wanted ? 'done' : 'running', `${done} of ${wanted} finished`)
 }

@@ -1,7 +1,8 @@
 // Summarizes the states of many objects in a few words.
-import type { RouteStatus } from '../../proto/index.ts'
+import type { Problem, RouteStatus } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
 import { type DisplayState, needsAttention } from './display-state.ts'
-import type { Problem } from './problems.ts'
+import { problemLook } from './problems.ts'
 
 export interface Tally {
   readonly total: number
@@ -30,10 +31,13 @@ export function tallyOf(states: readonly DisplayState[], healthy: string): Tally
 
 /** Returns one state per host name. A domain needs attention only if the overview lists a problem. */
 export function domainStates(
-  routes: readonly Pick<RouteStatus, 'host' | 'state'>[],
-  certificateProblems: readonly Pick<Problem, 'subject' | 'look'>[],
+  routes: readonly Pick<RouteStatus, 'id' | 'host' | 'state'>[],
+  problems: readonly Pick<Problem, 'code' | 'severity' | 'kind' | 'id'>[],
 ): readonly DisplayState[] {
-  const states = new Map(certificateProblems.map(({ subject, look }) => [subject, look]))
-  for (const { host, state } of routes) if (state !== 'serving') states.set(host, 'failed')
-  return [...new Set(routes.map(({ host }) => host))].map(host => states.get(host) ?? 'running')
+  const looks = new Map(problems.map(each => [`${each.kind} ${each.id}`, problemLook(each)]))
+  return [...groupBy(routes, ({ host }) => host)].map(([host, own]) => {
+    const keys = [...own.map(({ id }) => `route ${id}`), `certificate ${host}`]
+    const isServed = own.some(({ state }) => state === 'serving')
+    return keys.map(key => looks.get(key)).find(Boolean) ?? (isServed ? 'running' : 'off')
+  })
 }

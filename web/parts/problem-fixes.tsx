@@ -1,23 +1,25 @@
 // The buttons below a problem on the overview. The overview loads this module only if it has
 // problems to show.
 import type { ConsoleTaskRow } from '../../proto/console.ts'
+import type { Problem } from '../../proto/index.ts'
 import { control } from '../live/call.ts'
+import { containers } from '../live/containers.ts'
 import { useQuery } from '../live/query.ts'
 import { now, services, tasksByService } from '../live/store.ts'
-import type { Problem } from '../model/problems.ts'
+import { problemHref } from '../model/problems.ts'
 import { currentFailure, pendingTask } from '../model/trouble.ts'
 import { canPerform, EnvironmentFix, SuggestedFix } from './fixes.tsx'
 import { TaskEnvironmentFix } from './last-lines.tsx'
 
-export function ProblemFixes({
-  problem: { serviceId, owner, href, lines = [] },
-}: {
-  readonly problem: Problem
-}) {
+export function ProblemFixes({ problem }: { readonly problem: Problem }) {
+  const { code, kind, id, output } = problem
+  const crashing = code === 'crash-loop' && containers.value.find(each => each.id === id)
   return (
     <div class="actions">
-      {serviceId !== undefined && <ServiceFixes serviceId={serviceId} />}
-      {owner !== undefined && <EnvironmentFix lines={lines} href={href} stack={owner} />}
+      {kind === 'service' && <ServiceFixes serviceId={id} />}
+      {crashing && (
+        <EnvironmentFix lines={output} href={problemHref(problem)} stack={crashing.owner} />
+      )}
     </div>
   )
 }

@@ -77,6 +77,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.removeService': rule(OPERATORS, ['deploy', 'service']),
   'Control.getTask': rule(OPERATORS, ['view', 'contents']),
   'Control.listTasks': rule(OPERATORS, ['view', 'contents']),
+  'Control.listProblems': rule(OPERATORS, ['view', 'contents']),
   'Control.listRoutes': rule(OPERATORS, ['view', 'contents']),
   'Control.explainTask': rule(OPERATORS, ['view', 'task']),
   'Control.rebalance': rule(OPERATORS, ['nodes', 'everything']),

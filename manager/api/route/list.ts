@@ -31,7 +31,7 @@ export async function listRoutes(
   }
 }
 
-function storedStatus(
+export function storedStatus(
   deps: ControlDeps,
   tx: ReadTx,
   request: ListRoutesRequest,

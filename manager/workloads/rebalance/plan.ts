@@ -14,7 +14,7 @@ import { nodeName } from '../../../services/model/object-names.ts'
 import { observedState, taskName } from '../../../services/model/task.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
-import { isSpread, isMoveSource, immovableReason } from './eligible.ts'
+import { isSpread, isMoveSource, immovableReason } from '../../../services/model/rebalance.ts'
 import { NodeLoads, type MoveGain, gainOf, isBetter } from './gain.ts'
 
 /** Maximum number of target nodes to consider for a task. */

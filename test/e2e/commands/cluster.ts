@@ -115,6 +115,8 @@ export const DISSOLVING: readonly CommandScenario[] = [
     c.t.match(recovery, { code: 1, stderr: /leader/ }, 'a cluster with a quorum is not recovered')
     await c.cluster.stopDaemon(c.h2)
     await c.until('manager status', /There is no quorum/)
+    const status = await c.cluster.skein(c.h1, 'status')
+    c.t.match(status, { code: 9, stdout: /has no leader[^]*skein cluster recover/ })
     // The agent's session outlasts the quorum by a moment.
     await until(
       async () => (await c.cluster.skein(c.h1, 'node', 'unfence', '--yes')).code === 0,

@@ -1,4 +1,5 @@
-import { type CommandScenario, scenario } from './scenario.ts'
+import { Exit } from '../../../cli/failure.ts'
+import { type CommandScenario, SLEEPER, scenario } from './scenario.ts'
 
 export const GENERAL: readonly CommandScenario[] = [
   scenario('help', async c => {
@@ -17,6 +18,28 @@ export const GENERAL: readonly CommandScenario[] = [
   scenario('info', async c => {
     await c.ok('', /h1/)
     await c.failsWithoutDaemon()
+  }),
+  scenario('status', async c => {
+    await c.ok('', /^No problems$/m)
+    await c.skein(
+      'service create --detach --name broken --restart-condition none skein/tools:1 false',
+    )
+    await c.until('service ps broken', /Shutdown +Failed/)
+    const found = { exit: Exit.PROBLEMS }
+    await c.fails('', /service broken +is missing 1 task\n +next: skein why broken/, found)
+    await c.fails('--format json', /"Code": ?"replicas-missing"/, found)
+    await c.skein('service rm broken')
+    await c.skein('node update --availability pause h2')
+    await c.skein('node update --availability pause h3')
+    await c.skein(`service create --name pair --replicas 2 --update-monitor 200ms ${SLEEPER}`)
+    await c.ok('', /^No problems$/m)
+    await c.skein('node update --availability active h2')
+    await c.skein('node update --availability active h3')
+    await c.fails('', /has all of its 2 replicas on h1\n +next: skein rebalance pair/, found)
+    await c.skein('rebalance pair')
+    await c.ok('', /^No problems$/m)
+    await c.skein('service rm pair')
+    await c.ok('--format json', /"Problems": ?\[\]/)
   }),
   scenario('doctor', async c => {
     await c.ok('', /engine/i)

@@ -6,6 +6,7 @@ import {
   defaultBackup,
   lastSuccessMs,
 } from '../../../services/model/backup-destinations.ts'
+import { needsBackups } from '../../../services/status/backups.ts'
 import { may } from '../../live/permissions.ts'
 import { named, now } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
@@ -22,7 +23,7 @@ import { FailOverNow, FailoverProblem, failoverSummary } from './failover.tsx'
 import { isNodeLost, mayRestore, Restore, RestoreLost } from './restore.tsx'
 import { AgeBadge, Outcome } from './results.tsx'
 import { destinationText, ScheduleBackups } from './schedule.tsx'
-import { backupUrgency, needsBackups, scheduleSummary, mostUrgentBackup } from './status.ts'
+import { backupUrgency, scheduleSummary, mostUrgentBackup } from './status.ts'
 import { CreateTarget, Targets } from './targets.tsx'
 import { useTargets } from './use-targets.ts'
 import { Warnings } from './warnings.tsx'

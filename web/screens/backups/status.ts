@@ -20,11 +20,6 @@ export function setAsideFrom({ spec }: Volume): string | undefined {
   return spec?.annotations?.labels[SET_ASIDE_LABEL]
 }
 
-/** Whether the volume has backup settings, or current data that should be backed up. */
-export function needsBackups(volume: Volume): boolean {
-  return volume.backup !== null || (volume.copies.length > 0 && setAsideFrom(volume) === undefined)
-}
-
 /** Rates the age of the last successful backup. */
 export function backupAge(backup: VolumeBackup | null, nowMs: number): BackupAge {
   if (!backup) return { tone: 'wait', text: 'Not backed up' }

@@ -1,14 +1,17 @@
 import { CertificateIssuer, type CertificateListing } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { dueText } from '../../../services/format/route-status.ts'
-import { certificateStatus, nextAttemptMs } from '../../../services/routes/certificate-status.ts'
+import {
+  certificateStatus,
+  isExpiring,
+  nextAttemptMs,
+} from '../../../services/routes/certificate-status.ts'
 import { control } from '../../live/call.ts'
-import { loadCertificates } from '../../live/certificates.ts'
 import { may } from '../../live/permissions.ts'
 import { usePoll } from '../../live/poll.ts'
 import { now, tables } from '../../live/store.ts'
 import { plain } from '../../model/ansi.ts'
-import { certificateLook, isExpiring } from '../../model/certificates.ts'
+import { certificateLook } from '../../model/certificates.ts'
 import { stackOf } from '../../model/rights.ts'
 import { routePauseMs } from '../../model/routes.ts'
 import { Action } from '../../parts/action.tsx'
@@ -45,7 +48,10 @@ const COLUMNS: readonly Column<CertificateListing>[] = [
 ]
 
 export function Certificates() {
-  const { data, error } = usePoll(loadCertificates, ({ length }) => routePauseMs(length))
+  const { data, error } = usePoll(
+    async () => (await control.listCertificates({})).certificates,
+    ({ length }) => routePauseMs(length),
+  )
   return (
     <Section title="Certificates">
       <p class="error" role="alert">

@@ -2,7 +2,6 @@
 // after the problems, so that they appear first on a slow connection.
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { useDays } from '../../live/day.ts'
-import { useCertificateProblems } from '../../live/domain-problems.ts'
 import { useEvents } from '../../live/events.ts'
 import { nodes, services } from '../../live/store.ts'
 import { attentionFirst } from '../../model/attention.ts'
@@ -79,7 +78,6 @@ function ServiceList({ views }: { readonly views: readonly ServiceView[] }) {
 function RecentEvents() {
   const [periodMs, setPeriod] = useState(FIRST_MS)
   const { events, isLoaded, error } = useEvents(undefined, periodMs)
-  useCertificateProblems(events)
   const groups = useMemo(() => groupsOf(events).slice(0, SHOWN_EVENTS), [events])
   const isShort = isLoaded && groups.length < SHOWN_EVENTS
   useEffect(() => {

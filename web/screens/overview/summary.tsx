@@ -1,15 +1,21 @@
 // The overview's tiles, which count the cluster's objects and link to their pages.
 import { Boxes, Container, Globe, type LucideIcon, Server } from 'lucide-preact'
+import { control } from '../../live/call.ts'
 import { containers } from '../../live/containers.ts'
-import { polledRoutes } from '../../live/routes.ts'
-import { certificateProblems, nodes, services } from '../../live/store.ts'
+import { usePoll } from '../../live/poll.ts'
+import { nodes, problems, services } from '../../live/store.ts'
 import { nodeDisplayState } from '../../model/display-state.ts'
 import { domainStates, type Tally, tallyOf } from '../../model/tally.ts'
 import { Status } from '../../parts/shape.tsx'
 import './summary.css'
 
+const ROUTES_PAUSE_MS = 30_000
+
 export function Summary() {
-  const { routes, error = '' } = polledRoutes.value
+  const { data, error } = usePoll(
+    () => control.listRoutes({}),
+    () => ROUTES_PAUSE_MS,
+  )
   const nodeStates = nodes.value.map(node => nodeDisplayState(node)[0])
   return (
     <ul class="summary" aria-label="Summary">
@@ -33,7 +39,7 @@ export function Summary() {
       <Tile
         name="Domains"
         icon={Globe}
-        tally={routes && tallyOf(domainStates(routes, certificateProblems.value), 'routed')}
+        tally={data && tallyOf(domainStates(data.routes, problems.value), 'routed')}
         error={error}
       />
     </ul>

@@ -36,14 +36,14 @@ export function ServicePage({ id }: { readonly id: string }) {
         <p>This service was removed or never existed.</p>
       </Page>
     )
-  const { service, name, stack, look, text, sentence } = view
+  const { service, name, stack, look, text, detail } = view
   const all = tasksByService.value.get(service.id) ?? []
   const pending = pendingTask(view)
   const failed = currentFailure(view, all, now.value)
   const isCrashing = failed !== undefined && view.tasks.some(({ crashes }) => crashes > 0)
   const isExplainedBelow =
     pending !== undefined || isCrashing || (isRolloutHeld(service) && look !== 'failed')
-  const status = isExplainedBelow ? text : sentence.replace(/^(is|has)( an?)? /, '')
+  const status = isExplainedBelow ? text : detail
   return (
     <Page
       title={name}

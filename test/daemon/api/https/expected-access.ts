@@ -47,7 +47,7 @@ export const METHOD_ACCESS = byEntry({
     Local.info, Control.getCluster, Control.getManagerStatus, Control.getNode, Control.listNodes
     Control.getService, Control.listServices, Control.listRevisions, Control.listRoutes
     Control.getTask, Control.listTasks, Control.explainTask, Control.planDrain, Control.getUsage
-    Control.getRouteTraffic
+    Control.getRouteTraffic, Control.listProblems
     Control.getNetwork, Control.listNetworks, Control.explainName, Control.explainPath
     Control.getSecret, Control.listSecrets, Control.getConfig, Control.listConfigs
     Control.listCertificates

@@ -2,7 +2,7 @@
 // loss is announced.
 // Method: run the leader's loops with in-memory agents, in virtual time.
 import t from 'tap'
-import { immovableReason } from '../../../../manager/workloads/rebalance/eligible.ts'
+import { immovableReason } from '../../../../services/model/rebalance.ts'
 import {
   type ServiceSpecInit,
   TaskState,

@@ -5,10 +5,10 @@ import {
   PlacementStrategy,
   RestartCondition,
   type Service,
-} from '../../../proto/index.ts'
-import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
-import { isPaused, isUpdating } from '../../../services/model/update.ts'
-import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
+} from '../../proto/index.ts'
+import { exclusiveReason } from './task-shutdown.ts'
+import { isPaused, isUpdating } from './update.ts'
+import { hasKeptVolumes } from './kept-volumes.ts'
 
 /**
  * Whether tasks may be moved off the node. Drained nodes are excluded because they are emptied

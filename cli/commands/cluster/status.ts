@@ -1,0 +1,65 @@
+import { Command } from 'commander'
+import type { Problem } from '../../../proto/index.ts'
+import { pluralize } from '../../../services/format/counted.ts'
+import { namesText } from '../../../services/format/route-status.ts'
+import type { CommandContext } from '../../context.ts'
+import { Exit, Failure } from '../../failure.ts'
+import { renderObject } from '../../output/object.ts'
+import { formatOption, type ReportFlags, timeReport } from '../../output/report.ts'
+import { table } from '../../output/table.ts'
+
+/** `status` lists the problems that the console's overview shows, each with its remedy. */
+export function command(context: CommandContext): Command {
+  return new Command('status')
+    .description('List the problems that need attention and how to fix them; exit with 9 if any')
+    .addOption(formatOption())
+    .action(async ({ format }: ReportFlags) => {
+      const api = await context.connect()
+      const { problems, volumesWithoutBackup: bare } = await api.control.listProblems({})
+      if (format !== undefined) {
+        const report = { Problems: problems.map(problemReport), VolumesWithoutBackup: bare }
+        context.stdout.write(renderObject(report, format))
+      } else {
+        const rows = [['SEVERITY', 'OBJECT', 'PROBLEM'], ...problems.flatMap(problemRows)]
+        context.stdout.write(problems.length > 0 ? table(rows) : 'No problems\n')
+        if (bare.length > 0)
+          context.stdout.write(
+            `\nVolumes without backups: ${namesText(bare)}; see: skein volume backup --help\n`,
+          )
+      }
+      if (problems.length > 0)
+        throw new Failure(`found ${pluralize(problems.length, 'problem')}`, { exit: Exit.PROBLEMS })
+    })
+}
+
+function problemRows({ severity, kind, name, message, output, remedy }: Problem): string[][] {
+  return [
+    [severity, kind === 'cluster' ? kind : `${kind} ${name}`, message],
+    ...output.map(line => ['', '', `| ${line}`]),
+    ['', '', `next: ${remedy}`],
+  ]
+}
+
+function problemReport(problem: Problem): object {
+  const { running, desired, tasks, failures, expiresAtMs = 0, nodes = [] } = problem.fields ?? {}
+  return {
+    Code: problem.code,
+    Severity: problem.severity,
+    Kind: problem.kind,
+    ID: problem.id,
+    Name: problem.name,
+    Stack: problem.stack,
+    Message: `${problem.name} ${problem.message}`,
+    Remedy: problem.remedy,
+    Output: problem.output,
+    Since: timeReport(problem.sinceMs),
+    Fields: {
+      Running: running ?? null,
+      Desired: desired ?? null,
+      Tasks: tasks ?? null,
+      Failures: failures ?? null,
+      Expires: timeReport(expiresAtMs),
+      Nodes: nodes,
+    },
+  }
+}

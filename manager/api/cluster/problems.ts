@@ -1,0 +1,88 @@
+import type { ListProblemsResponse, ManagerFacts } from '../../../proto/index.ts'
+import type { Caller } from '../../../proto/service.ts'
+import { displayName } from '../../../services/model/object-names.ts'
+import { needsBackups } from '../../../services/status/backups.ts'
+import { type Finding, type Problem, problemOf } from '../../../services/status/problem.ts'
+import { CLUSTER_NAME, problemsOf } from '../../../services/status/problems.ts'
+import { type Principal, userOf } from '../../access/principal.ts'
+import { allowsHostName } from '../../access/host-names.ts'
+import { mayView } from '../../access/response-filter.ts'
+import type { Kind, ReadTx } from '../../state/store/types.ts'
+import { certificateListings } from '../certificate.ts'
+import type { ControlDeps } from '../deps.ts'
+import { storedStatus } from '../route/list.ts'
+
+const ALL_ROUTES = { address: '', ownerIds: [], checkDns: false, checkNodes: false }
+
+const NO_LEADER: Finding = {
+  code: 'no-leader',
+  message:
+    'has no leader that this manager can reach; containers keep running, but nothing can be changed or rescheduled, and other problems are unknown',
+  remedy:
+    'start the managers that skein manager status lists as unreachable; if a majority is lost for good, see: skein cluster recover --help',
+}
+
+const DISK_FULL: Finding = {
+  code: 'leader-disk-full',
+  message: "rejects changes, because the leader's disk is nearly full",
+  remedy: 'free up disk space on the leader, which skein manager status shows',
+}
+
+/**
+ * Lists the problems that the caller may view. Any manager serves the call, so that the lack of a
+ * leader is reported as a problem instead of an error.
+ */
+export async function listProblems(
+  deps: ControlDeps,
+  _request: object,
+  caller: Caller,
+): Promise<ListProblemsResponse> {
+  const { id } = deps.store.view(tx => tx.cluster())
+  const cluster = { kind: 'cluster', id, name: CLUSTER_NAME, stack: '' }
+  try {
+    await deps.current?.()
+  } catch {
+    const { trouble = '', oneSuffices } = deps.raft?.status() ?? {}
+    const remedy = oneSuffices ? "restore the managers' access to etcd" : NO_LEADER.remedy
+    const problem = problemOf(cluster, { ...NO_LEADER, remedy, output: [trouble] })
+    return { problems: [problem], volumesWithoutBackup: [] }
+  }
+  const ofLeader = (await leaderFacts(deps))?.diskLow ? [problemOf(cluster, DISK_FULL)] : []
+  return deps.store.view(tx => {
+    const nowMs = deps.clock.now()
+    const user = userOf(tx, caller, nowMs)
+    const problems = problemsOf(tx, {
+      nowMs,
+      oneSuffices: deps.raft?.status().oneSuffices ?? false,
+      routes: storedStatus(deps, tx, ALL_ROUTES, caller),
+      certificates: certificateListings(tx),
+    })
+    return {
+      problems: [...ofLeader, ...problems.filter(each => !user || isVisible(tx, user, each))],
+      volumesWithoutBackup: tx
+        .list('volume')
+        .filter(each => !each.backup && needsBackups(each))
+        .filter(each => !user || mayView(tx, user, 'volume', each))
+        .map(displayName),
+    }
+  })
+}
+
+/** Returns undefined if the leader does not respond, which the next call reports if it persists. */
+async function leaderFacts({ raft }: ControlDeps): Promise<ManagerFacts | undefined> {
+  if (!raft) return undefined
+  const { raftId, leader, peers } = raft.status()
+  if (leader === raftId) return raft.facts()
+  const peer = peers.find(each => each.raftId === leader)
+  return peer && raft.fetchFacts(peer.address).catch(() => undefined)
+}
+
+/** A user who is limited to some stacks sees only the problems of those stacks. */
+function isVisible(tx: ReadTx, user: Principal, { kind, id }: Problem): boolean {
+  // The routes have already been selected for the caller.
+  if (kind === 'route' || user.rights.allowsAllStacks('view')) return true
+  if (kind === 'node' || kind === 'cluster') return false
+  if (kind === 'certificate') return allowsHostName(tx, user, 'view', id)
+  const object = tx.get(kind as Kind, id)
+  return object !== undefined && mayView(tx, user, kind as Kind, object)
+}

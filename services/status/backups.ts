@@ -1,0 +1,69 @@
+// The problems of volumes and backups.
+import type { Volume, VolumeBackup } from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { backupsOf, destinationName } from '../model/backup-destinations.ts'
+import { displayName } from '../model/object-names.ts'
+import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
+import type { Finding } from './problem.ts'
+
+/** Whether the volume has backup settings, or current data that should be backed up. */
+export function needsBackups({ backup, copies, spec }: Volume): boolean {
+  const isSetAside = spec?.annotations?.labels[SET_ASIDE_LABEL] !== undefined
+  return backup !== null || (copies.length > 0 && !isSetAside)
+}
+
+export function volumeFindings(volume: Volume): readonly (Finding | false)[] {
+  const { move, failoverObstacle } = volume
+  const name = shellQuote(displayName(volume))
+  const backups = backupsOf(volume)
+  const exposed = backups.flatMap(({ copiesError, damage }) => [
+    ...(copiesError === '' ? [] : [copiesError]),
+    // A damaged copy on a node is repaired automatically.
+    ...damage.filter(({ nodeId }) => nodeId === '').map(({ detail }) => detail),
+  ])
+  const commandFor = (backup: VolumeBackup): string =>
+    `skein volume backup ${name}${backups.length > 1 ? ` --to ${shellQuote(destinationName(volume, backup))}` : ''}`
+  return [
+    Boolean(move?.error) && {
+      code: 'restore-failed',
+      message: 'could not be restored',
+      remedy: `run skein volume rm ${name} and restore the backup again`,
+      output: [move?.error ?? ''],
+    },
+    failoverObstacle !== '' && {
+      code: 'failover-blocked',
+      message: 'is on a lost node and cannot fail over',
+      remedy: `restore the node, or see: skein volume inspect ${name}`,
+      output: [failoverObstacle],
+    },
+    ...backupFindings(backups, commandFor),
+    exposed.length > 0 && {
+      code: 'backup-unprotected',
+      message: 'has backups that are damaged or have too few copies',
+      remedy: `skein volume inspect ${name}`,
+      output: exposed,
+    },
+  ]
+}
+
+/** @param commandFor returns the command that backs up to the destination now */
+export function backupFindings(
+  backups: readonly VolumeBackup[],
+  commandFor: (backup: VolumeBackup) => string,
+): readonly (Finding | false)[] {
+  const failed = backups.filter(({ error, cancelled }) => error !== '' && !cancelled)
+  const late = backups.filter(backup => backup.late && !failed.includes(backup))
+  return [
+    failed.length > 0 && {
+      code: 'backup-failed',
+      message: 'could not be backed up',
+      remedy: `fix the cause, then run: ${failed.map(commandFor).join('; ')}`,
+      output: failed.map(({ error }) => error),
+    },
+    late.length > 0 && {
+      code: 'backup-overdue',
+      message: 'has not been backed up for twice its backup interval',
+      remedy: late.map(commandFor).join('; '),
+    },
+  ]
+}

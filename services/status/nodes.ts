@@ -1,0 +1,136 @@
+// The problems of nodes, managers and the paths between nodes.
+import { type Node, NodeAvailability, NodeState, Reachability } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { pluralize } from '../format/counted.ts'
+import { dueText, namesText } from '../format/route-status.ts'
+import {
+  type BrokenPath,
+  brokenPathRemedy,
+  brokenPaths,
+  sortedNodeNames,
+} from '../model/broken-paths.ts'
+import { nodeReference } from '../model/node.ts'
+import { nodeName } from '../model/object-names.ts'
+import { tolerance } from '../model/quorum.ts'
+import { isRunnable } from '../model/task.ts'
+import type { Finding, StatusState } from './problem.ts'
+
+const EXPIRING_MS = 7 * 86_400_000
+/** A certificate is normally renewed long before only this share of its lifetime is left. */
+const EXPIRING_SHARE = 0.1
+
+export function nodeFindings(
+  state: StatusState,
+  { nowMs, oneSuffices }: { readonly nowMs: number; readonly oneSuffices: boolean },
+): readonly (readonly [Node, readonly (Finding | false | undefined)[]])[] {
+  const nodes = state.list('node')
+  const paths = groupBy(brokenPaths(nodes), ({ to }) => to.id)
+  const voters = nodes.filter(({ manager }) => manager && !manager.learner)
+  const lost = voters.filter(({ manager }) => manager?.reachability === Reachability.UNREACHABLE)
+  const { spare } = tolerance(voters.length, voters.length - lost.length, oneSuffices)
+  return nodes.map(node => {
+    const name = shellQuote(nodeReference(node, state.byName('node', nodeName(node))))
+    const absence = absenceFinding(state, node, name)
+    // A host is one problem, even if both its agent and its manager are lost.
+    const own = lost.includes(node) ? lostManagerFinding(absence, spare, oneSuffices) : absence
+    if (absence || isAbsent(node)) return [node, [own]]
+    return [node, [own, ...hostFindings(state, node, name, nowMs), pathFinding(paths.get(node.id))]]
+  })
+}
+
+function isAbsent({ status }: Node): boolean {
+  return status?.state === NodeState.DOWN || status?.state === NodeState.DISCONNECTED
+}
+
+function absenceFinding(state: StatusState, node: Node, name: string): Finding | undefined {
+  const { message = '', sinceMs = 0 } = node.status ?? {}
+  if (!isAbsent(node) && node.status?.state !== NodeState.SUSPECT) return undefined
+  const tasks = state.tasksOnNode(node.id).filter(isRunnable).length
+  // A drained worker may be shut down for maintenance.
+  if (node.spec?.availability === NodeAvailability.DRAIN && tasks === 0 && !node.manager)
+    return undefined
+  const remedy = 'start the host and its daemon (systemctl start skein)'
+  if (!isAbsent(node)) {
+    const message = 'is not responding; its tasks have not been rescheduled yet'
+    return { code: 'node-unresponsive', message, remedy, sinceMs, tasks }
+  }
+  const left = tasks === 0 ? '' : `; ${pluralize(tasks, 'task')} may still be running there`
+  const demote = node.manager ? `skein node demote ${name}, then ` : ''
+  return {
+    code: 'node-down',
+    message: `is down${message && `: ${message}`}${left}`,
+    remedy: `${remedy}; if it is gone for good, run: ${demote}skein node rm ${name}`,
+    sinceMs,
+    tasks,
+  }
+}
+
+function lostManagerFinding(own: Finding | undefined, spare: number, isEtcd: boolean): Finding {
+  const finding = own ?? {
+    code: 'manager-unreachable',
+    message: 'is unreachable as a manager',
+    remedy: 'skein manager status',
+  }
+  if (spare > 0) {
+    const outlook = `the cluster tolerates ${pluralize(spare, 'more manager failure')}`
+    return { ...finding, message: `${finding.message}; ${outlook}` }
+  }
+  const outlook = isEtcd
+    ? 'only one manager is left'
+    : 'one more manager failure would cause a loss of quorum'
+  return { ...finding, severity: 'critical', message: `${finding.message}; ${outlook}` }
+}
+
+function hostFindings(
+  state: StatusState,
+  { status, description, drain, certificateExpiresAtMs: expiresAtMs }: Node,
+  name: string,
+  nowMs: number,
+): readonly (Finding | false)[] {
+  const { proxy, diskPressure = '' } = description ?? {}
+  const validityMs = state.cluster().spec?.certificateValidityMs || Infinity
+  const isExpiring = expiresAtMs - nowMs < Math.min(EXPIRING_MS, validityMs * EXPIRING_SHARE)
+  return [
+    status?.state === NodeState.UNABLE && {
+      code: 'node-unable',
+      message: `is unable to start tasks: ${status.message}`,
+      remedy: `on ${name}, run: skein doctor`,
+      sinceMs: status.sinceMs,
+    },
+    diskPressure !== '' && {
+      code: 'node-disk-pressure',
+      message: `accepts no new tasks: ${diskPressure}`,
+      remedy: `free up disk space on ${name}`,
+    },
+    Boolean(proxy?.problem) && {
+      code: 'proxy-failing',
+      message: proxy?.running ? 'cannot apply the latest routes' : 'cannot start its proxy',
+      remedy: proxy?.next ? `on ${name}: ${proxy.next}` : 'skein proxy status',
+      output: [proxy?.problem ?? ''],
+    },
+    expiresAtMs > 0 &&
+      isExpiring && {
+        code: 'node-certificate-expiring',
+        message:
+          expiresAtMs < nowMs
+            ? 'has an expired certificate'
+            : `has not renewed its certificate, which expires ${dueText(expiresAtMs, nowMs)}`,
+        remedy: `on ${name}, look for the cause in: journalctl -u skein`,
+        expiresAtMs,
+      },
+    drain?.failed === true && {
+      code: 'drain-stopped',
+      message: 'has a drain that stopped, because a volume could not be moved',
+      remedy: `skein node drain --move-data ${name}`,
+      sinceMs: drain.startedAtMs,
+    },
+  ]
+}
+
+function pathFinding(paths: readonly BrokenPath[] = []): Finding | undefined {
+  if (!paths[0]) return undefined
+  const nodes = sortedNodeNames(paths.flatMap(({ from }) => from))
+  const message = `cannot be reached from ${namesText(nodes)} over the overlay network`
+  return { code: 'path-broken', message, remedy: brokenPathRemedy(paths[0]), nodes }
+}

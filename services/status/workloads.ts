@@ -1,0 +1,228 @@
+// The problems of services, jobs and standalone containers.
+import {
+  JobResult,
+  RolloutPhase,
+  type Service,
+  type StandaloneContainer,
+  type Task,
+  TaskState,
+} from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { pluralize } from '../format/counted.ts'
+import { backupsOf } from '../model/backup-destinations.ts'
+import { hasCrashed, LOOP_FROM, STABLE_RUN_MS } from '../model/crash.ts'
+import { joinedService } from '../model/joined.ts'
+import { acceptsTasks } from '../model/node.ts'
+import { displayName } from '../model/object-names.ts'
+import { abandonedTask } from '../model/restart.ts'
+import { effectiveService, WAIT_LIMIT_MS } from '../model/rollout.ts'
+import { isJob } from '../model/service.ts'
+import {
+  appliedAtMs,
+  byAge,
+  createdAtMs,
+  isDesired,
+  isRunnable,
+  isVacating,
+  observedState,
+} from '../model/task.ts'
+import { isPaused, isPausedManually, isRollback, pauseText } from '../model/update.ts'
+import type { Finding, StatusState } from './problem.ts'
+import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
+
+/** The time that the control loops get to create and place a task. */
+const SETTLE_MS = 5_000
+/** The shortest run that ends a crash loop. */
+const RECOVERY_MS = 60_000
+
+/** The tasks of one slot, or of one node for a global service, oldest first. */
+type Slot = readonly Task[]
+
+/** Returns the most specific reason why the service is not running as specified. */
+export function serviceFinding(
+  state: StatusState,
+  service: Service,
+  nodes: NodesById,
+  nowMs: number,
+): Finding | undefined {
+  const { spec, rollout, blockedBy } = service
+  // A failed hook is reported as a problem of the service that it belongs to.
+  if (!spec || service.stopped || rollout?.hookOf) return undefined
+  const name = shellQuote(displayName(service))
+  const remedy = `skein why ${name}`
+  if (blockedBy !== '') return { code: 'blocked', message: `is stuck: ${blockedBy}`, remedy }
+  const tasks = state.tasksOfService(service.id)
+  const { running, desired, unknown } = countReplicas(service, tasks, nodes)
+  if (spec.mode === 'replicated' && desired === 0) return undefined
+  if (rollout?.phase === RolloutPhase.ROLLOUT_STOPPED)
+    return {
+      code: 'rollout-stopped',
+      message: 'was not started, because its first rollout failed',
+      remedy: `fix the cause and deploy again; for details, run: ${remedy}`,
+      output: [...rollout.logLines.slice(-3), rollout.message],
+    }
+  const slots = [...groupBy(tasks.toSorted(byAge), task => task.slot || task.nodeId).values()]
+  const stuck = slots.flatMap(slot => slot.filter(task => isStuck(state, task, slot, nowMs)))
+  const counts = { running, desired }
+  const severity = running === 0 && !isJob(spec) ? 'critical' : undefined
+  const known = crashFinding(slots, name, nowMs) ?? pauseFinding(service, name)
+  if (known) return { ...known, ...counts }
+  if (stuck[0]) {
+    const subject = stuck.length === 1 ? 'a pending task' : `${stuck.length} pending tasks`
+    const reason = stuck[0].explanation?.summary || stuck[0].status?.error || ''
+    const message = `has ${subject}${reason && `: ${reason}`}`
+    const sinceMs = createdAtMs(stuck[0])
+    const fields = { ...counts, tasks: stuck.length }
+    return { code: 'tasks-pending', severity, message, remedy, sinceMs, ...fields }
+  }
+  if (isJob(spec)) return jobFinding(service, name)
+  const unhealthy = tasks.filter(task => isUnhealthy(task, nodes)).length
+  if (unhealthy > 0) {
+    const message = `has ${pluralize(unhealthy, 'unhealthy task')}`
+    return { code: 'unhealthy', message, remedy, tasks: unhealthy, ...counts }
+  }
+  // Tasks on an unreachable node are part of that node's problem, unless no other task is running.
+  const missing =
+    running === 0 && unknown > 0 ? desired : missingTasks(service, slots, nodes, nowMs)
+  if (missing <= 0) return undefined
+  const message = `is missing ${pluralize(missing, 'task')}${unknown > 0 ? ' and has tasks on an unreachable node' : ''}`
+  return { code: 'replicas-missing', severity, message, remedy, tasks: missing, ...counts }
+}
+
+function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Finding | undefined {
+  for (const slot of slots) {
+    const [task, previous] = [slot.at(-1), slot.at(-2)]
+    if (!task || !isDesired(task) || task.crashCount < LOOP_FROM) continue
+    // A task that was moved passes on its count, however long ago it last failed.
+    if (previous && !hasCrashed(previous) && !hasCrashed(task)) continue
+    if (hasRecovered(task, previous, nowMs)) continue
+    const { container, error = '' } = previous?.status ?? {}
+    const exit = exitText(container?.exitCode || undefined, container?.oomKilled)
+    return {
+      code: 'crash-loop',
+      message: `has failed ${task.crashCount} times in a row${exit}`,
+      remedy: container?.lastLogLines.length ? `skein logs --tail 20 ${name}` : `skein why ${name}`,
+      output: container?.lastLogLines.length ? container.lastLogLines.slice(-3) : [error],
+      sinceMs: previous && appliedAtMs(previous),
+      failures: task.crashCount,
+    }
+  }
+  return undefined
+}
+
+/** A crash loop lasts until a task has completed, or has run much longer than the previous one. */
+function hasRecovered(task: Task, previous: Task | undefined, nowMs: number): boolean {
+  if (observedState(task) !== TaskState.RUNNING) return observedState(task) === TaskState.COMPLETE
+  const previousMs = previous?.status?.runningAtMs
+    ? appliedAtMs(previous) - previous.status.runningAtMs
+    : 0
+  const neededMs = Math.min(STABLE_RUN_MS, Math.max(RECOVERY_MS, 2 * previousMs))
+  return nowMs - (task.status?.runningAtMs ?? 0) >= neededMs
+}
+
+function exitText(exitCode: number | undefined, isOutOfMemory = false): string {
+  if (exitCode === undefined) return ''
+  return ` (exit code ${exitCode}${isOutOfMemory ? ', out of memory' : ''})`
+}
+
+function pauseFinding(service: Service, name: string): Finding | undefined {
+  if (!isPaused(service)) return undefined
+  const message = `has a paused ${isRollback(service) ? 'rollback' : 'update'}`
+  const resume = `skein service resume ${name}`
+  const finding = { code: 'update-paused', message, output: [pauseText(service)] } as const
+  return isPausedManually(service)
+    ? { ...finding, severity: 'warning', remedy: resume }
+    : { ...finding, remedy: `fix the cause and update the service again, or run: ${resume}` }
+}
+
+/** Whether a task is pending for a reason that is not about to end. */
+function isStuck(state: StatusState, task: Task, slot: Slot, nowMs: number): boolean {
+  if (!isDesired(task) || observedState(task) >= TaskState.ASSIGNED) return false
+  if (nowMs - createdAtMs(task) < SETTLE_MS || task.awaitsMove !== '') return false
+  if (slot.some(other => isVacating(other, state.get('node', other.nodeId)))) return false
+  const container = task.spec?.container
+  // A service that cannot start has a problem of its own.
+  const [joined] = state.byName('service', joinedService(container) ?? '')
+  if (joined && state.tasksOfService(joined.id).some(isStarting)) return false
+  return !container?.mounts
+    .flatMap(({ source, bindVolume }) => state.byName('volume', bindVolume.split('/')[0] || source))
+    .some(each => each.move?.error === '' || backupsOf(each).some(b => b.stoppedSinceMs > 0))
+}
+
+function isStarting(task: Task): boolean {
+  return isDesired(task) && observedState(task) < TaskState.RUNNING
+}
+
+function isUnhealthy(task: Task, nodes: NodesById): boolean {
+  const { state, container } = task.status ?? {}
+  const isKnown = isDesired(task) && !isUnreachable(nodes.get(task.nodeId))
+  return isKnown && state === TaskState.RUNNING && container?.health === 'unhealthy'
+}
+
+/** Counts the slots that have no task which is running or can be expected to start. */
+function missingTasks(
+  service: Service,
+  slots: readonly Slot[],
+  nodes: NodesById,
+  nowMs: number,
+): number {
+  const { spec, meta } = effectiveService(service)
+  if (!spec) return 0
+  if (spec.mode !== 'replicated')
+    return slots.filter(slot => {
+      const last = slot.some(isDesired) ? undefined : abandonedTask(service, slot, nodes)
+      return (
+        last && observedState(last) !== TaskState.SHUTDOWN && acceptsTasks(nodes.get(last.nodeId))
+      )
+    }).length
+  const isOverdue = (task: Task): boolean =>
+    isStarting(task) && nowMs - Math.max(appliedAtMs(task), task.startAfterMs) > WAIT_LIMIT_MS
+  const covered = slots.filter(slot => slot.some(task => isDesired(task) && !isOverdue(task)))
+  const missing = spec.replicated.replicas - covered.length
+  const isJustScaled = nowMs - (meta?.updatedAtMs ?? 0) < SETTLE_MS
+  return isJustScaled ? Math.min(missing, slots.length - covered.length) : missing
+}
+
+/** A failed run remains a problem until a later run succeeds. */
+function jobFinding({ runs }: Service, name: string): Finding | undefined {
+  const last = runs?.ended.findLast(({ result }) => result !== JobResult.RUN_REPLACED)
+  if (!last || last.result === JobResult.RUN_COMPLETE) return undefined
+  const isExpired = last.result === JobResult.RUN_EXPIRED
+  return {
+    code: 'job-failed',
+    message: `had a ${isExpired ? 'run that missed its deadline' : `failed run${exitText(last.exitCode || undefined)}`}`,
+    remedy: `fix the cause, then run: skein job run ${name}`,
+    output: [last.error, ...last.lastLines.slice(-3)],
+    sinceMs: last.endedAtMs,
+  }
+}
+
+/** A stopped container is a problem only if it has used up its restarts. */
+export function containerFinding(
+  state: StatusState,
+  container: StandaloneContainer,
+  nodes: NodesById,
+): Finding | undefined {
+  const task = state.get('task', container.taskId)
+  const status = task?.status?.container
+  if (!task || !status || !isRunnable(task) || isUnreachable(nodes.get(task.nodeId)))
+    return undefined
+  const details = {
+    remedy: `skein why ${shellQuote(displayName(container))}`,
+    output: status.lastLogLines.slice(-3),
+  }
+  const { restarts: failures = 0, exitCode, oomKilled } = status.crashLoop ?? {}
+  if (failures > 0) {
+    const loop =
+      status.state === 'exited'
+        ? `has failed after ${pluralize(failures, 'restart')} and will not be restarted again`
+        : `is crash-looping: restarted ${failures} times`
+    const message = loop + exitText(exitCode, oomKilled)
+    return { code: 'crash-loop', message, failures, ...details }
+  }
+  if (status.state === 'dead') return { code: 'unhealthy', message: 'is dead', ...details }
+  // The engine also marks paused and stopped containers as unhealthy.
+  const isFailing = status.state === 'running' && status.health === 'unhealthy'
+  return isFailing ? { code: 'unhealthy', message: 'is unhealthy', ...details } : undefined
+}

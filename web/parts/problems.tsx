@@ -1,0 +1,62 @@
+import { useState } from 'preact/hooks'
+import type { Problem } from '../../proto/index.ts'
+import { eventsPath } from '../model/moment.ts'
+import { problemHref, problemLook } from '../model/problems.ts'
+import { clock } from '../model/time.ts'
+import { lazy } from './lazy.tsx'
+import { Shape } from './shape.tsx'
+import './problems.css'
+
+const ProblemFixes = lazy(() => import('./problem-fixes.tsx').then(part => part.ProblemFixes), null)
+
+/** The number of problems that are listed until the user asks for all of them. */
+const FIRST_PROBLEMS = 8
+
+/** @param hasFixes whether to look up fixes, which takes a request for each problem */
+function ProblemItem({
+  problem,
+  hasFixes,
+}: {
+  readonly problem: Problem
+  readonly hasFixes: boolean
+}) {
+  const { name, message, output, remedy, sinceMs } = problem
+  const look = problemLook(problem)
+  return (
+    <li>
+      <span class={`mark ${look}`}>
+        <Shape look={look} />
+      </span>
+      <p>
+        <a href={problemHref(problem)}>{name}</a> {message}
+        {output.length > 0 && <samp>{output.join('\n')}</samp>}
+        <small>Next: {remedy}</small>
+      </p>
+      {sinceMs > 0 && <a href={`#${eventsPath(sinceMs)}`}>Events at {clock(sinceMs)}</a>}
+      {hasFixes && <ProblemFixes problem={problem} />}
+    </li>
+  )
+}
+
+export function ProblemList({ all }: { readonly all: readonly Problem[] }) {
+  const [isExpanded, setExpanded] = useState(false)
+  const shown = isExpanded ? all : all.slice(0, FIRST_PROBLEMS)
+  return (
+    <div class="card problems">
+      <ul aria-label="Problems">
+        {shown.map((problem, at) => (
+          <ProblemItem
+            key={`${problem.code} ${problem.id}`}
+            problem={problem}
+            hasFixes={at < FIRST_PROBLEMS}
+          />
+        ))}
+      </ul>
+      {all.length > FIRST_PROBLEMS && (
+        <button type="button" class="quiet" onClick={() => setExpanded(!isExpanded)}>
+          {isExpanded ? 'Show fewer' : `Show all ${all.length}`}
+        </button>
+      )}
+    </div>
+  )
+}
