@@ -25,7 +25,7 @@ import { Router, splitTarget } from '../http/router.ts'
 import type { UserCalls, ConsoleSite } from '../https/site.ts'
 import { bytesFromJson, bytesToJson, callMethod, controlOf } from './bridge.ts'
 import { streamChanges } from './changes.ts'
-import { ContainerClient } from './containers/client.ts'
+import { UserDockerClient } from './containers/client.ts'
 import { launchContainer } from './containers/launch.ts'
 import { ServiceActivityReader } from './day-reader.ts'
 import { DocumentProcess } from './documents/process.ts'
@@ -165,7 +165,7 @@ export function routesOf({
     'POST /api/containers': json(async (call, caller) => {
       calls.precheck('/skein.v1.Control/CreateContainer', caller)
       const body = asObject(await jsonOf(call))
-      const docker = new ContainerClient(calls, caller, clock)
+      const docker = new UserDockerClient(calls, caller, clock)
       const release = launches.acquire()
       const launched = launchContainer({ docker, control: control(caller), clock }, body)
       return { warning: await launched.finally(release) }

@@ -20,7 +20,7 @@ import { dockerResult } from '../docker-result.ts'
 /** Long enough for a slow pull, or for a container with a long stop timeout. */
 const REQUEST_TIMEOUT_MS = 1_800_000
 
-export class ContainerClient {
+export class UserDockerClient {
   readonly #calls: Pick<UserCalls, 'docker'>
   readonly #caller: Caller
   readonly #clock: Clock

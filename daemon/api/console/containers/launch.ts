@@ -12,14 +12,14 @@ import {
 import { STACK_LABEL, stacksOfLabels } from '../../../../services/model/compose-project.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import type { Control } from '../../docker/backend.ts'
-import type { ContainerClient } from './client.ts'
+import type { UserDockerClient } from './client.ts'
 
 /** Enough for a leader election, or for a node's daemon to restart. */
 const UNDO_ATTEMPTS = 10
 const UNDO_RETRY_MS = 2_000
 
 export interface LaunchDeps {
-  readonly docker: ContainerClient
+  readonly docker: UserDockerClient
   readonly control: Pick<Control, 'getContainer'>
   readonly clock: Clock
 }
@@ -66,7 +66,7 @@ async function replace(
 
 /**
  * The trial container pulls the image and tests the settings while the old one is untouched. It
- * never starts. It has the old container's owner, and leaves the static addresses to that container.
+ * never starts. It has the same owner as the old container, but no static addresses.
  */
 function trialBody(body: JsonObject, owner: string): JsonObject {
   const labels = asObject(body['Labels']) as Readonly<Record<string, string>>
