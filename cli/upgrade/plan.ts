@@ -84,6 +84,10 @@ export function checkUpgrade(
     notes.push(
       'there are too few managers to keep quorum while one restarts, so changes will be unavailable during each restart; containers will keep running',
     )
+  if (group.UpgradeToFinish && nodes.some(node => !isWorker(node) && versionOf(node) !== version))
+    notes.push(
+      'the previous upgrade was never finished; this upgrade finishes it, after which you can downgrade by only one version',
+    )
   for (const { spec, move } of volumes)
     if (move) faults.push(`volume ${specName(spec)} is being moved; wait for the move to finish`)
   return { faults, notes }

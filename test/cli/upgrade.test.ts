@@ -90,6 +90,14 @@ t.test('reports what blocks an upgrade', async t => {
   t.match(faults, [/^volume db is being moved/])
 })
 
+t.test('announces that an earlier, unfinished upgrade will be finished', async t => {
+  const group = { ...groupOf(1, 1, 1), UpgradeToFinish: true }
+  const notes = (version: string) =>
+    checkUpgrade({ nodes: [manager('m1', version)], group, volumes: [] }, '1.3.0').notes
+  t.match(notes('1.2.0').join(), /^the previous upgrade was never finished/)
+  t.same(notes('1.3.0'), [], 'the unfinished upgrade is the one to this version')
+})
+
 t.test('upgrade --finish finalizes the upgrade', async t => {
   const { skein, store } = await realControl(t)
   t.match(await skein('upgrade', '--finish'), { code: 1, stderr: /older release: host-m1/ })

@@ -134,7 +134,7 @@ t.test('a read-only path follows the directory of each release', async t => {
 })
 
 t.test('a stack that 0.2 deployed keeps its path and its tasks', async t => {
-  const p = await aPathWorld(t, { 'n1 /app/data': 'directory' })
+  const p = await aPathWorld(t)
   const text = service('db', ['./data:/data'], constrained('n2'))
   // Release 0.2 mounted the client's path on any node, where the engine created it.
   const options = { fileName: 'compose.yml', env: {}, projectName: 'shop', directory: '/app' }
@@ -144,6 +144,7 @@ t.test('a stack that 0.2 deployed keeps its path and its tasks', async t => {
     Object.assign(mount, { source: '/app/data', bindCreateSource: true })
   await p.during(deployStack(p.deps, request, { nodeId: 'test', role: 'local', address: '' }))
   await p.world.run(SECOND)
+  p.disk.set('n1 /app/data', 'directory')
   const before = p.tasks('db').map(({ id }) => id)
   t.same(p.having('/app/data'), ['n1', 'n2'])
   await p.forgetPaths()
