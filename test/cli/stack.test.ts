@@ -9,9 +9,10 @@ import { deployRequest } from '../../services/compose/request/request.ts'
 import { loopDeps } from '../../manager/loops/loop.ts'
 import { stackReconciler } from '../../manager/workloads/stack/keeper.ts'
 import { make } from '../../proto/codec.ts'
-import { TaskState, UpdateState, v1 } from '../../proto/index.ts'
+import { TaskState, UpdateState, v1, type StreamFrame } from '../../proto/index.ts'
 import { aTask } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
+import { duplexPair } from '../../runtime/duplex.ts'
 
 const FILE = (content: string): string =>
   `name: shop\nservices:\n  web:\n    image: img:1\n    configs: [conf]\nconfigs:\n  conf:\n    content: ${content}\n`
@@ -438,8 +439,16 @@ t.test('reads the .env next to the compose file unless --env-file is set', async
 })
 
 t.test('warns about a writable file mount that forces all replicas onto one node', async t => {
-  const { skein, files, store } = await realControl(t, { info: async () => ({ nodeId: 'm1' }) })
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 4 }))
+  const openStream = async () => {
+    const [manager, node] = duplexPair<StreamFrame, StreamFrame>()
+    const data = Buffer.from(JSON.stringify({ '/app/a.conf': { state: 'file' } }))
+    node.send(make(v1.StreamFrame, { httpStatus: 200, data, end: true }))
+    return manager
+  }
+  const local = { info: async () => ({ nodeId: 'm1' }) }
+  const { skein, files, store } = await realControl(t, local, { openStream })
+  const description = make(v1.NodeDescription, { hostname: 'h1', engine: { version: '28.5.2' } })
+  await store.update(tx => tx.update('node', { ...tx.resolve('node', 'm1'), description }))
   files.set('/app/a.conf', 'text')
   const web = (mode: string): string =>
     `services: {web: {image: img:1, scale: 2, volumes: ["./a.conf:/a.conf${mode}"]}}`

@@ -109,6 +109,7 @@ t.test('revisions show what changed and what a rollback would change', async t =
   const serviceId = service?.id ?? ''
   await store.update(tx => {
     tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT })
+    tx.delete('revision', `${serviceId}.1`)
     for (const number of [1, 2]) {
       const spec = { task: { container: { image: `web:${number}` } } }
       const author = ['person:ann', 'm1'][number - 1] ?? ''

@@ -79,8 +79,8 @@ t.test(
   },
 )
 
-t.test('before the upgrade is finished, only a locally built image is pinned by ID', async t => {
-  t.equal((await start({ m1: ['pulled', 3, true], n1: ['built', 2] })).first, '')
+t.test('the newest image is pinned, whether it was pulled or built', async t => {
+  t.equal((await start({ m1: ['pulled', 3, true], n1: ['built', 2] })).first, 'pulled')
   t.equal((await start({ m1: ['pulled', 1, true], n1: ['built', 2] })).first, 'built', 'since')
   t.equal((await start({})).first, '')
   const { build, update } = await start({ m1: ['built', 1] })

@@ -64,6 +64,10 @@ const changes = (steps: Steps): Record<string, string> =>
     (steps ?? []).map(step => [step.name ?? '', StackChange[step.change ?? 0] ?? '']),
   )
 
+/** A retained revision keeps its secrets and configs. */
+const forgetRevisions = ({ store }: Bench): Promise<void> =>
+  store.update(tx => tx.list('revision').forEach(({ id }) => tx.delete('revision', id)))
+
 t.test('a stack is written in one transaction, and unchanged the second time', async t => {
   const b = await bench()
   const before = b.store.version
@@ -216,6 +220,7 @@ t.test(
     const moved = b.store.view(tx => tx.list('service'))[0]?.spec?.task?.container?.configs[0]
     t.not(moved?.configId, container?.configs[0]?.configId)
     t.match(moved?.configName, /^shop_conf-[0-9a-f]{8}$/)
+    await forgetRevisions(b)
     await b.store.update(tx => removeUnused(tx))
     t.equal(names(b, 'config').length, 2, 'a task and the previous spec still use the old version')
     await b.store.update(tx => tx.delete('task', 't1'))
@@ -227,6 +232,7 @@ t.test(
       request({ ...later, services: [aSpec('shop_web', { replicated: { replicas: 2 } })] }),
       caller,
     )
+    await forgetRevisions(b)
     await b.store.update(tx => removeUnused(tx))
     t.same(names(b, 'config'), [moved?.configName])
     const version = b.store.version
@@ -276,6 +282,7 @@ t.test(
     t.same(names(b, 'service'), ['shop_api', 'shop_web'])
     const pruned = await b.control.deployStack(request({ ...less, prune: true }), caller)
     t.match(changes(pruned.steps), { shop_web: 'TAKE_OUT', shop_pw: 'TAKE_OUT' })
+    await forgetRevisions(b)
     await b.store.update(tx => removeUnused(tx))
     t.same(names(b, 'service'), ['shop_api'])
     t.same([...names(b, 'network'), ...names(b, 'secret'), ...names(b, 'config')], [])

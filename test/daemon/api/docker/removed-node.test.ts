@@ -34,7 +34,7 @@ t.test('docker ps lists the lost container until it is removed', async t => {
   t.same(await states(), [])
 })
 
-t.test('a container is pinned to the node on which its bind mount source was created', async t => {
+t.test('a bind mount adds no constraint, because the managers track its path', async t => {
   const engine = (line: string) =>
     line.startsWith('GET /_skein/paths') ? { json: { '/everywhere': 'directory' } } : image(line)
   const api = await rig(t, { m1: engine, w1: engine })
@@ -47,6 +47,6 @@ t.test('a container is pinned to the node on which its bind mount source was cre
       return [spec?.task, tx.get('task', taskId)?.spec].map(each => each?.placement?.constraints)
     })
   }
-  t.same(await constraintsWith('new'), [['node.id==w1'], ['node.id==w1']])
+  t.same(await constraintsWith('new'), [[], []])
   t.same(await constraintsWith('everywhere'), [[], []])
 })

@@ -210,7 +210,10 @@ t.test(
     t.match(out.warnings, [/node host-w1: connection lost; reconnecting/])
     clock.advance(1_000)
     await settle()
-    t.match(asked[2], { nodeId: 'w1', query: { taskIds: ['t1'], tail: -1, sinceMs: 100 } })
+    t.match(asked[2], {
+      nodeId: 'w1',
+      query: { taskIds: ['t1'], tail: -1, taskSinceMs: { t1: 100 } },
+    })
     asked[2]?.stream.send(line('t1', 'one', 100))
     asked[2]?.stream.send(line('t1', 'two', 200))
     asked[2]?.stream.send(line('t1', 'three', 300))
@@ -318,7 +321,6 @@ t.test(
     await settle()
     t.equal(asked.length, 2, 'one stream for all tasks of the node')
     t.same(asked[1]?.query.taskSinceMs, { t1: startMs + 50, t2: startMs })
-    asked[1]?.stream.send(line('t2', 'history', startMs - 1))
     asked[1]?.stream.send(line('t1', 'one', startMs + 50))
     asked[1]?.stream.send(line('t1', 'same time', startMs + 50))
     asked[1]?.stream.send(line('t2', 'during the break', startMs + 10))
@@ -354,7 +356,7 @@ t.test('a follower continues with the next leader, without a lost or repeated li
   role.isLeader = true
   await run(1_000)
   t.equal(asked.length, 2)
-  t.equal(asked[1]?.query.sinceMs, 8_000)
+  t.equal(asked[1]?.query.taskSinceMs['t1'], 8_000)
   asked[1]?.stream.send(line('t1', 'two', 9_000))
   asked[1]?.stream.send(line('t1', 'three', 9_500))
   await run(100)
