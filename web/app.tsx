@@ -33,7 +33,7 @@ const EditService = lazy(() =>
 )
 const TaskPage = lazy(() => import('./screens/services/task.tsx').then(screen => screen.TaskPage))
 const Stacks = lazy(() => import('./screens/stacks/stacks.tsx').then(screen => screen.Stacks))
-const StackPage = lazy(() => import('./screens/stacks/stacks.tsx').then(screen => screen.StackPage))
+const StackPage = lazy(() => import('./screens/stacks/stack.tsx').then(screen => screen.StackPage))
 const Editor = lazy(() => import('./screens/stacks/editor.tsx').then(screen => screen.Editor))
 const DomainsPage = lazy(() =>
   import('./screens/domains/domains.tsx').then(screen => screen.DomainsPage),

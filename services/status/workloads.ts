@@ -178,7 +178,11 @@ function missingTasks(
     }).length
   const isOverdue = (task: Task): boolean =>
     isStarting(task) && nowMs - Math.max(appliedAtMs(task), task.startAfterMs) > WAIT_LIMIT_MS
-  const covered = slots.filter(slot => slot.some(task => isDesired(task) && !isOverdue(task)))
+  // After a stack has been started, a suspended slot is only waiting for its dependencies.
+  const covered = slots.filter(
+    slot =>
+      slot.at(-1)?.leaving?.suspended || slot.some(task => isDesired(task) && !isOverdue(task)),
+  )
   const missing = spec.replicated.replicas - covered.length
   const isJustScaled = nowMs - (meta?.updatedAtMs ?? 0) < SETTLE_MS
   return isJustScaled ? Math.min(missing, slots.length - covered.length) : missing

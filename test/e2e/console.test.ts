@@ -167,7 +167,14 @@ t.test('a deployer can change their own stack and cannot see other stacks', asyn
   t.same(await offered('/managers', 'Managers'), [])
   t.same(await offered('/people', 'Users'), [])
   t.same(await offered('/volumes', 'Volumes'), ['Create volume', 'Create volume'])
-  t.same(await offered('/stacks/demo', 'demo'), ['Edit', 'Logs', 'Remove…', 'Roll back…'])
+  t.same(await offered('/stacks/demo', 'demo'), [
+    'Edit',
+    'Restart…',
+    'Stop…',
+    'Logs',
+    'Remove…',
+    'Roll back…',
+  ])
   t.same(await offered('/services', 'Services'), ['Create service'])
   t.equal(await bobs.getByText('bank').count(), 0)
 

@@ -46,6 +46,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'service revert': 'test/e2e/commands/services.ts',
   'stack rm': 'test/cli/advice.test.ts',
   'stack rollback': 'test/e2e/commands/stacks.ts',
+  'stack start': 'test/e2e/commands/stacks.ts',
   'swarm leave': 'test/e2e/operators.test.ts',
   'swarm update': 'test/cli/advice.test.ts',
   'token rm': 'test/e2e/commands/access.ts',

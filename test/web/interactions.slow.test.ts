@@ -121,10 +121,10 @@ t.test('a service can be found, scaled and restarted with the keyboard', async t
   await page.getByText('shop_api.4').first().waitFor()
   await page.getByRole('button', { name: 'Restart…' }).press('Enter')
   const [restart] = await Promise.all([
-    page.waitForRequest(/updateService$/),
+    page.waitForRequest(/restartService$/),
     page.getByRole('dialog').getByRole('button', { name: 'Restart', exact: true }).press('Enter'),
   ])
-  t.has(restart.postDataJSON(), { spec: { task: { forceUpdate: 1 } }, refreshImage: false })
+  t.equal((await restart.response())?.status(), 200)
   await page.getByText('shop_api: restarting').waitFor()
   t.same(faults, [])
 })

@@ -1,5 +1,5 @@
 // Goal: the stack editor keeps a file as it was uploaded, masks its variables, and never discards
-// an edit without asking.
+// an edit without asking. The stack page shows and controls the whole application.
 // Method: drive the editor in Chromium against an in-process cluster.
 import t from 'tap'
 import { browserFor, watchedPage } from './browser.ts'
@@ -87,5 +87,45 @@ t.test('the editor reports changes that were made outside the file', async t => 
   await press('Use a generated file')
   await press('Plan')
   await heading('No changes')
+  t.same(faults, [])
+})
+
+t.test('the stack page is the home of an application, and stops and starts it', async t => {
+  const file = `name: blog
+services:
+  web:
+    image: blog:1
+    volumes: ['data:/data']
+    x-skein: { routes: [{ host: blog.example.test, port: 80 }] }
+volumes:
+  data:
+`
+  const dialog = page.getByRole('dialog')
+  const confirm = async (verb: string): Promise<void> => {
+    await press(`${verb}…`)
+    await dialog.getByRole('button', { name: verb, exact: true }).click()
+    await dialog.waitFor({ state: 'hidden' })
+  }
+  await page.reload()
+  await page.goto(`http://${host}/#/stacks/new`)
+  await upload('Upload file', Buffer.from(file))
+  await press('Plan')
+  await press('Deploy')
+  await heading('blog')
+  await page.getByRole('link', { name: 'blog.example.test' }).waitFor()
+  await page.getByRole('link', { name: 'blog_data' }).first().waitFor()
+  await page.getByText('1/1').waitFor()
+  await confirm('Stop')
+  await page.getByText('Stopped', { exact: true }).waitFor()
+  t.equal(await page.getByRole('button', { name: 'Restart…' }).count(), 0)
+  await confirm('Start')
+  await page.getByText('1/1').waitFor()
+  await confirm('Restart')
+  await page.getByText('blog: restarting 1 service').waitFor()
+  await page.getByRole('link', { name: 'blog_web', exact: true }).first().click()
+  await press('Scale…')
+  await dialog.getByText('The next deploy of the stack blog undoes this change').waitFor()
+  await page.goto(`http://${host}/#/containers`)
+  await page.getByText(/other containers? belongs? to services/).waitFor()
   t.same(faults, [])
 })

@@ -6,17 +6,12 @@ import { control } from './call.ts'
 
 type Update = Pick<Service, 'id' | 'meta'> & { readonly spec: ServiceSpec | null }
 
-async function update(
-  service: Update,
-  edit: (spec: ServiceSpec) => ServiceSpec,
-  options: { readonly refreshImage?: boolean } = {},
-): Promise<void> {
+async function update(service: Update, edit: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
   if (!service.spec) return
   await control.updateService({
     id: service.id,
     specVersion: service.meta?.specVersion ?? 0,
     spec: edit(service.spec),
-    ...options,
   })
 }
 
@@ -24,18 +19,6 @@ export function scale(service: ConsoleServiceRow, replicas: number): Promise<voi
   return update(
     service,
     spec => ({ ...spec, mode: 'replicated', replicated: { replicas } }) as ServiceSpec,
-  )
-}
-
-/** Recreates all tasks with the same spec and image, following the service's update policy. */
-export function restart(service: ConsoleServiceRow): Promise<void> {
-  return update(
-    service,
-    spec => ({
-      ...spec,
-      task: spec.task && { ...spec.task, forceUpdate: spec.task.forceUpdate + 1 },
-    }),
-    { refreshImage: false },
   )
 }
 

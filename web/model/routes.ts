@@ -30,8 +30,9 @@ export function routeFindings({ routes, nodes }: ListRoutesResponse): readonly R
     reason === '' || state === 'excluded' ? [] : [{ name, reason, next }],
   )
   // A route's problem with the nodes only repeats a node's own problem, if there is one.
-  const ofRoutes = routes.flatMap(({ id: name, problems }) =>
+  const ofRoutes = routes.flatMap(({ id: name, state, problems }) =>
     problems
+      .filter(({ part }) => part !== 'tasks' || state !== 'stopped')
       .filter(({ part }) => part !== 'nodes' || ofNodes.length === 0)
       .map(({ reason, next }) => ({ name, reason, next })),
   )

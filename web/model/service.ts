@@ -1,13 +1,19 @@
 // The view model of a service: its running and desired task counts, and its current status.
 import type { ConsoleServiceRow, ConsoleTaskRow } from '../../proto/console.ts'
-import { type Node, type Problem, RolloutPhase, RolloutVerdict } from '../../proto/index.ts'
+import {
+  type Node,
+  type Problem,
+  RolloutPhase,
+  RolloutVerdict,
+  TaskState,
+} from '../../proto/index.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { projectOfService } from '../../services/model/compose-project.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { isRollback, isUpdating } from '../../services/model/update.ts'
 import type { ProblemCode } from '../../services/status/problem.ts'
-import { countReplicaRows } from '../../services/status/replicas.ts'
+import { countReplicaRows, isUnreachable, type NodesById } from '../../services/status/replicas.ts'
 import { isWanted, displayStateOf, type DisplayState } from './display-state.ts'
 import { problemLook } from './problems.ts'
 
@@ -57,7 +63,7 @@ export function serviceView(
     tasks,
     running,
     wanted,
-    ...(problems.flatMap(problemSummary)[0] ??
+    ...((service.stopped ? stoppedSummary(all, nodes) : problems.flatMap(problemSummary)[0]) ??
       summarizeService({ service, mode, tasks, running, wanted }, looks)),
   }
 }
@@ -71,6 +77,12 @@ const statusSummary = (look: DisplayState, text: string, reason = ''): StatusSum
   text,
   detail: reason === '' ? text : `${text}: ${reason}`,
 })
+
+function stoppedSummary(all: readonly ConsoleTaskRow[], nodes: NodesById): StatusSummary {
+  const isLeft = ({ state, nodeId }: ConsoleTaskRow): boolean =>
+    state <= TaskState.RUNNING && !isUnreachable(nodes.get(nodeId))
+  return all.some(isLeft) ? statusSummary('stopping', 'stopping') : statusSummary('off', 'stopped')
+}
 
 /** Problems that do not keep the service from running have no label, and are not its status. */
 function problemSummary(problem: Problem): readonly StatusSummary[] {
@@ -100,7 +112,6 @@ function summarizeService(
   const { service, tasks, running, wanted } = view
   const { rollout, runs } = service
   const of = (look: DisplayState): number => looks.filter(each => each === look).length
-  if (service.stopped) return statusSummary('off', 'stopped')
   if (rollout && isRolloutHeld(service))
     return statusSummary('starting', HELD[rollout.phase] ?? 'new revision', rollout.message)
   if (isUpdating(service)) {

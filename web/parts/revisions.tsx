@@ -5,8 +5,10 @@ import { shellQuote } from '../../runtime/text.ts'
 import { control, get } from '../live/call.ts'
 import { useCall } from '../live/query.ts'
 import { may } from '../live/permissions.ts'
+import { services } from '../live/store.ts'
 import { Action } from './action.tsx'
 import { Changes } from './changes.tsx'
+import { DeployNotice } from './deploy-notice.tsx'
 import { Section } from './section.tsx'
 import { type Column, Table } from './table.tsx'
 import { Moment } from './time.tsx'
@@ -109,6 +111,9 @@ function rollbackColumn(
               <Changes changes={back} isOpen />
             </>
           )}
+          <DeployNotice
+            objects={services.value.filter(view => view.id === id).map(view => view.service)}
+          />
         </Action>
       ),
   }

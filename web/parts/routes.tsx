@@ -12,6 +12,7 @@ import { control } from '../live/call.ts'
 import { usePoll } from '../live/poll.ts'
 import { now } from '../live/store.ts'
 import { plain } from '../model/ansi.ts'
+import type { DisplayState } from '../model/display-state.ts'
 import { DNS_LABELS, routeFindings, routePauseMs } from '../model/routes.ts'
 import { Loading } from './loading.tsx'
 import { SiteLink } from './port-links.tsx'
@@ -21,6 +22,7 @@ import './routes.css'
 
 /** DNS is checked less often than the rest, because the leader has to resolve every host name. */
 const DNS_PAUSE_MS = 60_000
+const ROUTE_LOOKS: Readonly<Record<string, DisplayState>> = { serving: 'running', stopped: 'off' }
 
 export interface RoutesState {
   /** Undefined until the first response arrives. */
@@ -88,9 +90,7 @@ function columnsFor(nodes: string): readonly Column<RouteStatus>[] {
     },
     {
       head: 'State',
-      cell: ({ state }) => (
-        <Status look={state === 'serving' ? 'running' : 'failed'} text={state} />
-      ),
+      cell: ({ state }) => <Status look={ROUTE_LOOKS[state] ?? 'failed'} text={state} />,
       sort: ({ state }) => state,
     },
     { head: 'Target', cell: route => <Target route={route} />, sort: routeTargetText },

@@ -7,6 +7,7 @@ import { cluster } from '../live/store.ts'
 import { commandLine } from '../model/command-line.ts'
 import { stackOf } from '../model/rights.ts'
 import { Action } from '../parts/action.tsx'
+import { DeployNotice } from '../parts/deploy-notice.tsx'
 import { CheckInput, TextInput, useDraft } from '../parts/inputs.tsx'
 import { StackChoice, stackLabel, stackLabels } from '../parts/stack-choice.tsx'
 
@@ -103,6 +104,7 @@ export function RemoveNetwork({ network }: { readonly network: Network }) {
       }}
     >
       <p>No service uses this network. It cannot be removed while a container is attached.</p>
+      <DeployNotice objects={[network]} />
     </Action>
   )
 }

@@ -11,6 +11,7 @@ import { commandLine } from '../model/command-line.ts'
 import { stackOf } from '../model/rights.ts'
 import { Action, Dialog } from '../parts/action.tsx'
 import { Allowed } from '../parts/allowed.tsx'
+import { DeployNotice } from '../parts/deploy-notice.tsx'
 import { Empty } from '../parts/empty.tsx'
 import { LinesInput, TextInput, useDraft } from '../parts/inputs.tsx'
 import { Page } from '../parts/page.tsx'
@@ -207,6 +208,7 @@ function Remove({ kind, object }: { readonly kind: Kind; readonly object: Secret
       }}
     >
       <p>It is not used by any service.</p>
+      <DeployNotice objects={[object]} />
     </Action>
   )
 }

@@ -8,6 +8,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { control } from '../../live/call.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { Action } from '../../parts/action.tsx'
+import { StackNotice } from '../../parts/deploy-notice.tsx'
 import { useDraft } from '../../parts/inputs.tsx'
 import { destinationText, NewRepositoryInput } from './schedule.tsx'
 import { destinationFlag, volumeCommand, volumeRequest } from './schedule-form.ts'
@@ -84,6 +85,7 @@ export function CancelBackup({ volume, backup }: DestinationProps) {
         Volumes that are backed up together with this one are cancelled too. Earlier backups and the
         schedule are not affected.
       </p>
+      {!backup.manual && <StackNotice stack={volume.policyStack} />}
     </Action>
   )
 }
@@ -105,6 +107,7 @@ export function RemoveSchedule({ volume, backup }: DestinationProps) {
         The volume is backed up one last time, and after that only on request. You can still restore
         its backups.
       </p>
+      {!backup.manual && <StackNotice stack={volume.policyStack} />}
     </Action>
   )
 }

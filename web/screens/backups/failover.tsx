@@ -6,6 +6,7 @@ import { parseDurationMs } from '../../../services/resource/parse.ts'
 import { control } from '../../live/call.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { Action } from '../../parts/action.tsx'
+import { StackNotice } from '../../parts/deploy-notice.tsx'
 import { CheckInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { NodeChoice } from '../volumes/volume-actions.tsx'
 import { shortDuration } from './status.ts'
@@ -62,6 +63,7 @@ export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
         return `${name}: automatic failover is ${policy ? 'on' : 'off'}`
       }}
     >
+      <StackNotice stack={volume.policyStack} />
       <CheckInput
         label="Fail over automatically"
         hint="Requires scheduled backups to other nodes or to a bucket."

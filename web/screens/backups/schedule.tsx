@@ -12,6 +12,7 @@ import { may } from '../../live/permissions.ts'
 import { nodes } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { Action } from '../../parts/action.tsx'
+import { StackNotice } from '../../parts/deploy-notice.tsx'
 import { CheckInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { locationText, secretNameOf, withSecretCommand } from './repository-form.ts'
 import {
@@ -120,12 +121,7 @@ export function ScheduleBackups({
         return `${name}: backup started`
       }}
     >
-      {volume.policyStack !== '' && backup && !backup.manual && (
-        <p class="callout">
-          The Compose file of stack {volume.policyStack} defines these settings. Its next deploy
-          replaces your changes.
-        </p>
-      )}
+      {backup && !backup.manual && <StackNotice stack={volume.policyStack} />}
       <SelectInput
         label="Destination"
         required

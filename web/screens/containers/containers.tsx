@@ -1,5 +1,6 @@
 import { Container, Plus } from 'lucide-preact'
 import { containers } from '../../live/containers.ts'
+import { services } from '../../live/store.ts'
 import { count } from '../../model/text.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
@@ -10,6 +11,7 @@ import { ContainerTable } from './container-table.tsx'
 export function Containers() {
   const views = containers.value
   const running = views.filter(({ look }) => look === 'running').length
+  const tasks = services.value.reduce((sum, view) => sum + view.tasks.length, 0)
   return (
     <Page
       title="Containers"
@@ -29,7 +31,15 @@ export function Containers() {
           actions={<Create />}
         >
           Containers from <code>docker run</code> and <code>docker compose up</code> appear here,
-          whichever node they run on. There are no containers yet.
+          whichever node they run on.{' '}
+          {tasks === 0 ? (
+            'There are no such containers yet.'
+          ) : (
+            <>
+              The cluster’s {count(tasks, 'other container belongs', 'other containers belong')} to{' '}
+              <a href="#/services">services</a>.
+            </>
+          )}
         </Empty>
       )}
     </Page>

@@ -13,6 +13,7 @@ import { services, tables } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { Action } from '../../parts/action.tsx'
 import { LinkButton } from '../../parts/button.tsx'
+import { DeployNotice } from '../../parts/deploy-notice.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 
 export function AddDomain({ isPrimary = false }: { readonly isPrimary?: boolean }) {
@@ -80,6 +81,7 @@ export function AddDomain({ isPrimary = false }: { readonly isPrimary?: boolean 
       {service && !service.spec?.routes.some(each => each.port === port) && (
         <p>The tasks of {name} will be replaced in a rolling update.</p>
       )}
+      {service && <DeployNotice objects={[service]} />}
     </Action>
   )
 }
@@ -127,6 +129,7 @@ export function RouteActions({
           !kept.some(each => each.port === route.port) &&
           ' Its tasks will be replaced in a rolling update.'}
       </p>
+      <DeployNotice objects={[service]} />
     </Action>
   )
 }

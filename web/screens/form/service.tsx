@@ -6,6 +6,7 @@ import { control } from '../../live/call.ts'
 import { useKeptState } from '../../live/kept-state.ts'
 import { may, mayInAnyStack } from '../../live/permissions.ts'
 import { tables } from '../../live/store.ts'
+import { DeployNotice, isDeployed } from '../../parts/deploy-notice.tsx'
 import { Page } from '../../parts/page.tsx'
 import { showToast } from '../../parts/toast.tsx'
 import { formContext, suggestedFields } from './context.ts'
@@ -16,8 +17,6 @@ import { serviceEffect } from './service-effects.ts'
 import { NEW_SERVICE, serviceForm } from './service-form.ts'
 
 const SERVICES = ['Services', '#/services'] as const
-/** `docker stack deploy` sets this label on its services, and stores no stack object. */
-const DOCKER_STACK_IMAGE = 'com.docker.stack.image'
 
 export function NewService() {
   const [suggested] = useState(() => ({ ...NEW_SERVICE, ...suggestedFields() }))
@@ -109,21 +108,10 @@ function ServiceEditor({ id, first }: { readonly id: string; readonly first: Spe
   )
   return (
     <>
-      {(isDeployed(form.stack) || DOCKER_STACK_IMAGE in (base.spec.annotations?.labels ?? {})) && (
-        <p class="notice wait">
-          This service belongs to the stack {form.stack}. The next deploy of the stack overwrites
-          changes made here. To keep them,{' '}
-          <a href={`#/stacks/${form.stack}/edit`}>edit the stack</a> instead.
-        </p>
-      )}
+      <DeployNotice objects={[base]} />
       <Form {...{ context, edit, setForm, outcome, conflict }} cancelHref={`#/services/${id}`} />
     </>
   )
-}
-
-/** Whether a stack was deployed from a Compose file, rather than only named in this form. */
-function isDeployed(stack: string): boolean {
-  return [...tables.stack.value.values()].some(each => nameOf(each) === stack.trim())
 }
 
 function saved(

@@ -5,10 +5,11 @@ import { shellQuote } from '../../../runtime/text.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { control } from '../../live/call.ts'
-import { restart, rollBack, scale } from '../../live/edit.ts'
+import { rollBack, scale } from '../../live/edit.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { count } from '../../model/text.ts'
 import { Action } from '../../parts/action.tsx'
+import { DeployNotice } from '../../parts/deploy-notice.tsx'
 
 export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
   const scalable = views.filter(({ mode }) => mode === 'replicated')
@@ -39,22 +40,23 @@ export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
           onInput={event => setReplicas(event.currentTarget.valueAsNumber || 0)}
         />
       </label>
+      <DeployNotice objects={scalable.map(({ service }) => service)} />
     </Action>
   )
 }
 
 export function Restart({ views }: { readonly views: readonly ServiceView[] }) {
-  const names = namesOf(views)
+  const restartable = views.filter(({ mode, service }) => mode !== 'job' && !service.stopped)
+  if (restartable.length === 0) return null
+  const names = namesOf(restartable)
   return (
     <Action
       label="Restart…"
       icon={RotateCw}
       title={`Restart ${names}`}
-      command={views
-        .map(({ name }) => `skein service update --force ${shellQuote(name)}`)
-        .join('\n')}
+      command={`skein restart ${restartable.map(({ name }) => shellQuote(name)).join(' ')}`}
       run={async () => {
-        for (const { service } of views) await restart(service)
+        for (const { id } of restartable) await control.restartService({ id })
         return `${names}: restarting`
       }}
     >
@@ -115,6 +117,7 @@ export function RollBack({
       }}
     >
       <p>This restores the service’s settings from before the last change.</p>
+      <DeployNotice objects={[service]} />
     </Action>
   )
 }
@@ -141,6 +144,7 @@ export function Remove({
       }}
     >
       <p>All tasks will be stopped. Volumes, networks, secrets and configs are not removed.</p>
+      <DeployNotice objects={views.map(({ service }) => service)} />
     </Action>
   )
 }

@@ -23,7 +23,7 @@ export interface VolumeDetails {
 }
 
 /** Fetches what the change stream omits. Sizes are not polled, because engines scan every file. */
-export function useVolumeDetails(): VolumeDetails {
+export function useVolumeDetails(hasSizes = true): VolumeDetails {
   const users = usePoll(
     async () => new Map((await control.listVolumes({})).users.map(each => [each.volumeId, each])),
     () => USERS_PAUSE_MS,
@@ -33,7 +33,7 @@ export function useVolumeDetails(): VolumeDetails {
   )
   const measure = async () =>
     volumeSizesOf(
-      may('view')
+      hasSizes && may('view')
         ? await apiRequest<VolumeDiskUsage>('GET', '/api/docker/system/df?type=volume')
         : {},
     )

@@ -9,6 +9,7 @@ import { stackOf } from '../../model/rights.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { Page } from '../../parts/page.tsx'
+import { Section } from '../../parts/section.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { mayRestore, Restore } from '../backups/restore.tsx'
 import { AgeBadge, Outcome } from '../backups/results.tsx'
@@ -107,6 +108,33 @@ function Actions({
       {mayRestore(volume) && <Restore volume={volume} />}
       {isUnused(volume, details) && !volume.move && <RemoveVolume volume={volume} />}
     </div>
+  )
+}
+
+/** Lists the volumes that a stack owns or mounts. Sizes are omitted, because measuring is slow. */
+export function StackVolumes({
+  stack,
+  services,
+}: {
+  readonly stack: string
+  readonly services: readonly string[]
+}) {
+  const details = useVolumeDetails(false)
+  const targets = useTargets().data ?? []
+  const isMounted = ({ id }: Volume): boolean =>
+    details.users.data?.get(id)?.services.some(name => services.includes(name)) ?? false
+  const rows = named('volume').filter(volume => stackOf(volume) === stack || isMounted(volume))
+  if (rows.length === 0) return null
+  return (
+    <Section title="Volumes and backups">
+      <DetailErrors details={details} />
+      <Table
+        label="Volumes and backups"
+        columns={columns(details, targets).filter(({ head }) => head !== 'Size')}
+        rows={rows}
+        keyOf={({ id }) => id}
+      />
+    </Section>
   )
 }
 

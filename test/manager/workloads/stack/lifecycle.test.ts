@@ -18,6 +18,7 @@ import {
   v1,
   type Volume,
 } from '../../../../proto/index.ts'
+import { problemsIn } from '../../../services/status/support.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { volumeCluster } from '../../data/anonymous/volume-cluster.ts'
 import { aWorld, SECOND } from '../../world.ts'
@@ -93,7 +94,7 @@ t.test('a start brings back what ran, with the same settings and ports', async t
   t.same(running(), ALL)
   const before = service('web')
   await stop()
-  t.strictSame(running(), [])
+  t.strictSame([running(), await problemsIn(w)], [[], []])
   t.match(
     w.store.events.findLast(({ action }) => action === 'stop'),
     {
@@ -149,6 +150,7 @@ t.test('services stop before their dependencies, and start after them', async t 
       task.serviceName === 'shop_db' ? TaskState.STARTING : TaskState.RUNNING
   await start()
   t.strictSame(running(), [], 'the web service waits for a slow database')
+  t.strictSame(await problemsIn(w), [])
   await w.run(2 * MINUTE)
   t.same(running(), ['shop_web.1'], 'but not forever')
 })

@@ -1,0 +1,46 @@
+// Warns that the next deploy of a stack undoes a change made outside its Compose file.
+import type { Annotations } from '../../proto/index.ts'
+import { STACK_LABEL } from '../../services/model/compose-project.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { tables } from '../live/store.ts'
+import { stackOf } from '../model/rights.ts'
+
+/** `docker stack deploy` sets this label on its services, and stores no stack object. */
+const DOCKER_STACK_IMAGE = 'com.docker.stack.image'
+
+interface StackMember {
+  readonly spec: { readonly annotations: Annotations | null } | null
+}
+
+/** Shows a notice for each stack that one of the objects was deployed with. */
+export function DeployNotice({ objects }: { readonly objects: readonly StackMember[] }) {
+  const stacks = [...new Set(objects.filter(isDeclared).map(stackOf))]
+  return (
+    <>
+      {stacks.map(stack => (
+        <StackNotice key={stack} stack={stack} />
+      ))}
+    </>
+  )
+}
+
+/** @param stack '' if no stack declares the setting */
+export function StackNotice({ stack }: { readonly stack: string }) {
+  if (stack === '') return null
+  return (
+    <p class="notice wait">
+      The next deploy of the stack {stack} undoes this change. To keep it,{' '}
+      <a href={`#/stacks/${stack}/edit`}>edit the stack</a> instead.
+    </p>
+  )
+}
+
+/** Whether a stack was deployed from a Compose file, rather than only named in a label. */
+export function isDeployed(stack: string): boolean {
+  return [...tables.stack.value.values()].some(each => nameOf(each) === stack.trim())
+}
+
+function isDeclared({ spec }: StackMember): boolean {
+  const labels = spec?.annotations?.labels ?? {}
+  return DOCKER_STACK_IMAGE in labels || isDeployed(labels[STACK_LABEL] ?? '')
+}

@@ -1,0 +1,100 @@
+// The home of an application: its problems, services, domains, data and history.
+import { Layers } from 'lucide-preact'
+import { problems, services } from '../../live/store.ts'
+import type { ServiceView } from '../../model/service.ts'
+import { shortImage } from '../../model/text.ts'
+import { LinkButton } from '../../parts/button.tsx'
+import { Empty } from '../../parts/empty.tsx'
+import { Name } from '../../parts/name.tsx'
+import { Page } from '../../parts/page.tsx'
+import { PortLinks } from '../../parts/port-links.tsx'
+import { ProblemList } from '../../parts/problems.tsx'
+import { Revisions } from '../../parts/revisions.tsx'
+import { RouteList, useRoutes } from '../../parts/routes.tsx'
+import { Section } from '../../parts/section.tsx'
+import { Status } from '../../parts/shape.tsx'
+import { TaskCount } from '../../parts/strip.tsx'
+import { type Column, Table } from '../../parts/table.tsx'
+import { StackVolumes } from '../volumes/volumes.tsx'
+import { StackActions } from './stack-actions.tsx'
+import { StackState } from './stack-state.tsx'
+
+const SERVICES: readonly Column<ServiceView>[] = [
+  {
+    head: 'Service',
+    cell: ({ id, name }) => (
+      <a href={`#/services/${id}`}>
+        <Name>{name}</Name>
+      </a>
+    ),
+  },
+  { head: 'Tasks', cell: view => <TaskCount view={view} /> },
+  {
+    head: 'State',
+    cell: ({ look, text }) => <Status look={look} text={text} />,
+    className: 'words',
+  },
+  {
+    head: 'Image',
+    cell: ({ service }) => <code>{shortImage(service.spec?.task?.container?.image ?? '')}</code>,
+    isExtra: true,
+  },
+  {
+    head: 'Ports',
+    cell: ({ service }) => <PortLinks ports={service.endpoint?.ports} />,
+    isExtra: true,
+  },
+]
+
+export function StackPage({ name }: { readonly name: string }) {
+  const own = services.value.filter(({ stack }) => stack === name)
+  const above = [['Stacks', '#/stacks']] as const
+  if (own.length === 0)
+    return (
+      <Page title={name} above={above}>
+        <Empty
+          icon={Layers}
+          actions={
+            <LinkButton href="#/stacks/new" icon={Layers}>
+              Deploy a stack
+            </LinkButton>
+          }
+        >
+          This stack has no services.
+        </Empty>
+      </Page>
+    )
+  const found = problems.value.filter(({ stack }) => stack === name)
+  const routed = own.filter(({ service }) => service.spec?.routes.length).map(({ id }) => id)
+  return (
+    <Page
+      title={name}
+      above={above}
+      lead={<StackState services={own} isCapitalized />}
+      actions={<StackActions name={name} services={own} />}
+    >
+      {found.length > 0 && <ProblemList all={found} />}
+      <Section title="Services">
+        <Table label="Services" columns={SERVICES} rows={own} keyOf={({ id }) => id} />
+      </Section>
+      {routed.length > 0 && <Domains key={routed.join()} serviceIds={routed} />}
+      <StackVolumes stack={name} services={own.map(each => each.name)} />
+      <Revisions
+        of="stack"
+        id={name}
+        name={name}
+        stack={name}
+        at={own.map(({ service }) => service.meta?.specVersion).join()}
+      />
+    </Page>
+  )
+}
+
+function Domains({ serviceIds }: { readonly serviceIds: readonly string[] }) {
+  const state = useRoutes(serviceIds)
+  return (
+    <Section title="Domains">
+      <RouteList state={state} empty="The routes take effect when the revision is promoted." />
+    </Section>
+  )
+}
