@@ -43,11 +43,10 @@ export async function withServiceSuggestion(
   command: Command,
   listServices: () => Promise<readonly string[]>,
 ): Promise<unknown> {
-  if (!hasCode(error, 'NotFound')) return error
-  const words = error.message.split(/[\s:;]+/)
-  const reference = serviceReferences(command).find(each => words.includes(each))
-  if (reference === undefined) return error
-  const suggestion = didYouMean(reference, await listServices().catch(() => []))
+  const references = serviceReferences(command)
+  if (!hasCode(error, 'NotFound') || references.length === 0) return error
+  const names = await listServices().catch(() => [])
+  const suggestion = references.map(each => didYouMean(each, names)).find(Boolean)
   return suggestion ? new Failure(error.message, { next: [suggestion], cause: error }) : error
 }
 

@@ -30,7 +30,9 @@ export async function atomicFailures(
   const all = [...failures.values()]
   const next = [`skein stack history ${name}`]
   const limitMs = timeoutOf(flags) ?? DEFAULT_TIMEOUT_MS
-  const waitMs = all.some(({ exit }) => OPEN_ENDED.includes(exit)) ? RECORD_MS : limitMs
+  const waitMs = all.some(({ exit }) => OPEN_ENDED.includes(exit))
+    ? RECORD_MS
+    : Math.max(RECORD_MS, limitMs)
   const outcome = await outcomeWithin(context, api, name, revision, waitMs)
   if (!outcome) {
     const exit = context.interrupt.aborted ? Exit.INTERRUPTED : (all.at(-1)?.exit ?? Exit.TIMEOUT)

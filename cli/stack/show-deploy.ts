@@ -1,7 +1,7 @@
 import { type DeployStackResponse, type Service, StackChange } from '../../proto/index.ts'
 import { throwLast } from '../commands/each.ts'
 import { announceRoutes } from '../commands/route/announce.ts'
-import { failuresOfAll, waitForAll, type WaitFlags } from '../commands/wait.ts'
+import { countdown, failuresOfAll, waitForAll, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
@@ -48,6 +48,7 @@ export async function showDeploy(
     if (flags.exitCode !== true || !hasChanges) return
     throw new Failure('the plan has changes', { exit: Exit.CHANGES })
   }
+  const left = countdown(context, flags)
   if (flags.detach !== true) await waitForFiles(context, api, services, flags)
   const kept = new Set(
     steps.flatMap(step =>
@@ -56,18 +57,18 @@ export async function showDeploy(
   )
   // Also wait for unchanged services, because an earlier deploy may have been interrupted before
   // they were running.
-  const failures = await failuresOfAll(context, api, services, flags, service => {
+  const failures = await failuresOfAll(context, api, services, left(), service => {
     if (kept.has(displayName(service))) return 'keep'
     return isRollback(service) ? 'rollback' : 'update'
   })
   throwLast(
     context,
     atomic && revision && flags.detach !== true
-      ? await atomicFailures(context, api, { name, revision }, failures, flags)
+      ? await atomicFailures(context, api, { name, revision }, failures, left())
       : [...failures.values()],
   )
   if (flags.detach !== true)
-    await waitForAll(context, api, await relapsedServices(api, services), flags, 'keep')
+    await waitForAll(context, api, await relapsedServices(api, services), left(), 'keep')
   const state = flags.detach === true ? 'is being deployed' : await stateOf(api, services)
   context.stdout.write(
     `${name} ${state}. ${pluralize(services.length - kept.size, 'service')} changed, ${kept.size} unchanged.\n`,

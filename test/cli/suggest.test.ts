@@ -21,7 +21,7 @@ t.test('suggests prefixed and similar names', async t => {
     t.equal(didYouMean(reference, NAMES), meant && `did you mean ${meant}?`, reference)
 })
 
-t.test("adds a suggestion only to an error about the command's service", async t => {
+t.test('adds a suggestion only if a service was not found', async t => {
   const command = new Command('logs').argument('<service...>').action(() => undefined)
   command.parse(['shop_db', 'web'], { from: 'user' })
   const missing = new StatusError('NotFound', 'service or task web not found; list services')
@@ -29,8 +29,9 @@ t.test("adds a suggestion only to an error about the command's service", async t
     next: ['did you mean shop_web?'],
   })
   t.equal(await withServiceSuggestion(missing, command, async () => ['blog_db']), missing)
+  t.equal(await withServiceSuggestion(missing, command, async () => [...NAMES, 'web']), missing)
   const denied = () => Promise.reject(new StatusError('PermissionDenied', 'denied'))
   t.equal(await withServiceSuggestion(missing, command, denied), missing)
-  const other = new StatusError('NotFound', 'secret db not found')
+  const other = new StatusError('Unavailable', 'no leader')
   t.equal(await withServiceSuggestion(other, command, async () => NAMES), other)
 })
