@@ -1,7 +1,7 @@
 // Lists everything that needs attention. `skein status` and the console show this list.
 import type { Annotations, CertificateListing, ListRoutesResponse } from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
-import { naturalCompare } from '../format/natural.ts'
+import type { StoreTables } from '../kinds/tables.ts'
 import { stacksOfLabels } from '../model/compose-project.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { backupFindings, volumeFindings } from './backups.ts'
@@ -28,39 +28,31 @@ interface OwnedObject {
   readonly spec: { readonly annotations: Annotations | null } | null
 }
 
-/** @returns critical problems first, and otherwise the causes before their effects */
-export function problemsOf(state: StatusState, facts: StatusFacts): readonly Problem[] {
+/**
+ * Yields the problems of one object at a time, causes before their effects. The state may change
+ * between objects, so that a caller can divide a large cluster into time slices.
+ */
+export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<readonly Problem[]> {
   const { nowMs, routes } = facts
   const nodes = byId(state.list('node'))
-  const problems: Problem[] = []
-  const add = (kind: string, id: string, name: string, stack: string, findings: Findings): void => {
-    for (const each of findings) if (each) problems.push(problemOf({ kind, id, name, stack }, each))
-  }
-  const addEach = <T extends OwnedObject>(
-    kind: string,
-    objects: readonly T[],
-    find: (object: T) => Findings,
-  ): void => {
-    for (const each of objects) add(kind, each.id, displayName(each), stackOf(each), find(each))
-  }
   for (const [node, findings] of nodeFindings(state, facts))
-    add('node', node.id, nodeName(node), '', findings)
+    yield problemsFrom('node', node.id, nodeName(node), '', findings)
   for (const { id, caError, backup } of state.list('cluster'))
-    add('cluster', id, CLUSTER_NAME, '', [
+    yield problemsFrom('cluster', id, CLUSTER_NAME, '', [
       caError !== '' && { ...CA_FAILING, output: [caError] },
       ...backupFindings(backup ? [backup] : [], () => 'skein cluster backup'),
     ])
-  addEach('network', state.list('network'), ({ blockedBy }) => [
+  yield* problemsOfKind(state, 'network', ({ blockedBy }) => [
     blockedBy !== '' && {
       code: 'blocked',
       message: `is stuck: ${blockedBy}`,
       remedy: 'remove the network, or a network whose addresses it needs; see: skein network ls',
     },
   ])
-  addEach('volume', state.list('volume'), volumeFindings)
+  yield* problemsOfKind(state, 'volume', volumeFindings)
   const failing = new Set<string>()
   const checkSpread = spreadCheck(state, nodes)
-  addEach('service', state.list('service'), service => {
+  yield* problemsOfKind(state, 'service', service => {
     const finding = serviceFinding(state, service, nodes, nowMs)
     if (finding) failing.add(service.id)
     const { contentProblem = '' } = service
@@ -73,21 +65,41 @@ export function problemsOf(state: StatusState, facts: StatusFacts): readonly Pro
       },
     ]
   })
-  addEach('container', state.list('container'), each => [containerFinding(state, each, nodes)])
+  yield* problemsOfKind(state, 'container', each => [containerFinding(state, each, nodes)])
   const stacksByHost = new Map<string, string>()
   const checkRoute = routeCheck(state, routes.nodes, failing)
   for (const route of routes.routes) {
     const owner = state.get('service', route.ownerId) ?? state.get('container', route.ownerId)
     const stack = owner ? stackOf(owner) : ''
     stacksByHost.set(route.host, stacksByHost.get(route.host) ?? stack)
-    add('route', route.id, route.id, stack, [checkRoute(route)])
+    yield problemsFrom('route', route.id, route.id, stack, [checkRoute(route)])
   }
   for (const listing of facts.certificates) {
     const host = listing.certificate?.id ?? ''
     const stack = stacksByHost.get(host) ?? ''
-    add('certificate', host, host, stack, [certificateFinding(listing, nowMs)])
+    yield problemsFrom('certificate', host, host, stack, [certificateFinding(listing, nowMs)])
   }
-  return problems.sort((a, b) => naturalCompare(a.severity, b.severity))
+}
+
+function* problemsOfKind<K extends 'network' | 'volume' | 'service' | 'container'>(
+  state: StatusState,
+  kind: K,
+  find: (object: StoreTables[K]) => Findings,
+): Generator<readonly Problem[]> {
+  for (const { id } of state.list(kind)) {
+    const object = state.get(kind, id)
+    if (object) yield problemsFrom(kind, id, displayName(object), stackOf(object), find(object))
+  }
+}
+
+function problemsFrom(
+  kind: string,
+  id: string,
+  name: string,
+  stack: string,
+  findings: Findings,
+): readonly Problem[] {
+  return findings.flatMap(each => (each ? problemOf({ kind, id, name, stack }, each) : []))
 }
 
 export const CLUSTER_NAME = 'The cluster'

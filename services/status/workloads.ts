@@ -128,12 +128,17 @@ function exitText(exitCode: number | undefined, isOutOfMemory = false): string {
 
 function pauseFinding(service: Service, name: string): Finding | undefined {
   if (!isPaused(service)) return undefined
-  const message = `has a paused ${isRollback(service) ? 'rollback' : 'update'}`
-  const resume = `skein service resume ${name}`
-  const finding = { code: 'update-paused', message, output: [pauseText(service)] } as const
-  return isPausedManually(service)
-    ? { ...finding, severity: 'warning', remedy: resume }
-    : { ...finding, remedy: `fix the cause and update the service again, or run: ${resume}` }
+  const [code, resume] = ['update-paused', `skein service resume ${name}`] as const
+  if (isPausedManually(service)) {
+    const message = `has ${isRollback(service) ? 'a' : 'an'} ${pauseText(service)}`
+    return { code, severity: 'warning', message, remedy: resume }
+  }
+  return {
+    code,
+    message: `has ${isRollback(service) ? 'a rollback' : 'an update'} that was paused because tasks failed`,
+    remedy: `fix the cause and update the service again, or run: ${resume}`,
+    output: [pauseText(service)],
+  }
 }
 
 /** Whether a task is pending for a reason that is not about to end. */

@@ -52,7 +52,7 @@ t.test('a domain can be added, given a certificate and removed', async t => {
     tx.update('cluster', { ...tx.cluster(), siteAuthority })
   })
   await page.getByRole('navigation').getByRole('link', { name: 'Overview' }).click()
-  await page.getByText('could not be renewed: rate limited').waitFor()
+  await page.getByText(/could not be renewed\s*rate limited/).waitFor()
   await page.getByRole('navigation').getByRole('link', { name: 'Domains' }).click()
   await openIn('Certificates', 'Renew…')
   await submit('Renew')

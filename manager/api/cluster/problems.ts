@@ -1,8 +1,14 @@
 import type { ListProblemsResponse, ManagerFacts } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
+import { TimeSlicer } from '../../../runtime/pace.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { needsBackups } from '../../../services/status/backups.ts'
-import { type Finding, type Problem, problemOf } from '../../../services/status/problem.ts'
+import {
+  type Finding,
+  type Problem,
+  problemOf,
+  type StatusState,
+} from '../../../services/status/problem.ts'
 import { CLUSTER_NAME, problemsOf } from '../../../services/status/problems.ts'
 import { type Principal, userOf } from '../../access/principal.ts'
 import { allowsHostName } from '../../access/host-names.ts'
@@ -48,15 +54,21 @@ export async function listProblems(
     return { problems: [problem], volumesWithoutBackup: [] }
   }
   const ofLeader = (await leaderFacts(deps))?.diskLow ? [problemOf(cluster, DISK_FULL)] : []
+  const facts = deps.store.view(tx => ({
+    nowMs: deps.clock.now(),
+    oneSuffices: deps.raft?.status().oneSuffices ?? false,
+    routes: storedStatus(deps, tx, ALL_ROUTES, caller),
+    certificates: certificateListings(tx),
+  }))
+  const problems: Problem[] = []
+  const pace = new TimeSlicer(deps.clock)
+  for (const found of problemsOf(liveState(deps), facts)) {
+    problems.push(...found)
+    if (pace.isDue()) await pace.pause()
+  }
+  problems.sort((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical'))
   return deps.store.view(tx => {
-    const nowMs = deps.clock.now()
-    const user = userOf(tx, caller, nowMs)
-    const problems = problemsOf(tx, {
-      nowMs,
-      oneSuffices: deps.raft?.status().oneSuffices ?? false,
-      routes: storedStatus(deps, tx, ALL_ROUTES, caller),
-      certificates: certificateListings(tx),
-    })
+    const user = userOf(tx, caller, facts.nowMs)
     return {
       problems: [...ofLeader, ...problems.filter(each => !user || isVisible(tx, user, each))],
       volumesWithoutBackup: tx
@@ -66,6 +78,18 @@ export async function listProblems(
         .map(displayName),
     }
   })
+}
+
+/** Reads the store as it is at the time of each call, because a view cannot outlast a pause. */
+function liveState({ store }: ControlDeps): StatusState {
+  return {
+    get: (kind, id) => store.view(tx => ({ object: tx.get(kind, id) })).object,
+    list: kind => store.view(tx => tx.list(kind)),
+    byName: (kind, name) => store.view(tx => tx.byName(kind, name)),
+    tasksOfService: id => store.view(tx => tx.tasksOfService(id)),
+    tasksOnNode: id => store.view(tx => tx.tasksOnNode(id)),
+    cluster: () => store.view(tx => tx.cluster()),
+  }
 }
 
 /** Returns undefined if the leader does not respond, which the next call reports if it persists. */

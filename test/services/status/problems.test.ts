@@ -90,7 +90,7 @@ t.test('stopped and paused rollouts and missing copies are problems', async t =>
     const web = aService('web', {}, init)
     return sentences({ node: [aNode('n1')], service: [web], task: [aTask(web)] })
   }
-  const pause = { code: RolloutCode.PAUSED_BY_USER }
+  const pause = { code: RolloutCode.PAUSED_BY_USER, name: 'ann' }
   const rollout = {
     stage: RolloutStage.STAGE_UPDATING,
     phase: RolloutPhase.ROLLOUT_UPDATING,
@@ -100,7 +100,7 @@ t.test('stopped and paused rollouts and missing copies are problems', async t =>
   t.same(await of({ contentProblem: 'disk full' }), ['warning: web is missing copies: disk full'])
   t.match(await of({ rollout: { phase: RolloutPhase.ROLLOUT_STOPPED } }), [/was not started/])
   t.same(await of({ rollout, stopped: true }), [], 'its stack is stopped')
-  t.same(await of({ rollout }), ['warning: web has a paused update'])
+  t.same(await of({ rollout }), ['warning: web has an update paused by ann'])
 })
 
 t.test('crash-looping and unhealthy containers are problems; stopped ones are not', async t => {

@@ -121,7 +121,7 @@ t.test('a crash loop is one problem until a task keeps running', async t => {
 })
 
 for (const mode of [replicated(1), { global: {} }])
-  t.test(`a task that is not restarted is missing (${Object.keys(mode)})`, async t => {
+  t.test(`a task that is not restarted is missing (${Object.keys(mode).join()})`, async t => {
     const w = await aWorld(t, ['n1'])
     w.agent('n1').outcome = () => TaskState.FAILED
     const task = aTaskSpec({ restart: { condition: RestartCondition.NONE } })
