@@ -36,6 +36,7 @@ export function pagesOf(harbour: Harbour): readonly ConsolePage[] {
     ['/stacks', 'infra'],
     ['/stacks/new', 'Compose file'],
     ['/stacks/till', 'registry.example/cash:1 → registry.example/cash:2'],
+    ['/stacks/shop', 'Volumes and backups'],
     ['/stacks/shop/edit', 'This file is hidden'],
     ['/domains', 'are not included'],
     ['/services/site_front', 'renewal failing'],

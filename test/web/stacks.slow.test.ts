@@ -2,6 +2,8 @@
 // an edit without asking. The stack page shows and controls the whole application.
 // Method: drive the editor in Chromium against an in-process cluster.
 import t from 'tap'
+import { make } from '../../proto/codec.ts'
+import { v1 } from '../../proto/index.ts'
 import { browserFor, watchedPage } from './browser.ts'
 import { Harbour } from './harbour.ts'
 import { servedHost } from './served.ts'
@@ -105,13 +107,19 @@ volumes:
     await press(`${verb}…`)
     await dialog.getByRole('button', { name: verb, exact: true }).click()
     await dialog.waitFor({ state: 'hidden' })
+    await harbour.world.run(30_000)
   }
+  const spec = { annotations: { name: 'ingress' }, driver: 'overlay', ingress: true }
+  await harbour.world.store.update(tx =>
+    tx.create('network', make(v1.Network, { id: 'ingress', spec })),
+  )
   await page.reload()
   await page.goto(`http://${host}/#/stacks/new`)
   await upload('Upload file', Buffer.from(file))
   await press('Plan')
   await press('Deploy')
   await heading('blog')
+  await harbour.world.run(30_000)
   await page.getByRole('link', { name: 'blog.example.test' }).waitFor()
   await page.getByRole('link', { name: 'blog_data' }).first().waitFor()
   await page.getByText('1/1').waitFor()
@@ -121,7 +129,10 @@ volumes:
   await confirm('Start')
   await page.getByText('1/1').waitFor()
   await confirm('Restart')
-  await page.getByText('blog: restarting 1 service').waitFor()
+  t.equal(
+    harbour.world.store.view(tx => tx.resolve('service', 'blog_web').spec?.task?.forceUpdate),
+    1,
+  )
   await page.getByRole('link', { name: 'blog_web', exact: true }).first().click()
   await press('Scale…')
   await dialog.getByText('The next deploy of the stack blog undoes this change').waitFor()
