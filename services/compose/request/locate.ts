@@ -7,7 +7,6 @@ import type {
   ProjectPath,
   Service,
 } from '../../../proto/index.ts'
-import { ignoreCodes } from '../../../runtime/errors.ts'
 import { locationOf } from '../../model/project-path.ts'
 import type { Stack } from '../stack.ts'
 import { classifyPaths, notProjectFiles, type PathClassification } from './classify.ts'
@@ -17,7 +16,6 @@ import { applyProjectFiles, type PathBundle, type ProjectFileSource } from './pr
 import { projectPaths, usedLocations, withLocations, withoutProjectPaths } from './project-paths.ts'
 import { deployRequest } from './request.ts'
 
-const NOTHING_LOCATED: LocatePathsResponse = { locations: [], carried: [] }
 const ALREADY_DATA =
   'it is already stored on a node; to make it project files, set "kind: files" in x-skein.paths'
 
@@ -111,15 +109,11 @@ async function query(
   paths: readonly ProjectPath[],
 ): Promise<LocatedData> {
   if (paths.length === 0) return { paths, locations: [], acceptsBundles: false }
-  const response = await client
-    .locatePaths({
-      stack: deployRequest(withoutProjectPaths(stack), { prune: false, dryRun: true }),
-      paths,
-      clientNodeId: await client.nodeId(),
-    })
-    // A manager that does not implement this call mounts the paths unchanged.
-    .catch(ignoreCodes('Unimplemented'))
-  const { locations, carried, acceptsBundles } = response ?? NOTHING_LOCATED
+  const { locations, carried, acceptsBundles } = await client.locatePaths({
+    stack: deployRequest(withoutProjectPaths(stack), { prune: false, dryRun: true }),
+    paths,
+    clientNodeId: await client.nodeId(),
+  })
   return {
     paths: paths.filter(({ name }) => !carried.includes(name)),
     locations,

@@ -374,7 +374,6 @@ t.test('reports why a volume cannot be seeded, and waits for a backup', async t 
   await volumes.create({ name: VOLUME, labels: { [STACK_LABEL]: 'bank' }, options: {} })
   await t.rejects(seed(), /belongs to another stack/)
   await changeVolume(bench, { copies: [{ nodeId: 'm1' }] })
-  await t.rejects(seed(), /node host-m1, whose version of Skein cannot seed volumes/)
   const status = make(v1.NodeStatus, { state: NodeState.DOWN })
   await manager.store.update(tx => tx.update('node', { ...tx.resolve('node', 'm1'), status }))
   await t.rejects(seed(), /is on node host-m1, which is down/)
