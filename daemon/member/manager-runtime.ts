@@ -123,19 +123,22 @@ export class ManagerRuntime {
       this.#proxy.wrap('Logs', withAuthorization('Logs', plain.Logs, gate)),
       clock,
     )
+    const local = withAuthorization('Control', plain.Control, gate)
+    const control = this.#proxy.wrap('Control', local, LOCAL_METHODS)
     this.handlers = {
       Access: observedHandlers(
         'Access',
         this.#proxy.wrap('Access', withAuthorization('Access', access, gate), LOCAL_ACCESS_METHODS),
       ),
-      Control: observedHandlers(
-        'Control',
-        this.#proxy.wrap(
-          'Control',
-          withAuthorization('Control', plain.Control, gate),
-          LOCAL_METHODS,
-        ),
-      ),
+      Control: observedHandlers('Control', {
+        ...control,
+        listProblems: (request, caller) =>
+          manager.leaderAddress() === undefined
+            ? local.listProblems(request, caller)
+            : control
+                .listProblems(request, caller)
+                .catch(() => local.listProblems(request, caller)),
+      }),
       Logs: observedHandlers('Logs', this.#logs.handlers),
     }
     this.#server = this.#serve(plain)

@@ -255,6 +255,5 @@ function depsFor(deps: ControlDeps, caller: Caller): ControlDeps {
 /** Methods that every manager serves locally from its replica. */
 export const LOCAL_METHODS = [
   'getManagerStatus',
-  'listProblems',
   'watch',
 ] as const satisfies readonly (keyof HandlersOf<'Control'>)[]

@@ -26,6 +26,7 @@ export async function sampleCounters(
   deps: NodeQueryDeps,
   nodeIds: readonly string[],
   ownerIds: readonly string[],
+  failingOnly = false,
 ): Promise<CounterSamples> {
   const { clock } = deps
   const samples = new Map<string, CounterSample>()
@@ -35,7 +36,7 @@ export async function sampleCounters(
     const leftMs = Math.round(deadlineMs - clock.monotonic())
     if (leftMs <= 0)
       throw new Error('the node was skipped because other nodes responded too slowly')
-    const response = queryNodeProxy(deps, id, { counters: true, ownerIds })
+    const response = queryNodeProxy(deps, id, { counters: true, ownerIds, failingOnly })
     return (await withTimeout(clock, leftMs, "the node's request counters", response)).counters
   }
   await pLimit(CONCURRENCY).map(nodeIds, id =>

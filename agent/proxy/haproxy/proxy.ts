@@ -75,7 +75,7 @@ export class HaproxyProxy implements NodeProxy {
   }
 
   async answer(question: ProxyQuestion): Promise<ProxyAnswer> {
-    const counters = question.counters ? await this.#counters(question.ownerIds) : []
+    const counters = question.counters ? await this.#counters(question) : []
     if (!this.#inForce) return make(v1.ProxyAnswer, {})
     const { plan, state } = this.#inForce
     return {
@@ -186,7 +186,7 @@ export class HaproxyProxy implements NodeProxy {
     return this.#wanted
   }
 
-  async #counters(ownerIds: readonly string[]): Promise<readonly RouteCounters[]> {
+  async #counters({ ownerIds, failingOnly }: ProxyQuestion): Promise<readonly RouteCounters[]> {
     const { clock, log } = this.#deps
     const instance = this.#instance
     if (!instance || !this.#inForce) return []
@@ -194,7 +194,7 @@ export class HaproxyProxy implements NodeProxy {
     const routeIds = [...this.#inForce.state.table.routes.values()]
       .filter(route => owners.size === 0 || owners.has(route.ownerId))
       .map(route => route.id)
-    if (this.#mutex.pendingCount < MAX_WAITING_QUESTIONS) {
+    if (!failingOnly && this.#mutex.pendingCount < MAX_WAITING_QUESTIONS) {
       const recorded = this.#mutex(() =>
         instance.recordCounters(routeIds.flatMap(id => instance.ledger.backendOf(id) ?? [])),
       )
@@ -202,7 +202,9 @@ export class HaproxyProxy implements NodeProxy {
         (error: unknown) => log.debug('using earlier proxy counters', { error: messageOf(error) }),
       )
     }
-    return routeIds.flatMap(id => instance.ledger.countersOf(id) ?? [])
+    return routeIds
+      .flatMap(id => instance.ledger.countersOf(id) ?? [])
+      .filter(route => !failingOnly || [route, ...route.tasks].some(each => each.failureStreak))
   }
 
   #publish(revision = this.#appliedRevision, condition: ProxyCondition | null): void {

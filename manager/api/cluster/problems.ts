@@ -16,9 +16,7 @@ import { mayView } from '../../access/response-filter.ts'
 import type { Kind, ReadTx } from '../../state/store/types.ts'
 import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
-import { storedStatus } from '../route/list.ts'
-
-const ALL_ROUTES = { address: '', ownerIds: [], checkDns: false, checkNodes: false }
+import { observedRoutes } from '../route/list.ts'
 
 const NO_LEADER: Finding = {
   code: 'no-leader',
@@ -35,8 +33,8 @@ const DISK_FULL: Finding = {
 }
 
 /**
- * Lists the problems that the caller may view. Any manager serves the call, so that the lack of a
- * leader is reported as a problem instead of an error.
+ * Lists the problems that the caller may view. Only the leader can query the proxies, but a follower
+ * serves the call if the leader does not, so that the lack of a leader is reported as a problem.
  */
 export async function listProblems(
   deps: ControlDeps,
@@ -54,10 +52,11 @@ export async function listProblems(
     return { problems: [problem], volumesWithoutBackup: [] }
   }
   const ofLeader = (await leaderFacts(deps))?.diskLow ? [problemOf(cluster, DISK_FULL)] : []
+  const routes = await observedRoutes(deps, caller)
   const facts = deps.store.view(tx => ({
     nowMs: deps.clock.now(),
     oneSuffices: deps.raft?.status().oneSuffices ?? false,
-    routes: storedStatus(deps, tx, ALL_ROUTES, caller),
+    routes,
     certificates: certificateListings(tx),
   }))
   const problems: Problem[] = []

@@ -18,7 +18,7 @@ const CHECKS_MS = 5_000
 const CONCURRENT_LOOKUPS = 8
 const HOSTS_MAX = 200
 /** A node's response lists all of its routes, so only this many nodes are asked. */
-const NODES_MAX = 32
+export const NODES_MAX = 32
 
 /** Checks as many of the routes' host names as the limits allow. Returns the results by name. */
 export async function checkHosts(

@@ -1,15 +1,19 @@
-import type { ListRoutesRequest, ListRoutesResponse } from '../../../proto/index.ts'
+import type { ListRoutesRequest, ListRoutesResponse, RouteCounters } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
+import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { brokenPaths } from '../../../services/model/broken-paths.ts'
 import { wantedCertificates } from '../../certificates/wanted.ts'
+import { sampleCounters } from '../../nodes/proxy-counters.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
-import { checkHosts, checkNodes, withDns } from './checks.ts'
+import { checkHosts, checkNodes, NODES_MAX, withDns } from './checks.ts'
 import { nodeStatuses } from './nodes.ts'
 import { visibleRoutes } from './select.ts'
 import { nodeProblemOf, routeStatus } from './status.ts'
 import { withResponses } from './responses.ts'
+
+const ALL_ROUTES = { address: '', ownerIds: [], checkDns: false, checkNodes: false }
 
 /** Reports on the selected routes of the workloads that the caller may view. */
 export async function listRoutes(
@@ -31,7 +35,32 @@ export async function listRoutes(
   }
 }
 
-export function storedStatus(
+/**
+ * Reports on all routes that the caller may view, cheaply enough to be polled. The nodes are first
+ * asked which routes are failing, which is usually none.
+ */
+export async function observedRoutes(
+  deps: ControlDeps,
+  caller: Caller,
+): Promise<ListRoutesResponse> {
+  const { routes, nodes } = deps.store.view(tx => storedStatus(deps, tx, ALL_ROUTES, caller))
+  const serving = nodes.filter(({ state }) => state === 'serving').slice(0, NODES_MAX)
+  const countersOf = async (ownerIds: readonly string[]): Promise<readonly RouteCounters[]> => {
+    const nodeIds = serving.map(({ nodeId }) => nodeId)
+    const { samples } = await sampleCounters(deps, nodeIds, ownerIds, ownerIds.length === 0)
+    return [...samples.values()].flatMap(({ counters }) => counters)
+  }
+  const failing = new Set((await countersOf([])).map(({ routeId }) => routeId))
+  const ownerIds = routes.filter(({ id }) => failing.has(id)).map(({ ownerId }) => ownerId)
+  if (ownerIds.length === 0) return { routes, nodes }
+  const byRoute = groupBy(await countersOf([...new Set(ownerIds)]), ({ routeId }) => routeId)
+  return deps.store.view(tx => ({
+    routes: routes.map(route => withResponses(tx, route, byRoute.get(route.id) ?? [])),
+    nodes,
+  }))
+}
+
+function storedStatus(
   deps: ControlDeps,
   tx: ReadTx,
   request: ListRoutesRequest,

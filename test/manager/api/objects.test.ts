@@ -347,7 +347,8 @@ t.test('every read confirms leadership before responding', async t => {
   )
   t.ok(reads.length > 10)
   for (const name of reads) {
-    if ((LOCAL_METHODS as readonly string[]).includes(name)) continue
+    // listProblems reports the lack of a leader as a problem.
+    if ([...LOCAL_METHODS, 'listProblems'].includes(name)) continue
     const handler = control[name as 'getConfig'] as (request: object, by: Caller) => Promise<object>
     await t.rejects(handler({ id: 'x', self: false }, caller), refused, name)
   }
