@@ -5,6 +5,7 @@
 import t from 'tap'
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { PROBLEM_CODES } from '../../services/status/problem.ts'
 import { unknownNames } from '../manual/command-lines.ts'
 import { PAGES, pagePath } from '../manual/pages.ts'
 import { INDEX, manualPages, sidebarOf, sitePath } from '../manual/site/pages.ts'
@@ -82,6 +83,14 @@ t.test('only the upgrade page mentions older versions', async t => {
     ['README.md', ...manualPages(root)]
       .filter(page => !CONTRIBUTOR_PAGE.test(page) && !VERSION_PAGES.includes(page))
       .flatMap(mentions),
+    [],
+  )
+})
+
+t.test('the JSON page lists every problem code', async t => {
+  const page = read('docs/reference/json-output.md')
+  t.same(
+    Object.keys(PROBLEM_CODES).filter(code => !page.includes(`\`${code}\``)),
     [],
   )
 })
