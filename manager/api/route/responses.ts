@@ -3,6 +3,7 @@ import type { RouteCounters, RouteProblem, RouteStatus } from '../../../proto/in
 import { portsText } from '../../../services/model/listening.ts'
 import { isDesired, isServing } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { FORWARD_AUTH_FEATURE } from './status.ts'
 
 const MIN_FAILURES = 3
 /** Older failures say little about the present. */
@@ -27,7 +28,7 @@ function authProblem(
   counters: readonly RouteCounters[],
 ): RouteProblem | undefined {
   const failures = failuresOf(failingAmong(counters))
-  if (failures < MIN_FAILURES || !route.features.includes('forward auth')) return undefined
+  if (failures < MIN_FAILURES || !route.features.includes(FORWARD_AUTH_FEATURE)) return undefined
   return {
     part: 'tasks',
     reason: `forward authentication: the last ${failures} requests all got a 5xx status, because the auth service did not respond or failed`,

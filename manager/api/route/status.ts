@@ -17,6 +17,8 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { type RouteBackends, authFailure, backendsOf, pathProblems } from './backends.ts'
 import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
 
+export const FORWARD_AUTH_FEATURE = 'forward auth'
+
 /** The facts that all routes share. */
 export interface RouteSurroundings {
   readonly tx: ReadTx
@@ -91,7 +93,7 @@ function featuresOf(route: WebRoute): readonly string[] {
     'response headers': Object.keys(route.responseHeaders).length > 0,
     'allow list': route.allow.length > 0,
     'basic auth': route.basicAuth !== null,
-    'forward auth': route.forwardAuth !== null,
+    [FORWARD_AUTH_FEATURE]: route.forwardAuth !== null,
     'sticky cookie': route.stickyCookie !== '',
     'from labels': route.fromLabels,
   }
