@@ -33,8 +33,8 @@ const DISK_FULL: Finding = {
 }
 
 /**
- * Lists the problems that the caller may view. Only the leader can query the proxies, but a follower
- * serves the call if the leader does not, so that the lack of a leader is reported as a problem.
+ * Lists the problems that the caller may view. Only the leader can query the proxies, but a
+ * follower serves the call if the leader does not, so that it can report the lack of a leader.
  */
 export async function listProblems(
   deps: ControlDeps,
