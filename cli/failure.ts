@@ -84,6 +84,12 @@ export function usage(message: string, ...next: readonly string[]): Failure {
   return new Failure(message, { exit: Exit.USAGE, next })
 }
 
+/** Creates the usage error for `skein GROUP update` without flags. */
+export function noSettings(group: string): Failure {
+  const next = `to list the available settings, run: skein ${group} update --help`
+  return usage('no settings to update were specified', next)
+}
+
 /**
  * Fails a command that was run with `--strict` if its output is incomplete.
  * @throws Failure if there were warnings

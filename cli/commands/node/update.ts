@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { NodeRole, NodeSpec } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
-import { Failure, usage } from '../../failure.ts'
+import { Failure, noSettings } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { availabilityOf } from '../../flags/swarm.ts'
 import { choice, pairs } from '../../flags/values.ts'
@@ -30,12 +30,7 @@ export function command(context: CommandContext): Command {
       'IPv4 address of the node to use for container network traffic ("" selects one automatically)',
     )
     .action(async (reference: string, flags: NodeFlags) => {
-      if (Object.keys(flags).length === 0) {
-        throw usage(
-          'no settings to update were specified',
-          'to list the available settings, run: skein node update --help',
-        )
-      }
+      if (Object.keys(flags).length === 0) throw noSettings('node')
       const api = await context.connect()
       await changeNode(api, reference, spec => {
         editNode(spec, flags)

@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import type { ProxySettings } from '../../../proto/index.ts'
 import { normalizeCidr } from '../../../services/routes/normalize.ts'
 import type { CommandContext } from '../../context.ts'
-import { usage } from '../../failure.ts'
+import { noSettings } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import type { MutableMessage } from '../../spec/draft.ts'
 import { Flags, flagOf } from '../../spec/flags.ts'
@@ -45,11 +45,7 @@ export function command(context: CommandContext): Command {
       "host name for which the console and remote API use a managed certificate; pass '' to remove it",
     )
     .action(async (values: Readonly<Record<string, unknown>>) => {
-      if (Object.keys(values).length === 0)
-        throw usage(
-          'no settings to update were specified',
-          'to list the available settings, run: skein proxy update --help',
-        )
+      if (Object.keys(values).length === 0) throw noSettings('proxy')
       await changeProxy(await context.connect(), settings => edit(settings, new Flags(values)))
       context.stdout.write('Proxy updated.\n')
     })

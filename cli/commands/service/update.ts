@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import type { Service } from '../../../proto/index.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
-import { Failure, usage } from '../../failure.ts'
+import { Failure, noSettings, usage } from '../../failure.ts'
 import { Flags } from '../../spec/flags.ts'
 import { addMessageOption, addServiceOptions, addWaitOptions } from '../../spec/options.ts'
 import { fetchReferences } from '../../spec/references.ts'
@@ -39,12 +39,7 @@ export function command(context: CommandContext): Command {
       if (isRollback && changes.length > 0) {
         throw usage('--rollback cannot be combined with other changes')
       }
-      if (!isRollback && changes.length === 0) {
-        throw usage(
-          'no settings to update were specified',
-          'to list the available settings, run: skein service update --help',
-        )
-      }
+      if (!isRollback && changes.length === 0) throw noSettings('service')
       const api = await context.connect()
       const service = isRollback
         ? await rollBack(api, reference, { message: flags.text('message') })

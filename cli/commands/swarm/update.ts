@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { ClusterSpec } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
-import { usage } from '../../failure.ts'
+import { noSettings, usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { EXTERNAL_CA, externalCas } from '../../flags/external-ca.ts'
 import { taskHistoryLimit } from '../../flags/swarm.ts'
@@ -58,12 +58,7 @@ export function command(context: CommandContext): Command {
       'number of revisions to retain per service or stack, excluding pinned revisions (0 selects the default of 20)',
     )
     .action(async (values: Readonly<Record<string, unknown>>) => {
-      if (Object.keys(values).length === 0) {
-        throw usage(
-          'no settings to update were specified',
-          'to list the available settings, run: skein swarm update --help',
-        )
-      }
+      if (Object.keys(values).length === 0) throw noSettings('swarm')
       const api = await context.connect()
       const flags = new Flags(values)
       const cas = flags.has('externalCa')
