@@ -54,7 +54,7 @@ export function command(context: CommandContext): Command {
     )
     .addOption(timeoutOption('3m', 'each upgraded node to be ready'))
     .action(async (flags: UpgradeFlags) => {
-      requirePlanForFormat(flags, flags.dryRun, '--dry-run')
+      requirePlanForFormat(flags)
       const api = await context.connect()
       if (flags.finish === true) return finish(context, api)
       if (flags.sshUser.startsWith('-')) throw usage('--ssh-user must not start with "-"')

@@ -42,12 +42,9 @@ function templateOption(flags: string, names: readonly string[], condition = '')
 }
 
 /** Keeps a script that expects a plan from changing the cluster. @throws Failure (usage) */
-export function requirePlanForFormat(
-  { format }: ReportFlags,
-  isPlan: boolean | undefined,
-  planFlag: string,
-): void {
-  if (format !== undefined && isPlan !== true) throw usage(`--format requires ${planFlag}`)
+export function requirePlanForFormat(flags: ReportFlags & { readonly dryRun?: boolean }): void {
+  if (flags.format !== undefined && flags.dryRun !== true)
+    throw usage('--format requires --dry-run')
 }
 
 export function fieldReport({ path, before, after }: SpecChange): object {

@@ -32,7 +32,7 @@ export function command(context: CommandContext): Command {
       'maximum number of tasks to move concurrently (default: the cluster setting, initially 1)',
     )
     .action(async (services: readonly string[], flags: RebalanceFlags) => {
-      requirePlanForFormat(flags, flags.dryRun, '--dry-run')
+      requirePlanForFormat(flags)
       const maxMoves =
         flags.maxMoves === undefined ? 0 : wholeNumber('--max-moves', flags.maxMoves, 1)
       const api = await context.connect()

@@ -43,7 +43,7 @@ export function command(context: CommandContext): Command {
     )
     .option('--wait', 'wait until the node has no tasks left (default)')
     .action(async (reference: string, flags: DrainFlags) => {
-      requirePlanForFormat(flags, flags.dryRun, '--dry-run')
+      requirePlanForFormat(flags)
       const api = await context.connect()
       const node = await getNode(api, reference)
       const [name, moveData] = [nodeName(node), flags.moveData === true]

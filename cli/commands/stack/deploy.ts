@@ -95,7 +95,7 @@ export async function deploy(
 ): Promise<void> {
   const isDryRun = flags.dryRun === true
   if (flags.exitCode === true && !isDryRun) throw usage('--exit-code requires --dry-run')
-  requirePlanForFormat(flags, isDryRun, '--dry-run')
+  requirePlanForFormat(flags)
   const files = await composeFiles(
     context,
     paths.length === 0 ? await defaultFiles(context) : paths,

@@ -21,7 +21,7 @@ export function command(context: CommandContext): Command {
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
     .addOption(formatOption('--dry-run'))
     .action(async (name: string, flags: ApplyFlags & { readonly to?: string }) => {
-      requirePlanForFormat(flags, flags.dryRun, '--dry-run')
+      requirePlanForFormat(flags)
       const api = await context.connect()
       const revision = flags.to === undefined ? await previous(api, name) : revisionNumber(flags.to)
       const notes = flags.format === undefined ? context.stdout : context.stderr
