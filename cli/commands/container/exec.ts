@@ -4,6 +4,7 @@ import { consoleSize, runExecSession } from '../../container/exec-session.ts'
 import { TARGET_HELP, findTarget } from '../../container/target.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, RemoteExit, usage } from '../../failure.ts'
+import { collect } from '../../filters.ts'
 import { envEntries } from '../../flags/values.ts'
 
 interface Options {
@@ -17,8 +18,6 @@ interface Options {
   readonly workdir?: string
 }
 
-const append = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value]
-
 /**
  * `exec TARGET COMMAND…` works like `docker exec`: it exits with the command's exit code, and
  * everything after the target belongs to the command. kubectl's `--` separator is accepted too.
@@ -29,8 +28,8 @@ export function command(context: CommandContext): Command {
     .argument('<target>', TARGET_HELP)
     .argument('<command...>', 'the command and its arguments')
     .option('-d, --detach', 'run the command in the background')
-    .option('-e, --env <name=value>', 'set an environment variable (repeatable)', append)
-    .option('--env-file <file>', 'read environment variables from a file (repeatable)', append)
+    .option('-e, --env <name=value>', 'set an environment variable (repeatable)', collect)
+    .option('--env-file <file>', 'read environment variables from a file (repeatable)', collect)
     .option('-i, --interactive', 'send standard input to the command')
     .option('--privileged', 'give extended privileges to the command')
     .option('-t, --tty', 'allocate a terminal')

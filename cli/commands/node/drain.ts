@@ -9,7 +9,7 @@ import { Failure } from '../../failure.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { renderObject } from '../../output/object.ts'
 import { type ReportFlags, requirePlanForFormat } from '../../output/report.ts'
-import { displayFor } from '../../output/progress.ts'
+import { withDisplay } from '../../output/progress.ts'
 import { linesText } from '../../output/table.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { getNode } from '../get.ts'
@@ -65,8 +65,7 @@ export function command(context: CommandContext): Command {
             : renderObject({ Node: name, ...planReport(plan, names) }, flags.format),
         )
       }
-      const display = displayFor(context, flags.quiet ?? false)
-      try {
+      await withDisplay(context, flags, async display => {
         const left = countdown(context, flags)
         const { plan } = await api.control.drainNode({ id: node.id, moveData })
         if (plan && moveData) await waitForVolumes(context, api, display, node, plan, left)
@@ -76,9 +75,7 @@ export function command(context: CommandContext): Command {
         if (flags.detach === true) return
         const drained = { id: node.id, name, reference }
         await waitUntilDrained(context, api, display, drained, timeoutOf(left()))
-      } finally {
-        display.end()
-      }
+      })
     })
 }
 

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { Command } from 'commander'
 import type { Cluster, ExternalCa, Node } from '../../../proto/index.ts'
 import { rootDigest } from '../../../proto/join-token.ts'
+import { namesText } from '../../../services/format/route-status.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
@@ -16,7 +17,6 @@ import { poll, type Polling } from '../../wait/poll.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
 
 const POLL_MS = 200
-const NODES_SHOWN = 5
 
 interface CaFlags extends WaitFlags {
   readonly fingerprint?: boolean
@@ -147,11 +147,10 @@ function progress(
   const trusting = nodes.filter(node => node.description?.trustedRoots.includes(next))
   const moved = nodes.filter(node => node.description?.certificateIssuer === next)
   const left = nodes.filter(node => !moved.includes(node)).map(nodeName)
-  const more = left.length > NODES_SHOWN ? ` and ${left.length - NODES_SHOWN} more` : ''
   const of = nodes.length
   return {
     text: `rotated CA certificates: ${trusting.length}/${of} nodes · rotated TLS certificates: ${moved.length}/${of} nodes`,
-    waiting: `${left.slice(0, NODES_SHOWN).join(', ')}${more}`,
+    waiting: namesText(left),
   }
 }
 
