@@ -44,10 +44,12 @@ export function checkConvergence(
 ): { readonly memory: WaitHistory; readonly progress: ConvergenceProgress } {
   const { service } = snapshot
   if (service === undefined) {
-    return { memory, progress: gone(goal) }
+    const reason = 'the service was removed while the command was waiting for it'
+    const outcome = { kind: 'failed', exit: Exit.FAILED, reason, task: undefined } as const
+    return { memory, progress: withoutSlots(goal.serviceId, outcome) }
   }
   if ((service.meta?.version ?? 0) < goal.version) {
-    return { memory, progress: stale(service) }
+    return { memory, progress: withoutSlots(displayName(service), { kind: 'waiting' }) }
   }
   const slots = slotsOf(snapshot)
   const missing = slots.filter(slot => !slot.isDone)
@@ -94,29 +96,9 @@ function isFreeingResources({ tasks, nodes }: ServiceSnapshot): boolean {
   return tasks.some(task => isVacating(task, byId.get(task.nodeId)))
 }
 
-function gone(goal: WaitGoal): ConvergenceProgress {
-  const reason = 'the service was removed while the command was waiting for it'
-  return {
-    name: goal.serviceId,
-    running: 0,
-    wanted: 0,
-    note: '',
-    lines: [],
-    stuck: undefined,
-    outcome: { kind: 'failed', exit: Exit.FAILED, reason, task: undefined },
-  }
-}
-
-function stale(service: Service): ConvergenceProgress {
-  return {
-    name: displayName(service),
-    running: 0,
-    wanted: 0,
-    note: '',
-    lines: [],
-    stuck: undefined,
-    outcome: { kind: 'waiting' },
-  }
+/** The progress of a service that has been removed, or whose snapshot predates the change. */
+function withoutSlots(name: string, outcome: WaitOutcome): ConvergenceProgress {
+  return { name, running: 0, wanted: 0, note: '', lines: [], stuck: undefined, outcome }
 }
 
 function isJobService(service: Service): boolean {
