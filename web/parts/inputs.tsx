@@ -1,13 +1,19 @@
 // Labelled inputs for the forms in dialogs.
 import type { ComponentChildren } from 'preact'
 import { useId, useState } from 'preact/hooks'
+import type { Binding } from './binding.ts'
 import './inputs.css'
 
-interface InputProps<T> {
+export interface Draft<T> {
+  readonly form: T
+  /** A binding for each field: `<TextInput label="Name" {...fields.name} />`. */
+  readonly fields: { readonly [K in keyof T]: Binding<T[K]> }
+  readonly reset: () => void
+}
+
+interface InputProps<T> extends Binding<T> {
   readonly label: string
   readonly hint?: string | undefined
-  readonly value: T
-  readonly change: (value: T) => void
   readonly required?: boolean
 }
 
@@ -15,12 +21,14 @@ interface InputProps<T> {
  * Holds the state of a form. Fields that the user has not edited follow `initial`, so the form
  * reflects changes that are made elsewhere.
  */
-export function useDraft<T extends object>(
-  initial: T,
-): readonly [form: T, edit: (fields: Partial<T>) => void, reset: () => void] {
+export function useDraft<T extends object>(initial: T): Draft<T> {
   const [edits, setEdits] = useState<Partial<T>>({})
-  const edit = (fields: Partial<T>): void => setEdits(before => ({ ...before, ...fields }))
-  return [{ ...initial, ...edits }, edit, () => setEdits({})]
+  const form = { ...initial, ...edits }
+  const bindings = Object.entries(form).map(([name, value]) => {
+    const change = (next: unknown): void => setEdits(before => ({ ...before, [name]: next }))
+    return [name, { value, change }]
+  })
+  return { form, fields: Object.fromEntries(bindings), reset: () => setEdits({}) }
 }
 
 function Labelled({

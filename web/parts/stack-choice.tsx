@@ -3,6 +3,7 @@ import { STACK_LABEL } from '../../services/model/compose-project.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { may } from '../live/permissions.ts'
 import { tables } from '../live/store.ts'
+import type { Binding } from './binding.ts'
 import { SelectInput } from './inputs.tsx'
 
 export const stackLabels = (stack: string): Record<string, string> =>
@@ -12,13 +13,7 @@ export const stackLabels = (stack: string): Record<string, string> =>
 export const stackLabel = (stack: string): string => stack && `${STACK_LABEL}=${stack}`
 
 /** Shown only to users who are limited to some stacks, because they cannot use other objects. */
-export function StackChoice({
-  value,
-  change,
-}: {
-  readonly value: string
-  readonly change: (stack: string) => void
-}) {
+export function StackChoice({ value, change }: Binding<string>) {
   const stacks = [...tables.stack.value.values()].map(nameOf).filter(name => may('deploy', name))
   if (may('deploy') || stacks.length === 0) return null
   return (

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact'
 import { useId } from 'preact/hooks'
+import type { Binding } from './binding.ts'
 
 type InputOptions = Pick<
   JSX.IntrinsicElements['input'],
@@ -13,12 +14,7 @@ export function TextField({
   value,
   change,
   ...options
-}: InputOptions & {
-  readonly label: string
-  readonly hint?: string
-  readonly value: string
-  readonly change: (text: string) => void
-}) {
+}: InputOptions & Binding<string> & { readonly label: string; readonly hint?: string }) {
   const hintId = useId()
   return (
     <div>

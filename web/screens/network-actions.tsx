@@ -13,7 +13,7 @@ import { StackChoice, stackLabel, stackLabels } from '../parts/stack-choice.tsx'
 
 export function CreateNetwork({ isPrimary = false }: { readonly isPrimary?: boolean }) {
   const encryptsByDefault = cluster.value?.spec?.encryptNetworks ?? false
-  const [form, edit, reset] = useDraft({
+  const { form, fields, reset } = useDraft({
     name: '',
     stack: '',
     subnet: '',
@@ -58,32 +58,28 @@ export function CreateNetwork({ isPrimary = false }: { readonly isPrimary?: bool
         return `${name}: created`
       }}
     >
-      <TextInput label="Name" required value={form.name} change={name => edit({ name })} />
-      <StackChoice value={form.stack} change={stack => edit({ stack })} />
+      <TextInput label="Name" required {...fields.name} />
+      <StackChoice {...fields.stack} />
       <TextInput
         label="Subnet"
         placeholder="10.20.0.0/24"
         hint="Leave empty to use a free subnet."
-        value={form.subnet}
-        change={subnet => edit({ subnet })}
+        {...fields.subnet}
       />
       <CheckInput
         label="Attachable"
         hint="Standalone containers can join the network."
-        value={attachable}
-        change={attachable => edit({ attachable })}
+        {...fields.attachable}
       />
       <CheckInput
         label="Encrypted"
         hint="Traffic between nodes is encrypted."
-        value={encrypted}
-        change={encrypted => edit({ encrypted })}
+        {...fields.encrypted}
       />
       <CheckInput
         label="Internal"
         hint="The network has no route to the outside."
-        value={internal}
-        change={internal => edit({ internal })}
+        {...fields.internal}
       />
     </Action>
   )

@@ -148,7 +148,7 @@ function Create({
   readonly kind: Kind
   readonly isPrimary?: boolean
 }) {
-  const [form, edit, reset] = useDraft({ name: '', stack: '', text: '' })
+  const { form, fields, reset } = useDraft({ name: '', stack: '', text: '' })
   const name = form.name.trim()
   return (
     <Action
@@ -174,8 +174,8 @@ function Create({
         return `${name}: created`
       }}
     >
-      <TextInput label="Name" required value={form.name} change={name => edit({ name })} />
-      <StackChoice value={form.stack} change={stack => edit({ stack })} />
+      <TextInput label="Name" required {...fields.name} />
+      <StackChoice {...fields.stack} />
       <LinesInput
         label="Content"
         required
@@ -184,8 +184,7 @@ function Create({
             ? 'You cannot view the secret after creating it. Tasks receive it as an in-memory file.'
             : ''
         }
-        value={form.text}
-        change={text => edit({ text })}
+        {...fields.text}
       />
     </Action>
   )

@@ -95,12 +95,12 @@ function ScheduleCluster({ backup }: { readonly backup: VolumeBackup | null }) {
     [CUSTOM, backup ? 'Another directory or bucket' : 'A directory or bucket'] as const,
   ]
   const initial = scheduleFormOf(backup)
-  const [form, edit, reset] = useDraft({ ...initial, to: options[0]?.[0] ?? CUSTOM })
-  const [custom, editCustom, resetCustom] = useRepositoryDraft()
+  const { form, fields, reset } = useDraft({ ...initial, to: options[0]?.[0] ?? CUSTOM })
+  const custom = useRepositoryDraft()
   const secretName = freeSecretName('backup-cluster')
   const isCustom = form.to === CUSTOM
   const destination: ScheduleDestination = isCustom
-    ? { repository: locationText(custom), secret: secretNameOf(custom, secretName) }
+    ? { repository: locationText(custom.form), secret: secretNameOf(custom.form, secretName) }
     : {}
   const settings = commonSettings(form, destination)
   const command = backupCommand(settings)
@@ -109,36 +109,34 @@ function ScheduleCluster({ backup }: { readonly backup: VolumeBackup | null }) {
       label={backup ? 'Edit cluster schedule…' : 'Set up cluster backups…'}
       title="Backups of the cluster state"
       verb="Save and back up"
-      command={isCustom ? withSecretCommand(custom, secretName, command) : command}
+      command={isCustom ? withSecretCommand(custom.form, secretName, command) : command}
       run={async () => {
         const request = settingsRequest(settings)
         const save = () => control.backupCluster(request)
         showWarnings(
           'Cluster backup',
-          await (isCustom ? withSecret(custom, secretName, save) : save()),
+          await (isCustom ? withSecret(custom.form, secretName, save) : save()),
         )
         reset()
-        resetCustom()
+        custom.reset()
         return 'Cluster backup started'
       }}
     >
       <SelectInput
         label="Destination"
         hint="The leader writes the backups, so a directory must be mounted on all managers."
-        value={form.to}
         options={options}
-        change={to => edit({ to })}
+        {...fields.to}
       />
-      {isCustom && (
-        <RepositoryInputs form={custom} edit={editCustom} secretName={secretName} needsPassword />
-      )}
-      <IntervalInputs form={form} edit={edit} stored={initial.every} />
+      {isCustom && <RepositoryInputs {...custom} secretName={secretName} needsPassword />}
+      <IntervalInputs fields={fields} stored={initial.every} />
     </Action>
   )
 }
 
 function BackUpCluster({ backup }: { readonly backup: VolumeBackup }) {
-  const [{ newRepository }, edit, reset] = useDraft({ newRepository: false })
+  const { form, fields, reset } = useDraft({ newRepository: false })
+  const { newRepository } = form
   return (
     <Action
       label="Back up cluster…"
@@ -155,11 +153,7 @@ function BackUpCluster({ backup }: { readonly backup: VolumeBackup }) {
         Destination: {destinationText(backup.repository, STATE_REPOSITORY)}. The schedule is not
         changed.
       </p>
-      <NewRepositoryInput
-        error={backup.error}
-        value={newRepository}
-        change={newRepository => edit({ newRepository })}
-      />
+      <NewRepositoryInput error={backup.error} {...fields.newRepository} />
     </Action>
   )
 }

@@ -29,7 +29,8 @@ export function BackUpNow({
   readonly isPrimary?: boolean
 }) {
   const name = nameOf(volume)
-  const [{ newRepository }, edit, reset] = useDraft({ newRepository: false })
+  const { form, fields, reset } = useDraft({ newRepository: false })
+  const { newRepository } = form
   if (!backup) return null
   return (
     <Action
@@ -53,11 +54,7 @@ export function BackUpNow({
       }}
     >
       <p>Destination: {destinationText(backup.repository, name)}. The schedule is not changed.</p>
-      <NewRepositoryInput
-        error={backup.error}
-        value={newRepository}
-        change={newRepository => edit({ newRepository })}
-      />
+      <NewRepositoryInput error={backup.error} {...fields.newRepository} />
     </Action>
   )
 }

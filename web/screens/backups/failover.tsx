@@ -36,7 +36,7 @@ function durationOf(field: string, text: string): number {
 export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
   const { failover } = volume
   const name = nameOf(volume)
-  const [form, edit, reset] = useDraft({
+  const { form, fields, reset } = useDraft({
     isOn: true,
     after: failover ? shortDuration(failover.afterMs) : '2m',
     maxAge: failover ? shortDuration(failover.maxAgeMs) : '',
@@ -67,8 +67,7 @@ export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
       <CheckInput
         label="Fail over automatically"
         hint="Requires scheduled backups to other nodes or to a bucket."
-        value={form.isOn}
-        change={isOn => edit({ isOn })}
+        {...fields.isOn}
       />
       {form.isOn && (
         <>
@@ -77,14 +76,12 @@ export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
               label="Delay"
               required
               hint="How long the node must be down. At least 1m."
-              value={form.after}
-              change={after => edit({ after })}
+              {...fields.after}
             />
             <TextInput
               label="Maximum backup age"
               hint="Default: 10m or three backup intervals, whichever is longer."
-              value={form.maxAge}
-              change={maxAge => edit({ maxAge })}
+              {...fields.maxAge}
             />
           </div>
           <p class="callout">
@@ -99,7 +96,8 @@ export function FailoverPolicyAction({ volume }: { readonly volume: Volume }) {
 
 export function FailOverNow({ volume }: { readonly volume: Volume }) {
   const name = nameOf(volume)
-  const [{ node, force }, edit, reset] = useDraft({ node: '', force: false })
+  const { form, fields, reset } = useDraft({ node: '', force: false })
+  const { node, force } = form
   return (
     <Action
       label="Fail over now…"
@@ -120,12 +118,11 @@ export function FailOverNow({ volume }: { readonly volume: Volume }) {
       {volume.failoverObstacle !== '' && (
         <p class="callout">Failover is blocked: {volume.failoverObstacle}</p>
       )}
-      <NodeChoice label="Node" automatic="Automatic" value={node} choose={node => edit({ node })} />
+      <NodeChoice label="Node" automatic="Automatic" {...fields.node} />
       <CheckInput
         label="Force"
         hint="Proceed even if the backup is old or the lost node has not confirmed that its containers stopped. Make sure that the node is powered off."
-        value={force}
-        change={force => edit({ force })}
+        {...fields.force}
       />
     </Action>
   )

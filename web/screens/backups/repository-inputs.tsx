@@ -6,7 +6,14 @@ import { bytes, control } from '../../live/call.ts'
 import { named } from '../../live/store.ts'
 import { Button } from '../../parts/button.tsx'
 import { saveFile } from '../../parts/save-file.ts'
-import { CheckInput, LinesInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
+import {
+  CheckInput,
+  type Draft,
+  LinesInput,
+  SelectInput,
+  TextInput,
+  useDraft,
+} from '../../parts/inputs.tsx'
 import { showToast } from '../../parts/toast.tsx'
 import {
   credentialsFile,
@@ -16,10 +23,7 @@ import {
   type RepositoryForm,
 } from './repository-form.ts'
 
-interface RepositoryProps {
-  readonly form: RepositoryForm
-  readonly edit: (fields: Partial<RepositoryForm>) => void
-}
+type RepositoryProps = Draft<RepositoryForm> & { readonly secretName: string }
 
 const KINDS = [
   ['directory', 'Directory or network share'],
@@ -31,14 +35,14 @@ export const secretOptions = (): readonly (readonly [string, string])[] =>
   named('secret').map(secret => [nameOf(secret), `Secret ${nameOf(secret)}`])
 
 /** Like useDraft(), but a reset also generates a new password. */
-export function useRepositoryDraft(): ReturnType<typeof useDraft<RepositoryForm>> {
+export function useRepositoryDraft(): Draft<RepositoryForm> {
   const [initial, setInitial] = useState(newRepositoryForm)
-  const [form, edit, reset] = useDraft(initial)
-  const renew = (): void => {
-    reset()
+  const draft = useDraft(initial)
+  const reset = (): void => {
+    draft.reset()
     setInitial(newRepositoryForm())
   }
-  return [form, edit, renew]
+  return { ...draft, reset }
 }
 
 /** Returns `base`, with a number appended if a secret with that name exists. */
@@ -68,39 +72,27 @@ export async function withSecret<T>(
 }
 
 /** The inputs for a backup location and its credentials. */
-export function RepositoryInputs({
-  form,
-  edit,
-  secretName,
-  needsPassword = false,
-}: RepositoryProps & { readonly secretName: string; readonly needsPassword?: boolean }) {
+export function RepositoryInputs(props: RepositoryProps & { readonly needsPassword?: boolean }) {
+  const { form, fields, secretName, needsPassword } = props
   const none = needsPassword
     ? []
     : [['', 'None (anyone with access can read the backups)'] as const]
   return (
     <>
-      <SelectInput
-        label="Storage type"
-        value={form.kind}
-        options={KINDS}
-        change={kind => edit({ kind })}
-      />
-      <Location form={form} edit={edit} />
+      <SelectInput label="Storage type" options={KINDS} {...fields.kind} />
+      <Location {...props} />
       <SelectInput
         label="Password and credentials"
         hint={form.secret === NEW_SECRET ? `They are stored as the secret ${secretName}.` : ''}
-        value={form.secret}
         options={[[NEW_SECRET, 'Create a secret'], ...secretOptions(), ...none]}
-        change={secret => edit({ secret })}
+        {...fields.secret}
       />
-      {form.secret === NEW_SECRET && (
-        <Credentials form={form} edit={edit} secretName={secretName} />
-      )}
+      {form.secret === NEW_SECRET && <Credentials {...props} />}
     </>
   )
 }
 
-function Location({ form, edit }: RepositoryProps) {
+function Location({ form, fields }: RepositoryProps) {
   if (form.kind === 'directory')
     return (
       <TextInput
@@ -108,8 +100,7 @@ function Location({ form, edit }: RepositoryProps) {
         required
         placeholder="/mnt/backups"
         hint="An absolute path on the nodes. Unless it is a network share, the backups are lost with the node."
-        value={form.directory}
-        change={directory => edit({ directory })}
+        {...fields.directory}
       />
     )
   if (form.kind === 'other')
@@ -119,50 +110,29 @@ function Location({ form, edit }: RepositoryProps) {
         required
         placeholder="sftp:backup@host:/srv/backups"
         hint="In restic’s syntax."
-        value={form.url}
-        change={url => edit({ url })}
+        {...fields.url}
       />
     )
   return (
     <div class="input-pair">
-      <TextInput
-        label="Bucket and path"
-        required
-        placeholder="backups/skein"
-        value={form.bucket}
-        change={bucket => edit({ bucket })}
-      />
+      <TextInput label="Bucket and path" required placeholder="backups/skein" {...fields.bucket} />
       <TextInput
         label="Endpoint"
         placeholder="https://minio:9000"
         hint="Leave empty for Amazon S3."
-        value={form.endpoint}
-        change={endpoint => edit({ endpoint })}
+        {...fields.endpoint}
       />
     </div>
   )
 }
 
-function Credentials({
-  form,
-  edit,
-  secretName,
-}: RepositoryProps & { readonly secretName: string }) {
+function Credentials({ form, fields, secretName }: RepositoryProps) {
   return (
     <>
       {form.kind === 's3' && (
         <div class="input-pair">
-          <TextInput
-            label="Access key ID"
-            value={form.accessKey}
-            change={accessKey => edit({ accessKey })}
-          />
-          <TextInput
-            label="Secret access key"
-            isSecret
-            value={form.secretKey}
-            change={secretKey => edit({ secretKey })}
-          />
+          <TextInput label="Access key ID" {...fields.accessKey} />
+          <TextInput label="Secret access key" isSecret {...fields.secretKey} />
         </div>
       )}
       {form.kind === 'other' && (
@@ -170,8 +140,7 @@ function Credentials({
           label="Credentials"
           placeholder="B2_ACCOUNT_ID=…"
           hint="Environment variables for restic, one NAME=value per line."
-          value={form.variables}
-          change={variables => edit({ variables })}
+          {...fields.variables}
         />
       )}
       <TextInput
@@ -179,7 +148,10 @@ function Credentials({
         required
         hint="Randomly generated. If the location already contains backups, enter their password."
         value={form.password}
-        change={password => edit({ password, isSaved: false })}
+        change={password => {
+          fields.password.change(password)
+          fields.isSaved.change(false)
+        }}
       />
       <div class="callout">
         <p>
@@ -189,12 +161,7 @@ function Credentials({
         <Button icon={Download} onClick={() => download(form, secretName)}>
           Download credentials
         </Button>
-        <CheckInput
-          label="I have saved the password"
-          required
-          value={form.isSaved}
-          change={isSaved => edit({ isSaved })}
-        />
+        <CheckInput label="I have saved the password" required {...fields.isSaved} />
       </div>
     </>
   )

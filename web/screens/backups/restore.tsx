@@ -19,6 +19,7 @@ import { now, tables } from '../../live/store.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { ago, exactTime } from '../../model/time.ts'
 import { Action } from '../../parts/action.tsx'
+import type { Binding } from '../../parts/binding.ts'
 import { CheckInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { NodeChoice } from '../volumes/volume-actions.tsx'
 import { secretOptions } from './repository-inputs.tsx'
@@ -64,7 +65,7 @@ export function Restore({
   readonly snapshot?: string
 }) {
   const name = nameOf(volume)
-  const [form, edit, reset] = useDraft({
+  const { form, fields, reset } = useDraft({
     mode: 'new' as (typeof MODES)[number][0],
     as: `${name}-restored`,
     snapshot,
@@ -97,18 +98,8 @@ export function Restore({
         return `${as || name}: restore started`
       }}
     >
-      <SnapshotChoice
-        id={volume.id}
-        repository={repository}
-        value={form.snapshot}
-        change={snapshot => edit({ snapshot })}
-      />
-      <SelectInput
-        label="Restore to"
-        value={form.mode}
-        options={MODES}
-        change={mode => edit({ mode })}
-      />
+      <SnapshotChoice id={volume.id} repository={repository} {...fields.snapshot} />
+      <SelectInput label="Restore to" options={MODES} {...fields.mode} />
       {isInPlace ? (
         <p class="callout">
           Everything written to {name} after this backup is discarded, so back it up first if you
@@ -120,22 +111,15 @@ export function Restore({
           label="New volume name"
           required
           hint={`${name} is not changed.`}
-          value={form.as}
-          change={as => edit({ as })}
+          {...fields.as}
         />
       )}
-      <NodeChoice
-        label="Node"
-        automatic="Automatic"
-        value={form.node}
-        choose={node => edit({ node })}
-      />
+      <NodeChoice label="Node" automatic="Automatic" {...fields.node} />
       {isInPlace && isNodeLost(volume) && (
         <CheckInput
           label="The volume’s node is powered off"
           hint="A node that appears to be down may still be writing to the volume."
-          value={form.force}
-          change={force => edit({ force })}
+          {...fields.force}
         />
       )}
     </Action>
@@ -148,12 +132,7 @@ function SnapshotChoice({
   repository,
   value,
   change,
-}: {
-  readonly id: string
-  readonly repository: string
-  readonly value: string
-  readonly change: (id: string) => void
-}) {
+}: Binding<string> & { readonly id: string; readonly repository: string }) {
   const { data, error } = useQuery(
     () => control.listVolumeBackups({ id, repository }),
     [id, repository],
@@ -179,7 +158,7 @@ function SnapshotChoice({
 
 /** Restores the latest backup of a volume that no longer exists in the cluster. */
 export function RestoreLost({ targets }: { readonly targets: readonly BackupTarget[] }) {
-  const [form, edit, reset] = useDraft({
+  const { form, fields, reset } = useDraft({
     name: '',
     source: targets[0]?.name ?? CUSTOM,
     stack: '',
@@ -214,16 +193,15 @@ export function RestoreLost({ targets }: { readonly targets: readonly BackupTarg
       }}
     >
       <p>Recreates a removed volume from its latest backup.</p>
-      <TextInput label="Volume name" required value={form.name} change={name => edit({ name })} />
+      <TextInput label="Volume name" required {...fields.name} />
       {targets.length > 0 && (
         <SelectInput
           label="Source"
-          value={form.source}
           options={[
             ...targets.map(({ name }) => [name, `Target ${name}`] as const),
             [CUSTOM, 'Another location'],
           ]}
-          change={source => edit({ source })}
+          {...fields.source}
         />
       )}
       {isCustom ? (
@@ -235,31 +213,27 @@ export function RestoreLost({ targets }: { readonly targets: readonly BackupTarg
               ? 'TARGET/STACK, or a repository such as /mnt/backups/VOLUME or s3://bucket/path/VOLUME.'
               : 'The backup target and the volume’s stack, as TARGET/STACK.'
           }
-          value={form.location}
-          change={location => edit({ location })}
+          {...fields.location}
         />
       ) : (
         <TextInput
           label="Stack"
           hint="Leave empty if the volume did not belong to a stack."
-          value={form.stack}
-          change={stack => edit({ stack })}
+          {...fields.stack}
         />
       )}
       {isCustom && may('host') && (
         <SelectInput
           label="Password and credentials"
-          value={form.secret}
           options={[['', 'None'], ...secretOptions()]}
-          change={secret => edit({ secret })}
+          {...fields.secret}
         />
       )}
       <NodeChoice
         label="Node"
         automatic="Automatic"
         hint="If the backups are in a directory, select the node that has the directory."
-        value={form.node}
-        choose={node => edit({ node })}
+        {...fields.node}
       />
     </Action>
   )

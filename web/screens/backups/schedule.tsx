@@ -12,8 +12,9 @@ import { may } from '../../live/permissions.ts'
 import { nodes } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { Action } from '../../parts/action.tsx'
+import type { Binding } from '../../parts/binding.ts'
 import { StackNotice } from '../../parts/deploy-notice.tsx'
-import { CheckInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
+import { CheckInput, type Draft, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { locationText, secretNameOf, withSecretCommand } from './repository-form.ts'
 import {
   freeSecretName,
@@ -44,10 +45,7 @@ const MODES = [
   ['stop', 'Stop and restart (consistent)'],
 ] as const
 
-interface ScheduleInputsProps {
-  readonly form: ScheduleForm
-  readonly edit: (fields: Partial<ScheduleForm>) => void
-}
+type ScheduleInputsProps = Pick<Draft<ScheduleForm>, 'fields'>
 
 export function destinationText(repository: string, name: string): string {
   return repository === CLUSTER_REPOSITORY
@@ -90,12 +88,12 @@ export function ScheduleBackups({
   const name = nameOf(volume)
   const options = destinationOptions(volume, backup, targets)
   const initial = volumeFormOf(volume, backup)
-  const [form, edit, reset] = useDraft({ ...initial, to: options[0]?.[0] ?? '', target: '' })
-  const [custom, editCustom, resetCustom] = useRepositoryDraft()
+  const { form, fields, reset } = useDraft({ ...initial, to: options[0]?.[0] ?? '', target: '' })
+  const custom = useRepositoryDraft()
   const isCustom = form.to === CUSTOM
   const secretName = isCustom ? freeSecretName(`backup-${name.slice(0, 50)}`) : ''
   const destination: ScheduleDestination = isCustom
-    ? { repository: locationText(custom), secret: secretNameOf(custom, secretName) }
+    ? { repository: locationText(custom.form), secret: secretNameOf(custom.form, secretName) }
     : form.to === UNCHANGED
       ? {}
       : { repository: form.to === NAMED_TARGET ? form.target.trim() : form.to }
@@ -108,27 +106,21 @@ export function ScheduleBackups({
       verb="Save and back up"
       isPrimary={isPrimary}
       {...(isPrimary && { icon: Archive })}
-      command={isCustom ? withSecretCommand(custom, secretName, command) : command}
+      command={isCustom ? withSecretCommand(custom.form, secretName, command) : command}
       run={async () => {
         const request = volumeRequest(volume, backup, settings)
         const save = () => control.backupVolume(request)
         showWarnings(
           `Volume ${name}`,
-          await (isCustom ? withSecret(custom, secretName, save) : save()),
+          await (isCustom ? withSecret(custom.form, secretName, save) : save()),
         )
         reset()
-        resetCustom()
+        custom.reset()
         return `${name}: backup started`
       }}
     >
       {backup && !backup.manual && <StackNotice stack={volume.policyStack} />}
-      <SelectInput
-        label="Destination"
-        required
-        value={form.to}
-        options={options}
-        change={to => edit({ to })}
-      />
+      <SelectInput label="Destination" required options={options} {...fields.to} />
       {backup && form.to !== UNCHANGED && (
         <p class="callout">
           This replaces the current destination. To back up to both, use “Add destination” on the
@@ -140,26 +132,23 @@ export function ScheduleBackups({
           label="Target name"
           required
           hint="An administrator creates backup targets."
-          value={form.target}
-          change={target => edit({ target })}
+          {...fields.target}
         />
       )}
-      {isCustom && <RepositoryInputs form={custom} edit={editCustom} secretName={secretName} />}
+      {isCustom && <RepositoryInputs {...custom} secretName={secretName} />}
       {settings.copies !== undefined && (
         <SelectInput
           label="Copies"
           hint="These backups survive the loss of a node, but not of the whole cluster."
-          value={form.copies}
           options={Array.from(
             { length: MAX_BACKUP_COPIES },
             (_, at) => [`${at + 1}`, `${at + 1}`] as const,
           )}
-          change={copies => edit({ copies })}
+          {...fields.copies}
         />
       )}
       <IntervalInputs
-        form={form}
-        edit={edit}
+        fields={fields}
         stored={initial.every}
         rules={
           form.to === CLUSTER_REPOSITORY
@@ -169,14 +158,13 @@ export function ScheduleBackups({
               : 'all'
         }
       />
-      <ConsistencyInputs form={form} edit={edit} mayRunCommand={may('exec', stackOf(volume))} />
+      <ConsistencyInputs fields={fields} mayRunCommand={may('exec', stackOf(volume))} />
     </Action>
   )
 }
 
 export function IntervalInputs({
-  form,
-  edit,
+  fields,
   stored,
   rules = 'all',
 }: ScheduleInputsProps & {
@@ -186,26 +174,19 @@ export function IntervalInputs({
 }) {
   return (
     <div class="input-pair">
-      <SelectInput
-        label="Schedule"
-        value={form.every}
-        options={intervalOptions(stored)}
-        change={every => edit({ every })}
-      />
+      <SelectInput label="Schedule" options={intervalOptions(stored)} {...fields.every} />
       <TextInput
         label="Backups to keep"
         placeholder={rules}
         hint="If set, older backups are deleted."
-        value={form.keep}
-        change={keep => edit({ keep })}
+        {...fields.keep}
       />
     </div>
   )
 }
 
 function ConsistencyInputs({
-  form,
-  edit,
+  fields,
   mayRunCommand,
 }: ScheduleInputsProps & { readonly mayRunCommand: boolean }) {
   return (
@@ -213,24 +194,21 @@ function ConsistencyInputs({
       <SelectInput
         label="Containers during the backup"
         hint="For a database, pause its containers or dump it with a command."
-        value={form.mode}
         options={MODES}
-        change={mode => edit({ mode })}
+        {...fields.mode}
       />
       {mayRunCommand && (
         <TextInput
           label="Command to run first (optional)"
           placeholder="pg_dump app > /data/dump.sql"
-          value={form.before}
-          change={before => edit({ before })}
+          {...fields.before}
         />
       )}
-      {mayRunCommand && form.before.trim() !== '' && (
+      {mayRunCommand && fields.before.value.trim() !== '' && (
         <TextInput
           label="Service or container that runs the command"
           hint="Required only if several of them write to the volume."
-          value={form.beforeService}
-          change={beforeService => edit({ beforeService })}
+          {...fields.beforeService}
         />
       )}
     </>
@@ -240,21 +218,15 @@ function ConsistencyInputs({
 /** Offers to accept a missing or replaced repository after a backup has failed. */
 export function NewRepositoryInput({
   error,
-  value,
-  change,
-}: {
-  readonly error: string
-  readonly value: boolean
-  readonly change: (value: boolean) => void
-}) {
+  ...input
+}: Binding<boolean> & { readonly error: string }) {
   if (error === '') return null
   return (
     <>
       <p class="error">The last backup did not finish: {error}</p>
       <CheckInput
         label="Start a new repository"
-        value={value}
-        change={change}
+        {...input}
         hint="Select this only if you deleted or replaced the repository on purpose."
       />
     </>

@@ -68,12 +68,12 @@ export function Targets({
 }
 
 export function CreateTarget({ isPrimary = false }: { readonly isPrimary?: boolean }) {
-  const [form, edit, reset] = useDraft({ name: '', stacks: '*' })
-  const [location, editLocation, resetLocation] = useRepositoryDraft()
+  const { form, fields, reset } = useDraft({ name: '', stacks: '*' })
+  const location = useRepositoryDraft()
   const name = form.name.trim()
   const stacks = form.stacks.split(/[\s,]+/).filter(pattern => pattern !== '')
   const newSecret = freeSecretName(`backup-${name.slice(0, 50) || 'NAME'}`)
-  const [repository, secret] = [locationText(location), secretNameOf(location, newSecret)]
+  const [repository, secret] = [locationText(location.form), secretNameOf(location.form, newSecret)]
   const flags = { '--to': repository || 'DESTINATION', '--secret': secret }
   const command = commandLine(
     'skein backup-target create',
@@ -88,33 +88,26 @@ export function CreateTarget({ isPrimary = false }: { readonly isPrimary?: boole
       verb="Create"
       icon={Plus}
       isPrimary={isPrimary}
-      command={withSecretCommand(location, newSecret, command)}
+      command={withSecretCommand(location.form, newSecret, command)}
       run={async () => {
         checkObjectName(name, 'backup target')
         const create = () => control.createBackupTarget({ name, repository, secret, stacks })
-        showWarnings(`Target ${name}`, await withSecret(location, newSecret, create))
+        showWarnings(`Target ${name}`, await withSecret(location.form, newSecret, create))
         reset()
-        resetLocation()
+        location.reset()
         return `${name}: created`
       }}
     >
       <div class="input-pair">
-        <TextInput
-          label="Name"
-          required
-          placeholder="nightly"
-          value={form.name}
-          change={name => edit({ name })}
-        />
+        <TextInput label="Name" required placeholder="nightly" {...fields.name} />
         <TextInput
           label="Stacks that may use it"
           required
           hint="For example shop, crm-* or * for all."
-          value={form.stacks}
-          change={stacks => edit({ stacks })}
+          {...fields.stacks}
         />
       </div>
-      <RepositoryInputs form={location} edit={editLocation} secretName={newSecret} />
+      <RepositoryInputs {...location} secretName={newSecret} />
     </Action>
   )
 }

@@ -85,7 +85,7 @@ function authHeader(image: string, username: string, password: string): Record<s
 }
 
 export function PullImage({ isPrimary = false }: { readonly isPrimary?: boolean }) {
-  const [form, edit] = useDraft({
+  const { form, fields } = useDraft({
     image: '',
     isEverywhere: true,
     nodes: [] as readonly string[],
@@ -124,22 +124,12 @@ export function PullImage({ isPrimary = false }: { readonly isPrimary?: boolean 
           pullPath(image, nodes),
           form.isPrivate ? authHeader(image, username, form.password) : {},
         )
-        edit({ password: '' })
+        fields.password.change('')
         return `${image}: pull started`
       }}
     >
-      <TextInput
-        label="Image"
-        required
-        placeholder="nginx:1.27"
-        value={form.image}
-        change={image => edit({ image })}
-      />
-      <CheckInput
-        label="Pull on all nodes"
-        value={form.isEverywhere}
-        change={isEverywhere => edit({ isEverywhere })}
-      />
+      <TextInput label="Image" required placeholder="nginx:1.27" {...fields.image} />
+      <CheckInput label="Pull on all nodes" {...fields.isEverywhere} />
       {!form.isEverywhere && (
         <fieldset>
           <legend>Nodes</legend>
@@ -149,7 +139,7 @@ export function PullImage({ isPrimary = false }: { readonly isPrimary?: boolean 
               label={name}
               value={nodes.includes(name)}
               change={isOn =>
-                edit({ nodes: isOn ? [...nodes, name] : nodes.filter(other => other !== name) })
+                fields.nodes.change(isOn ? [...nodes, name] : nodes.filter(other => other !== name))
               }
             />
           ))}
@@ -158,24 +148,12 @@ export function PullImage({ isPrimary = false }: { readonly isPrimary?: boolean 
       <CheckInput
         label="Log in to the registry"
         hint="The credentials are used for this pull only and are not stored."
-        value={form.isPrivate}
-        change={isPrivate => edit({ isPrivate })}
+        {...fields.isPrivate}
       />
       {form.isPrivate && (
         <div class="input-pair">
-          <TextInput
-            label="User name"
-            required
-            value={form.username}
-            change={username => edit({ username })}
-          />
-          <TextInput
-            label="Password or token"
-            required
-            isSecret
-            value={form.password}
-            change={password => edit({ password })}
-          />
+          <TextInput label="User name" required {...fields.username} />
+          <TextInput label="Password or token" required isSecret {...fields.password} />
         </div>
       )}
     </Action>

@@ -1,4 +1,5 @@
 import { Plus } from 'lucide-preact'
+import { useState } from 'preact/hooks'
 import { NodeState, type Volume } from '../../../proto/index.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
 import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
@@ -9,6 +10,7 @@ import { nodeNameOf, nodes, tables } from '../../live/store.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { Action } from '../../parts/action.tsx'
+import type { Binding } from '../../parts/binding.ts'
 import { CheckInput, LinesInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { StackChoice, stackLabel, stackLabels } from '../../parts/stack-choice.tsx'
 import { withoutPassword } from '../backups/status.ts'
@@ -23,31 +25,18 @@ export const readyNodes = (except: readonly string[] = []): readonly string[] =>
 
 /** A selector that lists the ready nodes by name. */
 export function NodeChoice({
-  label,
-  hint,
-  value,
   automatic,
   names = readyNodes(),
-  choose,
-}: {
+  ...input
+}: Binding<string> & {
   readonly label: string
   readonly hint?: string
-  readonly value: string
   /** The text of an option that leaves the choice to the managers. */
   readonly automatic?: string
   readonly names?: readonly string[]
-  readonly choose: (name: string) => void
 }) {
   const options = names.map(name => [name, name] as const)
-  return (
-    <SelectInput
-      label={label}
-      hint={hint}
-      value={value}
-      options={automatic ? [['', automatic], ...options] : options}
-      change={choose}
-    />
-  )
+  return <SelectInput {...input} options={automatic ? [['', automatic], ...options] : options} />
 }
 
 const KINDS = [
@@ -57,7 +46,7 @@ const KINDS = [
 ] as const
 
 export function CreateVolume({ isPrimary = false }: { readonly isPrimary?: boolean }) {
-  const [form, edit, reset] = useDraft<VolumeForm>({
+  const { form, fields, reset } = useDraft<VolumeForm>({
     name: '',
     stack: '',
     kind: 'local',
@@ -96,50 +85,20 @@ export function CreateVolume({ isPrimary = false }: { readonly isPrimary?: boole
         label="Name"
         required
         hint="The volume is placed on a node when a container first mounts it."
-        value={form.name}
-        change={name => edit({ name })}
+        {...fields.name}
       />
-      <StackChoice value={form.stack} change={stack => edit({ stack })} />
-      {mayInAnyStack('host') && (
-        <SelectInput
-          label="Storage"
-          value={form.kind}
-          options={KINDS}
-          change={kind => edit({ kind })}
-        />
-      )}
+      <StackChoice {...fields.stack} />
+      {mayInAnyStack('host') && <SelectInput label="Storage" options={KINDS} {...fields.kind} />}
       {form.kind === 'nfs' && (
         <div class="input-pair">
-          <TextInput
-            label="NFS server"
-            required
-            placeholder="10.0.0.20"
-            value={form.server}
-            change={server => edit({ server })}
-          />
-          <TextInput
-            label="Exported path"
-            required
-            placeholder="/exports/data"
-            value={form.path}
-            change={path => edit({ path })}
-          />
+          <TextInput label="NFS server" required placeholder="10.0.0.20" {...fields.server} />
+          <TextInput label="Exported path" required placeholder="/exports/data" {...fields.path} />
         </div>
       )}
       {form.kind === 'custom' && (
         <>
-          <TextInput
-            label="Driver"
-            placeholder="local"
-            value={form.driver}
-            change={driver => edit({ driver })}
-          />
-          <LinesInput
-            label="Driver options"
-            hint="One name=value per line."
-            value={form.options}
-            change={options => edit({ options })}
-          />
+          <TextInput label="Driver" placeholder="local" {...fields.driver} />
+          <LinesInput label="Driver options" hint="One name=value per line." {...fields.options} />
         </>
       )}
     </Action>
@@ -150,7 +109,7 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
   const name = nameOf(volume)
   const present = [...new Set(volume.copies.map(({ nodeId }) => nodeId))]
   const [sources, destinations] = [present.map(nodeNameOf), readyNodes(present)]
-  const [form, edit, reset] = useDraft({
+  const { form, fields, reset } = useDraft({
     from: sources[0] ?? '',
     to: destinations[0] ?? '',
     keepSource: false,
@@ -183,25 +142,12 @@ export function MoveVolume({ volume }: { readonly volume: Volume }) {
         The data is copied while tasks keep running. Tasks stop only while the final changes are
         copied.
       </p>
-      {sources.length > 1 && (
-        <NodeChoice
-          label="Source node"
-          value={from}
-          names={sources}
-          choose={from => edit({ from })}
-        />
-      )}
-      <NodeChoice
-        label="Destination node"
-        value={to}
-        names={destinations}
-        choose={to => edit({ to })}
-      />
+      {sources.length > 1 && <NodeChoice label="Source node" names={sources} {...fields.from} />}
+      <NodeChoice label="Destination node" names={destinations} {...fields.to} />
       <CheckInput
         label="Keep the original data"
         hint="It stays on the source node as a separate volume."
-        value={keepSource}
-        change={keepSource => edit({ keepSource })}
+        {...fields.keepSource}
       />
     </Action>
   )
@@ -241,7 +187,7 @@ export function RemoveVolume({
   readonly done?: () => void
 }) {
   const name = nameOf(volume)
-  const [{ force }, edit] = useDraft({ force: false })
+  const [force, setForce] = useState(false)
   const isUnreachable = volume.copies.some(
     ({ nodeId }) => !isEngineUp(tables.node.value.get(nodeId)),
   )
@@ -271,7 +217,7 @@ export function RemoveVolume({
           label="Remove even though a node is unreachable"
           hint="The data on that node is not deleted."
           value={force}
-          change={force => edit({ force })}
+          change={setForce}
         />
       )}
     </Action>
