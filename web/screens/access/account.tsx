@@ -1,5 +1,4 @@
 // The user's own password and credentials.
-import { useState } from 'preact/hooks'
 import type { Credential } from '../../../proto/index.ts'
 import { access } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
@@ -7,6 +6,7 @@ import { may } from '../../live/permissions.ts'
 import { currentUser } from '../../live/session.ts'
 import { Action } from '../../parts/action.tsx'
 import { Facts } from '../../parts/facts.tsx'
+import { useDraft } from '../../parts/inputs.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
@@ -59,8 +59,7 @@ export function Account() {
 }
 
 function ChangePassword({ done }: { readonly done: () => void }) {
-  const [currentPassword, setCurrentPassword] = useState('')
-  const [password, setPassword] = useState('')
+  const { form, fields, reset } = useDraft({ currentPassword: '', password: '' })
   return (
     <Action
       label="Change password…"
@@ -68,9 +67,8 @@ function ChangePassword({ done }: { readonly done: () => void }) {
       title="Change your password"
       command="skein user passwd"
       run={async () => {
-        await access.changePassword({ currentPassword, password })
-        setCurrentPassword('')
-        setPassword('')
+        await access.changePassword(form)
+        reset()
         done()
         return 'Password changed'
       }}
@@ -78,10 +76,9 @@ function ChangePassword({ done }: { readonly done: () => void }) {
       <Password
         label="Current password"
         autocomplete="current-password"
-        value={currentPassword}
-        change={setCurrentPassword}
+        {...fields.currentPassword}
       />
-      <Password label="New password" value={password} change={setPassword} />
+      <Password label="New password" {...fields.password} />
     </Action>
   )
 }

@@ -51,7 +51,7 @@ export function CreateToken({
         run={create}
       >
         <TextField label="Name" required value={text} change={setText} />
-        {roles && <RoleChoice roles={roles} chosen={chosen} choose={setChosen} />}
+        {roles && <RoleChoice roles={roles} value={chosen} change={setChosen} />}
         <TextField
           label="Expires after (days)"
           hint="If empty, the token does not expire."

@@ -3,6 +3,7 @@ import { useId } from 'preact/hooks'
 import type { Role } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { stacksText } from '../../model/roles.ts'
+import type { Binding } from '../../parts/binding.ts'
 import { TextField } from '../../parts/text-field.tsx'
 import './access.css'
 
@@ -12,17 +13,14 @@ export interface RoleDialogProps {
   readonly done: () => void
 }
 
-interface ChoiceProps {
-  readonly chosen: readonly string[]
-  readonly choose: (names: readonly string[]) => void
-}
+type ChoiceProps = Binding<readonly string[]>
 
 /** A group of checkboxes, each with a description. */
 export function Choices({
   legend,
   options,
-  chosen,
-  choose,
+  value: chosen,
+  change,
 }: ChoiceProps & {
   readonly legend: string
   readonly options: readonly (readonly [name: string, description: string])[]
@@ -42,7 +40,7 @@ export function Choices({
               aria-describedby={`${id}-${at}`}
               checked={others(name).length < chosen.length}
               onChange={({ currentTarget }) =>
-                choose(currentTarget.checked ? [...chosen, name] : others(name))
+                change(currentTarget.checked ? [...chosen, name] : others(name))
               }
             />
             {name}
@@ -67,11 +65,9 @@ export function Password({
   label = 'Password',
   autocomplete = 'new-password',
   ...props
-}: {
+}: Binding<string> & {
   readonly label?: string
   readonly autocomplete?: 'current-password' | 'new-password'
-  readonly value: string
-  readonly change: (text: string) => void
 }) {
   return <TextField label={label} type="password" required autocomplete={autocomplete} {...props} />
 }

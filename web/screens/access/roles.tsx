@@ -1,6 +1,5 @@
 // The list of roles, and the dialogs that create, edit and remove them.
 import { Plus } from 'lucide-preact'
-import { useState } from 'preact/hooks'
 import type { Role } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -14,6 +13,7 @@ import {
   stacksText,
 } from '../../model/roles.ts'
 import { Action } from '../../parts/action.tsx'
+import { type Draft, useDraft } from '../../parts/inputs.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Table } from '../../parts/table.tsx'
 import { TextField } from '../../parts/text-field.tsx'
@@ -56,49 +56,47 @@ export function Roles({ roles, done }: RoleDialogProps) {
 }
 
 function CreateRole({ done }: Done) {
-  const [text, setText] = useState('')
-  const [draft, setDraft] = useState(NEW_ROLE)
-  const name = text.trim()
+  const { form, fields, reset } = useDraft({ ...NEW_ROLE, name: '' })
+  const name = form.name.trim()
   return (
     <Action
       label="Create role"
       verb="Create"
       title="Create a role"
       icon={Plus}
-      command={roleCommand('create', name || 'NAME', draft)}
+      command={roleCommand('create', name || 'NAME', form)}
       run={async () => {
-        await access.createRole({ spec: { annotations: { name }, ...grantOfDraft(draft) } })
-        setText('')
-        setDraft(NEW_ROLE)
+        await access.createRole({ spec: { annotations: { name }, ...grantOfDraft(form) } })
+        reset()
         done()
         return `${name}: created`
       }}
     >
-      <TextField label="Name" required value={text} change={setText} />
-      <GrantFields draft={draft} change={setDraft} />
+      <TextField label="Name" required {...fields.name} />
+      <GrantFields fields={fields} />
     </Action>
   )
 }
 
 function RoleActions({ role, done }: Done & { readonly role: Role }) {
   const name = nameOf(role)
-  const [draft, setDraft] = useState(draftOfRole(role))
+  const { form, fields } = useDraft(draftOfRole(role))
   return (
     <div class="actions">
       <Action
         label="Edit…"
         verb="Save"
         title={`Edit ${name}`}
-        command={roleCommand('update', name, draft)}
+        command={roleCommand('update', name, form)}
         run={async () => {
           const specVersion = role.meta?.specVersion ?? 0
-          await access.updateRole({ id: role.id, specVersion, spec: grantOfDraft(draft) })
+          await access.updateRole({ id: role.id, specVersion, spec: grantOfDraft(form) })
           done()
           return `${name}: updated`
         }}
       >
         <p>Changes apply immediately to all users and tokens that have this role.</p>
-        <GrantFields draft={draft} change={setDraft} />
+        <GrantFields fields={fields} />
       </Action>
       <Action
         label="Remove…"
@@ -117,34 +115,21 @@ function RoleActions({ role, done }: Done & { readonly role: Role }) {
   )
 }
 
-function GrantFields({
-  draft,
-  change,
-}: {
-  readonly draft: RoleDraft
-  readonly change: (draft: RoleDraft) => void
-}) {
+function GrantFields({ fields }: Pick<Draft<RoleDraft>, 'fields'>) {
   return (
     <>
       <TextField
         label="Stacks"
         hint="Names or patterns, such as shop, shop-*. The pattern * matches all stacks."
         required
-        value={draft.stacks}
-        change={stacks => change({ ...draft, stacks })}
+        {...fields.stacks}
       />
-      <Choices
-        legend="Permissions"
-        options={Object.entries(PERMISSIONS)}
-        chosen={draft.rights}
-        choose={rights => change({ ...draft, rights })}
-      />
-      {draft.rights.includes('deploy') && (
+      <Choices legend="Permissions" options={Object.entries(PERMISSIONS)} {...fields.rights} />
+      {fields.rights.value.includes('deploy') && (
         <TextField
           label="Domains"
           hint="Optional. The role can route only these domains and their subdomains."
-          value={draft.domains}
-          change={domains => change({ ...draft, domains })}
+          {...fields.domains}
         />
       )}
     </>

@@ -39,7 +39,7 @@ export function CreateUser({
     >
       <TextField label="Name" required value={text} change={setText} />
       <Password value={password} change={setPassword} />
-      <RoleChoice roles={roles} chosen={chosen} choose={setChosen} />
+      <RoleChoice roles={roles} value={chosen} change={setChosen} />
     </Action>
   )
 }
@@ -62,7 +62,7 @@ export function UserActions({ user, roles, done }: RoleDialogProps & { readonly 
           return `${name}: ${chosen.join(', ') || 'no roles'}`
         }}
       >
-        <RoleChoice roles={roles} chosen={chosen} choose={setChosen} />
+        <RoleChoice roles={roles} value={chosen} change={setChosen} />
       </Action>
       <Action
         label="Password…"
