@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { useId, useState } from 'preact/hooks'
 import type { Binding } from './binding.ts'
+import { Select, type SelectOptions } from './select.tsx'
 import './inputs.css'
 
 export interface Draft<T> {
@@ -102,25 +103,9 @@ export function LinesInput({
 export function SelectInput<T extends string>({
   label,
   hint,
-  change,
-  options,
   ...rest
-}: InputProps<T> & { readonly options: readonly (readonly [value: T, text: string])[] }) {
-  return (
-    <Labelled
-      label={label}
-      hint={hint}
-      control={ids => (
-        <select {...ids} {...rest} onChange={event => change(event.currentTarget.value as T)}>
-          {options.map(([value, text]) => (
-            <option key={value} value={value}>
-              {text}
-            </option>
-          ))}
-        </select>
-      )}
-    />
-  )
+}: InputProps<T> & { readonly options: SelectOptions<T> }) {
+  return <Labelled label={label} hint={hint} control={ids => <Select {...ids} {...rest} />} />
 }
 
 export function CheckInput({ label, hint, value, change, required }: InputProps<boolean>) {

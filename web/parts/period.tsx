@@ -1,30 +1,15 @@
+import type { Binding } from './binding.ts'
+import { Select } from './select.tsx'
+
 const PERIODS = [
-  ['hour', 3_600_000],
-  ['day', 86_400_000],
-  ['week', 604_800_000],
+  [3_600_000, 'Last hour'],
+  [86_400_000, 'Last day'],
+  [604_800_000, 'Last week'],
 ] as const
 
-export const HOUR_MS = PERIODS[0][1]
+export const HOUR_MS = PERIODS[0][0]
 
 /** A selector for the time range of a list. */
-export function Period({
-  ms: chosenMs,
-  choose,
-}: {
-  readonly ms: number
-  readonly choose: (ms: number) => void
-}) {
-  return (
-    <select
-      aria-label="Period"
-      value={chosenMs}
-      onChange={event => choose(Number(event.currentTarget.value))}
-    >
-      {PERIODS.map(([name, ms]) => (
-        <option key={name} value={ms}>
-          Last {name}
-        </option>
-      ))}
-    </select>
-  )
+export function Period(binding: Binding<number>) {
+  return <Select aria-label="Period" options={PERIODS} {...binding} />
 }

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import { Select } from './select.tsx'
 
 const YEAR_S = 31_536_000
 const CHOICES = [
@@ -21,13 +22,7 @@ export function Theme() {
   return (
     <label class="theme">
       Theme
-      <select value={chosen} onChange={event => choose(event.currentTarget.value)}>
-        {CHOICES.map(([value, text]) => (
-          <option key={value} value={value}>
-            {text}
-          </option>
-        ))}
-      </select>
+      <Select options={CHOICES} value={chosen} change={choose} />
     </label>
   )
 }

@@ -15,6 +15,7 @@ import { EventList } from '../parts/events.tsx'
 import { Loading } from '../parts/loading.tsx'
 import { Page } from '../parts/page.tsx'
 import { HOUR_MS, Period } from '../parts/period.tsx'
+import { Select } from '../parts/select.tsx'
 
 const SHOWN = 300
 
@@ -46,6 +47,7 @@ export function Events({
   }, [events, kind, text])
   const nothing = events.length > 0 ? 'No matching events.' : 'No events in this period.'
   const kinds = [...new Set(events.map(event => event.kind))].toSorted()
+  const kindOptions = kinds.map(name => [name, name] as const)
   const list = useRef<HTMLDivElement>(null)
   useEffect(() => {
     list.current?.querySelector('[aria-current]')?.scrollIntoView({ block: 'center' })
@@ -61,17 +63,13 @@ export function Events({
       actions={momentMs !== undefined && <Around atMs={momentMs} of={text} />}
     >
       <div class="tools">
-        {momentMs === undefined && <Period ms={periodMs} choose={setPeriod} />}
-        <select
+        {momentMs === undefined && <Period value={periodMs} change={setPeriod} />}
+        <Select
           aria-label="Kind"
+          options={[['', 'All kinds'], ...kindOptions]}
           value={kind}
-          onChange={event => setKind(event.currentTarget.value)}
-        >
-          <option value="">All kinds</option>
-          {kinds.map(name => (
-            <option key={name}>{name}</option>
-          ))}
-        </select>
+          change={setKind}
+        />
         <input
           type="search"
           aria-label="Filter events"

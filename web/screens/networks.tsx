@@ -15,6 +15,7 @@ import { Command } from '../parts/command.tsx'
 import { Empty } from '../parts/empty.tsx'
 import { Page } from '../parts/page.tsx'
 import { Section } from '../parts/section.tsx'
+import { Select } from '../parts/select.tsx'
 import { Status } from '../parts/shape.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { UsedBy } from '../parts/used-by.tsx'
@@ -172,13 +173,11 @@ function Name() {
         />
         <label>
           from task
-          <select value={chosen} onChange={event => setTask(event.currentTarget.value)}>
-            {tasks.map(({ id }) => (
-              <option key={id} value={id}>
-                {nameFor(id)}
-              </option>
-            ))}
-          </select>
+          <Select
+            options={tasks.map(each => [each.id, taskTitle(each)])}
+            value={chosen}
+            change={setTask}
+          />
         </label>
         <button type="submit">Resolve</button>
       </form>

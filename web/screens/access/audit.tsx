@@ -81,7 +81,7 @@ export function Audit() {
   return (
     <Page title="Audit" lead="Changes, logins, shell sessions and denied requests">
       <div class="tools">
-        <Period ms={periodMs} choose={setPeriod} />
+        <Period value={periodMs} change={setPeriod} />
         <input
           type="search"
           aria-label="Filter by user"

@@ -18,10 +18,16 @@ import { Button } from '../../parts/button.tsx'
 import { saveFile } from '../../parts/save-file.ts'
 import { Facts } from '../../parts/facts.tsx'
 import { Section } from '../../parts/section.tsx'
+import { Select, type SelectOptions } from '../../parts/select.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 
 const authorityName = (url: string): string =>
   url === LETS_ENCRYPT ? 'Let’s Encrypt' : isLetsEncrypt(url) ? 'Let’s Encrypt (staging)' : url
+
+const AUTHORITIES: SelectOptions<string> = [
+  ...[...ACME_DIRECTORIES.values()].map(url => [url, authorityName(url)] as const),
+  ['', 'Another ACME authority'],
+]
 
 export function AutomaticCertificates() {
   const current = cluster.value
@@ -120,17 +126,7 @@ function EnableAcme({
       <TextField label="Email" type="email" required value={email} change={setEmail} />
       <label>
         Authority
-        <select
-          value={isLetsEncrypt(url) ? url : ''}
-          onChange={event => setUrl(event.currentTarget.value)}
-        >
-          {[...ACME_DIRECTORIES.values()].map(each => (
-            <option key={each} value={each}>
-              {authorityName(each)}
-            </option>
-          ))}
-          <option value="">Another ACME authority</option>
-        </select>
+        <Select options={AUTHORITIES} value={isLetsEncrypt(url) ? url : ''} change={setUrl} />
       </label>
       {!isLetsEncrypt(url) && (
         <TextField label="Directory URL" type="url" required value={url} change={setUrl} />

@@ -14,6 +14,7 @@ import { stackOf } from '../../model/rights.ts'
 import { Action } from '../../parts/action.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import { DeployNotice } from '../../parts/deploy-notice.tsx'
+import { Select } from '../../parts/select.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 
 export function AddDomain({ isPrimary = false }: { readonly isPrimary?: boolean }) {
@@ -45,21 +46,18 @@ export function AddDomain({ isPrimary = false }: { readonly isPrimary?: boolean 
     >
       <label>
         Service
-        <select
+        <Select
           required
+          options={[
+            ['', choices.length === 0 ? 'No services' : 'Select a service'],
+            ...choices.map(each => [each.id, nameOf(each)] as const),
+          ]}
           value={id}
-          onChange={event => {
-            setId(event.currentTarget.value)
+          change={chosen => {
+            setId(chosen)
             setPort(undefined)
           }}
-        >
-          <option value="">{choices.length === 0 ? 'No services' : 'Select a service'}</option>
-          {choices.map(each => (
-            <option key={each.id} value={each.id}>
-              {nameOf(each)}
-            </option>
-          ))}
-        </select>
+        />
       </label>
       <TextField
         label="Host name"

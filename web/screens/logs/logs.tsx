@@ -11,6 +11,7 @@ import { clock } from '../../model/time.ts'
 import { Button } from '../../parts/button.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Empty, NoServices } from '../../parts/empty.tsx'
+import { Select } from '../../parts/select.tsx'
 import { LogStream, targetName } from './log-stream.tsx'
 import { Page } from '../../parts/page.tsx'
 import { saveFile } from '../../parts/save-file.ts'
@@ -22,10 +23,10 @@ const TYPING_MS = 400
  * range.
  */
 const PERIODS = [
-  ['500 lines', 0],
-  ['15 minutes', 900_000],
-  ['1 hour', 3_600_000],
-  ['1 day', 86_400_000],
+  [0, 'Last 500 lines'],
+  [900_000, 'Last 15 minutes'],
+  [3_600_000, 'Last 1 hour'],
+  [86_400_000, 'Last 1 day'],
 ] as const
 
 /** The time range shown before and after the selected time. */
@@ -78,17 +79,7 @@ export function Logs({ of = '', at = '' }: LogsProps) {
           onInput={event => setText(event.currentTarget.value)}
         />
         {momentMs === undefined ? (
-          <select
-            aria-label="Time range"
-            value={period}
-            onChange={event => setPeriod(Number(event.currentTarget.value))}
-          >
-            {PERIODS.map(([name, ms]) => (
-              <option key={ms} value={ms}>
-                Last {name}
-              </option>
-            ))}
-          </select>
+          <Select aria-label="Time range" options={PERIODS} value={period} change={setPeriod} />
         ) : (
           <a class="button" href={`#${logsPath(targets)}`} title="Show the latest lines">
             Around {clock(momentMs)} ×

@@ -9,12 +9,14 @@ import { isWanted } from '../../model/display-state.ts'
 import { isFiltering, type MapFilter, STATES, matchesFilter } from '../../model/map-filter.ts'
 import { count } from '../../model/text.ts'
 import { Allowed } from '../../parts/allowed.tsx'
+import type { Binding } from '../../parts/binding.ts'
 import { LinkButton } from '../../parts/button.tsx'
 import { NoServices } from '../../parts/empty.tsx'
 import { useGradual } from '../../parts/gradual.ts'
 import { useNodeUsage } from '../../parts/node-bars.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
+import { Select } from '../../parts/select.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { NodeCard, Tiles } from './map-node.tsx'
 import './map.css'
@@ -48,8 +50,8 @@ export function MapPage() {
         </NoServices>
       ) : (
         <div class="tools">
-          <Filters filter={filter} setFilter={setFilter} />
-          <GroupBy label={label} setLabel={setLabel} />
+          <Filters value={filter} change={setFilter} />
+          <GroupBy value={label} change={setLabel} />
           <label>
             <input type="checkbox" checked={hasNames} onChange={() => setNames(!hasNames)} />
             Show names
@@ -76,13 +78,7 @@ export function MapPage() {
   )
 }
 
-function Filters({
-  filter,
-  setFilter,
-}: {
-  readonly filter: MapFilter
-  readonly setFilter: (filter: MapFilter) => void
-}) {
+function Filters({ value: filter, change }: Binding<MapFilter>) {
   return (
     <>
       <input
@@ -90,20 +86,14 @@ function Filters({
         aria-label="Filter by name or image"
         placeholder="Filter by name or image"
         value={filter.text}
-        onInput={event => setFilter({ ...filter, text: event.currentTarget.value })}
+        onInput={event => change({ ...filter, text: event.currentTarget.value })}
       />
-      <select
+      <Select
         aria-label="State"
+        options={[['', 'Any state'], ...STATES]}
         value={filter.look}
-        onChange={event => setFilter({ ...filter, look: event.currentTarget.value })}
-      >
-        <option value="">Any state</option>
-        {STATES.map(([look, text]) => (
-          <option key={look} value={look}>
-            {text}
-          </option>
-        ))}
-      </select>
+        change={look => change({ ...filter, look })}
+      />
     </>
   )
 }
@@ -111,24 +101,14 @@ function Filters({
 const labelsOf = (node: Node): Readonly<Record<string, string>> =>
   node.spec?.annotations?.labels ?? {}
 
-function GroupBy({
-  label,
-  setLabel,
-}: {
-  readonly label: string
-  readonly setLabel: (label: string) => void
-}) {
+function GroupBy(binding: Binding<string>) {
   const labels = new Set(nodes.value.flatMap(node => Object.keys(labelsOf(node))))
   if (labels.size === 0) return null
+  const options = [...labels].toSorted().map(name => [name, name] as const)
   return (
     <label>
       Group by
-      <select value={label} onChange={event => setLabel(event.currentTarget.value)}>
-        <option value="">none</option>
-        {[...labels].toSorted().map(name => (
-          <option key={name}>{name}</option>
-        ))}
-      </select>
+      <Select options={[['', 'none'], ...options]} {...binding} />
     </label>
   )
 }

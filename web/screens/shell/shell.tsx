@@ -14,6 +14,7 @@ import { Button } from '../../parts/button.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { Page, type PageProps } from '../../parts/page.tsx'
+import { Select } from '../../parts/select.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { type ShellRequest, execCommand } from './request.ts'
 import { type TerminalStatus, openTerminal } from './terminal.ts'
@@ -132,16 +133,14 @@ function Sessions({
         {hasChoice && (
           <label>
             Task
-            <select
-              value={task?.id}
-              onChange={event => setFields({ ...fields, taskId: event.currentTarget.value })}
-            >
-              {tasks.map(each => (
-                <option key={each.id} value={each.id}>
-                  {taskTitle(each)} on {nodeNameOf(each.nodeId)}
-                </option>
-              ))}
-            </select>
+            <Select
+              options={tasks.map(each => [
+                each.id,
+                `${taskTitle(each)} on ${nodeNameOf(each.nodeId)}`,
+              ])}
+              value={task?.id ?? ''}
+              change={taskId => setFields({ ...fields, taskId })}
+            />
           </label>
         )}
         <label>User{input('user', 'The container’s user')}</label>
