@@ -5,6 +5,7 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
 import { messageOf } from '../../runtime/errors.ts'
 import { capitalize } from '../../services/model/enum-names.ts'
+import { Alert } from './alert.tsx'
 import { Button } from './button.tsx'
 import { Command } from './command.tsx'
 import { showToast } from './toast.tsx'
@@ -78,9 +79,7 @@ function ConfirmDialog({
       >
         {children}
         {command !== undefined && <Command line={command} />}
-        <p role="alert" class="error">
-          {error}
-        </p>
+        <Alert text={error} />
         <div class="buttons">
           <button type="submit" class={isDangerous ? 'main danger' : 'main'} disabled={isBusy}>
             {isBusy ? 'Working…' : verb}

@@ -1,5 +1,6 @@
 import type { ComponentChildren, ComponentType } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import { Alert } from './alert.tsx'
 import { Loading } from './loading.tsx'
 
 export const LOADING_PAGE = (
@@ -35,11 +36,7 @@ export function lazy<P extends object>(
       return <Known {...props} />
     }
     if (error === '') return placeholder
-    const alert = (
-      <p role="alert" class="error">
-        {error}
-      </p>
-    )
+    const alert = <Alert text={error} />
     return placeholder === LOADING_PAGE ? <main id="main">{alert}</main> : alert
   }
 }

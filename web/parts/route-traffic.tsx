@@ -6,6 +6,7 @@ import { STATUS_CLASSES } from '../../services/routes/counters.ts'
 import { control } from '../live/call.ts'
 import { usePoll } from '../live/poll.ts'
 import { routePauseMs } from '../model/routes.ts'
+import { Alert } from './alert.tsx'
 import { amountColumn } from './amount-column.ts'
 import { Loading } from './loading.tsx'
 import { Name } from './name.tsx'
@@ -53,9 +54,7 @@ export function Traffic({ ownerIds }: { readonly ownerIds: readonly string[] }) 
   )
   return (
     <Section title="Traffic">
-      <p class="error" role="alert">
-        {error}
-      </p>
+      <Alert text={error} />
       <Table
         label="Traffic"
         columns={COLUMNS}

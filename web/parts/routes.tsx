@@ -14,6 +14,7 @@ import { now } from '../live/store.ts'
 import { plain } from '../model/ansi.ts'
 import type { DisplayState } from '../model/display-state.ts'
 import { DNS_LABELS, routeFindings, routePauseMs } from '../model/routes.ts'
+import { Alert } from './alert.tsx'
 import { Loading } from './loading.tsx'
 import { SiteLink } from './port-links.tsx'
 import { Status } from './shape.tsx'
@@ -62,9 +63,7 @@ export function RouteList({
   const last = actions ? [{ head: 'Actions', cell: actions, className: 'acts' }] : []
   return (
     <>
-      <p class="error" role="alert">
-        {error}
-      </p>
+      <Alert text={error} />
       {!found && error === '' && <Loading what="routes" />}
       {found && (
         <Table

@@ -5,6 +5,7 @@ import { useQuery } from '../../live/query.ts'
 import { may } from '../../live/permissions.ts'
 import { currentUser } from '../../live/session.ts'
 import { Action } from '../../parts/action.tsx'
+import { Alert } from '../../parts/alert.tsx'
 import { Facts } from '../../parts/facts.tsx'
 import { useDraft } from '../../parts/inputs.tsx'
 import { Loading } from '../../parts/loading.tsx'
@@ -37,9 +38,7 @@ export function Account() {
         />
       </Section>
       <Section title="Tokens and sessions">
-        <p class="error" role="alert">
-          {error}
-        </p>
+        <Alert text={error} />
         {data ? (
           <Credentials
             credentials={data.credentials.filter(isOwn)}

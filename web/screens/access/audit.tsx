@@ -5,6 +5,7 @@ import { auditDetails } from '../../../services/format/audit-details.ts'
 import { access } from '../../live/call.ts'
 import { useCall } from '../../live/query.ts'
 import { auditActionLabel, oneLine, viaLabel } from '../../model/audit-words.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { HOUR_MS, Period } from '../../parts/period.tsx'
@@ -94,9 +95,7 @@ export function Audit() {
           Only failed or denied requests
         </label>
       </div>
-      <p class="error" role="alert">
-        {error}
-      </p>
+      <Alert text={error} />
       {!response && error === '' && <Loading what="the audit log" />}
       {response && response.silent.length > 0 && (
         <p class="error">Entries are missing from {response.silent.join(', ')}: no response.</p>

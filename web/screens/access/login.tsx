@@ -5,6 +5,7 @@ import { get } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { keptEdits, logIn, ssoError } from '../../live/session.ts'
 import { resumeFeed } from '../../live/store.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Command } from '../../parts/command.tsx'
 import './login.css'
 
@@ -70,9 +71,7 @@ export function Login() {
             Password
             <input name="password" type="password" autocomplete="current-password" required />
           </label>
-          <p role="alert" class="error">
-            {error}
-          </p>
+          <Alert text={error} />
           <button type="submit" class={provider === '' ? 'main' : ''} disabled={isBusy}>
             Log in
           </button>

@@ -3,6 +3,7 @@ import type { Credential, Role, User } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { access } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
@@ -29,11 +30,7 @@ async function listAll(): Promise<{
 
 export function UsersPage() {
   const { data, error, run: done } = useQuery(listAll, [])
-  const alert = (
-    <p class="error" role="alert">
-      {error}
-    </p>
-  )
+  const alert = <Alert text={error} />
   if (!data) return <Page title="Users">{error === '' ? <Loading what="users" /> : alert}</Page>
   const { users, roles, credentials } = data
   const owner = ({ spec }: Credential): string => {

@@ -5,6 +5,7 @@ import type { QueryState } from '../../live/query.ts'
 import type { ContainerView } from '../../model/containers.ts'
 import { maskedInspect } from '../../model/masking.ts'
 import { count, size } from '../../model/text.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Environment, RevealButton } from '../../parts/environment.tsx'
 import { Facts } from '../../parts/facts.tsx'
@@ -102,13 +103,7 @@ export function Settings({
   if (!data)
     return (
       <Section title="Settings">
-        {error === '' ? (
-          <Loading what="settings" />
-        ) : (
-          <p class="error" role="alert">
-            {error}
-          </p>
-        )}
+        {error === '' ? <Loading what="settings" /> : <Alert text={error} />}
       </Section>
     )
   const environment = data.Config.Env ?? []

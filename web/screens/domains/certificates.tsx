@@ -15,6 +15,7 @@ import { certificateLook } from '../../model/certificates.ts'
 import { stackOf } from '../../model/rights.ts'
 import { routePauseMs } from '../../model/routes.ts'
 import { Action } from '../../parts/action.tsx'
+import { Alert } from '../../parts/alert.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Name } from '../../parts/name.tsx'
 import { Section } from '../../parts/section.tsx'
@@ -54,9 +55,7 @@ export function Certificates() {
   )
   return (
     <Section title="Certificates">
-      <p class="error" role="alert">
-        {error}
-      </p>
+      <Alert text={error} />
       {data ? (
         <Table
           label="Certificates"

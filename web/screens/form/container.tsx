@@ -13,6 +13,7 @@ import { may, mayInAnyStack } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
 import { nodeNameOf, nodes } from '../../live/store.ts'
 import { containerByReference, containerPath } from '../../model/containers.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
 import { showToast } from '../../parts/toast.tsx'
@@ -92,13 +93,7 @@ export function EditContainer({ reference }: { readonly reference: string }) {
   if (!data)
     return (
       <Page title="Edit container" above={[CONTAINERS]}>
-        {error === '' ? (
-          <Loading what="the container" />
-        ) : (
-          <p class="error" role="alert">
-            {capitalize(error)}
-          </p>
-        )}
+        {error === '' ? <Loading what="the container" /> : <Alert text={capitalize(error)} />}
       </Page>
     )
   const path = containerPath({ name: data.name, id: data.containerId })

@@ -6,6 +6,7 @@ import { messageOf } from '../../../runtime/errors.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { useQueryParameters } from '../../live/location.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Button, LinkButton } from '../../parts/button.tsx'
 import { Command } from '../../parts/command.tsx'
 import { RevealButton } from '../../parts/environment.tsx'
@@ -114,9 +115,7 @@ export function Form(props: FormProps) {
             <Command line={shellLine(commands, true)} shown={shellLine(commands, isRevealed)} />
           )}
           <div class="submit">
-            <p role="alert" class="error">
-              {isSubmitted && errors.size > 0 ? problem : failure}
-            </p>
+            <Alert text={isSubmitted && errors.size > 0 ? problem : failure} />
             <div class="buttons">
               <button type="submit" class="main" disabled={isBlocked}>
                 {context.isNew ? <Plus /> : <Check />}

@@ -10,6 +10,7 @@ import { capitalize } from '../../../services/model/enum-names.ts'
 import { nodeNameOf, services, tables, taskTitle } from '../../live/store.ts'
 import { containerPath } from '../../model/containers.ts'
 import { displayStateOf } from '../../model/display-state.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Button } from '../../parts/button.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Empty } from '../../parts/empty.tsx'
@@ -151,11 +152,7 @@ function Sessions({
           <Plug />
           Connect
         </button>
-        {error !== '' && (
-          <p class="error" role="alert">
-            {error}
-          </p>
-        )}
+        {error !== '' && <Alert text={error} />}
       </form>
       <TerminalFrame session={session} reconnect={connect} />
       <Command line={execCommand(session)} />

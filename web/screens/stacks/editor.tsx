@@ -8,6 +8,7 @@ import { get } from '../../live/call.ts'
 import { useKeptState } from '../../live/kept-state.ts'
 import { useQuery } from '../../live/query.ts'
 import { draft } from '../../live/session.ts'
+import { Alert } from '../../parts/alert.tsx'
 import { Button } from '../../parts/button.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
@@ -50,11 +51,7 @@ function StoredForm({ stack }: { readonly stack: string }) {
   const { data, error } = useQuery(() => get(`/api/stack/${encodeURIComponent(stack)}`), [stack])
   if (data) return <Form stack={stack} files={data} />
   if (error === '') return <Loading what="the compose file" />
-  return (
-    <p role="alert" class="error">
-      {capitalize(error)}
-    </p>
-  )
+  return <Alert text={capitalize(error)} />
 }
 
 function savedEdit(name: string, files: StackFiles | undefined, isGenerated: boolean): StackEdit {
@@ -124,9 +121,7 @@ function Form({ stack, files }: { readonly stack: string; readonly files?: Stack
           choose={is => void choose(is)}
         />
       )}
-      <p role="alert" class="error">
-        {uploadError}
-      </p>
+      <Alert text={uploadError} />
       <div class={isOver ? 'editor dropping' : 'editor'}>
         <Section title="Compose file" actions={uploadButton('Upload file', 'text')}>
           {isCovered && (
