@@ -3,8 +3,8 @@
 import type { LucideIcon } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
-import { messageOf } from '../../runtime/errors.ts'
 import { capitalize } from '../../services/model/enum-names.ts'
+import { useCall } from '../live/query.ts'
 import { Alert } from './alert.tsx'
 import { Button } from './button.tsx'
 import { Command } from './command.tsx'
@@ -56,33 +56,28 @@ function ConfirmDialog({
   run,
   close,
 }: ActionProps & { readonly close: () => void }) {
-  const [error, setError] = useState('')
-  const [isBusy, setBusy] = useState(false)
-  const submit = async (): Promise<void> => {
-    setBusy(true)
-    setError('')
-    try {
-      showToast(await run())
-      close()
-    } catch (thrown) {
-      setError(capitalize(messageOf(thrown)))
-      setBusy(false)
-    }
-  }
+  const submit = useCall(async () => {
+    showToast(await run())
+    close()
+  })
   return (
     <Dialog title={title} close={close}>
       <form
         onSubmit={event => {
           event.preventDefault()
-          void submit()
+          submit.run()
         }}
       >
         {children}
         {command !== undefined && <Command line={command} />}
-        <Alert text={error} />
+        <Alert text={submit.isBusy ? '' : capitalize(submit.error)} />
         <div class="buttons">
-          <button type="submit" class={isDangerous ? 'main danger' : 'main'} disabled={isBusy}>
-            {isBusy ? 'Working…' : verb}
+          <button
+            type="submit"
+            class={isDangerous ? 'main danger' : 'main'}
+            disabled={submit.isBusy}
+          >
+            {submit.isBusy ? 'Working…' : verb}
           </button>
           <button type="button" onClick={close}>
             Cancel

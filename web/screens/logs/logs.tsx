@@ -5,6 +5,7 @@ import { messageOf } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { apiResponse } from '../../live/call.ts'
 import { containers } from '../../live/containers.ts'
+import { useCall } from '../../live/query.ts'
 import { services } from '../../live/store.ts'
 import { logsPath, momentOf } from '../../model/moment.ts'
 import { clock } from '../../model/time.ts'
@@ -172,19 +173,16 @@ function queryOf(
 
 /** Fetches the file, because a link cannot send the session token. */
 function DownloadLogs({ query }: { readonly query: string }) {
-  const [isBusy, setBusy] = useState(false)
-  const download = async (): Promise<void> => {
-    setBusy(true)
+  const { isBusy, run } = useCall(async () => {
     try {
       const response = await apiResponse(`/api/logs?${query}`)
       saveFile('skein.log', await response.blob())
     } catch (error) {
       showToast(`Failed to download the logs: ${messageOf(error)}`)
     }
-    setBusy(false)
-  }
+  })
   return (
-    <Button icon={Download} disabled={isBusy} onClick={() => void download()}>
+    <Button icon={Download} disabled={isBusy} onClick={run}>
       {isBusy ? 'Downloading…' : 'Download'}
     </Button>
   )
