@@ -46,6 +46,16 @@ export function Action(props: ActionProps) {
   )
 }
 
+type RemoveProps = Partial<Pick<ActionProps, 'title' | 'icon' | 'command' | 'children'>> & {
+  readonly name: string
+  readonly remove: () => Promise<unknown>
+}
+
+export function RemoveAction({ name, remove, ...rest }: RemoveProps) {
+  const run = (): Promise<string> => remove().then(() => `${name}: removed`)
+  return <Action label="Remove…" title={`Remove ${name}`} isDangerous run={run} {...rest} />
+}
+
 function ConfirmDialog({
   title,
   label,

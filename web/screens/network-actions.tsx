@@ -6,7 +6,7 @@ import { may } from '../live/permissions.ts'
 import { cluster } from '../live/store.ts'
 import { commandLine } from '../model/command-line.ts'
 import { stackOf } from '../model/rights.ts'
-import { Action } from '../parts/action.tsx'
+import { Action, RemoveAction } from '../parts/action.tsx'
 import { DeployNotice } from '../parts/deploy-notice.tsx'
 import { CheckInput, TextInput, useDraft } from '../parts/inputs.tsx'
 import { StackChoice, stackLabel, stackLabels } from '../parts/stack-choice.tsx'
@@ -89,18 +89,13 @@ export function RemoveNetwork({ network }: { readonly network: Network }) {
   const name = nameOf(network)
   if (!may('deploy', stackOf(network))) return null
   return (
-    <Action
-      label="Remove…"
-      title={`Remove ${name}`}
-      isDangerous
+    <RemoveAction
+      name={name}
       command={commandLine('skein network rm', {}, name)}
-      run={async () => {
-        await control.removeNetwork({ id: network.id })
-        return `${name}: removed`
-      }}
+      remove={() => control.removeNetwork({ id: network.id })}
     >
       <p>No service uses this network. It cannot be removed while a container is attached.</p>
       <DeployNotice objects={[network]} />
-    </Action>
+    </RemoveAction>
   )
 }

@@ -9,7 +9,7 @@ import { may } from '../live/permissions.ts'
 import { cluster, named, deniedKinds, services } from '../live/store.ts'
 import { commandLine } from '../model/command-line.ts'
 import { stackOf } from '../model/rights.ts'
-import { Action, Dialog } from '../parts/action.tsx'
+import { Action, Dialog, RemoveAction } from '../parts/action.tsx'
 import { Allowed } from '../parts/allowed.tsx'
 import { DeployNotice } from '../parts/deploy-notice.tsx'
 import { Empty } from '../parts/empty.tsx'
@@ -194,21 +194,18 @@ function Remove({ kind, object }: { readonly kind: Kind; readonly object: Secret
   const name = nameOf(object)
   if (usersOf(kind, object.id).length > 0 || !may('deploy', stackOf(object))) return null
   return (
-    <Action
-      label="Remove…"
-      title={`Remove ${name}`}
-      isDangerous
+    <RemoveAction
+      name={name}
       command={`skein ${kind} rm ${shellQuote(name)}`}
-      run={async () => {
+      remove={async () => {
         await (kind === 'secret'
           ? control.removeSecret({ id: object.id })
           : control.removeConfig({ id: object.id }))
-        return `${name}: removed`
       }}
     >
       <p>It is not used by any service.</p>
       <DeployNotice objects={[object]} />
-    </Action>
+    </RemoveAction>
   )
 }
 

@@ -12,7 +12,7 @@ import {
   roleCommand,
   stacksText,
 } from '../../model/roles.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, RemoveAction } from '../../parts/action.tsx'
 import { type Draft, useDraft } from '../../parts/inputs.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Table } from '../../parts/table.tsx'
@@ -98,19 +98,16 @@ function RoleActions({ role, done }: Done & { readonly role: Role }) {
         <p>Changes apply immediately to all users and tokens that have this role.</p>
         <GrantFields fields={fields} />
       </Action>
-      <Action
-        label="Remove…"
-        title={`Remove ${name}`}
-        isDangerous
+      <RemoveAction
+        name={name}
         command={`skein role rm ${shellQuote(name)}`}
-        run={async () => {
+        remove={async () => {
           await access.removeRole({ id: role.id })
           done()
-          return `${name}: removed`
         }}
       >
         <p>A role can be removed only if no user or token has it.</p>
-      </Action>
+      </RemoveAction>
     </div>
   )
 }

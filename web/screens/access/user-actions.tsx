@@ -6,7 +6,7 @@ import { shellQuote } from '../../../runtime/text.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { access } from '../../live/call.ts'
 import { repeatedFlag } from '../../model/roles.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, RemoveAction } from '../../parts/action.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 import { Password, RoleChoice, type RoleDialogProps } from './fields.tsx'
 
@@ -79,19 +79,16 @@ export function UserActions({ user, roles, done }: RoleDialogProps & { readonly 
         <p>The user is logged out of all sessions.</p>
         <Password value={password} change={setPassword} />
       </Action>
-      <Action
-        label="Remove…"
-        title={`Remove ${name}`}
-        isDangerous
+      <RemoveAction
+        name={name}
         command={`skein user rm ${shellQuote(name)}`}
-        run={async () => {
+        remove={async () => {
           await access.removeUser({ id: user.id })
           done()
-          return `${name}: removed`
         }}
       >
         <p>This user’s tokens and sessions will be revoked.</p>
-      </Action>
+      </RemoveAction>
     </div>
   )
 }

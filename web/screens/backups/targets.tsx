@@ -8,7 +8,7 @@ import type { QueryState } from '../../live/query.ts'
 import { named } from '../../live/store.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { count } from '../../model/text.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, RemoveAction } from '../../parts/action.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { TextInput, useDraft } from '../../parts/inputs.tsx'
 import { Loading } from '../../parts/loading.tsx'
@@ -116,15 +116,11 @@ function RemoveTarget({ target }: { readonly target: BackupTarget }) {
   const { name } = target
   const users = named('volume').filter(volume => destinationNames(volume).includes(name))
   return (
-    <Action
-      label="Remove…"
+    <RemoveAction
+      name={name}
       title={`Remove backup target ${name}`}
-      isDangerous
       command={commandLine('skein backup-target rm', {}, name)}
-      run={async () => {
-        await control.removeBackupTarget({ name })
-        return `${name}: removed`
-      }}
+      remove={() => control.removeBackupTarget({ name })}
     >
       <p>The backups in {target.repository} and the target’s secret are not deleted.</p>
       {users.length > 0 && (
@@ -134,6 +130,6 @@ function RemoveTarget({ target }: { readonly target: BackupTarget }) {
           with the same name.
         </p>
       )}
-    </Action>
+    </RemoveAction>
   )
 }

@@ -11,7 +11,7 @@ import { setRoutes } from '../../live/edit.ts'
 import { may } from '../../live/permissions.ts'
 import { services, tables } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, RemoveAction } from '../../parts/action.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import { DeployNotice } from '../../parts/deploy-notice.tsx'
 import { Select } from '../../parts/select.tsx'
@@ -111,15 +111,10 @@ export function RouteActions({
   if (route.fromLabels) return <span class="soft">set by a label</span>
   const kept = routes.filter(each => each !== route)
   return (
-    <Action
-      label="Remove…"
-      title={`Remove ${id}`}
-      isDangerous
+    <RemoveAction
+      name={id}
       command={`skein service update --route-rm ${shellQuote(id)} ${shellQuote(ownerName)}`}
-      run={async () => {
-        await setRoutes(service, kept)
-        return `${id}: removed`
-      }}
+      remove={() => setRoutes(service, kept)}
     >
       <p>
         Requests for {id} will no longer reach {ownerName}.
@@ -128,6 +123,6 @@ export function RouteActions({
           ' Its tasks will be replaced in a rolling update.'}
       </p>
       <DeployNotice objects={[service]} />
-    </Action>
+    </RemoveAction>
   )
 }

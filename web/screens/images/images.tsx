@@ -9,7 +9,7 @@ import { useQuery } from '../../live/query.ts'
 import { nodes, services } from '../../live/store.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { count, size } from '../../model/text.ts'
-import { Action } from '../../parts/action.tsx'
+import { RemoveAction } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { Loading } from '../../parts/loading.tsx'
@@ -164,21 +164,18 @@ export function Images() {
 
 function RemoveImage({ name, done }: { readonly name: string; readonly done: () => void }) {
   return (
-    <Action
-      label="Remove…"
-      title={`Remove ${name}`}
-      isDangerous
+    <RemoveAction
+      name={name}
       command={commandLine('docker image rm', {}, name)}
-      run={async () => {
+      remove={async () => {
         // Reload after a failure too, because the image may have been removed from some nodes.
         await apiRequest('DELETE', `/api/docker/images/${name}`).finally(done)
-        return `${name}: removed`
       }}
     >
       <p>
         The image is removed from every node on which no container uses it. If it has other tags,
         only this tag is removed.
       </p>
-    </Action>
+    </RemoveAction>
   )
 }

@@ -6,7 +6,7 @@ import { specName } from '../../../services/model/object-names.ts'
 import { control } from '../../live/call.ts'
 import { changeNode } from '../../live/edit.ts'
 import { eventsPath } from '../../model/moment.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, RemoveAction } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import { DrainAction } from './drain-dialog.tsx'
@@ -64,20 +64,17 @@ export function NodeActions({ node, name }: { readonly node: Node; readonly name
           </p>
         </Action>
         {isDown && (
-          <Action
-            label="Remove…"
+          <RemoveAction
+            name={name}
             icon={Trash2}
-            title={`Remove ${name}`}
-            isDangerous
             command={`skein node rm ${shellQuote(name)}`}
-            run={async () => {
+            remove={async () => {
               await control.removeNode({ id })
               location.hash = '/nodes'
-              return `${name}: removed`
             }}
           >
             <p>A removed node can only rejoin as a new node.</p>
-          </Action>
+          </RemoveAction>
         )}
       </Allowed>
     </>

@@ -8,7 +8,7 @@ import { control } from '../../live/call.ts'
 import { rollBack, scale } from '../../live/edit.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { count } from '../../model/text.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, RemoveAction } from '../../parts/action.tsx'
 import { DeployNotice } from '../../parts/deploy-notice.tsx'
 
 export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
@@ -131,21 +131,18 @@ export function Remove({
 }) {
   const names = namesOf(views)
   return (
-    <Action
-      label="Remove…"
+    <RemoveAction
+      name={names}
       icon={Trash2}
-      title={`Remove ${names}`}
-      isDangerous
       command={`skein service rm ${views.map(({ name }) => shellQuote(name)).join(' ')}`}
-      run={async () => {
+      remove={async () => {
         for (const { id } of views) await control.removeService({ id })
         then?.()
-        return `${names}: removed`
       }}
     >
       <p>All tasks will be stopped. Volumes, networks, secrets and configs are not removed.</p>
       <DeployNotice objects={views.map(({ service }) => service)} />
-    </Action>
+    </RemoveAction>
   )
 }
 

@@ -9,7 +9,7 @@ import { mayInAnyStack } from '../../live/permissions.ts'
 import { nodeNameOf, nodes, tables } from '../../live/store.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { commandLine } from '../../model/command-line.ts'
-import { Action } from '../../parts/action.tsx'
+import { Action, RemoveAction } from '../../parts/action.tsx'
 import type { Binding } from '../../parts/binding.ts'
 import { CheckInput, LinesInput, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
 import { StackChoice, stackLabel, stackLabels } from '../../parts/stack-choice.tsx'
@@ -192,18 +192,15 @@ export function RemoveVolume({
     ({ nodeId }) => !isEngineUp(tables.node.value.get(nodeId)),
   )
   return (
-    <Action
-      label="Remove…"
-      title={`Remove ${name}`}
-      isDangerous
+    <RemoveAction
+      name={name}
       command={commandLine('skein volume rm', { '--force': force }, name)}
-      run={async () => {
+      remove={async () => {
         await apiRequest(
           'DELETE',
           `/api/docker/volumes/${encodeURIComponent(name)}${force ? '?force=1' : ''}`,
         )
         done?.()
-        return `${name}: removed`
       }}
     >
       <p>
@@ -220,7 +217,7 @@ export function RemoveVolume({
           change={setForce}
         />
       )}
-    </Action>
+    </RemoveAction>
   )
 }
 
