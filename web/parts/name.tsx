@@ -15,3 +15,20 @@ export function Name({ children }: { readonly children: string }) {
     </>
   )
 }
+
+export function NameLink({ name, href }: { readonly name: string; readonly href: string }) {
+  return (
+    <a href={href}>
+      <Name>{name}</Name>
+    </a>
+  )
+}
+
+/** A name in a monospaced font, such as an image or a path. */
+export function CodeName({ name }: { readonly name: string }) {
+  return (
+    <code>
+      <Name>{name}</Name>
+    </code>
+  )
+}

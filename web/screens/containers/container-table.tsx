@@ -7,7 +7,7 @@ import { count, shortImage, size } from '../../model/text.ts'
 import type { UsageAmounts } from '../../model/usage.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { amountColumn } from '../../parts/amount-column.ts'
-import { Name } from '../../parts/name.tsx'
+import { CodeName, NameLink } from '../../parts/name.tsx'
 import { PortLinks } from '../../parts/port-links.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
@@ -19,21 +19,13 @@ const BULK_OPERATIONS = ['start', 'stop', 'restart', 'rm'] as const
 const COLUMNS: readonly Column<ContainerView>[] = [
   {
     head: 'Name',
-    cell: view => (
-      <a href={`#${containerPath(view)}`}>
-        <Name>{view.name}</Name>
-      </a>
-    ),
+    cell: view => <NameLink href={`#${containerPath(view)}`} name={view.name} />,
     sort: ({ name }) => name,
   },
   { head: 'State', cell: view => <ContainerState view={view} />, sort: ({ text }) => text },
   {
     head: 'Image',
-    cell: ({ task }) => (
-      <code>
-        <Name>{shortImage(task.image)}</Name>
-      </code>
-    ),
+    cell: ({ task }) => <CodeName name={shortImage(task.image)} />,
     sort: ({ task }) => task.image,
     isExtra: true,
   },

@@ -10,19 +10,14 @@ import { Command } from '../../parts/command.tsx'
 import { Environment, RevealButton } from '../../parts/environment.tsx'
 import { Facts } from '../../parts/facts.tsx'
 import { Loading } from '../../parts/loading.tsx'
-import { Name } from '../../parts/name.tsx'
+import { CodeName, Name } from '../../parts/name.tsx'
 import { Section } from '../../parts/section.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { Ago } from '../../parts/time.tsx'
 import { ContainerPorts, NodeLink } from './container-table.tsx'
 import type { InspectedContainer, InspectedEndpoint, InspectedMount } from './inspect.ts'
 
-const code = (text: string) =>
-  text && (
-    <code>
-      <Name>{text}</Name>
-    </code>
-  )
+const code = (text: string) => text && <CodeName name={text} />
 
 /** Docker Engine reports the year 1 for an event that has not happened. */
 const ago = (time = '') => Date.parse(time) > 0 && <Ago atMs={Date.parse(time)} />

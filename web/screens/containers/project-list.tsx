@@ -1,6 +1,6 @@
 import { projects } from '../../live/containers.ts'
 import { type ComposeProjectView, projectPath } from '../../model/containers.ts'
-import { Name } from '../../parts/name.tsx'
+import { NameLink } from '../../parts/name.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
@@ -8,11 +8,7 @@ import { type Column, Table } from '../../parts/table.tsx'
 const COLUMNS: readonly Column<ComposeProjectView>[] = [
   {
     head: 'Name',
-    cell: ({ name }) => (
-      <a href={`#${projectPath(name)}`}>
-        <Name>{name}</Name>
-      </a>
-    ),
+    cell: ({ name }) => <NameLink href={`#${projectPath(name)}`} name={name} />,
     sort: ({ name }) => name,
   },
   {

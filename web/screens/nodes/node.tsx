@@ -17,7 +17,7 @@ import { fullnessOf, NODE_RESOURCES } from '../../model/node-fullness.ts'
 import { shortImage } from '../../model/text.ts'
 import { exactTime } from '../../model/time.ts'
 import { Facts, lines } from '../../parts/facts.tsx'
-import { Name } from '../../parts/name.tsx'
+import { NameLink } from '../../parts/name.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Status } from '../../parts/shape.tsx'
@@ -131,9 +131,10 @@ const COLUMNS: readonly Column<ConsoleTaskRow>[] = [
   {
     head: 'Name',
     cell: task => (
-      <a href={task.standalone ? `#/containers/${task.standalone.id}` : `#/tasks/${task.id}`}>
-        <Name>{taskTitle(task)}</Name>
-      </a>
+      <NameLink
+        href={task.standalone ? `#/containers/${task.standalone.id}` : `#/tasks/${task.id}`}
+        name={taskTitle(task)}
+      />
     ),
   },
   {

@@ -12,7 +12,7 @@ import { Day, DayKey } from '../../parts/day.tsx'
 import { NoServices } from '../../parts/empty.tsx'
 import { EventList } from '../../parts/events.tsx'
 import { Loading } from '../../parts/loading.tsx'
-import { Name } from '../../parts/name.tsx'
+import { NameLink } from '../../parts/name.tsx'
 import { HOUR_MS } from '../../parts/period.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Strip } from '../../parts/strip.tsx'
@@ -54,9 +54,7 @@ function ServiceList({ views }: { readonly views: readonly ServiceView[] }) {
           .slice(0, SHOWN_SERVICES)
           .map(view => (
             <li key={view.id}>
-              <a href={`#/services/${view.id}`}>
-                <Name>{view.name}</Name>
-              </a>
+              <NameLink href={`#/services/${view.id}`} name={view.name} />
               <span class="ratio">
                 {view.running}/{view.wanted}
               </span>

@@ -11,7 +11,7 @@ import { amountColumn } from '../../parts/amount-column.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import { NoServices } from '../../parts/empty.tsx'
-import { Name } from '../../parts/name.tsx'
+import { NameLink } from '../../parts/name.tsx'
 import { Page } from '../../parts/page.tsx'
 import { stackOf } from '../../model/rights.ts'
 import { Remove, Restart, Scale } from './service-actions.tsx'
@@ -26,9 +26,7 @@ const FIRST: readonly Column<ServiceView>[] = [
     head: 'Name',
     cell: view => (
       <>
-        <a href={`#/services/${view.id}`}>
-          <Name>{view.name}</Name>
-        </a>
+        <NameLink href={`#/services/${view.id}`} name={view.name} />
         <code class="service-image" title={imageOf(view)}>
           <bdi>{imageOf(view)}</bdi>
         </code>

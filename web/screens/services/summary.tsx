@@ -5,7 +5,7 @@ import { shortImage } from '../../model/text.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import { Facts } from '../../parts/facts.tsx'
-import { Name } from '../../parts/name.tsx'
+import { CodeName } from '../../parts/name.tsx'
 import { PortLinks } from '../../parts/port-links.tsx'
 import { Strip } from '../../parts/strip.tsx'
 import { Ago } from '../../parts/time.tsx'
@@ -23,17 +23,12 @@ export function ServiceSummary({ view }: { readonly view: ServiceView }) {
       {tasks.length > 0 && <Strip tasks={tasks} />}
     </>
   )
-  const image = (
-    <code>
-      <Name>{imageOf(view)}</Name>
-    </code>
-  )
   return (
     <section class="service-summary" aria-label="Summary">
       <Facts
         facts={[
           [mode === 'global' ? 'Tasks (one per node)' : 'Tasks', taskCount],
-          ['Image', image],
+          ['Image', <CodeName key="image" name={imageOf(view)} />],
           ['Domains and ports', mode !== 'job' && <Addresses key="addresses" view={view} />],
           ['Last change', <Ago key="changed" atMs={service.meta?.updatedAtMs ?? 0} />],
         ]}

@@ -9,7 +9,7 @@ import type { ServiceView } from '../../model/service.ts'
 import { type ConsoleSlot, historyOf, isCurrent, slotsOf } from '../../model/slots.ts'
 import { shortImage } from '../../model/text.ts'
 import { Allowed } from '../../parts/allowed.tsx'
-import { Name } from '../../parts/name.tsx'
+import { CodeName, NameLink } from '../../parts/name.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
@@ -88,13 +88,7 @@ const NAME: Column<ConsoleSlot> = {
   head: 'Task',
   cell: slot => {
     const task = taskOf(slot)
-    return (
-      task && (
-        <a href={`#/tasks/${task.id}`}>
-          <Name>{taskTitle(task)}</Name>
-        </a>
-      )
-    )
+    return task && <NameLink href={`#/tasks/${task.id}`} name={taskTitle(task)} />
   },
 }
 const STATE: Column<ConsoleSlot> = {
@@ -144,25 +138,10 @@ const NOTE: Column<ConsoleSlot> = {
 }
 
 const ENDED: readonly Column<ConsoleTaskRow>[] = [
-  {
-    head: 'Task',
-    cell: task => (
-      <a href={`#/tasks/${task.id}`}>
-        <Name>{taskTitle(task)}</Name>
-      </a>
-    ),
-  },
+  { head: 'Task', cell: task => <NameLink href={`#/tasks/${task.id}`} name={taskTitle(task)} /> },
   { head: 'State', cell: task => <TaskLook task={task} /> },
   { head: 'Node', cell: task => nodeNameOf(task.nodeId), isExtra: true },
   { head: 'When', cell: task => <Moment atMs={task.sinceMs} of={task.service} />, isExtra: true },
   { head: 'Reason', cell: task => task.note, className: 'words' },
-  {
-    head: 'Image',
-    cell: task => (
-      <code>
-        <Name>{shortImage(task.image)}</Name>
-      </code>
-    ),
-    isExtra: true,
-  },
+  { head: 'Image', cell: task => <CodeName name={shortImage(task.image)} />, isExtra: true },
 ]

@@ -5,7 +5,7 @@ import type { ServiceView } from '../../model/service.ts'
 import { shortImage } from '../../model/text.ts'
 import { LinkButton } from '../../parts/button.tsx'
 import { Empty } from '../../parts/empty.tsx'
-import { Name } from '../../parts/name.tsx'
+import { NameLink } from '../../parts/name.tsx'
 import { Page } from '../../parts/page.tsx'
 import { PortLinks } from '../../parts/port-links.tsx'
 import { ProblemList } from '../../parts/problems.tsx'
@@ -20,14 +20,7 @@ import { StackActions } from './stack-actions.tsx'
 import { StackState } from './stack-state.tsx'
 
 const SERVICES: readonly Column<ServiceView>[] = [
-  {
-    head: 'Service',
-    cell: ({ id, name }) => (
-      <a href={`#/services/${id}`}>
-        <Name>{name}</Name>
-      </a>
-    ),
-  },
+  { head: 'Service', cell: ({ id, name }) => <NameLink href={`#/services/${id}`} name={name} /> },
   { head: 'Tasks', cell: view => <TaskCount view={view} /> },
   {
     head: 'State',
