@@ -83,35 +83,26 @@ function TaskLook({
   return <Status look={look} text={taskStatusLabel(task, look) + where} />
 }
 
-const taskOf = ({ present, old }: ConsoleSlot): ConsoleTaskRow | undefined => present ?? old
-const NAME: Column<ConsoleSlot> = {
-  head: 'Task',
-  cell: slot => {
-    const task = taskOf(slot)
-    return task && <NameLink href={`#/tasks/${task.id}`} name={taskTitle(task)} />
-  },
-}
-const STATE: Column<ConsoleSlot> = {
-  head: 'State',
-  cell: slot => {
-    const task = taskOf(slot)
-    return task && <TaskLook task={task} />
-  },
-}
+/** Makes a cell that describes a slot's current task, or its old one until that is replaced. */
+const ofTask =
+  (cell: Column<ConsoleTaskRow>['cell']): Column<ConsoleSlot>['cell'] =>
+  ({ present, old }) => {
+    const task = present ?? old
+    return task && cell(task)
+  }
+
+const taskLink = (task: ConsoleTaskRow) => (
+  <NameLink href={`#/tasks/${task.id}`} name={taskTitle(task)} />
+)
+const taskState = (task: ConsoleTaskRow) => <TaskLook task={task} />
+const taskSince = (task: ConsoleTaskRow) => <Moment atMs={task.sinceMs} of={task.service} />
+
+const NAME: Column<ConsoleSlot> = { head: 'Task', cell: ofTask(taskLink) }
+const STATE: Column<ConsoleSlot> = { head: 'State', cell: ofTask(taskState) }
+const SINCE: Column<ConsoleSlot> = { head: 'Since', cell: ofTask(taskSince), isExtra: true }
 const NODE: Column<ConsoleSlot> = {
   head: 'Node',
-  cell: slot => {
-    const task = taskOf(slot)
-    return task?.nodeId && <a href={`#/nodes/${task.nodeId}`}>{nodeNameOf(task.nodeId)}</a>
-  },
-}
-const SINCE: Column<ConsoleSlot> = {
-  head: 'Since',
-  cell: slot => {
-    const task = taskOf(slot)
-    return task && <Moment atMs={task.sinceMs} of={task.service} />
-  },
-  isExtra: true,
+  cell: ofTask(({ nodeId }) => nodeId && <a href={`#/nodes/${nodeId}`}>{nodeNameOf(nodeId)}</a>),
 }
 const OLD: Column<ConsoleSlot> = {
   head: 'Old',
@@ -124,10 +115,7 @@ const NEW: Column<ConsoleSlot> = {
 }
 const revisionColumn = (service: ConsoleServiceRow): Column<ConsoleSlot> => ({
   head: 'Revision',
-  cell: slot => {
-    const task = taskOf(slot)
-    return task && isCanarySlot(service.rollout, task.slot) ? <b>new</b> : 'current'
-  },
+  cell: ofTask(({ slot }) => (isCanarySlot(service.rollout, slot) ? <b>new</b> : 'current')),
 })
 const hasNote = ({ present, old }: ConsoleSlot): boolean => Boolean(present?.note || old?.note)
 const NOTE: Column<ConsoleSlot> = {
@@ -138,10 +126,10 @@ const NOTE: Column<ConsoleSlot> = {
 }
 
 const ENDED: readonly Column<ConsoleTaskRow>[] = [
-  { head: 'Task', cell: task => <NameLink href={`#/tasks/${task.id}`} name={taskTitle(task)} /> },
-  { head: 'State', cell: task => <TaskLook task={task} /> },
+  { head: 'Task', cell: taskLink },
+  { head: 'State', cell: taskState },
   { head: 'Node', cell: task => nodeNameOf(task.nodeId), isExtra: true },
-  { head: 'When', cell: task => <Moment atMs={task.sinceMs} of={task.service} />, isExtra: true },
+  { head: 'When', cell: taskSince, isExtra: true },
   { head: 'Reason', cell: task => task.note, className: 'words' },
   { head: 'Image', cell: task => <CodeName name={shortImage(task.image)} />, isExtra: true },
 ]
