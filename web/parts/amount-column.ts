@@ -1,3 +1,5 @@
+import { size } from '../model/text.ts'
+import type { UsageAmounts } from '../model/usage.ts'
 import type { Column } from './table.tsx'
 
 /**
@@ -19,4 +21,16 @@ export function amountColumn<T>(
     isExtra: true,
     className: 'number',
   }
+}
+
+/** The CPU and memory columns. @param usedBy returns undefined if a row has no measurements */
+export function usageColumns<T>(
+  usedBy: (row: T) => UsageAmounts | undefined,
+): readonly Column<T>[] {
+  const memoryOf = (row: T): number => usedBy(row)?.memoryBytes ?? Number.NaN
+  const cpusOf = (row: T): number => usedBy(row)?.cpus ?? Number.NaN
+  return [
+    amountColumn('CPUs', cpusOf, cpus => cpus.toFixed(2)),
+    amountColumn('Memory', memoryOf, bytes => size(bytes, 1_024)),
+  ]
 }

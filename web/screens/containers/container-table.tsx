@@ -3,10 +3,10 @@ import { useCurrentUsage } from '../../live/current-usage.ts'
 import { mayInAnyStack } from '../../live/permissions.ts'
 import { nodeNameOf } from '../../live/store.ts'
 import { type ContainerView, containerPath, projectPath } from '../../model/containers.ts'
-import { count, shortImage, size } from '../../model/text.ts'
+import { count, shortImage } from '../../model/text.ts'
 import type { UsageAmounts } from '../../model/usage.ts'
 import { Allowed } from '../../parts/allowed.tsx'
-import { amountColumn } from '../../parts/amount-column.ts'
+import { usageColumns } from '../../parts/amount-column.ts'
 import { CodeName, NameLink } from '../../parts/name.tsx'
 import { PortLinks } from '../../parts/port-links.tsx'
 import { Status } from '../../parts/shape.tsx'
@@ -67,23 +67,6 @@ export function ContainerPorts({
   return <PortLinks ports={ports} nodeIds={[task.nodeId]} max={max} />
 }
 
-function usageColumns(usage: ReadonlyMap<string, UsageAmounts>): readonly Column<ContainerView>[] {
-  const usedBy = ({ task }: ContainerView): UsageAmounts | undefined =>
-    task.container === 'running' ? usage.get(task.id) : undefined
-  return [
-    amountColumn(
-      'CPUs',
-      view => usedBy(view)?.cpus ?? Number.NaN,
-      cpus => cpus.toFixed(2),
-    ),
-    amountColumn(
-      'Memory',
-      view => usedBy(view)?.memoryBytes ?? Number.NaN,
-      bytes => size(bytes, 1_024),
-    ),
-  ]
-}
-
 function matches(view: ContainerView, filter: string): boolean {
   const { name, text, project, task } = view
   return [name, text, project, task.image, nodeNameOf(task.nodeId)].some(each =>
@@ -102,6 +85,8 @@ export function ContainerTable({ views }: { readonly views: readonly ContainerVi
       .filter(({ task }) => task.container === 'running')
       .map(({ task }) => task.id),
   }))
+  const usedBy = ({ task }: ContainerView): UsageAmounts | undefined =>
+    task.container === 'running' ? usage.get(task.id) : undefined
   const shown = views.filter(view => matches(view, filter))
   const selected = shown.filter(({ id }) => selectedIds.has(id))
   const select = (list: readonly ContainerView[]): void =>
@@ -150,7 +135,7 @@ export function ContainerTable({ views }: { readonly views: readonly ContainerVi
           ...(maySelect ? [choice] : []),
           ...COLUMNS,
           ...(hasProjects ? [PROJECT] : []),
-          ...usageColumns(usage),
+          ...usageColumns(usedBy),
         ]}
         rows={shown}
         keyOf={({ id }) => id}

@@ -5,9 +5,9 @@ import { useCurrentUsage } from '../../live/current-usage.ts'
 import { mayInAnyStack } from '../../live/permissions.ts'
 import { services } from '../../live/store.ts'
 import type { ServiceView } from '../../model/service.ts'
-import { count, size } from '../../model/text.ts'
+import { count } from '../../model/text.ts'
 import { type UsageAmounts, sumOf } from '../../model/usage.ts'
-import { amountColumn } from '../../parts/amount-column.ts'
+import { usageColumns } from '../../parts/amount-column.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
 import { NoServices } from '../../parts/empty.tsx'
@@ -68,24 +68,6 @@ const running = () => ({
   ),
 })
 
-/** Columns for the total resource usage of a service's tasks. */
-function usageColumns(uses: ReadonlyMap<string, UsageAmounts>): readonly Column<ServiceView>[] {
-  const usedBy = ({ tasks }: ServiceView): UsageAmounts =>
-    sumOf(tasks.map(({ id }) => uses.get(id)))
-  return [
-    amountColumn(
-      'CPUs',
-      view => usedBy(view).cpus,
-      cpus => cpus.toFixed(2),
-    ),
-    amountColumn(
-      'Memory',
-      view => usedBy(view).memoryBytes,
-      bytes => size(bytes, 1_024),
-    ),
-  ]
-}
-
 function totalsText(views: readonly ServiceView[]): string {
   const troubled = views.filter(({ look }) => ['failed', 'waiting', 'lost'].includes(look)).length
   return `${count(views.length, 'service')}${troubled === 0 ? '' : ` · ${troubled} with problems`}`
@@ -94,7 +76,10 @@ function totalsText(views: readonly ServiceView[]): string {
 export function Services() {
   const [text, setText] = useState('')
   const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set())
-  const columns = [...FIRST, ...usageColumns(useCurrentUsage(running)), ...LAST]
+  const usage = useCurrentUsage(running)
+  const usedBy = ({ tasks }: ServiceView): UsageAmounts =>
+    sumOf(tasks.map(({ id }) => usage.get(id)))
+  const columns = [...FIRST, ...usageColumns(usedBy), ...LAST]
   const shown = services.value.filter(view =>
     [
       view.name,
