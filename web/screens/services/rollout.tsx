@@ -9,6 +9,7 @@ import { now } from '../../live/store.ts'
 import type { DisplayState } from '../../model/display-state.ts'
 import { stackOf } from '../../model/rights.ts'
 import { phasesOf } from '../../model/rollout.ts'
+import type { ServiceView } from '../../model/service.ts'
 import { Action } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
 import { EnvironmentFix } from '../../parts/fixes.tsx'
@@ -17,13 +18,7 @@ import { Shape } from '../../parts/shape.tsx'
 import { Ago } from '../../parts/time.tsx'
 import './rollout.css'
 
-export function Rollout({
-  service,
-  name,
-}: {
-  readonly service: ConsoleServiceRow
-  readonly name: string
-}) {
+export function Rollout({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
   const { rollout } = service
   const phases = phasesOf(service, now.value)
   if (!rollout || phases.length === 0) return null
@@ -93,11 +88,7 @@ function Verdict({
   service: { id },
   name,
   isPromoted,
-}: {
-  readonly service: ConsoleServiceRow
-  readonly name: string
-  readonly isPromoted: boolean
-}) {
+}: Pick<ServiceView, 'service' | 'name'> & { readonly isPromoted: boolean }) {
   const verb = isPromoted ? 'promote' : 'revert'
   return (
     <Action

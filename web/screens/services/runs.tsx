@@ -1,12 +1,13 @@
 // A job's run history, with a button to start a run.
 import { Play } from 'lucide-preact'
-import type { ConsoleServiceRow, ConsoleTaskRow } from '../../../proto/console.ts'
+import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import type { JobRun } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { control } from '../../live/call.ts'
 import { nodeNameOf, tasksByService } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { resultOf, runsOf, scheduleText } from '../../model/runs.ts'
+import type { ServiceView } from '../../model/service.ts'
 import { exactTime } from '../../model/time.ts'
 import { Action } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
@@ -15,13 +16,7 @@ import { Status } from '../../parts/shape.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { Ago, Moment } from '../../parts/time.tsx'
 
-export function Runs({
-  service,
-  name,
-}: {
-  readonly service: ConsoleServiceRow
-  readonly name: string
-}) {
+export function Runs({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
   const { id, spec } = service
   if (!spec?.replicatedJob && !spec?.globalJob) return null
   const when = scheduleText(service)

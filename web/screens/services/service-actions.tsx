@@ -1,6 +1,5 @@
 import { Pause as PauseIcon, Play, RotateCw, Scaling, Trash2, Undo2 } from 'lucide-preact'
 import { useState } from 'preact/hooks'
-import type { ConsoleServiceRow } from '../../../proto/console.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
@@ -66,13 +65,7 @@ export function Restart({ views }: { readonly views: readonly ServiceView[] }) {
 }
 
 /** Pauses the update in progress, or resumes a paused one. */
-export function Pause({
-  service,
-  name,
-}: {
-  readonly service: ConsoleServiceRow
-  readonly name: string
-}) {
+export function Pause({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
   const paused = isPaused(service)
   if (!paused && !isUpdating(service)) return null
   const verb = paused ? 'resume' : 'pause'
@@ -97,13 +90,7 @@ export function Pause({
   )
 }
 
-export function RollBack({
-  service,
-  name,
-}: {
-  readonly service: ConsoleServiceRow
-  readonly name: string
-}) {
+export function RollBack({ service, name }: Pick<ServiceView, 'service' | 'name'>) {
   if (!service.hasPrevious) return null
   return (
     <Action
