@@ -80,12 +80,7 @@ function grouped(
 ): ReadonlySignal<ReadonlyMap<string, readonly ConsoleTaskRow[]>> {
   let before: ReadonlyMap<string, readonly ConsoleTaskRow[]> = new Map()
   return computed(() => {
-    const groups = new Map<string, ConsoleTaskRow[]>()
-    for (const task of tables.task.value.values()) {
-      const group = groups.get(key(task))
-      if (group) group.push(task)
-      else groups.set(key(task), [task])
-    }
+    const groups = groupBy(tables.task.value.values(), key)
     before = new Map([...groups].map(([id, group]) => [id, unlessSame(group, before.get(id))]))
     return before
   })

@@ -1,6 +1,7 @@
 // Groups events under the event that caused them: a deploy with the tasks it created, a node
 // failure with the rescheduled tasks, or the repeated failures of a task.
 import type { Event } from '../../proto/index.ts'
+import { addTo } from '../../runtime/collections.ts'
 import { actionText } from '../../services/model/event.ts'
 import { count } from './text.ts'
 
@@ -54,9 +55,7 @@ export function groupsOf(events: readonly Event[]): readonly EventGroup[] {
     }
     group.all.push(event)
     byObject.set(event.objectId, group)
-    const same = byVersion.get(event.version)
-    if (same) same.push({ event, group })
-    else byVersion.set(event.version, [{ event, group }])
+    addTo(byVersion, event.version, { event, group })
   }
   return groups
     .map(({ event, all }) => ({ event, rest: all.filter(each => each !== event).toReversed() }))

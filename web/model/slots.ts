@@ -1,5 +1,6 @@
 import type { ConsoleServiceRow, ConsoleTaskRow } from '../../proto/console.ts'
 import { TaskState } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { isWanted } from './display-state.ts'
 
@@ -18,13 +19,8 @@ export function slotsOf(
   tasks: readonly ConsoleTaskRow[],
 ): readonly ConsoleSlot[] {
   const live = tasks.filter(task => task.state <= TaskState.RUNNING)
-  const byName = new Map<string, ConsoleTaskRow[]>()
-  for (const task of live.toSorted((a, b) => b.order - a.order)) {
-    const slot = byName.get(task.name)
-    if (slot) slot.push(task)
-    else byName.set(task.name, [task])
-  }
-  return [...byName]
+  const newestFirst = live.toSorted((a, b) => b.order - a.order)
+  return [...groupBy(newestFirst, task => task.name)]
     .map(([name, [newest, ...others]]) => {
       const isOld = newest !== undefined && !(isWanted(newest) && isCurrent(newest, service))
       return isOld

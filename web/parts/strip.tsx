@@ -1,7 +1,8 @@
 import { useMemo } from 'preact/hooks'
 import type { ConsoleTaskRow } from '../../proto/console.ts'
+import { groupBy } from '../../runtime/collections.ts'
 import { tables } from '../live/store.ts'
-import { type DisplayState, displayStateOf } from '../model/display-state.ts'
+import { displayStateOf } from '../model/display-state.ts'
 import type { ServiceView } from '../model/service.ts'
 import { Shape } from './shape.tsx'
 
@@ -13,29 +14,21 @@ export function Strip({ tasks }: { readonly tasks: readonly ConsoleTaskRow[] }) 
   const nodes = tables.node.value
   return useMemo(() => {
     const looks = tasks.map(task => displayStateOf(task, nodes.get(task.nodeId)))
+    const groups = [...groupBy(looks, look => look)]
+    // For example, `3 running, 1 waiting`.
+    const summary = groups.map(([look, { length }]) => `${length} ${look}`).join(', ')
     return (
-      <span class="strip" role="img" aria-label={summary(looks)}>
+      <span class="strip" role="img" aria-label={summary || 'no tasks'}>
         {looks.length <= SHOWN
           ? looks.map((look, at) => <Shape key={tasks[at]?.id} look={look} />)
-          : [...countsOf(looks)].map(([look, number]) => (
+          : groups.map(([look, { length }]) => (
               <span key={look} class="counted">
-                <Shape look={look} /> {number}
+                <Shape look={look} /> {length}
               </span>
             ))}
       </span>
     )
   }, [tasks, nodes])
-}
-
-/** Summarizes task states, e.g. `3 running, 1 waiting`. */
-function summary(looks: readonly DisplayState[]): string {
-  return [...countsOf(looks)].map(([look, number]) => `${number} ${look}`).join(', ') || 'no tasks'
-}
-
-function countsOf(looks: readonly DisplayState[]): ReadonlyMap<DisplayState, number> {
-  const counts = new Map<DisplayState, number>()
-  for (const look of looks) counts.set(look, (counts.get(look) ?? 0) + 1)
-  return counts
 }
 
 /** Shows a task count such as `5/6`, plus one icon per task on wide screens. */

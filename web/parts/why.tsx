@@ -1,5 +1,6 @@
 // Explains why a task is pending or why it was scheduled on its node, like `skein why`.
 import type { NodeVerdict, Suggestion } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
 import { capitalize } from '../../services/model/enum-names.ts'
 import { control } from '../live/call.ts'
 import { useQuery } from '../live/query.ts'
@@ -22,16 +23,17 @@ export function Why({
   if (!data) return <Loading what="the explanation" />
   if (!data.explanation) return null
   const { summary, nodes, notes, suggestions, remedies } = data.explanation
-  const ineligible = groupsOf(nodes.filter(({ fits }) => !fits))
+  const unfit = nodes.filter(({ fits }) => !fits)
+  const ineligible = [...groupBy(unfit, reasonOf)]
   return (
     <div class="why">
       <p>{plain(summary)}</p>
       {ineligible.length > 0 && (
         <table aria-label="Ineligible nodes">
           <tbody>
-            {ineligible.map(([reason, names]) => (
+            {ineligible.map(([reason, alike]) => (
               <tr key={reason}>
-                <th scope="row">{names.join(', ')}</th>
+                <th scope="row">{alike.map(node => node.hostname || node.nodeId).join(', ')}</th>
                 <td>{reason}</td>
               </tr>
             ))}
@@ -67,14 +69,7 @@ function Fixes({ suggestions }: { readonly suggestions: readonly Suggestion[] })
   )
 }
 
-/** Groups the names of ineligible nodes by the reason that they are ineligible. */
-function groupsOf(
-  nodes: readonly NodeVerdict[],
-): readonly (readonly [string, readonly string[]])[] {
-  const groups = new Map<string, string[]>()
-  for (const { nodeId, hostname, failures } of nodes) {
-    const reason = failures.map(({ reason, filter }) => reason || filter).join(' · ')
-    groups.set(reason, [...(groups.get(reason) ?? []), hostname || nodeId])
-  }
-  return [...groups]
+/** Explains why a node is ineligible. */
+function reasonOf({ failures }: NodeVerdict): string {
+  return failures.map(({ reason, filter }) => reason || filter).join(' · ')
 }
