@@ -101,15 +101,10 @@ export function Settings({
         {error === '' ? <Loading what="settings" /> : <Alert text={error} />}
       </Section>
     )
-  const environment = data.Config.Env ?? []
   return (
     <>
       <Section title="Environment">
-        {environment.length > 0 ? (
-          <Environment entries={environment} />
-        ) : (
-          <p class="soft">No variables are set.</p>
-        )}
+        <Environment entries={data.Config.Env ?? []} />
       </Section>
       <div class="columns">
         <Section title="Mounts">

@@ -27,10 +27,6 @@ export class LogView {
     this.#nameOf = nameOf
   }
 
-  get size(): number {
-    return this.#times.length
-  }
-
   clear(): void {
     this.#list.replaceChildren()
     this.#times.length = 0

@@ -24,11 +24,10 @@ export function draftOf(edit: StackEdit, saved: StackEdit): string {
   return changed.length === 0 ? '' : JSON.stringify(Object.fromEntries(changed))
 }
 
-/** Applies the result of draftOf(). Release 0.2 passes only the text, as it is. */
+/** Applies the result of draftOf(). */
 export function withDraft(saved: StackEdit, draft: string): StackEdit {
-  if (draft === '') return saved
   const fields = tryParseJson(draft)
-  if (!isObject(fields)) return { ...saved, text: draft }
+  if (!isObject(fields)) return saved
   const texts = TEXT_FIELDS.filter(key => typeof fields[key] === 'string')
   return { ...saved, ...Object.fromEntries(texts.map(key => [key, fields[key]])) }
 }

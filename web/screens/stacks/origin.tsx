@@ -1,13 +1,11 @@
 // Says where the editor's text comes from, and whether it still describes the stack.
 import type { StackFiles } from '../../../proto/console.ts'
+import { namesText } from '../../../services/format/route-status.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { deploy } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { Button } from '../../parts/button.tsx'
 import { differences } from './plan.tsx'
-
-/** The number of objects that the notice names. */
-const NAMED_MAX = 5
 
 export function Origin({
   stack,
@@ -39,13 +37,12 @@ export function Origin({
     )
   const steps = check.data ? differences(check.data) : []
   if (steps.length === 0 && check.error === '') return null
-  const more = steps.length > NAMED_MAX ? ` and ${steps.length - NAMED_MAX} more` : ''
-  const names = steps.slice(0, NAMED_MAX).map(({ kind, name }) => `${kind} ${name}`)
+  const names = steps.map(({ kind, name }) => `${kind} ${name}`)
   return (
     <div class="notice wait origin" role="status">
       {check.error === '' ? (
         <p>
-          <b>Changed outside this file:</b> {names.join(', ') + more}.{' '}
+          <b>Changed outside this file:</b> {namesText(names)}.{' '}
           {steps.some(isChange) && 'Deploying the file undoes these changes. '}
           The plan shows the details.
         </p>
