@@ -100,85 +100,47 @@ function Pages() {
     )
   return (
     <Switch>
-      <Route path="/">
-        <Overview />
-      </Route>
-      <Route path="/map">
-        <MapPage />
-      </Route>
-      <Route path="/services">
-        <Services />
-      </Route>
-      <Route path="/services/new">
-        <NewService />
-      </Route>
+      <Route path="/" component={Overview} />
+      <Route path="/map" component={MapPage} />
+      <Route path="/services" component={Services} />
+      <Route path="/services/new" component={NewService} />
       <Route path="/services/:id/edit">{({ id }) => <EditService key={id} id={id} />}</Route>
       <Route path="/services/:id">{({ id }) => <ServicePage key={id} id={id} />}</Route>
       <Route path="/tasks/:id">{({ id }) => <TaskOrContainer key={id} id={id} />}</Route>
-      <Route path="/containers">
-        <Containers />
-      </Route>
-      <Route path="/containers/new">
-        <NewContainer />
-      </Route>
+      <Route path="/containers" component={Containers} />
+      <Route path="/containers/new" component={NewContainer} />
       <Route path="/containers/:id/edit">
         {({ id }) => <EditContainer key={id} reference={id} />}
       </Route>
       <Route path="/containers/:id">{({ id }) => <ContainerPage key={id} reference={id} />}</Route>
       <Route path="/projects/:name">{({ name }) => <ProjectPage key={name} name={name} />}</Route>
-      <Route path="/stacks">
-        <Stacks />
-      </Route>
+      <Route path="/stacks" component={Stacks} />
       <Route path="/stacks/new">
         <Editor />
       </Route>
       <Route path="/stacks/:name/edit">{({ name }) => <Editor key={name} stack={name} />}</Route>
       <Route path="/stacks/:name">{({ name }) => <StackPage key={name} name={name} />}</Route>
-      <Route path="/domains">
-        <DomainsPage />
-      </Route>
-      <Route path="/routes">
-        <DomainsPage />
-      </Route>
+      <Route path="/domains" component={DomainsPage} />
+      <Route path="/routes" component={DomainsPage} />
       <Route path="/logs">
         <Logs />
       </Route>
       <Route path="/logs/:of/:at?">{({ of, at }) => <Logs of={of} at={at} />}</Route>
       <Route path="/shell/service/:id">{({ id }) => <ServiceShell key={id} id={id} />}</Route>
       <Route path="/shell/:id">{({ id }) => <Shell key={id} id={id} />}</Route>
-      <Route path="/nodes">
-        <Nodes />
-      </Route>
+      <Route path="/nodes" component={Nodes} />
       <Route path="/nodes/:id">{({ id }) => <NodePage key={id} id={id} />}</Route>
-      <Route path="/networks">
-        <Networks />
-      </Route>
-      <Route path="/volumes">
-        <Volumes />
-      </Route>
+      <Route path="/networks" component={Networks} />
+      <Route path="/volumes" component={Volumes} />
       <Route path="/volumes/:name">{({ name }) => <VolumePage key={name} name={name} />}</Route>
-      <Route path="/backups">
-        <Backups />
-      </Route>
-      <Route path="/images">
-        <Images />
-      </Route>
-      <Route path="/secrets">
-        <Secrets />
-      </Route>
+      <Route path="/backups" component={Backups} />
+      <Route path="/images" component={Images} />
+      <Route path="/secrets" component={Secrets} />
       <Route path="/events/:at?/:of?">{({ at, of }) => <Events at={at} of={of} />}</Route>
-      <Route path="/account">
-        <Account />
-      </Route>
-      <Route path="/people">
-        <UsersPage />
-      </Route>
-      <Route path="/audit">
-        <Audit />
-      </Route>
-      <Route path="/managers">
-        <Managers />
-      </Route>
+      <Route path="/account" component={Account} />
+      <Route path="/people" component={UsersPage} />
+      <Route path="/audit" component={Audit} />
+      <Route path="/managers" component={Managers} />
       <Route>
         <Page title="Page not found">
           <p class="card">

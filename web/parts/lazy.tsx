@@ -1,4 +1,4 @@
-import type { ComponentChildren, ComponentType } from 'preact'
+import type { ComponentChildren, ComponentType, FunctionComponent } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Alert } from './alert.tsx'
 import { Loading } from './loading.tsx'
@@ -16,7 +16,7 @@ export const LOADING_PAGE = (
 export function lazy<P extends object>(
   load: () => Promise<ComponentType<P>>,
   placeholder: ComponentChildren = LOADING_PAGE,
-): ComponentType<P> {
+): FunctionComponent<P> {
   let known: ComponentType<P> | undefined
   return function Lazy(props: P) {
     const [, setLoaded] = useState(known !== undefined)
