@@ -10,7 +10,7 @@ import { Action } from './action.tsx'
 import { Changes } from './changes.tsx'
 import { DeployNotice } from './deploy-notice.tsx'
 import { Section } from './section.tsx'
-import { type Column, Table } from './table.tsx'
+import { actionsColumn, type Column, Table } from './table.tsx'
 import { Moment } from './time.tsx'
 
 /** Delay before refetching, because a revision is written shortly after its spec. */
@@ -87,10 +87,8 @@ function rollbackColumn(
   { of, id, name }: RevisionsProps,
   present: number | undefined,
 ): Column<PastRevision> {
-  return {
-    head: 'Actions',
-    className: 'acts',
-    cell: ({ number, back }) =>
+  return actionsColumn(
+    ({ number, back }) =>
       number !== present && (
         <Action
           label="Roll back…"
@@ -116,5 +114,5 @@ function rollbackColumn(
           />
         </Action>
       ),
-  }
+  )
 }

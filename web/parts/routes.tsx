@@ -18,7 +18,7 @@ import { Alert } from './alert.tsx'
 import { Loading } from './loading.tsx'
 import { SiteLink } from './port-links.tsx'
 import { Status } from './shape.tsx'
-import { type Column, Table } from './table.tsx'
+import { actionsColumn, type Column, Table } from './table.tsx'
 import './routes.css'
 
 /** DNS is checked less often than the rest, because the leader has to resolve every host name. */
@@ -60,7 +60,7 @@ export function RouteList({
   readonly empty: ComponentChildren
   readonly actions?: (route: RouteStatus) => ComponentChildren
 }) {
-  const last = actions ? [{ head: 'Actions', cell: actions, className: 'acts' }] : []
+  const last = actions ? [actionsColumn(actions)] : []
   return (
     <>
       <Alert text={error} />

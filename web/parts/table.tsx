@@ -13,6 +13,10 @@ export interface Column<T> {
   readonly className?: string
 }
 
+export function actionsColumn<T>(cell: Column<T>['cell']): Column<T> {
+  return { head: 'Actions', cell, className: 'acts' }
+}
+
 export interface TableProps<T> {
   /** The table's accessible name, for screen readers. */
   readonly label: string

@@ -17,7 +17,7 @@ import { Page } from '../parts/page.tsx'
 import { Section } from '../parts/section.tsx'
 import { Select } from '../parts/select.tsx'
 import { Status } from '../parts/shape.tsx'
-import { type Column, Table } from '../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../parts/table.tsx'
 import { UsedBy } from '../parts/used-by.tsx'
 import { CreateNetwork, RemoveNetwork } from './network-actions.tsx'
 
@@ -54,13 +54,11 @@ const COLUMNS: readonly Column<Network>[] = [
   },
   { head: 'Options', cell: network => optionsOf(network).join(', '), isExtra: true },
   { head: 'Services', cell: network => <Members network={network} />, className: 'words' },
-  {
-    head: 'Actions',
-    cell: network =>
+  actionsColumn(
+    network =>
       !network.spec?.ingress &&
       membersOf(network).length === 0 && <RemoveNetwork network={network} />,
-    className: 'acts',
-  },
+  ),
 ]
 
 function Members({ network }: { readonly network: Network }) {

@@ -17,7 +17,7 @@ import { LinesInput, TextInput, useDraft } from '../parts/inputs.tsx'
 import { Page } from '../parts/page.tsx'
 import { Section } from '../parts/section.tsx'
 import { StackChoice, stackLabel, stackLabels } from '../parts/stack-choice.tsx'
-import { type Column, Table } from '../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../parts/table.tsx'
 import { Ago } from '../parts/time.tsx'
 import { UsedBy } from '../parts/used-by.tsx'
 import { secretOfTarget, useTargets } from './backups/use-targets.ts'
@@ -75,11 +75,7 @@ function columns(
       className: 'words',
     },
     { head: 'Created', cell: ({ meta }) => <Ago atMs={meta?.createdAtMs ?? 0} />, isExtra: true },
-    {
-      head: 'Actions',
-      cell: object => !opensBackups(object) && <Remove kind={kind} object={object} />,
-      className: 'acts',
-    },
+    actionsColumn(object => !opensBackups(object) && <Remove kind={kind} object={object} />),
   ]
 }
 

@@ -7,7 +7,7 @@ import { currentUser } from '../../live/session.ts'
 import { now } from '../../live/store.ts'
 import { Action } from '../../parts/action.tsx'
 import { Deadline } from '../../parts/deadline.tsx'
-import { Table } from '../../parts/table.tsx'
+import { actionsColumn, Table } from '../../parts/table.tsx'
 import { Ago } from '../../parts/time.tsx'
 
 const KINDS: Readonly<Record<CredentialKind, string>> = {
@@ -50,11 +50,7 @@ export function Credentials({
           cell: ({ lastUsedAtMs: atMs }) => (atMs === 0 ? 'never' : <Ago atMs={atMs} />),
         },
         { head: 'From', cell: ({ lastUsedFrom }) => lastUsedFrom, isExtra: true },
-        {
-          head: 'Actions',
-          cell: credential => <Revoke credential={credential} done={done} />,
-          className: 'acts',
-        },
+        actionsColumn<Credential>(credential => <Revoke credential={credential} done={done} />),
       ]}
       rows={credentials}
       keyOf={({ id }) => id}

@@ -15,7 +15,7 @@ import {
 import { Action, RemoveAction } from '../../parts/action.tsx'
 import { type Draft, useDraft } from '../../parts/inputs.tsx'
 import { Section } from '../../parts/section.tsx'
-import { Table } from '../../parts/table.tsx'
+import { actionsColumn, Table } from '../../parts/table.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 import { Badges, Choices, type RoleDialogProps } from './fields.tsx'
 
@@ -37,16 +37,13 @@ export function Roles({ roles, done }: RoleDialogProps) {
           },
           { head: 'Stacks', cell: ({ spec }) => stacksText(spec?.stacks ?? []) },
           { head: 'Domains', cell: ({ spec }) => spec?.domains.join(', ') },
-          {
-            head: 'Actions',
-            cell: role =>
-              role.id === '' ? (
-                <span class="soft">built in</span>
-              ) : (
-                <RoleActions key={role.meta?.specVersion} role={role} done={done} />
-              ),
-            className: 'acts',
-          },
+          actionsColumn<Role>(role =>
+            role.id === '' ? (
+              <span class="soft">built in</span>
+            ) : (
+              <RoleActions key={role.meta?.specVersion} role={role} done={done} />
+            ),
+          ),
         ]}
         rows={roles}
         keyOf={nameOf}

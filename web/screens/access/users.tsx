@@ -8,7 +8,7 @@ import { Empty } from '../../parts/empty.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
-import { Table } from '../../parts/table.tsx'
+import { actionsColumn, Table } from '../../parts/table.tsx'
 import { Credentials } from './credentials.tsx'
 import { CreateToken } from './create-token.tsx'
 import { Badges, type RoleDialogProps } from './fields.tsx'
@@ -72,11 +72,9 @@ function UserTable({ users, ...props }: RoleDialogProps & { readonly users: read
       columns={[
         { head: 'Name', cell: nameOf, sort: nameOf },
         { head: 'Roles', cell: ({ spec }) => <Badges names={spec?.roles} />, className: 'words' },
-        {
-          head: 'Actions',
-          cell: user => <UserActions key={user.meta?.specVersion} user={user} {...props} />,
-          className: 'acts',
-        },
+        actionsColumn<User>(user => (
+          <UserActions key={user.meta?.specVersion} user={user} {...props} />
+        )),
       ]}
       rows={users}
       keyOf={({ id }) => id}

@@ -16,7 +16,7 @@ import { LinkButton } from '../../parts/button.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
-import { type Column, Table } from '../../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { MoveStatus, VolumeLink } from '../volumes/volume-parts.tsx'
 import { ClusterState } from './cluster-state.tsx'
 import { FailOverNow, FailoverProblem, failoverSummary } from './failover.tsx'
@@ -41,11 +41,7 @@ function columns(targets: readonly BackupTarget[]): readonly Column<Volume>[] {
     { head: 'Last result', cell: volume => <Result volume={volume} />, className: 'words' },
     { head: 'Schedule', cell: volume => <Schedule volume={volume} />, isExtra: true },
     { head: 'Failover', cell: failoverSummary, isExtra: true },
-    {
-      head: 'Actions',
-      cell: volume => <Actions volume={volume} targets={targets} />,
-      className: 'acts',
-    },
+    actionsColumn(volume => <Actions volume={volume} targets={targets} />),
   ]
 }
 

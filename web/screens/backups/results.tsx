@@ -7,7 +7,7 @@ import { exactTime } from '../../model/time.ts'
 import { Button } from '../../parts/button.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Status } from '../../parts/shape.tsx'
-import { type Column, Table } from '../../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { Ago } from '../../parts/time.tsx'
 import { backupAge, backupOutcome } from './status.ts'
 
@@ -71,9 +71,7 @@ export function Snapshots({
       </div>
     )
   if (!data) return <Loading what="backups" />
-  const columns = action
-    ? [...COLUMNS, { head: 'Actions', cell: action, className: 'acts' }]
-    : COLUMNS
+  const columns = action ? [...COLUMNS, actionsColumn(action)] : COLUMNS
   return (
     <Table
       label="Available backups"

@@ -13,7 +13,7 @@ import { Empty } from '../../parts/empty.tsx'
 import { TextInput, useDraft } from '../../parts/inputs.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Section } from '../../parts/section.tsx'
-import { type Column, Table } from '../../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { locationText, secretNameOf, withSecretCommand } from './repository-form.ts'
 import {
   freeSecretName,
@@ -37,7 +37,7 @@ const COLUMNS: readonly Column<BackupTarget>[] = [
     cell: ({ stacks }) => (stacks.includes('*') ? 'All' : stacks.join(', ')),
     isExtra: true,
   },
-  { head: 'Actions', cell: target => <RemoveTarget target={target} />, className: 'acts' },
+  actionsColumn(target => <RemoveTarget target={target} />),
 ]
 
 export function Targets({

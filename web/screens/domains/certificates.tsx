@@ -20,7 +20,7 @@ import { Loading } from '../../parts/loading.tsx'
 import { Name } from '../../parts/name.tsx'
 import { Section } from '../../parts/section.tsx'
 import { Status } from '../../parts/shape.tsx'
-import { type Column, Table } from '../../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { Deadline } from '../../parts/deadline.tsx'
 
 const { ISSUER_NONE, ISSUER_ACME, ISSUER_CLUSTER, ISSUER_SECRET } = CertificateIssuer
@@ -45,7 +45,7 @@ const COLUMNS: readonly Column<CertificateListing>[] = [
     cell: row => nextAttemptMs(row) > 0 && dueText(nextAttemptMs(row), now.value),
     isExtra: true,
   },
-  { head: 'Actions', cell: row => <CertificateActions row={row} />, className: 'acts' },
+  actionsColumn(row => <CertificateActions row={row} />),
 ]
 
 export function Certificates() {

@@ -14,7 +14,7 @@ import { Allowed } from '../../parts/allowed.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
-import { type Column, Table } from '../../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { Ago } from '../../parts/time.tsx'
 import { UsedBy } from '../../parts/used-by.tsx'
 import { PruneImages } from './prune.tsx'
@@ -97,12 +97,10 @@ function columns(reload: () => void): readonly Column<Row>[] {
       sort: row => -row.Created,
       isExtra: true,
     },
-    {
-      head: 'Actions',
-      cell: row =>
+    actionsColumn(
+      row =>
         may('images') && usersOf(row).length === 0 && <RemoveImage name={row.name} done={reload} />,
-      className: 'acts',
-    },
+    ),
   ]
 }
 

@@ -10,7 +10,7 @@ import { Allowed } from '../../parts/allowed.tsx'
 import { Empty } from '../../parts/empty.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
-import { type Column, Table } from '../../parts/table.tsx'
+import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
 import { mayRestore, Restore } from '../backups/restore.tsx'
 import { AgeBadge, Outcome } from '../backups/results.tsx'
 import { ScheduleBackups } from '../backups/schedule.tsx'
@@ -65,11 +65,7 @@ function columns(
       sort: lastSuccessMs,
       className: 'words',
     },
-    {
-      head: 'Actions',
-      cell: volume => <Actions volume={volume} details={details} targets={targets} />,
-      className: 'acts',
-    },
+    actionsColumn(volume => <Actions volume={volume} details={details} targets={targets} />),
   ]
 }
 
