@@ -70,7 +70,6 @@ export function RouteList({
           label="Routes"
           columns={[...columnsFor(servingNodesText(found.nodes)), ...last]}
           rows={found.routes}
-          keyOf={({ id }) => id}
           empty={empty}
         />
       )}

@@ -22,12 +22,16 @@ export interface TableProps<T> {
   readonly label: string
   readonly columns: readonly Column<T>[]
   readonly rows: readonly T[]
-  readonly keyOf: (row: T) => string
   /** Shown instead of the table if there are no rows. */
   readonly empty?: ComponentChildren
 }
 
-export function Table<T>({ label, columns, rows, keyOf, empty }: TableProps<T>) {
+/** Rows that have an ID are keyed by it. */
+type RowKeys<T> =
+  | { readonly keyOf: (row: T) => string }
+  | { readonly keyOf?: undefined; readonly rows: readonly { readonly id: string }[] }
+
+export function Table<T>({ label, columns, rows, keyOf, empty }: TableProps<T> & RowKeys<T>) {
   const [sorting, setSorting] = useState<{ readonly head: string; readonly isDown: boolean }>()
   const drawn = useGradual(rows.length, 30)
   if (rows.length === 0)
@@ -66,7 +70,7 @@ export function Table<T>({ label, columns, rows, keyOf, empty }: TableProps<T>) 
         </thead>
         <tbody>
           {shown.slice(0, drawn).map(row => (
-            <tr key={keyOf(row)}>
+            <tr key={keyOf ? keyOf(row) : (row as { readonly id: string }).id}>
               {columns.map(column => (
                 <td key={column.head} class={classOf(column)} data-head={column.head}>
                   {column.cell(row)}

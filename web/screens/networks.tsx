@@ -82,7 +82,6 @@ export function Networks() {
         label="Networks"
         columns={COLUMNS}
         rows={named('network')}
-        keyOf={({ id }) => id}
         empty={
           <Empty icon={NetworkIcon} actions={<CreateNetwork />} command="skein network create NAME">
             Tasks on the same network can reach each other by name from any node. Networks are also

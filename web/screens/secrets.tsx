@@ -118,7 +118,6 @@ export function Secrets() {
             label={`${kind}s`}
             columns={columns(kind, backupSecrets)}
             rows={named(kind)}
-            keyOf={({ id }) => id}
             empty={
               deniedKinds.value[kind] ?? (
                 <Empty

@@ -53,7 +53,6 @@ export function Credentials({
         actionsColumn<Credential>(credential => <Revoke credential={credential} done={done} />),
       ]}
       rows={credentials}
-      keyOf={({ id }) => id}
       empty={empty}
     />
   )

@@ -77,7 +77,6 @@ function UserTable({ users, ...props }: RoleDialogProps & { readonly users: read
         )),
       ]}
       rows={users}
-      keyOf={({ id }) => id}
       empty={
         <Empty
           icon={Users}

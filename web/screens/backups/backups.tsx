@@ -136,7 +136,6 @@ export function Backups() {
           label="Volume backups"
           columns={columns(targets)}
           rows={volumes}
-          keyOf={({ id }) => id}
           empty={
             <Empty
               icon={HardDrive}

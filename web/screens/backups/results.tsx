@@ -77,7 +77,6 @@ export function Snapshots({
       label="Available backups"
       columns={columns}
       rows={data.backups}
-      keyOf={({ id }) => id}
       empty="The repository contains no backups."
     />
   )

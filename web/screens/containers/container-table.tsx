@@ -138,7 +138,6 @@ export function ContainerTable({ views }: { readonly views: readonly ContainerVi
           ...usageColumns(usedBy),
         ]}
         rows={shown}
-        keyOf={({ id }) => id}
         empty="No matching containers."
       />
     </>

@@ -72,9 +72,7 @@ function Preview({ includesTagged }: { readonly includesTagged: boolean }) {
         {images.length > 0 && ' Layers that several of them share are not counted.'}
       </p>
       {data.warnings.length > 0 && <p class="callout">Not included: {data.warnings.join('; ')}</p>}
-      {images.length > 0 && (
-        <Table label="Unused images" columns={COLUMNS} rows={images} keyOf={({ id }) => id} />
-      )}
+      {images.length > 0 && <Table label="Unused images" columns={COLUMNS} rows={images} />}
     </>
   )
 }

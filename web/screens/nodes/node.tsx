@@ -120,7 +120,6 @@ function Workloads({
         label={title}
         columns={rows.some(({ note }) => note !== '') ? [...COLUMNS, MESSAGE] : COLUMNS}
         rows={rows}
-        keyOf={task => task.id}
         empty={`This node has no ${what}.`}
       />
     </Section>

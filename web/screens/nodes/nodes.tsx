@@ -92,7 +92,7 @@ export function Nodes() {
         </Allowed>
       }
     >
-      <Table label="Nodes" columns={columns} rows={nodes.value} keyOf={node => node.id} />
+      <Table label="Nodes" columns={columns} rows={nodes.value} />
     </Page>
   )
 }

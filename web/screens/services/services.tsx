@@ -151,7 +151,6 @@ export function Services() {
         label="Services"
         columns={mayInAnyStack('deploy') ? [choice, ...columns] : columns}
         rows={shown}
-        keyOf={view => view.id}
         empty={
           services.value.length > 0 ? (
             'No matching services.'

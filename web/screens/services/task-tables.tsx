@@ -64,7 +64,6 @@ export function TaskHistory({ all }: { readonly all: readonly ConsoleTaskRow[] }
         label="Task history"
         columns={ENDED}
         rows={historyOf(all)}
-        keyOf={task => task.id}
         empty="No tasks have exited recently."
       />
     </Section>

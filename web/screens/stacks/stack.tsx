@@ -68,7 +68,7 @@ export function StackPage({ name }: { readonly name: string }) {
     >
       {found.length > 0 && <ProblemList all={found} />}
       <Section title="Services">
-        <Table label="Services" columns={SERVICES} rows={own} keyOf={({ id }) => id} />
+        <Table label="Services" columns={SERVICES} rows={own} />
       </Section>
       {routed.length > 0 && <Domains key={routed.join()} serviceIds={routed} />}
       <StackVolumes stack={name} services={own.map(each => each.name)} />

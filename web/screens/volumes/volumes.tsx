@@ -128,7 +128,6 @@ export function StackVolumes({
         label="Volumes and backups"
         columns={columns(details, targets).filter(({ head }) => head !== 'Size')}
         rows={rows}
-        keyOf={({ id }) => id}
       />
     </Section>
   )
@@ -153,7 +152,6 @@ export function Volumes() {
         label="Volumes"
         columns={columns(details, targets)}
         rows={named('volume')}
-        keyOf={({ id }) => id}
         empty={
           <Empty command="skein volume create NAME" icon={HardDrive} actions={<CreateVolume />}>
             A volume preserves data when a task is replaced. Volumes are also created when you
