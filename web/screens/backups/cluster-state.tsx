@@ -11,13 +11,7 @@ import { Facts } from '../../parts/facts.tsx'
 import { SelectInput, useDraft } from '../../parts/inputs.tsx'
 import { Section } from '../../parts/section.tsx'
 import './cluster-state.css'
-import { locationText, secretNameOf, withSecretCommand } from './repository-form.ts'
-import {
-  freeSecretName,
-  RepositoryInputs,
-  useRepositoryDraft,
-  withSecret,
-} from './repository-inputs.tsx'
+import { RepositoryInputs, useRepositoryDraft } from './repository-inputs.tsx'
 import { AgeBadge, Outcome, Snapshots } from './results.tsx'
 import {
   CUSTOM,
@@ -96,27 +90,19 @@ function ScheduleCluster({ backup }: { readonly backup: VolumeBackup | null }) {
   ]
   const initial = scheduleFormOf(backup)
   const { form, fields, reset } = useDraft({ ...initial, to: options[0]?.[0] ?? CUSTOM })
-  const custom = useRepositoryDraft()
-  const secretName = freeSecretName('backup-cluster')
   const isCustom = form.to === CUSTOM
-  const destination: ScheduleDestination = isCustom
-    ? { repository: locationText(custom.form), secret: secretNameOf(custom.form, secretName) }
-    : {}
+  const custom = useRepositoryDraft('backup-cluster', isCustom)
+  const destination: ScheduleDestination = isCustom ? custom.destination : {}
   const settings = commonSettings(form, destination)
-  const command = backupCommand(settings)
   return (
     <Action
       label={backup ? 'Edit cluster schedule…' : 'Set up cluster backups…'}
       title="Backups of the cluster state"
       verb="Save and back up"
-      command={isCustom ? withSecretCommand(custom.form, secretName, command) : command}
+      command={custom.command(backupCommand(settings))}
       run={async () => {
         const request = settingsRequest(settings)
-        const save = () => control.backupCluster(request)
-        showWarnings(
-          'Cluster backup',
-          await (isCustom ? withSecret(custom.form, secretName, save) : save()),
-        )
+        showWarnings('Cluster backup', await custom.save(() => control.backupCluster(request)))
         reset()
         custom.reset()
         return 'Cluster backup started'
@@ -128,7 +114,7 @@ function ScheduleCluster({ backup }: { readonly backup: VolumeBackup | null }) {
         options={options}
         {...fields.to}
       />
-      {isCustom && <RepositoryInputs {...custom} secretName={secretName} needsPassword />}
+      {isCustom && <RepositoryInputs {...custom} needsPassword />}
       <IntervalInputs fields={fields} stored={initial.every} />
     </Action>
   )

@@ -21,9 +21,19 @@ import {
   NEW_SECRET,
   newRepositoryForm,
   type RepositoryForm,
+  secretNameOf,
+  withSecretCommand,
 } from './repository-form.ts'
 
-type RepositoryProps = Draft<RepositoryForm> & { readonly secretName: string }
+interface RepositoryDraft extends Draft<RepositoryForm> {
+  /** The name of the secret that the form creates. */
+  readonly secretName: string
+  readonly destination: { readonly repository: string; readonly secret: string }
+  /** Prefixes a command with the one that creates the secret. */
+  readonly command: (line: string) => string
+  /** Creates the secret, and then sends the request that uses it. */
+  readonly save: <T>(request: () => Promise<T>) => Promise<T>
+}
 
 const KINDS = [
   ['directory', 'Directory or network share'],
@@ -34,19 +44,31 @@ const KINDS = [
 export const secretOptions = (): readonly (readonly [string, string])[] =>
   named('secret').map(secret => [nameOf(secret), `Secret ${nameOf(secret)}`])
 
-/** Like useDraft(), but a reset also generates a new password. */
-export function useRepositoryDraft(): Draft<RepositoryForm> {
+/**
+ * Like useDraft(), but a reset also generates a new password.
+ * @param isUsed false while another destination is selected, in which case no secret is created
+ */
+export function useRepositoryDraft(secretBase: string, isUsed = true): RepositoryDraft {
   const [initial, setInitial] = useState(newRepositoryForm)
   const draft = useDraft(initial)
   const reset = (): void => {
     draft.reset()
     setInitial(newRepositoryForm())
   }
-  return { ...draft, reset }
+  const { form } = draft
+  const secretName = isUsed ? freeSecretName(secretBase) : ''
+  return {
+    ...draft,
+    reset,
+    secretName,
+    destination: { repository: locationText(form), secret: secretNameOf(form, secretName) },
+    command: line => (isUsed ? withSecretCommand(form, secretName, line) : line),
+    save: request => (isUsed ? withSecret(form, secretName, request) : request()),
+  }
 }
 
 /** Returns `base`, with a number appended if a secret with that name exists. */
-export function freeSecretName(base: string): string {
+function freeSecretName(base: string): string {
   const taken = new Set(named('secret').map(nameOf))
   let name = base
   for (let number = 2; taken.has(name); number++) name = `${base}-${number}`
@@ -54,7 +76,7 @@ export function freeSecretName(base: string): string {
 }
 
 /** Creates the form's new secret, if it has one, and removes it again if `use` is rejected. */
-export async function withSecret<T>(
+async function withSecret<T>(
   form: RepositoryForm,
   name: string,
   use: () => Promise<T>,
@@ -72,7 +94,7 @@ export async function withSecret<T>(
 }
 
 /** The inputs for a backup location and its credentials. */
-export function RepositoryInputs(props: RepositoryProps & { readonly needsPassword?: boolean }) {
+export function RepositoryInputs(props: RepositoryDraft & { readonly needsPassword?: boolean }) {
   const { form, fields, secretName, needsPassword } = props
   const none = needsPassword
     ? []
@@ -92,7 +114,7 @@ export function RepositoryInputs(props: RepositoryProps & { readonly needsPasswo
   )
 }
 
-function Location({ form, fields }: RepositoryProps) {
+function Location({ form, fields }: RepositoryDraft) {
   if (form.kind === 'directory')
     return (
       <TextInput
@@ -126,7 +148,7 @@ function Location({ form, fields }: RepositoryProps) {
   )
 }
 
-function Credentials({ form, fields, secretName }: RepositoryProps) {
+function Credentials({ form, fields, secretName }: RepositoryDraft) {
   return (
     <>
       {form.kind === 's3' && (

@@ -15,13 +15,7 @@ import { Action } from '../../parts/action.tsx'
 import type { Binding } from '../../parts/binding.ts'
 import { StackNotice } from '../../parts/deploy-notice.tsx'
 import { CheckInput, type Draft, SelectInput, TextInput, useDraft } from '../../parts/inputs.tsx'
-import { locationText, secretNameOf, withSecretCommand } from './repository-form.ts'
-import {
-  freeSecretName,
-  RepositoryInputs,
-  useRepositoryDraft,
-  withSecret,
-} from './repository-inputs.tsx'
+import { RepositoryInputs, useRepositoryDraft } from './repository-inputs.tsx'
 import {
   type ScheduleDestination,
   intervalOptions,
@@ -89,16 +83,14 @@ export function ScheduleBackups({
   const options = destinationOptions(volume, backup, targets)
   const initial = volumeFormOf(volume, backup)
   const { form, fields, reset } = useDraft({ ...initial, to: options[0]?.[0] ?? '', target: '' })
-  const custom = useRepositoryDraft()
   const isCustom = form.to === CUSTOM
-  const secretName = isCustom ? freeSecretName(`backup-${name.slice(0, 50)}`) : ''
+  const custom = useRepositoryDraft(`backup-${name.slice(0, 50)}`, isCustom)
   const destination: ScheduleDestination = isCustom
-    ? { repository: locationText(custom.form), secret: secretNameOf(custom.form, secretName) }
+    ? custom.destination
     : form.to === UNCHANGED
       ? {}
       : { repository: form.to === NAMED_TARGET ? form.target.trim() : form.to }
   const settings = volumeSettings(form, destination, backup ?? defaultBackup(volume))
-  const command = volumeCommand(volume, backup, settings)
   return (
     <Action
       label={backup ? 'Edit schedule…' : volume.backup ? 'Add destination…' : 'Set up backups…'}
@@ -106,14 +98,10 @@ export function ScheduleBackups({
       verb="Save and back up"
       isPrimary={isPrimary}
       {...(isPrimary && { icon: Archive })}
-      command={isCustom ? withSecretCommand(custom.form, secretName, command) : command}
+      command={custom.command(volumeCommand(volume, backup, settings))}
       run={async () => {
         const request = volumeRequest(volume, backup, settings)
-        const save = () => control.backupVolume(request)
-        showWarnings(
-          `Volume ${name}`,
-          await (isCustom ? withSecret(custom.form, secretName, save) : save()),
-        )
+        showWarnings(`Volume ${name}`, await custom.save(() => control.backupVolume(request)))
         reset()
         custom.reset()
         return `${name}: backup started`
@@ -135,7 +123,7 @@ export function ScheduleBackups({
           {...fields.target}
         />
       )}
-      {isCustom && <RepositoryInputs {...custom} secretName={secretName} />}
+      {isCustom && <RepositoryInputs {...custom} />}
       {settings.copies !== undefined && (
         <SelectInput
           label="Copies"

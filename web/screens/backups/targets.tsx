@@ -14,13 +14,7 @@ import { TextInput, useDraft } from '../../parts/inputs.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Section } from '../../parts/section.tsx'
 import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
-import { locationText, secretNameOf, withSecretCommand } from './repository-form.ts'
-import {
-  freeSecretName,
-  RepositoryInputs,
-  useRepositoryDraft,
-  withSecret,
-} from './repository-inputs.tsx'
+import { RepositoryInputs, useRepositoryDraft } from './repository-inputs.tsx'
 import { secretOfTarget } from './use-targets.ts'
 import { showWarnings } from './warnings.tsx'
 
@@ -69,11 +63,10 @@ export function Targets({
 
 export function CreateTarget({ isPrimary = false }: { readonly isPrimary?: boolean }) {
   const { form, fields, reset } = useDraft({ name: '', stacks: '*' })
-  const location = useRepositoryDraft()
   const name = form.name.trim()
   const stacks = form.stacks.split(/[\s,]+/).filter(pattern => pattern !== '')
-  const newSecret = freeSecretName(`backup-${name.slice(0, 50) || 'NAME'}`)
-  const [repository, secret] = [locationText(location.form), secretNameOf(location.form, newSecret)]
+  const location = useRepositoryDraft(`backup-${name.slice(0, 50) || 'NAME'}`)
+  const { repository, secret } = location.destination
   const flags = { '--to': repository || 'DESTINATION', '--secret': secret }
   const command = commandLine(
     'skein backup-target create',
@@ -88,11 +81,11 @@ export function CreateTarget({ isPrimary = false }: { readonly isPrimary?: boole
       verb="Create"
       icon={Plus}
       isPrimary={isPrimary}
-      command={withSecretCommand(location.form, newSecret, command)}
+      command={location.command(command)}
       run={async () => {
         checkObjectName(name, 'backup target')
         const create = () => control.createBackupTarget({ name, repository, secret, stacks })
-        showWarnings(`Target ${name}`, await withSecret(location.form, newSecret, create))
+        showWarnings(`Target ${name}`, await location.save(create))
         reset()
         location.reset()
         return `${name}: created`
@@ -107,7 +100,7 @@ export function CreateTarget({ isPrimary = false }: { readonly isPrimary?: boole
           {...fields.stacks}
         />
       </div>
-      <RepositoryInputs {...location} secretName={newSecret} />
+      <RepositoryInputs {...location} />
     </Action>
   )
 }
