@@ -13,7 +13,7 @@ import { DeployNotice } from '../../parts/deploy-notice.tsx'
 export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
   const scalable = views.filter(({ mode }) => mode === 'replicated')
   const [typed, setReplicas] = useState<number>()
-  const replicas = typed ?? scalable[0]?.wanted ?? 1
+  const replicas = typed ?? scalable[0]?.service.spec?.replicated?.replicas ?? 1
   if (scalable.length === 0) return null
   const names = namesOf(scalable)
   return (
