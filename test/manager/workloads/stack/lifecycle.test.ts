@@ -199,7 +199,7 @@ t.test(
     t.strictSame(running(), [])
     await settled(deploy([db, web('web:2')]))
     t.same(running(), ['shop_db.1', 'shop_web.1'])
-    const images = tasks('web').map(task => task.spec?.container?.image)
+    const images = tasks('web').map(task => task.spec?.container?.image ?? '')
     t.same(images.toSorted(), ['web:1', 'web:2'], 'the old version does not start again')
     await stop()
     await settled(
@@ -229,7 +229,7 @@ t.test('a stop during an atomic deploy neither fails nor reverts it', async t =>
   t.strictSame(running(), [])
   const outcomes = w.store.view(tx => tx.list('revision').flatMap(each => each.outcome ?? []))
   t.equal(outcomes.at(-1)?.state, DeployState.DEPLOY_SUPERSEDED)
-  const images = () => up('web').map(task => task.spec?.container?.image)
+  const images = () => up('web').map(task => task.spec?.container?.image ?? '')
   await start(30 * SECOND)
   t.same(images().toSorted(), ['web:1', 'web:2'], 'the canary bakes again')
   await w.run(2 * MINUTE)
@@ -343,8 +343,13 @@ t.test('a restart replaces running tasks, and repeats no job, hook or canary', a
   t.same(shop.running(), before)
   const started = shop.order('create', since)
   t.same(started.toSorted(), [
-    ...['shop_agent', 'shop_agent', 'shop_app', 'shop_db'],
-    ...['shop_web', 'shop_web', 'shop_worker'],
+    'shop_agent',
+    'shop_agent',
+    'shop_app',
+    'shop_db',
+    'shop_web',
+    'shop_web',
+    'shop_worker',
   ])
   const runningAtMs = shop.up('db')[0]?.status?.runningAtMs ?? Infinity
   t.ok(runningAtMs <= (shop.up('app')[0]?.meta?.createdAtMs ?? 0), 'dependencies restart first')
