@@ -1,8 +1,8 @@
 // Explains routes in text.
 import type { ListRoutesResponse, RouteNodeStatus, RouteStatus } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
-import { pluralize } from '../../services/format/counted.ts'
-import { dueText, namesText, routeCertificateText } from '../../services/format/route-status.ts'
+import { namesText, pluralize } from '../../services/format/counted.ts'
+import { dueText, routeCertificateText } from '../../services/format/route-status.ts'
 
 const DNS_VERDICTS: Readonly<Record<string, string>> = {
   here: 'points to this cluster',

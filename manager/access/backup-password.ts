@@ -2,6 +2,7 @@
 // Passwords are compared by value, because several secrets may be created from the same file.
 import type { Cluster, Secret, TaskSpec } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { namesText } from '../../services/format/counted.ts'
 import { backupsOf } from '../../services/model/backup-destinations.ts'
 import { environmentOf } from '../../services/model/backup-repository.ts'
 import { nameOf } from '../../services/model/object-names.ts'
@@ -12,7 +13,6 @@ import { mayWrite } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 
-const USERS_MAX = 5
 const PASSWORD = "the password of the cluster's backups"
 const ROTATION = 'skein cluster backup --to NEW_DESTINATION --secret NEW_SECRET --every INTERVAL'
 
@@ -126,8 +126,7 @@ function passwordUsers(tx: ReadTx, secret: Secret | undefined): string {
       .backupTargets.filter(({ secretId }) => ids.has(secretId))
       .map(({ name }) => `backup target ${name}`),
   ]
-  const more = users.length > USERS_MAX ? ` and ${users.length - USERS_MAX} more` : ''
-  return `${users.slice(0, USERS_MAX).join(', ')}${more}`
+  return namesText(users)
 }
 
 function reservedError(what: string, secret: Secret | undefined): StatusError {

@@ -1,5 +1,6 @@
 // Permission checks. Each error message includes the missing permission and the object.
 import { StatusError } from '../../runtime/errors.ts'
+import { namesText } from '../../services/format/counted.ts'
 import type { Permission } from '../../services/model/permissions.ts'
 import type { Principal } from './principal.ts'
 
@@ -43,8 +44,7 @@ export function requireHostAccess(
   what: string,
 ): void {
   if (reasons.length === 0 || user.rights.allows('host', owner)) return
-  const more = reasons.length > REASONS_MAX ? ` and ${reasons.length - REASONS_MAX} more` : ''
-  const listed = `${reasons.slice(0, REASONS_MAX).join(', ')}${more}`
+  const listed = namesText(reasons, REASONS_MAX)
   throw permissionDenied(user, 'host', `${what} with host access (${listed})`, owner)
 }
 

@@ -1,11 +1,10 @@
 // Finds the services and tasks that use an object, so that it is not removed while in use.
 import type { Task, TaskSpec } from '../../proto/index.ts'
+import { namesText } from '../../services/format/counted.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { failedPrecondition } from './sequence.ts'
-
-const NAMES_SHOWN = 5
 
 export interface ObjectUsers {
   readonly services: readonly string[]
@@ -51,6 +50,5 @@ export function requireUnused(what: string, users: ObjectUsers): void {
 
 function list(kind: string, names: readonly string[]): string {
   if (names.length === 0) return ''
-  const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : ''
-  return `${kind}${names.length > 1 ? 's' : ''} ${names.slice(0, NAMES_SHOWN).join(', ')}${more}`
+  return `${kind}${names.length > 1 ? 's' : ''} ${namesText(names)}`
 }

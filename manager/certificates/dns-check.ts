@@ -2,6 +2,7 @@
 import { isIP } from 'node:net'
 import type { HttpChallenge, Node } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
+import { namesText } from '../../services/format/counted.ts'
 import { numberToIpv6, tryIpv6ToNumber } from '../../services/net/ipv6.ts'
 import { HTTP_PORT } from '../../services/routes/settings.ts'
 import { clusterProbe } from '../nodes/cluster-probe.ts'
@@ -62,7 +63,7 @@ export async function checkDns(
   name: string,
 ): Promise<DnsCheck> {
   const host = name.replace(/^\*\./, 'skein-dns-check.')
-  const advice = `point its A or AAAA records at the cluster (${listed([...target.addresses]) || 'no node serves routes'})`
+  const advice = `point its A or AAAA records at the cluster (${namesText([...target.addresses], LISTED_MAX) || 'no node serves routes'})`
   let addresses: readonly string[]
   try {
     addresses = [...new Set((await internet.resolveHost(host)).map(canonical))]
@@ -77,8 +78,8 @@ export async function checkDns(
   for (const verdict of ['elsewhere', 'unverified'] as const) {
     const cause = results.find(result => result.verdict === verdict)?.cause
     if (cause === undefined) continue
-    const found = listed(foreign.filter((_, index) => results[index]?.cause === cause))
-    const problem = `${name} resolves to ${found}, where ${cause}; ${advice}`
+    const found = foreign.filter((_, index) => results[index]?.cause === cause)
+    const problem = `${name} resolves to ${namesText(found, LISTED_MAX)}, where ${cause}; ${advice}`
     return { verdict, addresses, problem }
   }
   return { verdict: 'here', addresses, problem: '' }
@@ -117,9 +118,4 @@ function addressesOf({ description, status }: Node): readonly string[] {
 function canonical(address: string): string {
   const value = tryIpv6ToNumber(address)
   return value === undefined ? address : numberToIpv6(value)
-}
-
-function listed(addresses: readonly string[]): string {
-  const more = addresses.length - LISTED_MAX
-  return addresses.slice(0, LISTED_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
 }

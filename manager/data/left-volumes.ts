@@ -1,5 +1,6 @@
 // Describes anonymous volumes that a change leaves behind.
 import type { SlotVolumes } from '../../proto/index.ts'
+import { namesText } from '../../services/format/counted.ts'
 import { nodeNameOf } from '../../services/model/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { dataMounts } from './mount-changes.ts'
@@ -20,6 +21,5 @@ export function leftVolumesText(tx: ReadTx, slots: readonly SlotVolumes[]): stri
       .map(([target, name]) => `${name} (${target}) on ${nodeNameOf(tx, nodeId)}`),
   )
   if (left.length === 0) return ''
-  const more = left.length > LISTED_MAX ? ` and ${left.length - LISTED_MAX} more` : ''
-  return `Left behind: ${left.slice(0, LISTED_MAX).join(', ')}${more}. ${REMOUNT_ADVICE}`
+  return `Left behind: ${namesText(left, LISTED_MAX)}. ${REMOUNT_ADVICE}`
 }

@@ -7,8 +7,6 @@ import {
 } from '../../proto/index.ts'
 import { humanDuration } from './duration.ts'
 
-const NAMES_MAX = 5
-
 export const ROUTE_ISSUERS: Readonly<Record<CertificateIssuer, string>> = {
   [CertificateIssuer.ISSUER_NONE]: '',
   [CertificateIssuer.ISSUER_ACME]: 'acme',
@@ -50,10 +48,4 @@ export function routeCertificateText(status: RouteCertificateStatus | null, nowM
 /** Formats a future time, such as `in 5 minutes`. */
 export function dueText(atMs: number, nowMs: number): string {
   return atMs > nowMs ? `in ${humanDuration(atMs - nowMs).toLowerCase()}` : 'now'
-}
-
-/** Lists the first few names, and counts the rest. */
-export function namesText(names: readonly string[]): string {
-  const more = names.length - NAMES_MAX
-  return names.slice(0, NAMES_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
 }

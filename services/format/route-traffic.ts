@@ -1,6 +1,6 @@
 import type { UncountedNode } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
-import { namesText } from './route-status.ts'
+import { namesText } from './counted.ts'
 
 /** Formats a rate per minute as a rate per second, such as `0.5` or `120`. */
 export function perSecond(perMinute: number): string {

@@ -1,8 +1,8 @@
 // Combines the nodes' reports of the peers that they cannot reach over the overlay networks.
 import { type Node, NodeState, type Task } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
+import { namesText } from '../format/counted.ts'
 import { naturalCompare } from '../format/natural.ts'
-import { namesText } from '../format/route-status.ts'
 import { isLostNode } from './node.ts'
 import { nodeName } from './object-names.ts'
 import { isRunnable, isServing } from './task.ts'

@@ -1,6 +1,6 @@
 // The ports on which a task should listen, and what its agent has reported about them.
 import { type Listeners, type Task, TaskState } from '../../proto/index.ts'
-import { namesText } from '../format/route-status.ts'
+import { namesText } from '../format/counted.ts'
 import { publishedTargets } from '../routes/address.ts'
 
 /** Returns the container ports of a task's routes, without those that cannot be determined. */

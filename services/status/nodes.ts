@@ -2,8 +2,8 @@
 import { type Node, NodeAvailability, NodeState, Reachability } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { pluralize } from '../format/counted.ts'
-import { dueText, namesText } from '../format/route-status.ts'
+import { namesText, pluralize } from '../format/counted.ts'
+import { dueText } from '../format/route-status.ts'
 import {
   type BrokenPath,
   brokenPathRemedy,

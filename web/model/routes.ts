@@ -1,6 +1,6 @@
 import type { ListRoutesResponse } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
-import { namesText } from '../../services/format/route-status.ts'
+import { namesText } from '../../services/format/counted.ts'
 
 const PAUSE_MS = 3_000
 /** For very long lists, this limits polling to 100 routes per second. */

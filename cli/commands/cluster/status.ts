@@ -1,7 +1,6 @@
 import { Command } from 'commander'
 import type { Problem } from '../../../proto/index.ts'
-import { pluralize } from '../../../services/format/counted.ts'
-import { namesText } from '../../../services/format/route-status.ts'
+import { namesText, pluralize } from '../../../services/format/counted.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure } from '../../failure.ts'
 import { renderObject } from '../../output/object.ts'

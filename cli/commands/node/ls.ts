@@ -1,8 +1,8 @@
 import { Command } from 'commander'
 import { type Cluster, type Node, Reachability } from '../../../proto/index.ts'
 import { rootDigest } from '../../../proto/join-token.ts'
+import { namesText } from '../../../services/format/counted.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { namesText } from '../../../services/format/route-status.ts'
 import {
   type BrokenPath,
   brokenPaths,

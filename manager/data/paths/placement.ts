@@ -1,6 +1,7 @@
 // Pure functions that combine the locations of a task's host paths to determine the nodes on which
 // it may run.
 import { type Node, NodeState, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
+import { namesText } from '../../../services/format/counted.ts'
 import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
 import { missingDataAdvice } from '../../../services/model/missing-data.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
@@ -17,9 +18,6 @@ import { acceptsTasks } from '../../../services/model/node.ts'
  * used to schedule the task.
  */
 const SURVEY_AGE_MS = 10_000
-
-/** Maximum number of nodes to list in a message. */
-const NAMED_MAX = 5
 
 export interface HostPathContext {
   readonly paths: PathIndex
@@ -203,9 +201,7 @@ export function hostnames(
   nodeIds: readonly string[],
   context: Pick<HostPathContext, 'node'>,
 ): string {
-  const names = nodeIds.map(id => nodeName(context.node(id) ?? { id })).toSorted()
-  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : ''
-  return names.slice(0, NAMED_MAX).join(', ') + more
+  return namesText(nodeIds.map(id => nodeName(context.node(id) ?? { id })).toSorted())
 }
 
 /** Returns the IDs that are in both lists. An undefined list means all nodes. */

@@ -5,6 +5,7 @@ import { type KeyObject, type X509Certificate, createHash, sign, verify } from '
 import { isIP } from 'node:net'
 import * as x509 from '@peculiar/x509'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
+import { namesText } from '../../../services/format/counted.ts'
 import { LIMITS } from '../../../services/spec/limits.ts'
 import { certificatesIn, invalidBundle, pemBlocks, privateKeyIn } from './pem-blocks.ts'
 
@@ -15,7 +16,6 @@ const CURVES = new Set(['prime256v1', 'secp384r1', 'secp521r1'])
 const STRONG_SIGNATURE = /^(SHA-(256|384|512)|Ed25519)$/
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 const CLOCK_SKEW_MS = 5 * 60_000
-const MAX_LISTED_NAMES = 5
 
 export interface CertificateBundle {
   /** The leaf, followed by its intermediates in order. A self-signed root is omitted. */
@@ -103,13 +103,8 @@ function requireHost(leaf: X509Certificate, host: string): void {
   const isCovered = isIP(host)
     ? leaf.checkIP(host) !== undefined
     : names.includes(host) || names.includes(host.replace(/^[^.]+\./, '*.'))
-  if (!isCovered) {
-    const more =
-      names.length > MAX_LISTED_NAMES ? ` and ${names.length - MAX_LISTED_NAMES} more` : ''
-    throw invalidBundle(
-      `the certificate is not valid for ${host}; it covers ${names.slice(0, MAX_LISTED_NAMES).join(', ')}${more}`,
-    )
-  }
+  if (!isCovered)
+    throw invalidBundle(`the certificate is not valid for ${host}; it covers ${namesText(names)}`)
   // Despite its name, `keyUsage` lists the extended key usages. It is undefined if there are none.
   if ((leaf.keyUsage as readonly string[] | undefined)?.includes(SERVER_AUTH) === false)
     throw invalidBundle(
