@@ -19,3 +19,8 @@ export function isObject(value: unknown): value is JsonObject {
 export function asObject(value: unknown): JsonObject {
   return isObject(value) ? value : {}
 }
+
+/** Returns the value if it is a string, or an empty string otherwise. */
+export function asString(value: unknown): string {
+  return typeof value === 'string' ? value : ''
+}

@@ -5,6 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { ConsoleLogin, OidcRedirect } from '../../../proto/console.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { asString } from '../../../runtime/json.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { SSO_FRAGMENT } from '../../../services/model/console-session.ts'
 import type { Audit } from '../audit/audit.ts'
@@ -12,7 +13,7 @@ import type { DaemonConfig } from '../../options.ts'
 import { type HttpResponse, UNCACHED } from '../http/response.ts'
 import { type OidcLoginResult, OidcClient, isScopeRejected, reasonOf } from './oidc-client.ts'
 import { type OidcClaims, type RoleRule, roleRules, rolesOf, valuesOf } from './oidc-roles.ts'
-import { type Sessions, readLogin, stringOf } from './session.ts'
+import { type Sessions, readLogin } from './session.ts'
 
 const LOGIN = '/api/oidc/login'
 const CALLBACK = '/api/oidc/callback'
@@ -100,8 +101,8 @@ export class Oidc {
     const { audit, sessions, clock } = this.#deps
     const { attempt, query } = await readLogin(clock, request, response)
     const callback = localUrl(request, CALLBACK)
-    callback.search = stringOf(query)
-    const [verifier, state, nonce, mark] = stringOf(attempt).split('.')
+    callback.search = asString(query)
+    const [verifier, state, nonce, mark] = asString(attempt).split('.')
     if (!verifier || !state || !nonce)
       throw new StatusError(
         'Unauthenticated',

@@ -3,7 +3,7 @@
 // minutes. The console uses it to switch to another manager if the current one fails.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { waitUntil } from '../../../runtime/deadline.ts'
-import { type JsonObject, isObject, tryParseJson } from '../../../runtime/json.ts'
+import { asString, type JsonObject, isObject, tryParseJson } from '../../../runtime/json.ts'
 import { PASSWORD_ATTEMPTS, requireAttempt } from '../../../manager/access/password.ts'
 import { type Principal, principalOf } from '../../../manager/access/principal.ts'
 import { RateLimit } from '../../../runtime/rate-limit.ts'
@@ -71,9 +71,9 @@ export class Sessions {
     const host = request.socket.remoteAddress ?? ''
     requireAttempt(this.#failures, host, 'failed logins')
     try {
-      const sessionId = this.#deps.passes.sessionOf('pass', stringOf(code))
+      const sessionId = this.#deps.passes.sessionOf('pass', asString(code))
       if (sessionId !== undefined) return await this.#resume(sessionId, host)
-      const login = { name: stringOf(name), password: stringOf(password), code: stringOf(code) }
+      const login = { name: asString(name), password: asString(password), code: asString(code) }
       const who = login.name || 'a login code'
       const opened = await this.#deps.audit.around(
         { who, from: host, via: 'console', action: 'log in', object: '' },
@@ -137,5 +137,3 @@ export async function readLogin(
   if (isObject(json)) return json
   throw new StatusError('InvalidArgument', 'the body must be a JSON object of at most 16 KiB')
 }
-
-export const stringOf = (value: unknown): string => (typeof value === 'string' ? value : '')

@@ -4,7 +4,7 @@ import { createPrivateKey, type KeyObject } from 'node:crypto'
 import type { AcmeAccount, AcmeSettings } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
-import { asObject, type JsonObject, tryParseJson } from '../../../runtime/json.ts'
+import { asObject, asString, type JsonObject, tryParseJson } from '../../../runtime/json.ts'
 import type { InternetClient, InternetRequest } from '../internet.ts'
 import { AcmeFailure, isProblem, problemText, problemTypeOf } from './failure.ts'
 import { publicJwk, signRequest } from './keys.ts'
@@ -125,8 +125,7 @@ export class AcmeClient {
 
 /** Returns a string member of a response, or '' if it is absent. */
 export function textIn(json: JsonObject, member: string): string {
-  const value = json[member]
-  return typeof value === 'string' ? value : ''
+  return asString(json[member])
 }
 
 /** Returns an array member of a response, which is empty if it is absent. */

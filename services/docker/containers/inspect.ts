@@ -1,4 +1,4 @@
-import { asObject } from '../../../runtime/json.ts'
+import { asObject, asString } from '../../../runtime/json.ts'
 import type { Node, Port, StandaloneContainer, Task } from '../../../proto/index.ts'
 import { protocolName } from '../../format/ports.ts'
 import { nodeAddress } from '../../model/node.ts'
@@ -101,7 +101,7 @@ function usersConfig(body: Json, config: Json, macs: readonly unknown[]): Json {
     ...rest,
     Image: body['Image'] ?? config['Image'],
     ...(constraints.length > 0 && { Env: [...(Array.isArray(env) ? env : []), ...constraints] }),
-    ...(textOf(mac) !== '' && (macs.length === 0 || macs.includes(mac)) && { MacAddress: mac }),
+    ...(asString(mac) !== '' && (macs.length === 0 || macs.includes(mac)) && { MacAddress: mac }),
   }
 }
 
@@ -129,7 +129,7 @@ function usersLinks(body: Json, object: Json): Json {
   const { links } = readRun(body)
   const isEngines = asObject(object['HostConfig'])['Links'] !== null
   if (isEngines || links.length === 0 || clusterNetworks(body).length > 0) return {}
-  return { Links: links.map(([other, alias]) => `/${other}:${textOf(object['Name'])}/${alias}`) }
+  return { Links: links.map(([other, alias]) => `/${other}:${asString(object['Name'])}/${alias}`) }
 }
 
 /**
@@ -144,10 +144,10 @@ function namedEndpoint(
   const { requested: asked, json } = endpoint
   if (!asked) return json
   const isRunning = asObject(object['State'])['Running'] === true
-  const id = textOf(object['Id']).slice(0, 12)
-  const own = [id, textOf(asObject(object['Config'])['Hostname'])].filter(Boolean)
+  const id = asString(object['Id']).slice(0, 12)
+  const own = [id, asString(asObject(object['Config'])['Hostname'])].filter(Boolean)
   const aliases = [...new Set([...asked.aliases, ...(hasIdAliases ? own : [])])]
-  const names = [textOf(object['Name']).replace(/^\//, ''), ...asked.aliases, ...own]
+  const names = [asString(object['Name']).replace(/^\//, ''), ...asked.aliases, ...own]
   return {
     ...requestedEndpoint(endpoint),
     Links: asked.links.length > 0 ? asked.links : null,
@@ -157,8 +157,6 @@ function namedEndpoint(
     ...(Array.isArray(json['DNSNames']) && { DNSNames: [...new Set(names)] }),
   }
 }
-
-const textOf = (value: unknown): string => (typeof value === 'string' ? value : '')
 
 /**
  * Formats published ports as Docker Engine does: `{"80/tcp": [{"HostIp": "0.0.0.0", "HostPort":

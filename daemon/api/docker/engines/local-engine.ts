@@ -1,6 +1,6 @@
 // When the node is not in a cluster, the Docker API proxies requests and responses to and from the
 // local engine unchanged.
-import { tryParseJson } from '../../../../runtime/json.ts'
+import { asString, tryParseJson } from '../../../../runtime/json.ts'
 import { abortAfter } from '../../../../runtime/deadline.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type Node, v1 } from '../../../../proto/index.ts'
@@ -31,9 +31,9 @@ export function localEngine(backend: Backend): () => Promise<Node> {
     const reported = await versionOf(backend, id)
     const { Version: version, ApiVersion: apiVersion, MinAPIVersion: minApiVersion } = reported
     const engine = {
-      version: textOf(version),
-      apiVersion: textOf(apiVersion),
-      minApiVersion: textOf(minApiVersion),
+      version: asString(version),
+      apiVersion: asString(apiVersion),
+      minApiVersion: asString(minApiVersion),
     }
     const node = make(v1.Node, { id, description: { ...description, engine } })
     if (engine.apiVersion !== '') cached = { node, untilMs: clock.monotonic() + CACHE_MS }
@@ -71,5 +71,3 @@ async function versionOf({ clock, engines }: Backend, id: string): Promise<Json>
     }
   })
 }
-
-const textOf = (value: unknown): string => (typeof value === 'string' ? value : '')
