@@ -3,6 +3,7 @@
 import { asObject, type JsonObject } from '../../runtime/json.ts'
 import type { Task } from '../../proto/index.ts'
 import { clusterNetworks } from '../../services/docker/containers/read-run.ts'
+import { endpointsOf } from '../../services/docker/containers/replacement.ts'
 import {
   ALL_NETWORKS_API,
   GATEWAY_PRIORITY_API,
@@ -92,7 +93,7 @@ export function laterNetworks(
  * address applies to the first network.
  */
 function requestedEndpoints(task: Task, config: JsonObject): ReadonlyMap<string, JsonObject> {
-  const given = givenEndpoints(config)
+  const given = endpointsOf(config)
   const targets = task.spec?.networks ?? []
   return new Map(
     clusterNetworks(config).map((name, at) => {
@@ -106,9 +107,7 @@ function requestedEndpoints(task: Task, config: JsonObject): ReadonlyMap<string,
 /** Returns the container's endpoint on the engine's default bridge network, if it has one. */
 function defaultBridgeEndpoint(config: JsonObject): JsonObject {
   const mode = asObject(config['HostConfig'])['NetworkMode'] ?? ''
-  const given = Object.entries(givenEndpoints(config)).find(([name]) =>
-    DEFAULT_BRIDGE_NAMES.has(name),
-  )
+  const given = Object.entries(endpointsOf(config)).find(([name]) => DEFAULT_BRIDGE_NAMES.has(name))
   const isMain = DEFAULT_BRIDGE_NAMES.has(mode)
   if (given === undefined && !isMain) return {}
   const mac = isMain && !isEmpty(config['MacAddress']) && { MacAddress: config['MacAddress'] }
@@ -135,9 +134,6 @@ function gatewayPriorities(
     }),
   )
 }
-
-const givenEndpoints = (config: JsonObject): JsonObject =>
-  asObject(asObject(config['NetworkingConfig'])['EndpointsConfig'])
 
 function withoutEmpty(of: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(of).filter(([, value]) => !isEmpty(value)))
