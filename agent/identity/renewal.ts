@@ -1,5 +1,4 @@
 import { sign } from 'node:crypto'
-import { NodeRole } from '../../proto/index.ts'
 import { oneOff } from '../../proto/one-off.ts'
 import { clientCredentials } from '../../proto/tls.ts'
 import { StatusError, hasCode } from '../../runtime/errors.ts'
@@ -130,9 +129,4 @@ function expiredProof(
  */
 export function isUnreachable(error: unknown): boolean {
   return hasCode(error, 'Unavailable', 'DeadlineExceeded')
-}
-
-/** Converts the role in a node's spec to the corresponding certificate role. */
-export function desiredRole(role: NodeRole): Identity['role'] {
-  return role === NodeRole.MANAGER ? 'manager' : 'worker'
 }

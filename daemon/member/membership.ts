@@ -4,7 +4,8 @@
 import { Registry } from 'prom-client'
 import { equal } from '../../runtime/equal.ts'
 import { issuingRoot, saveIdentity, trustOf, type Identity } from '../../agent/identity/identity.ts'
-import { desiredRole, isUnreachable, renewIdentity } from '../../agent/identity/renewal.ts'
+import { isUnreachable, renewIdentity } from '../../agent/identity/renewal.ts'
+import { roleName } from '../../services/model/enum-names.ts'
 import { stateMetrics, type StateMetrics } from '../../manager/state/metrics.ts'
 import { NodeRole, type Node, type RootCertificates } from '../../proto/index.ts'
 import { clientCredentials } from '../../proto/tls.ts'
@@ -433,7 +434,7 @@ export class Membership {
     // because a new certificate would invalidate the return key that lets this host rejoin as the
     // same node.
     if (this.#isLeaving) return
-    const wanted = desiredRole(node.spec?.role ?? NodeRole.WORKER)
+    const wanted = roleName(node.spec?.role ?? NodeRole.WORKER)
     // A manager that is being demoted keeps its role until it has left the Raft group, because its
     // vote may be needed until then.
     const isDue = wanted === 'manager' || node.manager === null

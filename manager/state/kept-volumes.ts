@@ -1,7 +1,7 @@
 // Records the anonymous volumes that tasks report.
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isSameSlot, isRenewedSpec } from '../../services/model/kept-volumes.ts'
-import { byAge, isDesired, observedState } from '../../services/model/task.ts'
+import { isRenewedSpec } from '../../services/model/kept-volumes.ts'
+import { byAge, isDesired, isSameSlot, observedState } from '../../services/model/task.ts'
 import type { ReadTx, Tx } from './store/types.ts'
 
 /** Maximum number of slots whose volumes are kept. It bounds the size of the service. */

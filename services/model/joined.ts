@@ -1,6 +1,6 @@
 import { type ContainerSpec, type Task, TaskState } from '../../proto/index.ts'
 import { awaitsPorts } from './listening.ts'
-import { isDesired, observedState } from './task.ts'
+import { isDesired, isSameSlot, observedState } from './task.ts'
 
 // A service's containers can join the network, PID or IPC namespace of another service's containers
 // by using a mode such as `service:vpn`. Each task then runs on the same node as its counterpart in
@@ -31,10 +31,6 @@ export function joinedService(container: ContainerSpec | null | undefined): stri
 /** A task that only awaits its ports can be joined, because the joining container may open them. */
 export function isJoinable(task: Task): boolean {
   return observedState(task) === TaskState.RUNNING || awaitsPorts(task)
-}
-
-export function isSameSlot(task: Task, other: Task): boolean {
-  return other.slot === task.slot && (task.slot !== 0 || other.nodeId === task.nodeId)
 }
 
 /**

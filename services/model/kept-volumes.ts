@@ -12,7 +12,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { normalPath } from './host-path.ts'
-import { isTerminal, observedState } from './task.ts'
+import { isSameSlot, isTerminal, observedState } from './task.ts'
 
 /** Engine volume names by mount target. */
 export type VolumesByTarget = SlotVolumes['volumes']
@@ -50,13 +50,6 @@ export function isAnonymousMount({ type, source }: Mount): boolean {
 export function hasExplicitMount(spec: TaskSpec | null | undefined, target: string): boolean {
   const mounts = spec?.container?.mounts ?? []
   return mounts.some(mount => !isAnonymousMount(mount) && normalPath(mount.target) === target)
-}
-
-export function isSameSlot(
-  a: Pick<Task, 'slot' | 'nodeId'>,
-  b: Pick<Task, 'slot' | 'nodeId'>,
-): boolean {
-  return a.slot === b.slot && (a.slot !== 0 || a.nodeId === b.nodeId)
 }
 
 /** Returns the slot's volumes that no other mount replaces, or undefined if there are none. */

@@ -173,3 +173,10 @@ export function isVacating(task: Task, node: Node | undefined): boolean {
   const isReachable = node !== undefined && node.status?.state !== NodeState.DOWN
   return !isDesired(task) && holdsResources(task) && isReachable
 }
+
+export function isSameSlot(
+  a: Pick<Task, 'slot' | 'nodeId'>,
+  b: Pick<Task, 'slot' | 'nodeId'>,
+): boolean {
+  return a.slot === b.slot && (a.slot !== 0 || a.nodeId === b.nodeId)
+}

@@ -7,10 +7,9 @@ import {
   TaskState,
   UpdateFailureAction,
 } from '../../../proto/index.ts'
-import { isSameSlot } from '../../../services/model/joined.ts'
 import { awaitsPorts, publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
-import { isDesired, isJobTask, observedState } from '../../../services/model/task.ts'
+import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
 import { isRollback } from '../../../services/model/update.ts'
 
 /** How long a task waits for a routed port if no earlier task has listened. */

@@ -10,6 +10,7 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
+import { hasCrashed } from '../../../services/model/crash.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { BAKE_MS, isCanarySlot, WAIT_LIMIT_MS } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
@@ -54,7 +55,7 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   const counts = make(v1.CanaryCounts, { tasks: canarySlots, others, ...connections, responses })
   const because = (code: RolloutCode, fields?: Partial<RolloutReason>): RolloutReason =>
     reasonOf(code, { canary: counts, ...fields })
-  const failed = own.filter(hasFailed)
+  const failed = own.filter(hasCrashed)
   const [first] = failed
   if (first) {
     const fields = { count: failed.length, name: taskName(first), detail: failureOf(first) }
@@ -111,11 +112,6 @@ export function isBaked(service: Service, nowMs: number): boolean {
 function bakeTimeMs({ spec }: Service): number {
   const { canary } = spec?.rollout ?? {}
   return canary?.manual ? Infinity : canary?.bakeMs || BAKE_MS
-}
-
-function hasFailed(task: Task): boolean {
-  const state = observedState(task)
-  return state === TaskState.FAILED || state === TaskState.REJECTED
 }
 
 function failureOf({ status }: Task): string {
