@@ -85,3 +85,7 @@ export class PortSet {
     return this.find(port) !== undefined
   }
 }
+
+export function isPort(port: number): boolean {
+  return Number.isInteger(port) && port >= 1 && port <= 65_535
+}

@@ -12,6 +12,7 @@ import {
   bindsAllAddresses,
   bindsSubnet,
   hostAddressesOverlap,
+  isPort,
 } from '../../../services/model/port.ts'
 import { ipToNumber, tryIpToNumber, canonicalIp } from '../../../services/net/ip.ts'
 import { PROTOCOLS } from '../../../services/format/ports.ts'
@@ -184,8 +185,4 @@ function hash(text: string): number {
   let value = 0x811c9dc5
   for (const char of text) value = Math.imul(value ^ (char.codePointAt(0) ?? 0), 0x01000193)
   return value >>> 0
-}
-
-export function isPort(port: number): boolean {
-  return Number.isInteger(port) && port >= 1 && port <= 65_535
 }

@@ -1,7 +1,8 @@
 import { type EndpointEntry, EndpointState, type NetworkTable } from '../../../proto/index.ts'
+import { isPort } from '../../../services/model/port.ts'
 import { canonicalIp, ipToNumber, numberToIp } from '../../../services/net/ip.ts'
 import type { NetworkState } from '../types.ts'
-import { isPort, isRelayed, meshPorts, type MeshPort } from './balance.ts'
+import { isRelayed, meshPorts, type MeshPort } from './balance.ts'
 import { entryNodeOf, type MeshEntryNode } from './mesh.ts'
 import { meshMembers } from '../../../services/net/ingress.ts'
 

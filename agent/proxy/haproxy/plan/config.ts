@@ -1,6 +1,7 @@
 // Writes HAProxy's configuration, which depends only on the host, the ports, the idle timeout and
 // the number of backends.
 import type { ProxyFrame } from '../../../../proto/index.ts'
+import { isPort } from '../../../../services/model/port.ts'
 import { HTTP_PORT, HTTPS_PORT, IDLE_TIMEOUT_MS } from '../../../../services/routes/settings.ts'
 import { CERTIFICATE_LIST_FILE, type HaproxyHost, RUNTIME_SOCKET } from '../types.ts'
 import { backendRules, STICKY_RULE } from './backend-rules.ts'
@@ -8,7 +9,6 @@ import { frontendRules } from './frontend-rules.ts'
 import { luaScript } from './lua/script.ts'
 import { AUTH_SERVER_HEADER, AUTH_SOCKET, backendName, digestOf, SCRIPT_FILE } from './names.ts'
 import { PAGE_FILES, pageReply } from './pages.ts'
-import { isPort } from './servers.ts'
 
 /** The longest timeout that HAProxy accepts, about 24 days. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1

@@ -1,5 +1,6 @@
 // Builds the map and ACL files, which hold everything that changes without a reload.
 import { type EndpointEntry, EndpointState, type ProxyFrame } from '../../../../proto/index.ts'
+import { isPort } from '../../../../services/model/port.ts'
 import type { HaproxyMap, HaproxyPlan } from '../types.ts'
 import { addressRange } from './addresses.ts'
 import {
@@ -16,7 +17,7 @@ import {
 import { authServersKey } from './policy.ts'
 import { reuseMap } from './reuse.ts'
 import type { CompiledRoute } from './routes.ts'
-import { awaitedBackends, isPort, isStartingEndpoint, lastResortsOf } from './servers.ts'
+import { awaitedBackends, isStartingEndpoint, lastResortsOf } from './servers.ts'
 
 /** Keeps the list of an authentication service's servers within one socket command. */
 const MAX_AUTH_SERVERS = 64

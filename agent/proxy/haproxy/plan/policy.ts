@@ -9,10 +9,10 @@ import {
   type RouteEntry,
   type WebRoute,
 } from '../../../../proto/index.ts'
+import { isPort } from '../../../../services/model/port.ts'
 import { addressRange } from './addresses.ts'
 import { digestOf, hexOf } from './names.ts'
 import { prefixLength } from './route-keys.ts'
-import { isPort } from './servers.ts'
 
 /** Keeps each socket command far below the size of HAProxy's buffer. */
 const CHUNK_LENGTH = 2000

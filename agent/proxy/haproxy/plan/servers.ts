@@ -1,6 +1,7 @@
 // Turns the endpoints of the ingress network into the servers of a route.
 import { isIPv4 } from 'node:net'
 import { type EndpointEntry, EndpointState, type WebRoute } from '../../../../proto/index.ts'
+import { isPort } from '../../../../services/model/port.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
 import type { HaproxyBackend, HaproxyServer } from '../types.ts'
 import { digestOf } from './names.ts'
@@ -24,10 +25,6 @@ type NamedServer = readonly [name: string, server: HaproxyServer]
 const isUsable = memoized(({ address }: EndpointEntry) => ({ value: isIPv4(address) }))
 /** The servers of an endpoint, by port and protocol options. */
 const knownServers = memoized<EndpointEntry, Map<string, NamedServer>>(() => new Map())
-
-export function isPort(port: number): boolean {
-  return Number.isInteger(port) && port >= 1 && port <= 65_535
-}
 
 export function isStartingEndpoint({ state, weight }: EndpointEntry): boolean {
   return state === EndpointState.ENDPOINT_STARTING && weight > 0
