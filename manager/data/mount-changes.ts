@@ -13,7 +13,7 @@ import { desiredReplicas } from '../../services/model/service.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { volumeOfBind } from './volumes/directories/mounts.ts'
 import { homeOf } from './volumes/home.ts'
-import { literalVolumes } from './volumes/mounted.ts'
+import { serviceVolumes } from './volumes/mounted.ts'
 
 /** A mount of a named volume, or of a host path that can hold application data. */
 export interface DataMount {
@@ -106,14 +106,12 @@ function leftBehind(tx: ReadTx, what: string, target: string, nodeIds: readonly 
 function emptyReplicas(tx: ReadTx, before: Service, after: Service): readonly string[] {
   const [had = 0, slots = 0] = [before, after].map(({ spec }) => (spec ? desiredReplicas(spec) : 0))
   if (slots <= had) return []
-  const volumesOf = ({ spec }: Service): readonly string[] =>
-    literalVolumes(spec?.task?.container?.mounts ?? [])
-  const warnings = [...new Set(volumesOf(after))].flatMap(name => {
+  const warnings = [...new Set(serviceVolumes(after.spec))].flatMap(name => {
     const [volume] = tx.byName('volume', name)
     if (!volume?.copies.length) return []
     const isAlone = tx
       .list('service')
-      .every(other => other.id === after.id || !volumesOf(other).includes(name))
+      .every(other => other.id === after.id || !serviceVolumes(other.spec).includes(name))
     const home = homeOf(volume, {
       owner: `${nameOf(after)}.${slots}`,
       kind: 'slot',

@@ -9,7 +9,7 @@ import { homeNodeIds, isRestoreInPlace } from '../../data/volumes/restore/state.
 import { volumesTogether } from '../../data/volumes/together.ts'
 import { leftVolumesText } from '../../data/left-volumes.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
-import { literalVolumes } from '../../data/volumes/mounted.ts'
+import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
@@ -61,7 +61,7 @@ function anonymousVolumeWarnings(tx: ReadTx, { id, move }: Volume): readonly str
   const names = [id, ...move.together].map(each => nameOf(tx.get('volume', each)))
   const tasks = tasksUsingAny(tx, names, move.fromNodeId)
   return tx.list('service').flatMap(service => {
-    const mounted = literalVolumes(service.spec?.task?.container?.mounts ?? [])
+    const mounted = serviceVolumes(service.spec)
     const follows = (slot: number): boolean =>
       mounted.some(name => names.includes(name)) ||
       tasks.some(task => task.serviceId === service.id && task.slot === slot)

@@ -17,7 +17,7 @@ import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isPerNode, pathsOfService, pathsOfTask } from '../paths/task-paths.ts'
 import { findMark, markedSource, markOn } from '../volumes/marks.ts'
-import { literalVolumes, mountedVolumes } from '../volumes/mounted.ts'
+import { mountedVolumes, serviceVolumes } from '../volumes/mounted.ts'
 import { hasWrongDataOn } from '../volumes/restore/state.ts'
 
 export interface DataSite {
@@ -102,7 +102,7 @@ function markedByServices(tx: ReadTx): readonly Omit<DataSite, 'tasks'>[] {
   const on = (kind: DataSite['kind'], name: string, marks: readonly DataMark[] = []) =>
     marks.flatMap(({ nodeId }) => (tx.get('node', nodeId) ? { kind, name, nodeId } : []))
   return tx.list('service').flatMap(({ spec }) => {
-    const volumes = spec && isGlobal(spec) ? literalVolumes(spec.task?.container?.mounts ?? []) : []
+    const volumes = spec && isGlobal(spec) ? serviceVolumes(spec) : []
     const paths = pathsOfService(spec).filter(({ writes }) => writes)
     return [
       ...volumes.flatMap(name => on('volume', name, tx.byName('volume', name)[0]?.marks)),

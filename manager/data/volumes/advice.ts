@@ -7,7 +7,7 @@ import { isGlobal, desiredReplicas } from '../../../services/model/service.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { homeOf } from './home.ts'
-import { literalVolumes } from './mounted.ts'
+import { serviceVolumes } from './mounted.ts'
 
 /**
  * Returns advice for existing volumes whose data is in a location that the user may not expect. The
@@ -56,6 +56,6 @@ function adviceOn(
     : undefined
 }
 
-function namesIn({ task }: ServiceSpec): readonly string[] {
-  return [...new Set(literalVolumes(task?.container?.mounts ?? []))]
+function namesIn(spec: ServiceSpec): readonly string[] {
+  return [...new Set(serviceVolumes(spec))]
 }

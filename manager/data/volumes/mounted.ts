@@ -1,4 +1,11 @@
-import { type Mount, type Node, type Task, v1, VolumeLocality } from '../../../proto/index.ts'
+import {
+  type Mount,
+  type Node,
+  type ServiceSpec,
+  type Task,
+  v1,
+  VolumeLocality,
+} from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { fromBody, objectOf } from '../../../services/docker/containers/run-body.ts'
 import {
@@ -103,6 +110,11 @@ export function literalVolumes(mounts: readonly Mount[]): readonly string[] {
   return mounts
     .filter(mount => isNodeVolume(mount) && !mount.source.includes('{{'))
     .flatMap(mount => volumeOfMount(mount)?.name ?? [])
+}
+
+/** Like literalVolumes(), for all mounts of a service. */
+export function serviceVolumes(spec: ServiceSpec | null): readonly string[] {
+  return literalVolumes(spec?.task?.container?.mounts ?? [])
 }
 
 function isNodeVolume(mount: Mount): boolean {

@@ -3,7 +3,7 @@
 import { v1, type Volume, type VolumeMove } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { literalVolumes, mountedVolumes } from './mounted.ts'
+import { mountedVolumes, serviceVolumes } from './mounted.ts'
 import { tasksUsing } from './users.ts'
 
 /** The state of the other volumes that are moving together with a volume. */
@@ -39,9 +39,7 @@ export interface CopyState {
  * or transitively.
  */
 export function volumesTogether(tx: ReadTx, volume: Volume, nodeId: string): readonly Volume[] {
-  const declared = tx
-    .list('service')
-    .map(({ spec }) => literalVolumes(spec?.task?.container?.mounts ?? []))
+  const declared = tx.list('service').map(({ spec }) => serviceVolumes(spec))
   const reached = [volume]
   for (const each of reached) {
     const tasks = tasksUsing(tx, nameOf(each), nodeId)

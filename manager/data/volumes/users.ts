@@ -6,7 +6,7 @@ import { isStandalone, isTerminal, observedState, taskName } from '../../../serv
 import { expandTask } from '../../../services/template/expand.ts'
 import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { literalVolumes, mountedVolumes, volumesOfContainer } from './mounted.ts'
+import { mountedVolumes, serviceVolumes, volumesOfContainer } from './mounted.ts'
 
 /** Returns the non-terminated tasks that use the node's copy of the volume. */
 export function tasksUsing(tx: ReadTx, volume: string, nodeId: string): readonly Task[] {
@@ -72,8 +72,7 @@ export function volumeUses(tx: ReadTx): ReadonlyMap<string, VolumeUse> {
     return use
   }
   for (const { id, spec } of tx.list('service'))
-    for (const volume of literalVolumes(spec?.task?.container?.mounts ?? []))
-      of(volume).services.add(specName(spec) || id)
+    for (const volume of serviceVolumes(spec)) of(volume).services.add(specName(spec) || id)
   for (const task of tx.list('task'))
     if (isLive(task))
       for (const volume of namesOf(task, tx.get('node', task.nodeId))) {

@@ -6,7 +6,7 @@ import {
   discoverAllVolumes,
   discoverVolumes,
 } from '../../data/volumes/discovery.ts'
-import { literalVolumes } from '../../data/volumes/mounted.ts'
+import { serviceVolumes } from '../../data/volumes/mounted.ts'
 
 /**
  * Queries the nodes for the volumes and host paths that the specs mount. This runs before the specs
@@ -29,11 +29,9 @@ export async function discoverMountedData(
   // A template can expand to any engine volume, including one that exposes a host path.
   if (isConfined && added(templatesOf).length > 0) await discoverAllVolumes(deps)
   const paths = [...otherPaths, ...(isConfined ? [] : added(pathsOf))]
-  await Promise.all([discoverVolumes(deps, added(volumesOf)), discoverPaths(deps, paths)])
+  await Promise.all([discoverVolumes(deps, added(serviceVolumes)), discoverPaths(deps, paths)])
 }
 
-const volumesOf = ({ task }: ServiceSpec): readonly string[] =>
-  literalVolumes(task?.container?.mounts ?? [])
 const templatesOf = ({ task }: ServiceSpec): readonly string[] =>
   (task?.container?.mounts ?? []).map(({ source }) => source).filter(name => name.includes('{{'))
 const pathsOf = (spec: ServiceSpec): readonly string[] =>

@@ -17,7 +17,7 @@ import { nameOf } from '../../state/store/kinds.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isDirectory } from '../../data/volumes/backup/sources.ts'
 import { homeOf } from '../../data/volumes/home.ts'
-import { literalVolumes } from '../../data/volumes/mounted.ts'
+import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { homeNodeIds, settleAdvice } from '../../data/volumes/restore/state.ts'
 import { failoverBackup } from './backups.ts'
 
@@ -82,7 +82,7 @@ function dataProblem(tx: ReadTx, volume: Volume): string {
   const users = tx
     .list('service')
     .flatMap(({ spec }) => spec ?? [])
-    .filter(({ task }) => literalVolumes(task?.container?.mounts ?? []).includes(name))
+    .filter(spec => serviceVolumes(spec).includes(name))
   for (const spec of users) {
     const service = specName(spec)
     const slots = desiredReplicas(spec) ?? 1
@@ -114,7 +114,7 @@ export function failoverWarnings(tx: ReadTx, volume: Volume): readonly string[] 
   const name = nameOf('volume', volume)
   const companions = tx
     .list('service')
-    .map(({ spec }) => literalVolumes(spec?.task?.container?.mounts ?? []))
+    .map(({ spec }) => serviceVolumes(spec))
     .filter(names => names.includes(name))
     .flat()
   return [...new Set(companions)].flatMap(other => {

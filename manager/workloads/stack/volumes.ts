@@ -24,7 +24,7 @@ import {
   withDestinations,
 } from '../../../services/model/backup-destinations.ts'
 import { withPolicyDefaults, requireWorkingFailover } from '../failover/policy.ts'
-import { literalVolumes } from '../../data/volumes/mounted.ts'
+import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { foldName, nameOf } from '../../state/store/kinds.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
@@ -139,9 +139,7 @@ export function volumesOfDeploy(
   stack: string,
   specs: readonly ServiceSpec[],
 ): readonly Volume[] {
-  const mounted = new Set(
-    specs.flatMap(({ task }) => literalVolumes(task?.container?.mounts ?? [])),
-  )
+  const mounted = new Set(specs.flatMap(serviceVolumes))
   return tx
     .list('volume')
     .filter(each => each.policyStack === stack || mounted.has(nameOf('volume', each)))

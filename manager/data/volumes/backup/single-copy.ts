@@ -8,7 +8,7 @@ import { desiredReplicas } from '../../../../services/model/service.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { homeOf } from '../home.ts'
-import { literalVolumes } from '../mounted.ts'
+import { serviceVolumes } from '../mounted.ts'
 import { homeNodeIds } from '../restore/state.ts'
 
 /**
@@ -24,8 +24,9 @@ export function checkBackedUpVolumes(
   for (const [id, before] of changed) {
     const service = tx.get('service', id)
     if (!service || replicasOf(service) < 2) continue
-    const accepted = before && replicasOf(before) >= replicasOf(service) ? volumesOf(before) : []
-    const volume = volumesOf(service)
+    const accepted =
+      before && replicasOf(before) >= replicasOf(service) ? serviceVolumes(before.spec) : []
+    const volume = serviceVolumes(service.spec)
       .filter(name => !accepted.includes(name))
       .flatMap(name => tx.byName('volume', name))
       .find(
@@ -50,7 +51,7 @@ function canSplit(tx: ReadTx, volume: Volume, service: Service): boolean {
   if (volume.copies.filter(({ unclaimed }) => !unclaimed).length >= slots) return false
   const isAlone = !tx
     .list('service')
-    .some(other => other.id !== service.id && volumesOf(other).includes(nameOf(volume)))
+    .some(other => other.id !== service.id && serviceVolumes(other.spec).includes(nameOf(volume)))
   const owner = `${nameOf(service)}.0`
   const home = homeOf(volume, { owner, kind: 'slot', slots, isAlone })
   if (home.owner !== owner || home.nodeIds.length > 0) return false
@@ -59,6 +60,3 @@ function canSplit(tx: ReadTx, volume: Volume, service: Service): boolean {
 }
 
 const replicasOf = ({ spec }: Service): number => (spec && desiredReplicas(spec)) ?? 1
-
-const volumesOf = ({ spec }: Service): readonly string[] =>
-  literalVolumes(spec?.task?.container?.mounts ?? [])

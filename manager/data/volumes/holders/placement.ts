@@ -9,7 +9,7 @@ import {
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { literalVolumes } from '../mounted.ts'
+import { serviceVolumes } from '../mounted.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { homeNodeIds } from '../restore/state.ts'
 import { volumesTogether } from '../together.ts'
@@ -84,9 +84,7 @@ function candidatesFor(tx: ReadTx, volumes: readonly Volume[]): readonly HolderC
   const names = volumes.map(volume => nameOf('volume', volume))
   const services = tx
     .list('service')
-    .filter(({ spec }) =>
-      literalVolumes(spec?.task?.container?.mounts ?? []).some(name => names.includes(name)),
-    )
+    .filter(({ spec }) => serviceVolumes(spec).some(name => names.includes(name)))
   const failures = volumes.flatMap(({ backup }) => backup?.holderFailures ?? [])
   const loads = new Map<string, number>()
   for (const { nodeId } of tx.list('volume').flatMap(holdersOf))

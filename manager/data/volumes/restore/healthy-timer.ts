@@ -5,7 +5,7 @@ import { isJob, desiredReplicas } from '../../../../services/model/service.ts'
 import { isStandalone, isDesired, observedState } from '../../../../services/model/task.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { literalVolumes } from '../mounted.ts'
+import { serviceVolumes } from '../mounted.ts'
 import { homeNodeIds } from './state.ts'
 import { tasksUsing } from '../users.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
@@ -56,7 +56,7 @@ function healthyProcesses(tx: ReadTx, volume: Volume): string {
   const tasks = tasksUsing(tx, name, nodeId).filter(shouldRun)
   const isMissing = tx.list('service').some(({ id, spec }) => {
     if (!spec || isJob(spec) || desiredReplicas(spec) === 0) return false
-    const mounts = literalVolumes(spec.task?.container?.mounts ?? []).includes(name)
+    const mounts = serviceVolumes(spec).includes(name)
     return mounts && !tasks.some(({ serviceId }) => serviceId === id)
   })
   if (isMissing || !tasks.every(isHealthy)) return ''

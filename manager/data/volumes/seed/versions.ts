@@ -8,7 +8,7 @@ import { nameOf } from '../../../../services/model/object-names.ts'
 import { isReverting } from '../../../../services/model/seed.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { literalVolumes } from '../mounted.ts'
+import { serviceVolumes } from '../mounted.ts'
 import { withDirectoryVolumes } from '../directories/mounts.ts'
 
 /** Returns the stack's own volumes that the services mount and whose files deploys have changed. */
@@ -17,7 +17,7 @@ export function versionedVolumes(
   stack: string,
   specs: readonly ServiceSpec[],
 ): readonly Volume[] {
-  return [...new Set(specs.flatMap(volumeNames))]
+  return [...new Set(specs.flatMap(serviceVolumes))]
     .flatMap(name => tx.byName('volume', name))
     .filter(volume => volume.seed && stackOf(volume) === stack)
 }
@@ -61,12 +61,8 @@ function retainedVersions(tx: ReadTx, volume: Volume): readonly number[] {
     if (!stack || stack.name !== stackOf(volume)) return []
     // Revisions do not store which bind mounts refer to a volume.
     const specs = stack.services.map(spec => withDirectoryVolumes(tx, spec))
-    return stack.seedVersions[name] ?? (specs.flatMap(volumeNames).includes(name) ? 0 : [])
+    return stack.seedVersions[name] ?? (specs.flatMap(serviceVolumes).includes(name) ? 0 : [])
   })
-}
-
-function volumeNames({ task }: ServiceSpec): readonly string[] {
-  return literalVolumes(task?.container?.mounts ?? [])
 }
 
 function stackOf({ spec }: Volume): string | undefined {

@@ -15,7 +15,7 @@ import { projectVolume, projectKey } from '../../../../services/model/project-pa
 import { isGlobal, isJob, desiredReplicas } from '../../../../services/model/service.ts'
 import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
 import type { Tx } from '../../../state/store/types.ts'
-import { literalVolumes } from '../../../data/volumes/mounted.ts'
+import { serviceVolumes } from '../../../data/volumes/mounted.ts'
 import { rebindDirectory } from './adopt.ts'
 import { withHostDirectories } from '../../../data/volumes/directories/mounts.ts'
 import { homeVolume } from '../../../data/volumes/record.ts'
@@ -46,9 +46,7 @@ export function deployPaths(tx: Tx, deployed: DeployedPaths): readonly StackStep
   const specs = deployed.specs.map(spec => withHostDirectories(tx, spec))
   const paths = new Set(specs.flatMap(dataPaths))
   const before = new Map([...paths].map(path => [path, tx.get('path', path)]))
-  const volumes = new Set(
-    specs.flatMap(({ task }) => literalVolumes(task?.container?.mounts ?? [])),
-  )
+  const volumes = new Set(specs.flatMap(serviceVolumes))
   const steps: StackStep[] = []
   const names = new Map<string, string>()
   for (const { location, newId } of locations) {
