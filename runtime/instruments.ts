@@ -7,10 +7,7 @@ export const IO = [
 ]
 export const LONG = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 20, 40, 60, 120, 300, 600, 1_800]
 
-/**
- * Returns functions that create metrics in a registry. Counters and gauges that are already
- * registered are reused.
- */
+/** Returns functions that create metrics in a registry, or reuse those that it already has. */
 export function instruments(registry: Registry) {
   const registers = [registry]
 
@@ -29,7 +26,8 @@ export function instruments(registry: Registry) {
     buckets: readonly number[],
     labelNames: readonly L[] = [],
   ): Histogram<L> {
-    return new Histogram({ name, help, labelNames, buckets: [...buckets], registers })
+    const known = registry.getSingleMetric(name) as Histogram<L> | undefined
+    return known ?? new Histogram({ name, help, labelNames, buckets: [...buckets], registers })
   }
 
   /** @param read called at every scrape to set the gauge, after the gauge has been reset */

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client'
-import { counter } from '../rpc/metrics.ts'
+import { instruments } from '../../../runtime/instruments.ts'
 import { METHODS } from './router.ts'
 
 /** Counts a response. @param route the route's path pattern, or 'other' for an unknown path */
@@ -14,7 +14,7 @@ const REQUESTS = 'skein_docker_requests_total'
 export function dockerMetrics(registry: Registry): CountRequest {
   const help =
     'Docker API requests handled; streaming requests are counted when the response starts'
-  const requests = counter(registry, REQUESTS, help, ['method', 'route', 'code'])
+  const requests = instruments(registry).counter(REQUESTS, help, ['method', 'route', 'code'])
   return (method, route, status) =>
     requests.inc({
       method: METHODS.includes(method) ? method : 'other',

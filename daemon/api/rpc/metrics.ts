@@ -1,7 +1,7 @@
-import { Counter, Histogram, type Registry } from 'prom-client'
+import type { Registry } from 'prom-client'
+import { instruments } from '../../../runtime/instruments.ts'
 
 const METHOD = ['grpc_type', 'grpc_service', 'grpc_method'] as const
-type MethodLabel = (typeof METHOD)[number]
 const SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]
 
 /** The metrics of one gRPC method. */
@@ -18,29 +18,15 @@ export interface MethodMetrics {
 
 /** Returns the conventional gRPC server metrics. They are created once per registry. */
 export function serverMetrics(registry: Registry): (type: string, path: string) => MethodMetrics {
-  const started = counter(registry, 'grpc_server_started_total', 'RPCs started', METHOD)
-  const handled = counter(registry, 'grpc_server_handled_total', 'RPCs finished', [
+  const { counter, histogram } = instruments(registry)
+  const started = counter('grpc_server_started_total', 'RPCs started', METHOD)
+  const handled = counter('grpc_server_handled_total', 'RPCs finished', [
     ...METHOD,
     'grpc_code',
   ] as const)
-  const received = counter(
-    registry,
-    'grpc_server_msg_received_total',
-    'Stream messages received',
-    METHOD,
-  )
-  const sent = counter(registry, 'grpc_server_msg_sent_total', 'Stream messages sent', METHOD)
-  const seconds =
-    (registry.getSingleMetric('grpc_server_handling_seconds') as
-      | Histogram<MethodLabel>
-      | undefined) ??
-    new Histogram({
-      name: 'grpc_server_handling_seconds',
-      help: 'Unary RPC latency',
-      labelNames: METHOD,
-      buckets: SECONDS,
-      registers: [registry],
-    })
+  const received = counter('grpc_server_msg_received_total', 'Stream messages received', METHOD)
+  const sent = counter('grpc_server_msg_sent_total', 'Stream messages sent', METHOD)
+  const seconds = histogram('grpc_server_handling_seconds', 'Unary RPC latency', SECONDS, METHOD)
 
   return (type, path) => {
     const [, service = '', method = ''] = path.split('/')
@@ -55,18 +41,4 @@ export function serverMetrics(registry: Registry): (type: string, path: string) 
       sent: () => sent.inc(labels),
     }
   }
-}
-
-/**
- * Returns the counter with this name, creating it if necessary. All listeners that use the registry
- * share it.
- */
-export function counter<L extends string>(
-  registry: Registry,
-  name: string,
-  help: string,
-  labelNames: readonly L[],
-): Counter<L> {
-  const known = registry.getSingleMetric(name) as Counter<L> | undefined
-  return known ?? new Counter({ name, help, labelNames: [...labelNames], registers: [registry] })
 }
