@@ -1,9 +1,10 @@
 // Serves one repository over version 2 of restic's REST protocol, using the directory layout of a
 // local repository: https://restic.readthedocs.io/en/stable/100_references.html#rest-backend
-import { createHash, timingSafeEqual } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { sameSecret } from '../../../proto/join-token.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { LargeFiles } from '../../../runtime/large-files.ts'
@@ -92,9 +93,7 @@ export class RestServer {
 
   #isAuthenticated({ headers }: IncomingMessage): boolean {
     const credentials = Buffer.from(`${REST_USER}:${this.#options.password()}`).toString('base64')
-    const [given, expected] = [headers.authorization ?? '', `Basic ${credentials}`]
-    const digest = (text: string): Buffer => createHash('sha256').update(text).digest()
-    return timingSafeEqual(digest(given), digest(expected))
+    return sameSecret(headers.authorization ?? '', `Basic ${credentials}`)
   }
 
   async #list(type: string, response: ServerResponse): Promise<void> {
