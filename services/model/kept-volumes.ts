@@ -14,9 +14,6 @@ import {
 import { normalPath } from './host-path.ts'
 import { isSameSlot, isTerminal, observedState } from './task.ts'
 
-/** Engine volume names by mount target. */
-export type VolumesByTarget = SlotVolumes['volumes']
-
 const SCRATCH = /^\/(?:(?:var\/)?(?:tmp|run(?:\/.*)?)|var\/cache\/nginx)$/
 
 /**

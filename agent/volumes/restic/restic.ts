@@ -120,11 +120,6 @@ export class Restic {
     return verifySnapshot(this.#restic, snapshot)
   }
 
-  /** @returns the snapshot's new ID, since changing a snapshot's tags changes its ID */
-  async markVerified(snapshot: string): Promise<string> {
-    return (await this.#mark(snapshot)).snapshot
-  }
-
   /**
    * Deletes unverified snapshots, expired snapshots and unused data.
    * @param pinned snapshots that are never deleted

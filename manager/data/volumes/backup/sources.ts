@@ -14,11 +14,6 @@ export interface BackupSource {
    * `cluster`.
    */
   readonly holderId: string
-  /**
-   * The only node that can read the backup, if the repository is a directory on the volume's node.
-   * Empty if any node can read it.
-   */
-  readonly onlyOnNodeId: string
   readonly snapshot: string
   /** An ID shared by all volume backups that were captured at the same point in time. */
   readonly setId: string
@@ -40,11 +35,12 @@ export function backupSources(tx: ReadTx, { backup, copies }: Volume): readonly 
       .toSorted((a, b) => b.capturedAtMs - a.capturedAtMs)
       .map(sourceOf)
   if (backup.snapshot === '') return []
+  // A directory can only be read by the node that has the volume.
   const onlyOnNodeId = isDirectory(tx, backup.repository) ? (copies[0]?.nodeId ?? '') : ''
   if (onlyOnNodeId !== '' && !isServed(onlyOnNodeId)) return []
   const [snapshot, { setId }] = [recordedSnapshot(backup), backup]
   const capturedAtMs = backup.capturedAtMs || backup.succeededAtMs
-  return [{ holderId: '', onlyOnNodeId, snapshot, setId, capturedAtMs }]
+  return [{ holderId: '', snapshot, setId, capturedAtMs }]
 }
 
 /**
@@ -56,7 +52,7 @@ export function recordedSnapshot({ snapshot, setId }: VolumeBackup): string {
 }
 
 function sourceOf({ nodeId, snapshot, setId, capturedAtMs }: BackupHolder): BackupSource {
-  return { holderId: nodeId, onlyOnNodeId: '', snapshot, setId, capturedAtMs }
+  return { holderId: nodeId, snapshot, setId, capturedAtMs }
 }
 
 /** Whether the repository, or its backup target, is a local directory on a node. */

@@ -98,7 +98,7 @@ await withEachRestic(t, t => {
     t.teardown(() => user.kill('SIGKILL'))
     await untilLocked(f)
     const message = new RegExp(`is locked by restic \\(PID ${user.pid} on `)
-    await t.rejects(restic.markVerified(reading.snapshot), { message })
+    await t.rejects(restic.accept(reading, { keep: 0, snapshot: '' }), { message })
     t.equal(locks(f).length, 1)
   })
 

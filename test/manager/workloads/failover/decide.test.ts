@@ -43,7 +43,6 @@ function aMember(name: string, ages = [1], init: InitOf<typeof v1.Volume> = {}):
     }),
     sources: ages.map(age => ({
       holderId: 'n2',
-      onlyOnNodeId: '',
       snapshot: `${name}-${age}`,
       setId: `set-${age}`,
       capturedAtMs: LOST_MS - age * MINUTE,
