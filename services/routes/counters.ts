@@ -17,7 +17,7 @@ export function responsesOf(counters: RequestCounters): number {
 /** The number of recent requests that a proxy's mean response time covers. */
 const MEAN_REQUESTS = 1_024
 
-/** Combines the counters of several nodes. */
+/** Combines the counters of several nodes, or of several servers of one proxy. */
 export function sumCounters(all: readonly RequestCounters[]): RequestCounters {
   const sum = (value: (counters: RequestCounters) => number): number =>
     all.reduce((total, counters) => total + value(counters), 0)

@@ -2,6 +2,7 @@
 // servers, and are lost when it reloads or deletes a server.
 import type { RequestCounters, RouteCounters, TaskCounters } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { sumCounters } from '../../../services/routes/counters.ts'
 import { serverOutcomes } from './outcomes.ts'
 import { BACKEND_ROW, COUNTS, type HaproxyStatRow, type ProxyCounts } from './socket/stats.ts'
 import type { HaproxyBackend, HaproxyPlan } from './types.ts'
@@ -9,8 +10,6 @@ import type { HaproxyBackend, HaproxyPlan } from './types.ts'
 /** A task's counters are reported for this long after its last server has been deleted. */
 const DEPARTED_TASK_MS = 10 * 60_000
 const MAX_DEPARTED_TASKS_PER_ROUTE = 100
-/** The number of requests over which HAProxy averages the response time. */
-const MEAN_WINDOW = 1_024
 
 type RecentOutcomes = Pick<TaskCounters, 'failureStreak' | 'idleMs'>
 
@@ -202,13 +201,6 @@ function noCounts(): ProxyCounts {
 }
 
 function summarize(counts: ProxyCounts, rows: readonly HaproxyStatRow[]): RequestCounters {
-  const sum = (of: (row: HaproxyStatRow) => number): number =>
-    rows.reduce((total, row) => total + of(row), 0)
-  const weight = (row: HaproxyStatRow): number => Math.min(row.counts.requests, MEAN_WINDOW)
-  return {
-    ...counts,
-    inFlight: sum(row => row.inFlight),
-    meanResponseMs: Math.round(sum(row => row.meanResponseMs * weight(row)) / (sum(weight) || 1)),
-    maxResponseMs: rows.reduce((max, row) => Math.max(max, row.maxResponseMs), 0),
-  }
+  const current = sumCounters(rows.map(row => ({ ...row, ...row.counts })))
+  return { ...current, ...counts }
 }
