@@ -128,12 +128,10 @@ export class LoopWriter {
   async one<R>(
     subject: WriteSubject,
     change: (tx: Tx, load: TransactionSize) => R,
-    within?: Batch<WriteSubject, R>['within'],
   ): Promise<R | undefined> {
     const work: WriteWork<WriteSubject, R> = {
       subject: () => subject,
       change: (tx, _, load) => change(tx, load),
-      ...(within && { within }),
     }
     for await (const [done] of this.write([subject], work)) return done?.value
     return undefined
