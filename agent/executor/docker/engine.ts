@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
 import type { Clock } from '../../../runtime/clock.ts'
-import { type Code, StatusError, messageOf, hasCode } from '../../../runtime/errors.ts'
+import { type Code, ignoreCodes, StatusError, messageOf } from '../../../runtime/errors.ts'
 import { asObject } from '../../../runtime/json.ts'
 import type { AgentMetrics } from '../../metrics.ts'
 
@@ -76,13 +76,8 @@ export class Engine {
   }
 
   /** Like call(), but returns undefined if the engine responds with 404. */
-  async find<T>(request: EngineApiRequest): Promise<T | undefined> {
-    try {
-      return await this.call<T>(request)
-    } catch (error) {
-      if (hasCode(error, 'NotFound')) return undefined
-      throw error
-    }
+  find<T>(request: EngineApiRequest): Promise<T | undefined> {
+    return this.call<T>(request).catch(ignoreCodes('NotFound'))
   }
 
   #dial(request: EngineApiRequest, isStream: boolean): Promise<unknown> {
