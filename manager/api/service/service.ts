@@ -20,7 +20,11 @@ import {
 import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { deleteService, historyOf, saveService } from '../../workloads/revisions/history.ts'
-import { atRevision, requireValidMessage } from '../../workloads/admission/revision.ts'
+import {
+  atRevision,
+  requireValidMessage,
+  revisionBeforeRestart,
+} from '../../workloads/admission/revision.ts'
 import { authorOf } from '../author.ts'
 import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
@@ -73,9 +77,14 @@ export async function createService(
  */
 export async function updateService(
   deps: ControlDeps,
-  request: UpdateServiceRequest,
+  given: UpdateServiceRequest,
   caller: Caller,
 ): Promise<ServiceResponse & { readonly dataWarnings: readonly string[] }> {
+  const revision =
+    given.rollback && !given.revision
+      ? deps.store.view(tx => revisionBeforeRestart(tx, tx.resolve('service', given.id)))
+      : given.revision
+  const request = { ...given, revision }
   const message = requireValidMessage(request.message)
   const requested = request.rollback
     ? undefined

@@ -6,6 +6,8 @@ import { resolveReferences } from './references.ts'
 import { keepCredentials } from './service.ts'
 import { restored } from '../rollout/restore.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { isPaused, isUpdating } from '../../../services/model/update.ts'
 import { historyOf } from '../revisions/history.ts'
 import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
 
@@ -51,4 +53,15 @@ export function atRevision(
     nowMs,
     message: message || `rollback to revision ${number}`,
   })
+}
+
+/** Returns the revision that a rollback restores after a finished restart, or else 0. */
+export function revisionBeforeRestart(tx: ReadTx, service: Service): number {
+  if (!rolloutOf(service).restart || isUpdating(service) || isPaused(service)) return 0
+  const newestFirst = historyOf(tx, service).toSorted((a, b) => b.number - a.number)
+  const [current, ...earlier] = newestFirst.map(({ number, spec }) => ({
+    number,
+    spec: spec?.task && { ...spec, task: { ...spec.task, forceUpdate: 0 } },
+  }))
+  return earlier.find(({ spec }) => !equal(spec, current?.spec))?.number ?? 0
 }

@@ -379,3 +379,15 @@ t.test('a restart of one service includes only dependents with `restart: true`',
   await shop.control.removeService({ id: 'shop_db' }, LOCAL)
   t.same(await restart('shop_api'), ['shop_api'], 'a missing dependency does not block it')
 })
+
+t.test('a rollback skips restarts', async t => {
+  const web = (image: string) => spec('web', { task: { container: { image } } })
+  const { control, deploy, settled, service, up } = await aShop(t, [web('web:1')])
+  await settled(deploy([web('web:2')]))
+  await settled(control.restartStack(SHOP, LOCAL))
+  await settled(control.restartStack(SHOP, LOCAL))
+  const { id, meta } = service('web')
+  const request = { id, specVersion: meta?.specVersion ?? 0, rollback: true }
+  await settled(control.updateService(make(v1.UpdateServiceRequest, request), LOCAL))
+  t.equal(up('web')[0]?.spec?.container?.image, 'web:1')
+})
