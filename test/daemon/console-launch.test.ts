@@ -38,6 +38,7 @@ class FakeDocker {
   /** Runs before each request, and may throw. */
   before: (line: string) => void | Promise<void> = () => undefined
   hasImage = false
+  newState = {}
   mostRunning = 1
 
   get state(): string {
@@ -83,7 +84,7 @@ class FakeDocker {
     if (!container) throw new StatusError('NotFound', 'No such container')
     if (action === 'json')
       return ok({
-        State: { Running: container.state === 'running' },
+        State: { Running: container.state === 'running', ...(id === 'new' && this.newState) },
         HostConfig: { RestartPolicy: { Name: container.policy } },
         NetworkSettings: { Networks: { back: FIXED } },
       })
@@ -173,6 +174,15 @@ t.test('the old container is restored after a failure at any step', async t => {
     docker.before = each => (docker.requests.length === index + 1 ? failing(line)(each) : undefined)
     t.match(await (await rig(t, docker)).launch(), '"message":"failed', line)
     t.same([docker.state, docker.mostRunning], [OLD, 1], line)
+  }
+})
+
+t.test('the old container is restored if the new one crashes after its start', async t => {
+  for (const crashed of [{ Running: false }, { Restarting: true }]) {
+    const docker = new FakeDocker()
+    docker.newState = { ...crashed, ExitCode: 1 }
+    t.match(await (await rig(t, docker)).launch(), /exited with code 1.*was restored/)
+    t.equal(docker.state, OLD)
   }
 })
 

@@ -17,6 +17,8 @@ import type { UserDockerClient } from './client.ts'
 /** Enough for a leader election, or for a node's daemon to restart. */
 const UNDO_ATTEMPTS = 10
 const UNDO_RETRY_MS = 2_000
+/** A new container that crashes within this time is replaced by the old one again. */
+const MONITOR_MS = 3_000
 
 export interface LaunchDeps {
   readonly docker: UserDockerClient
@@ -97,6 +99,7 @@ async function swap(
     docker.request('POST', `/containers/${old.id}/${action}`, body)
   const rename = (name: string): Promise<unknown> => post(`rename?name=${encodeURIComponent(name)}`)
   const { RestartPolicy } = asObject(old.inspected['HostConfig'])
+  const wasRunning = asObject(old.inspected['State'])['Running'] === true
   // This fails if another request is already replacing the container.
   await rename(old.spareName)
   const restore = [() => rename(launch.name)]
@@ -124,6 +127,7 @@ async function swap(
     newId = await docker.create(launch)
     await stop()
     await docker.request('POST', `/containers/${newId}/start`)
+    if (wasRunning) await requireNoCrash({ docker, clock }, newId)
   } catch (error) {
     const failure = newId && (await undo(clock, () => docker.remove(newId)))
     if (failure)
@@ -131,11 +135,23 @@ async function swap(
         error,
         `${failure} The new container may be running, so ${old.spareName} was not restored.`,
       )
-    if (isStopped && asObject(old.inspected['State'])['Running']) restore.push(() => post('start'))
+    if (isStopped && wasRunning) restore.push(() => post('start'))
     const failures: string[] = []
     for (const step of restore) failures.push(await undo(clock, step))
     throw withOutcome(error, failures.find(Boolean) ?? 'The previous container was restored.')
   }
+}
+
+async function requireNoCrash(
+  { docker, clock }: Omit<LaunchDeps, 'control'>,
+  id: string,
+): Promise<void> {
+  await sleep(clock, MONITOR_MS)
+  const { State, RestartCount } = await docker.request('GET', `/containers/${id}/json`)
+  const { ExitCode, Restarting } = asObject(State)
+  if (!ExitCode && !Restarting && !RestartCount) return
+  const how = typeof ExitCode === 'number' && ExitCode ? `with code ${ExitCode}` : 'and restarted'
+  throw new StatusError('FailedPrecondition', `the new container exited ${how} after its start`)
 }
 
 function staticEndpoints(inspected: JsonObject): readonly (readonly [string, unknown])[] {
