@@ -19,6 +19,7 @@ const STATES = [
   'no task',
   'no port',
   'not listening',
+  'failing',
   'no node',
   'unknown',
   'stopped',

@@ -16,7 +16,9 @@ import { mayView } from '../../access/response-filter.ts'
 import type { Kind, ReadTx } from '../../state/store/types.ts'
 import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
-import { observedRoutes } from '../route/list.ts'
+import { listRoutes } from '../route/list.ts'
+
+const ALL_ROUTES = { address: '', ownerIds: [], checkDns: false, checkNodes: false }
 
 const NO_LEADER: Finding = {
   code: 'no-leader',
@@ -52,7 +54,7 @@ export async function listProblems(
     return { problems: [problem], volumesWithoutBackup: [] }
   }
   const ofLeader = (await leaderFacts(deps))?.diskLow ? [problemOf(cluster, DISK_FULL)] : []
-  const routes = await observedRoutes(deps, caller)
+  const routes = await listRoutes(deps, ALL_ROUTES, caller)
   const facts = deps.store.view(tx => ({
     nowMs: deps.clock.now(),
     oneSuffices: deps.raft?.status().oneSuffices ?? false,

@@ -1,4 +1,10 @@
-import type { ListRoutesRequest, ListRoutesResponse, RouteCounters } from '../../../proto/index.ts'
+import type {
+  ListRoutesRequest,
+  ListRoutesResponse,
+  RouteCounters,
+  RouteNodeStatus,
+  RouteStatus,
+} from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
@@ -13,8 +19,6 @@ import { visibleRoutes } from './select.ts'
 import { nodeProblemOf, routeStatus } from './status.ts'
 import { withResponses } from './responses.ts'
 
-const ALL_ROUTES = { address: '', ownerIds: [], checkDns: false, checkNodes: false }
-
 /** Reports on the selected routes of the workloads that the caller may view. */
 export async function listRoutes(
   deps: ControlDeps,
@@ -24,10 +28,11 @@ export async function listRoutes(
   const { routes, nodes } = deps.store.view(tx => storedStatus(deps, tx, request, caller))
   const [dns, checked] = await Promise.all([
     request.checkDns ? checkHosts(deps, routes) : undefined,
-    request.checkNodes ? checkNodes(deps, nodes, routes) : { nodes, counters: [] },
+    (request.checkNodes ? checkNodes : countersOfFailing)(deps, nodes, routes),
   ])
+  const byRoute = groupBy(checked.counters, ({ routeId }) => routeId)
   const observed = deps.store.view(tx =>
-    routes.map(route => withResponses(tx, route, checked.counters)),
+    routes.map(route => withResponses(tx, route, byRoute.get(route.id) ?? [], deps.clock.now())),
   )
   return {
     routes: observed.map(route => withDns(route, dns?.get(route.host))),
@@ -35,29 +40,21 @@ export async function listRoutes(
   }
 }
 
-/**
- * Reports on all routes that the caller may view, cheaply enough to be polled. The nodes are first
- * asked which routes are failing, which is usually none.
- */
-export async function observedRoutes(
+/** First asks the nodes which routes are failing, which is cheap enough to be polled. */
+async function countersOfFailing(
   deps: ControlDeps,
-  caller: Caller,
-): Promise<ListRoutesResponse> {
-  const { routes, nodes } = deps.store.view(tx => storedStatus(deps, tx, ALL_ROUTES, caller))
-  const serving = nodes.filter(({ state }) => state === 'serving').slice(0, NODES_MAX)
+  nodes: readonly RouteNodeStatus[],
+  routes: readonly RouteStatus[],
+): Promise<{ nodes: readonly RouteNodeStatus[]; counters: readonly RouteCounters[] }> {
+  const nodeIds = nodes.flatMap(({ state, nodeId }) => (state === 'serving' ? nodeId : []))
   const countersOf = async (ownerIds: readonly string[]): Promise<readonly RouteCounters[]> => {
-    const nodeIds = serving.map(({ nodeId }) => nodeId)
-    const { samples } = await sampleCounters(deps, nodeIds, ownerIds, ownerIds.length === 0)
+    const asked = nodeIds.slice(0, NODES_MAX)
+    const { samples } = await sampleCounters(deps, asked, ownerIds, ownerIds.length === 0)
     return [...samples.values()].flatMap(({ counters }) => counters)
   }
   const failing = new Set((await countersOf([])).map(({ routeId }) => routeId))
-  const ownerIds = routes.filter(({ id }) => failing.has(id)).map(({ ownerId }) => ownerId)
-  if (ownerIds.length === 0) return { routes, nodes }
-  const byRoute = groupBy(await countersOf([...new Set(ownerIds)]), ({ routeId }) => routeId)
-  return deps.store.view(tx => ({
-    routes: routes.map(route => withResponses(tx, route, byRoute.get(route.id) ?? [])),
-    nodes,
-  }))
+  const ownerIds = new Set(routes.filter(({ id }) => failing.has(id)).map(({ ownerId }) => ownerId))
+  return { nodes, counters: ownerIds.size === 0 ? [] : await countersOf([...ownerIds]) }
 }
 
 function storedStatus(

@@ -15,10 +15,14 @@ export function withResponses(
   tx: Pick<ReadTx, 'get'>,
   route: RouteStatus,
   counters: readonly RouteCounters[],
+  nowMs: number,
 ): RouteStatus {
   if (route.state !== 'serving') return route
   const own = counters.filter(({ routeId }) => routeId === route.id)
-  const problem = authProblem(route, own) ?? taskProblem(tx, route, own)
+  // An update may have corrected the route's auth settings without replacing a task.
+  const ageMs = nowMs - (tx.get('service', route.ownerId)?.meta?.updatedAtMs ?? -Infinity)
+  const sinceUpdate = own.filter(({ idleMs = Infinity }) => idleMs < ageMs)
+  const problem = authProblem(route, sinceUpdate) ?? taskProblem(tx, route, own)
   return problem ? { ...route, state: 'failing', problems: [problem, ...route.problems] } : route
 }
 

@@ -39,6 +39,8 @@ t.test('a route is listed while its latest responses are all errors', async t =>
   )
   latest.set('n1', { failureStreak: 5, idleMs: 2_000 })
   t.strictSame(await codes(), ['route-failing'])
+  const list = listRoutes(deps, make(v1.ListRoutesRequest, {}), caller)
+  t.match((await Promise.all([list, world.run(1_000)]))[0].routes, [{ state: 'failing' }])
   latest.set('n2', { failureStreak: 0, idleMs: 1_000 })
   t.strictSame(await codes(), [], 'a later success on another node ends it')
 })

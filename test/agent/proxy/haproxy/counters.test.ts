@@ -80,7 +80,7 @@ t.test('a route is failing while its latest responses are all errors', async t =
       parseStats(`# pxname,svname,stot,hrsp_2xx,eresp\nb,task,${good + bad},${good},${bad}`),
     )
     const counters = nodes.flatMap(ledger => ledger.countersOf('r') ?? [])
-    return withResponses(tx, make(v1.RouteStatus, { id: 'r', state: 'serving' }), counters)
+    return withResponses(tx, make(v1.RouteStatus, { id: 'r', state: 'serving' }), counters, 0)
   }
   t.equal(after(0, 10, 5).state, 'serving')
   t.equal(after(0, 10, 6).state, 'serving')
@@ -92,14 +92,15 @@ t.test('a route is failing while its auth service does not respond', async t => 
   const clock = new SimClock()
   const ledger = new RouteLedger(clock)
   ledger.assign(backends('r', 'task'))
-  const tx = { get: () => undefined } as unknown as ReadTx
+  const meta = { updatedAtMs: 0 }
+  const tx = { get: (kind: string) => (kind === 'service' ? { meta } : undefined) } as ReadTx
   const after = (good: number, bad: number, features = ['forward auth']) => {
     clock.advance(15_000)
     const header = '# pxname,svname,stot,hrsp_2xx,hrsp_5xx'
     const rows = `b,task,${good},${good},0\nb,BACKEND,${good + bad},${good},${bad}`
     ledger.record(parseStats(`${header}\n${rows}`))
     const route = make(v1.RouteStatus, { id: 'r', state: 'serving', features })
-    return withResponses(tx, route, [ledger.countersOf('r')!])
+    return withResponses(tx, route, [ledger.countersOf('r')!], clock.now())
   }
   t.equal(after(5, 1).state, 'serving')
   t.match(after(5, 4), {
@@ -107,6 +108,8 @@ t.test('a route is failing while its auth service does not respond', async t => 
     problems: [{ reason: /forward authentication: the last 3 requests/, next: /port/ }],
   })
   t.equal(after(5, 4, []).state, 'serving')
+  meta.updatedAtMs = clock.now()
+  t.equal(after(5, 4).state, 'serving', 'an update may have corrected the route')
   t.equal(after(6, 4).state, 'serving')
   ledger.assign(backends('r'))
   ledger.assign(backends('r', 'task'))
