@@ -3,8 +3,8 @@ import { humanDuration } from '../../services/format/duration.ts'
 import { nextTick } from '../../services/schedule/ticks.ts'
 
 /** Returns the time of the next scheduled run in Unix ms, or undefined if there is no schedule. */
-export function nextRunMs({ spec, runs }: Service): number | undefined {
-  return spec?.schedule && runs ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
+export function nextRunMs({ spec, runs, stopped }: Service): number | undefined {
+  return spec?.schedule && runs && !stopped ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
 }
 
 /** Formats the next run, e.g. ` · next run in 3 hours`. Empty if there is no schedule. */

@@ -136,7 +136,7 @@ function pauseFinding(service: Service, name: string): Finding | undefined {
   return {
     code,
     message: `has ${isRollback(service) ? 'a rollback' : 'an update'} that was paused because tasks failed`,
-    remedy: `fix the cause and update the service again, or run: ${resume}`,
+    remedy: `find the cause with: skein why ${name}; then update the service again, or run: ${isRollback(service) ? resume : `skein service rollback ${name}`}`,
     output: [pauseText(service)],
   }
 }
@@ -165,7 +165,7 @@ function isUnhealthy(task: Task, nodes: NodesById): boolean {
   return isKnown && state === TaskState.RUNNING && container?.health === 'unhealthy'
 }
 
-/** Counts the slots that have no task which is running or can be expected to start. */
+/** Counts the slots that have no task which is running, has finished, or is expected to start. */
 function missingTasks(
   service: Service,
   slots: readonly Slot[],
@@ -174,8 +174,13 @@ function missingTasks(
 ): number {
   const { spec, meta } = effectiveService(service)
   if (!spec) return 0
+  // A service that clients connect to is not meant to exit, even with code 0.
+  const mayFinish = spec.routes.length === 0 && !spec.endpoint?.ports.length
+  const hasFinished = (slot: Slot): boolean =>
+    mayFinish && abandonedTask(service, slot, nodes)?.status?.state === TaskState.COMPLETE
   if (spec.mode !== 'replicated')
     return slots.filter(slot => {
+      if (hasFinished(slot)) return false
       const last = slot.some(isDesired) ? undefined : abandonedTask(service, slot, nodes)
       return (
         last && observedState(last) !== TaskState.SHUTDOWN && acceptsTasks(nodes.get(last.nodeId))
@@ -186,7 +191,9 @@ function missingTasks(
   // After a stack has been started, a suspended slot is only waiting for its dependencies.
   const covered = slots.filter(
     slot =>
-      slot.at(-1)?.leaving?.suspended || slot.some(task => isDesired(task) && !isOverdue(task)),
+      slot.at(-1)?.leaving?.suspended ||
+      hasFinished(slot) ||
+      slot.some(task => isDesired(task) && !isOverdue(task)),
   )
   const missing = spec.replicated.replicas - covered.length
   const isJustScaled = nowMs - (meta?.updatedAtMs ?? 0) < SETTLE_MS

@@ -6,6 +6,7 @@ import { make } from '../../../proto/codec.ts'
 import {
   MountType,
   NodeAvailability,
+  PublishMode,
   RestartCondition,
   type Service,
   TaskState,
@@ -137,6 +138,24 @@ t.test('a task that never starts is missing after ten minutes', async t => {
   await w.run(590_000)
   t.same(await during(w, 20_000), ['', 'replicas-missing web'])
 })
+
+for (const mode of [replicated(1), { global: {} }])
+  t.test(`a ${Object.keys(mode)} one-off service is a problem only if it failed`, async t => {
+    const w = await aWorld(t, ['n1'])
+    w.agent('n1').outcome = ({ serviceName }) =>
+      serviceName === 'bad' ? TaskState.FAILED : TaskState.COMPLETE
+    for (const [name, condition] of [
+      ['never', RestartCondition.NONE],
+      ['on-failure', RestartCondition.ON_FAILURE],
+      ['bad', RestartCondition.NONE],
+    ] as const)
+      await w.create(aService(name, { ...mode, task: aTaskSpec({ restart: { condition } }) }))
+    const task = aTaskSpec({ restart: { condition: RestartCondition.NONE } })
+    const endpoint = { ports: [{ target: 80, published: 80, mode: PublishMode.HOST }] }
+    await w.create(aService('site', { ...mode, task, endpoint }))
+    await w.run(6_000)
+    t.same(await during(w, 10_000), ['replicas-missing bad,replicas-missing site'])
+  })
 
 t.test('a job is a problem only if its last run failed', async t => {
   const w = await aWorld(t, ['n1'])
