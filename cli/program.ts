@@ -205,9 +205,15 @@ function unknownCommandError(
     word,
     known.map(({ name }) => name),
   )
+  // A command of that very name is a better guess: `stack restart` does not mean `stack start`.
+  const exact = TREE.flatMap(entry => {
+    if (!('children' in entry)) return entry.name === word ? `skein ${word}` : []
+    return findEntry(entry.children, word) ? `skein ${entry.name} ${word}` : []
+  })
+  const guess = exact.length === 1 ? exact[0] : near && [...path, near].join(' ')
   return usage(
     `unknown command: ${[...path, word].join(' ')}`,
-    ...(near === undefined ? [] : [`did you mean: ${[...path, near].join(' ')}`]),
+    ...(guess ? [`did you mean: ${guess}`] : []),
     `${path.join(' ')} --help`,
   )
 }

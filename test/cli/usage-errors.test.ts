@@ -24,6 +24,8 @@ t.test('reports an unknown command or option and suggests the closest match', as
     'service lss',
     /unknown command: skein service lss\n {2}next {3}did you mean: skein service ls\n/,
   )
+  await wrong('stack restart shop', /did you mean: skein restart\n/)
+  await wrong('stop shop', /did you mean: skein stack stop\n/)
   await wrong('service list extra', /too many arguments[^\n]*\n {2}next {3}skein service ls --help/)
   await wrong(
     'service create',
