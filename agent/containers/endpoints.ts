@@ -4,10 +4,10 @@ import { asObject, type JsonObject } from '../../runtime/json.ts'
 import type { Task } from '../../proto/index.ts'
 import { clusterNetworks } from '../../services/docker/containers/read-run.ts'
 import { endpointsOf } from '../../services/docker/containers/replacement.ts'
+import { atLeast } from '../../services/docker/api-compat.ts'
 import {
   ALL_NETWORKS_API,
   GATEWAY_PRIORITY_API,
-  atLeast,
   connectBodies,
   connectBody,
   endpointsConfig,

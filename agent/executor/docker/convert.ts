@@ -5,6 +5,7 @@ import type { ContainerSpec, GenericResource, Task } from '../../../proto/index.
 import { StatusError } from '../../../runtime/errors.ts'
 import { visitFields } from '../../../services/container/walk.ts'
 import type { Json } from '../../../services/docker/json.ts'
+import { atLeast } from '../../../services/docker/api-compat.ts'
 import type { EngineAttachment, TaskNetworking } from '../../network/types.ts'
 import type { FileMount } from '../files.ts'
 import type { ConnectBody, CreateBody, EndpointBody, MountBody } from './body.ts'
@@ -112,13 +113,6 @@ export function containerSpec(task: Task): ContainerSpec {
 /** Returns the time between the stop signal and the kill, in seconds, rounded up. */
 export function stopTimeoutSeconds(spec: ContainerSpec): number {
   return Math.ceil((spec.stopGraceMs ?? STOP_GRACE_MS) / 1_000)
-}
-
-/** Whether API version `have` (for example `1.44`) is at least `want`. */
-export function atLeast(have: string, want: string): boolean {
-  const [haveMajor = 0, haveMinor = 0] = have.split('.').map(Number)
-  const [wantMajor = 0, wantMinor = 0] = want.split('.').map(Number)
-  return haveMajor > wantMajor || (haveMajor === wantMajor && haveMinor >= wantMinor)
 }
 
 /**

@@ -3,8 +3,8 @@
 // source is prepared by subpaths.ts.
 import { StatusError } from '../../../runtime/errors.ts'
 import type { CreateBody, MountBody } from './body.ts'
-import { atLeast } from './convert.ts'
 import { SUBPATHS } from './labels.ts'
+import { atLeast } from '../../../services/docker/api-compat.ts'
 
 /** API version of Docker Engine 26. */
 export const SUBPATH_API = '1.45'

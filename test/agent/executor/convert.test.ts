@@ -3,11 +3,12 @@
 // Method: set one field at a time on a minimal task, and check that unset fields are absent.
 import t from 'tap'
 import type { TaskNetworking } from '../../../agent/network/types.ts'
-import { atLeast, connectBodies, createBody } from '../../../agent/executor/docker/convert.ts'
+import { connectBodies, createBody } from '../../../agent/executor/docker/convert.ts'
 import type { FileMount } from '../../../agent/executor/files.ts'
 import { boundPorts, routablePorts } from '../../../agent/executor/docker/ports.ts'
 import { type MountInit, MountType, PortProtocol, PublishMode } from '../../../proto/index.ts'
 import { aTask } from '../builders.ts'
+import { atLeast } from '../../../services/docker/api-compat.ts'
 
 type TaskInit = NonNullable<Parameters<typeof aTask>[0]>
 type SpecInit = NonNullable<TaskInit['spec']>

@@ -9,12 +9,8 @@ import {
   toApiVersion,
 } from '../../../services/docker/api-compat.ts'
 
-const isBefore =
-  (minor: number) =>
-  (version: string): boolean =>
-    minor < Number(version.split('.')[1])
 const read = (minor: number, path: string, json: unknown): unknown =>
-  toApiVersion(json, path, isBefore(minor))
+  toApiVersion(json, path, `1.${minor}`)
 
 t.test('old CLIs can list untagged images', async t => {
   const today = [{ Id: 'a', RepoTags: [], RepoDigests: [], Size: 7, Containers: 2 }]
@@ -60,9 +56,9 @@ t.test('passes through responses that are the same in every API version', async 
 t.test('a prune by an old client includes named volumes', async t => {
   const filters = encodeURIComponent('{"label":["a"]}')
   const asked = new URLSearchParams(
-    translateRequestPath(`/volumes/prune?filters=${filters}`, isBefore(41)).split('?')[1],
+    translateRequestPath(`/volumes/prune?filters=${filters}`, '1.41').split('?')[1],
   )
   t.same(JSON.parse(asked.get('filters') ?? ''), { label: ['a'], all: ['true'] })
-  t.equal(translateRequestPath('/volumes/prune', isBefore(42)), '/volumes/prune')
-  t.equal(translateRequestPath('/images/prune?a=1', isBefore(24)), '/images/prune?a=1')
+  t.equal(translateRequestPath('/volumes/prune', '1.42'), '/volumes/prune')
+  t.equal(translateRequestPath('/images/prune?a=1', '1.24'), '/images/prune?a=1')
 })

@@ -7,8 +7,8 @@ import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { forward, protocolOf } from '../engines/forward.ts'
 import { type DockerRoute, route } from '../router.ts'
-import { atLeast } from '../wire/versions.ts'
 import { locateContainer } from './owner.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
 
 /**
  * Before this API version, a WebSocket is always attached to the container's stdin, regardless of

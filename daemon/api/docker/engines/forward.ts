@@ -12,7 +12,7 @@ import {
 import { type HttpResponse, ok } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
-import { isBefore, pathAt, withQuery } from './request.ts'
+import { pathAt, withQuery } from './request.ts'
 
 /** Response headers that this server sets itself. */
 const OWN_HEADERS = new Set(['api-version', 'docker-experimental', 'ostype', 'server', 'date'])
@@ -46,7 +46,7 @@ export async function forward(
   if (call.method !== 'GET' || response.status !== 200 || !variesByApiVersion(path))
     return streamed(response)
   const json = tryParseJson(await readResponseText(response.output))
-  return ok(toApiVersion(json, path, isBefore(call.version)))
+  return ok(toApiVersion(json, path, call.version))
 }
 
 /**

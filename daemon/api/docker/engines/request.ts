@@ -4,14 +4,18 @@ import { tryParseJson } from '../../../../runtime/json.ts'
 import type { Node } from '../../../../proto/index.ts'
 import { yieldToEventLoop } from '../../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../../runtime/errors.ts'
-import { translateRequestPath, toApiVersion } from '../../../../services/docker/api-compat.ts'
+import {
+  translateRequestPath,
+  toApiVersion,
+  atLeast,
+} from '../../../../services/docker/api-compat.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { isConnected } from '../../../../services/model/node.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { type EngineHttpRequest, readResponseText } from '../../../engine/http.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
-import { atLeast, versionFor } from '../wire/versions.ts'
+import { versionFor } from '../wire/versions.ts'
 
 /**
  * Default timeout for a node's response. Nodes that time out are omitted from the result and
@@ -60,18 +64,12 @@ export function pathAt(node: Node, version: string, path: string): string {
     throw new StatusError('InvalidArgument', `invalid name in the path ${path.slice(0, 100)}`)
   const negotiated = versionFor(node.description?.engine, version)
   const isRaised = !atLeast(version, negotiated)
-  return `/v${negotiated}${isRaised ? translateRequestPath(path, isBefore(version)) : path}`
+  return `/v${negotiated}${isRaised ? translateRequestPath(path, version) : path}`
 }
 
 export function withQuery(path: string, query: URLSearchParams): string {
   return query.size === 0 ? path : `${path}?${query.toString()}`
 }
-
-/** Whether a client's API version is older than `other`. */
-export const isBefore =
-  (version: string) =>
-  (other: string): boolean =>
-    !atLeast(version, other)
 
 /**
  * Sends a request to a node's engine and reads the response.
@@ -103,7 +101,7 @@ export async function requestNode(
     if (text.length > LARGE_RESPONSE) await yieldToEventLoop(clock)
     const parsed = tryParseJson(text)
     const isFormed = method === 'GET' && status === 200
-    const json = isFormed ? toApiVersion(parsed, path, isBefore(version)) : parsed
+    const json = isFormed ? toApiVersion(parsed, path, version) : parsed
     return { node, status, json, headers }
   } catch (error) {
     if (!limit.signal.aborted || signal.aborted) throw error

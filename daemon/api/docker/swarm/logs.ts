@@ -16,7 +16,7 @@ import type { DockerApiCall } from '../call.ts'
 import { OutletQueue } from './outlet-queue.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { STDERR, STDOUT, errorOutput, framed } from '../../../../services/docker/output-frames.ts'
-import { atLeast } from '../wire/versions.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
 
 const NEWLINE = Buffer.from('\n')
 /** Starting with this API version, the content type indicates whether the stream is multiplexed. */

@@ -15,12 +15,12 @@ import {
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { modeName } from '../../../../services/model/service.ts'
 import { countReplicas } from '../../../../services/status/replicas.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
 import { created, done, ok, okList } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import { type DockerApiCall, outOfSequence } from '../call.ts'
 import type { RemovedTaskCache } from './leaving-tasks.ts'
 import { type DockerRoute, route } from '../router.ts'
-import { atLeast } from '../wire/versions.ts'
 
 const FILTERS = ['id', 'label', 'mode', 'name', 'runtime'] as const
 const NAME_LETTERS = 'abcdefghijklmnopqrstuvwxyz'

@@ -5,11 +5,11 @@ import { clusterObject } from '../../../../services/docker/swarm/cluster.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { isServing } from '../../../../services/model/task.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
 import { requestAllNodes, isUp, tryRead } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { type LocalNodeInfo, isManager } from '../swarm/state.ts'
-import { atLeast } from '../wire/versions.ts'
 
 /**
  * Matches the engine's warning that bridge traffic is not filtered. The warning does not apply to

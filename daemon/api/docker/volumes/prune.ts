@@ -8,12 +8,12 @@ import {
 } from '../../../../services/docker/swarm/write-volume.ts'
 import { SET_ASIDE_LABEL } from '../../../../services/model/set-aside.ts'
 import { isWorkspace } from '../../../../services/model/workspace-volume.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import { type NodeResponse, requestNode } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { pruneEach } from '../engines/prune.ts'
-import { atLeast } from '../wire/versions.ts'
 import { knownVolumes } from './known.ts'
 
 const KEEPS_NAMED_API = '1.42'

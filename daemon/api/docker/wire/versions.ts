@@ -1,4 +1,5 @@
 import { StatusError } from '../../../../runtime/errors.ts'
+import { atLeast } from '../../../../services/docker/api-compat.ts'
 
 /**
  * The range of supported API versions. A request path without a version prefix uses the newest
@@ -16,11 +17,6 @@ const LEAST_OFFERED = '1.47'
 export interface EngineVersions {
   readonly apiVersion: string
   readonly minApiVersion: string
-}
-
-/** Whether `version` ("1.41") is at least `other`. */
-export function atLeast(version: string, other: string): boolean {
-  return orderOf(version) >= orderOf(other)
 }
 
 /**
@@ -45,11 +41,6 @@ export function splitVersion(path: string): { readonly version: string; readonly
     )
   }
   return { version, rest }
-}
-
-function orderOf(version: string): number {
-  const [major = '0', minor = '0'] = version.split('.')
-  return Number(major) * 10_000 + Number(minor)
 }
 
 /** Clamps the client's API version to the range that the engine supports. */
