@@ -142,8 +142,8 @@ export class Agent {
       objects: this.#objects,
       address: () => this.#describer.description.dataPathAddress,
       describe: () => this.describe(),
-      reportUnreachable: peers => this.#describer.setUnreachablePeers(peers),
-      confirmLeases: ids => this.#describer.setVolumeLeases(ids),
+      reportUnreachable: peers => this.#describer.set({ unreachablePeers: peers }),
+      confirmLeases: ids => this.#describer.set({ volumeLeaseIds: ids }),
     })
     const usage =
       deps.measure &&
@@ -251,7 +251,7 @@ export class Agent {
     try {
       await this.#worker.fencer.release()
       const stored = new Promise<void>(resolve => (this.#onReleaseStored = resolve))
-      this.#describer.setLeaseReleased()
+      this.#describer.set({ leaseReleased: true })
       await withTimeout(clock, RELEASE_MS, 'notifying the managers', stored)
     } catch (error) {
       log.warn('failed to release the lease; volumes may not fail over', {
@@ -381,7 +381,7 @@ export class Agent {
       problems.length > 0 ? 'this node cannot start tasks' : 'this node can start tasks again',
       { problems },
     )
-    this.#describer.setProblems(problems)
+    this.#describer.set({ problems })
   }
 
   #described(description: NodeDescription): void {

@@ -3,12 +3,11 @@
 // addresses.
 import { equal } from '../runtime/equal.ts'
 import { make } from '../proto/codec.ts'
-import { type NodeDescription, type UnreachablePeer, v1 } from '../proto/index.ts'
+import { type NodeDescription, v1 } from '../proto/index.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop, type LoopContext } from '../runtime/loop.ts'
 import type { NodeProxy } from './proxy/types.ts'
-import type { NodeProblem } from './readiness.ts'
 import type { Executor } from './executor/types.ts'
 
 /** Interval between refreshes of the node's description. */
@@ -41,6 +40,12 @@ export type HostDescription = Pick<
   | 'sshPorts'
 >
 
+/** The parts of the node's description that the agent itself determines. */
+type AgentDescription = Pick<
+  NodeDescription,
+  'leaseReleased' | 'problems' | 'unreachablePeers' | 'volumeLeaseIds'
+>
+
 export interface DescriberDeps extends LoopContext {
   readonly executor: Pick<Executor, 'describe'>
   readonly proxy?: Pick<NodeProxy, 'condition'> | undefined
@@ -61,10 +66,7 @@ export class Describer {
   readonly #sources: readonly Source[]
   #engine: NodeDescription = make(v1.NodeDescription, {})
   #host: Partial<HostDescription> = {}
-  #problems: readonly NodeProblem[] = []
-  #volumeLeaseIds: readonly string[] = []
-  #unreachablePeers: readonly UnreachablePeer[] = []
-  #isLeaseReleased = false
+  #own: AgentDescription = { problems: [], volumeLeaseIds: [], unreachablePeers: [] }
   #description = this.#engine
 
   constructor(deps: DescriberDeps) {
@@ -109,23 +111,8 @@ export class Describer {
     for (const { loop } of this.#sources) loop.trigger()
   }
 
-  setProblems(problems: readonly NodeProblem[]): void {
-    this.#problems = problems
-    this.#update()
-  }
-
-  setVolumeLeases(ids: readonly string[]): void {
-    this.#volumeLeaseIds = ids
-    this.#update()
-  }
-
-  setLeaseReleased(): void {
-    this.#isLeaseReleased = true
-    this.#update()
-  }
-
-  setUnreachablePeers(peers: readonly UnreachablePeer[]): void {
-    this.#unreachablePeers = peers
+  set(fields: Partial<AgentDescription>): void {
+    this.#own = { ...this.#own, ...fields }
     this.#update()
   }
 
@@ -139,14 +126,8 @@ export class Describer {
   }
 
   #update(): void {
-    const own = {
-      problems: this.#problems,
-      volumeLeaseIds: this.#volumeLeaseIds,
-      ...(this.#isLeaseReleased && { leaseReleased: true }),
-    }
     const proxy = this.#deps.proxy?.condition() ?? null
-    const unreachablePeers = this.#unreachablePeers
-    const description = { ...this.#engine, ...this.#host, ...own, proxy, unreachablePeers }
+    const description = { ...this.#engine, ...this.#host, ...this.#own, proxy }
     if (equal(description, this.#description)) return
     this.#description = description
     this.#deps.changed(description)
