@@ -175,8 +175,8 @@ export class Agent {
       assignments: assignments => this.#assignments(assignments),
       acknowledged: tablesVersion => this.#worker.acknowledged(tablesVersion),
       quorumConfirmed: () => this.#worker.fencer.quorumConfirmed(),
-      knownTables: () => this.#worker.knownTables(),
-      knownRoutes: () => this.#worker.knownRoutes(),
+      knownTables: () => this.#worker.tables.known(),
+      knownRoutes: () => this.#worker.tables.knownRoutes(),
       reported: sequence => this.#reporter.acknowledge(sequence),
       stream: (request, address) => this.#streams.serve(request, address),
       node: node => this.#node(node),
@@ -328,7 +328,7 @@ export class Agent {
 
   #closed(): void {
     this.#send = undefined
-    this.#worker.sessionClosed()
+    this.#worker.tables.sessionClosed()
     this.#reporter.detach()
   }
 
@@ -358,7 +358,7 @@ export class Agent {
    */
   async #acknowledge(): Promise<void> {
     if (!this.#send) return
-    const { revision, problems, behind } = this.#worker.applied()
+    const { revision, problems, behind } = this.#worker.tables.applied()
     if (revision !== undefined) {
       const applied = { revision, problems }
       const text = JSON.stringify(applied)

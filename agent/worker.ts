@@ -1,12 +1,5 @@
 import { make } from '../proto/codec.ts'
-import {
-  type Assignments,
-  type ContainerStatus,
-  type KnownTables,
-  type Task,
-  TaskState,
-  v1,
-} from '../proto/index.ts'
+import { type Assignments, type ContainerStatus, type Task, TaskState, v1 } from '../proto/index.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop } from '../runtime/loop.ts'
 import { writtenVolumes } from '../services/model/task-shutdown.ts'
@@ -23,7 +16,7 @@ import type { ObjectStore } from './objects.ts'
 import type { Reporter } from './reporter.ts'
 import { Fencer } from './fencer.ts'
 import { StrayContainers } from './strays.ts'
-import { type AppliedTables, TableKeeper, type TableKeeperDeps } from './tables/table-keeper.ts'
+import { TableKeeper, type TableKeeperDeps } from './tables/table-keeper.ts'
 import { TaskJournal } from './task-journal.ts'
 import { earlierWriter, matchesObservation, unlessOrphaned } from './task/node-tasks.ts'
 import { TaskManager } from './task/task-manager.ts'
@@ -61,10 +54,10 @@ interface Entry {
  */
 export class Worker {
   readonly fencer: Fencer
+  readonly tables: TableKeeper
   readonly #deps: WorkerDeps
   readonly #journal: TaskJournal
   readonly #reconcileLoop: Loop
-  readonly #tables: TableKeeper
   readonly #entries = new Map<string, Entry>()
   readonly #strays: StrayContainers
   /**
@@ -91,7 +84,7 @@ export class Worker {
       everyMs: RECONCILE_MS,
     })
     this.#strays = new StrayContainers(deps)
-    this.#tables = new TableKeeper(deps)
+    this.tables = new TableKeeper(deps)
     this.fencer = new Fencer(deps, () => Array.from(this.#entries.values(), each => each.manager))
   }
 
@@ -102,7 +95,7 @@ export class Worker {
   async start(): Promise<void> {
     const { storage, executor, reporter } = this.#deps
     await this.fencer.load()
-    await this.#tables.start()
+    await this.tables.start()
     for (const task of await storage.loadTasks()) {
       reporter.report(task)
       this.#add(task, true).poke()
@@ -124,7 +117,7 @@ export class Worker {
     this.#unwatch?.()
     await Promise.all([this.fencer.stop(), this.#reconcileLoop.stop()])
     await Promise.all([...this.#entries.values()].map(({ manager }) => manager.stop()))
-    await this.#tables.stop()
+    await this.tables.stop()
     await this.#journal.settled()
   }
 
@@ -141,26 +134,14 @@ export class Worker {
 
   /** Reconfigures the networks if the node's data-path address has changed. */
   checkAddress(): void {
-    if (!this.#stopped) this.#tables.checkAddress()
+    if (!this.#stopped) this.tables.checkAddress()
   }
 
   /** Called when a session opens. The first assignments in a session must be a complete set. */
   sessionOpened(): void {
     this.#revision = undefined
-    this.#tables.sessionOpened()
+    this.tables.sessionOpened()
     this.#reconcileLoop.trigger()
-  }
-
-  sessionClosed(): void {
-    this.#tables.sessionClosed()
-  }
-
-  knownTables(): KnownTables | undefined {
-    return this.#tables.known()
-  }
-
-  knownRoutes(): string | undefined {
-    return this.#tables.knownRoutes()
   }
 
   /**
@@ -170,7 +151,7 @@ export class Worker {
   apply(assignments: Assignments): boolean {
     const { complete, appliesTo, revision } = assignments
     if (!complete && (this.#revision === undefined || appliesTo !== this.#revision)) return false
-    if (!this.#tables.apply(assignments)) return false
+    if (!this.tables.apply(assignments)) return false
     this.#revision = revision
     this.#deps.reporter.slowDown(assignments.reportWithinMs)
     this.#deps.objects.apply(assignments)
@@ -193,7 +174,7 @@ export class Worker {
   acknowledged(tablesVersion: number): void {
     if (this.#revision === undefined) return
     this.fencer.renew()
-    this.#tables.setVersion(tablesVersion)
+    this.tables.setVersion(tablesVersion)
   }
 
   /**
@@ -202,11 +183,7 @@ export class Worker {
    */
   stopTasks(): void {
     for (const { manager } of this.#entries.values()) manager.fence()
-    this.#tables.apply(make(v1.Assignments, { complete: true }))
-  }
-
-  applied(): AppliedTables {
-    return this.#tables.applied()
+    this.tables.apply(make(v1.Assignments, { complete: true }))
   }
 
   hasVanishedContainer(): Promise<boolean> {
@@ -232,7 +209,7 @@ export class Worker {
 
   #add(task: Task, isRestored = false): TaskManager {
     const { clock, random, executor, objects, log, metrics } = this.#deps
-    this.#tables.taskAdded(task)
+    this.tables.taskAdded(task)
     const manager = new TaskManager(task, {
       clock,
       random,
@@ -252,7 +229,7 @@ export class Worker {
     const { reporter, metrics, log } = this.#deps
     reporter.report(task)
     this.fencer.statusChanged(entry.manager)
-    this.#tables.taskChanged(task)
+    this.tables.taskChanged(task)
     const { state, error } = task.status
     metrics.transition(state)
     if (state === TaskState.FAILED || state === TaskState.REJECTED) {
@@ -304,7 +281,7 @@ export class Worker {
    */
   #disown(id: string, manager: TaskManager): void {
     this.#entries.delete(id)
-    this.#tables.taskRemoved(id)
+    this.tables.taskRemoved(id)
     this.#deps.reporter.forget(id)
     this.#inBackground(manager.stop().then(() => this.#journal.remove(id)))
   }
@@ -313,7 +290,7 @@ export class Worker {
     const entry = this.#entries.get(id)
     if (!entry || entry.dropped) return
     entry.dropped = true
-    this.#tables.taskRemoved(id)
+    this.tables.taskRemoved(id)
     this.#deps.reporter.forget(id)
     this.#inBackground(
       entry.manager.remove().then(async () => {

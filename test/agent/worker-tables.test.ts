@@ -26,19 +26,23 @@ t.test('changes update the network tables, and are acknowledged by session revis
     }),
   )
   t.equal(on.networks.states.at(-1)?.networks.get('net')?.endpoints.length, 1)
-  t.equal(on.worker.applied().revision, undefined, 'the kernel has not applied any revision yet')
+  t.equal(
+    on.worker.tables.applied().revision,
+    undefined,
+    'the kernel has not applied any revision yet',
+  )
   on.networks.revision = on.networks.states[0]?.revision ?? 0
-  t.equal(on.worker.applied().revision, 1)
+  t.equal(on.worker.tables.applied().revision, 1)
   on.networks.revision = on.networks.states.at(-1)?.revision ?? 0
   on.worker.apply(anAssignment({ appliesTo: 2, revision: 3, tasks: [aTask()] }))
   t.equal(
-    on.worker.applied().revision,
+    on.worker.tables.applied().revision,
     3,
     'a message without networks does not wait for the kernel',
   )
   on.worker.sessionOpened()
   t.equal(
-    on.worker.applied().revision,
+    on.worker.tables.applied().revision,
     undefined,
     'a revision from an older session is not reported',
   )
@@ -56,15 +60,15 @@ t.test(
   'tables are resent in a new session only if they differ from the managers’ tables',
   async t => {
     const n1 = await node()
-    t.equal(n1.worker.knownTables(), undefined)
+    t.equal(n1.worker.tables.known(), undefined)
     const endpoints = ['a', 'b'].map(taskId => ({ taskId, address: `10.0.0.${taskId}` }))
     const table = make(v1.NetworkTable, { networkId: 'back', endpoints })
     n1.worker.acknowledged(6)
-    t.equal(n1.worker.knownTables(), undefined, 'nothing was received in this session')
+    t.equal(n1.worker.tables.known(), undefined, 'nothing was received in this session')
     n1.worker.apply({ ...complete([]), networks: [table] })
     n1.worker.acknowledged(7)
     n1.worker.acknowledged(0)
-    t.same(n1.worker.knownTables(), { version: 7, networks: ['back'] })
+    t.same(n1.worker.tables.known(), { version: 7, networks: ['back'] })
 
     const resumed = (sum: number): Assignments => ({
       ...complete([]),
@@ -75,10 +79,10 @@ t.test(
     n1.worker.sessionOpened()
     t.ok(n1.worker.apply(resumed(tableSum(table.endpoints))))
     t.same(n1.networks.states.at(-1)?.networks.get('back'), table)
-    t.same(n1.worker.knownTables(), { version: 7, networks: ['back'] })
+    t.same(n1.worker.tables.known(), { version: 7, networks: ['back'] })
 
     n1.worker.sessionOpened()
     t.notOk(n1.worker.apply(resumed(tableSum([]))))
-    t.equal(n1.worker.knownTables(), undefined, 'the next session repeats them')
+    t.equal(n1.worker.tables.known(), undefined, 'the next session repeats them')
   },
 )
