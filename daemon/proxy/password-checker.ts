@@ -1,11 +1,10 @@
 // Keeps the password checker (daemon/check-passwords.ts) running. Each daemon starts a new checker,
 // which replaces the previous one, so an upgrade also upgrades the checker.
-import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { connect } from 'node:net'
 import { join, resolve } from 'node:path'
 import { type HaproxyHost, PASSWORD_SOCKET } from '../../agent/proxy/haproxy/types.ts'
 import { messageOf } from '../../runtime/errors.ts'
+import { isListening } from '../../runtime/reachability.ts'
 import { findBinary, type HaproxyBuild } from './binary.ts'
 import { chooseSupervisor, type HaproxySupervisorDeps } from './supervisors.ts'
 
@@ -67,15 +66,4 @@ export function checkerCommand(dir: string, user?: HaproxyHost['user']): readonl
     : [resolve(import.meta.dirname, 'check-passwords.js')]
   const ids = user ? [String(user.uid), String(user.gid)] : []
   return [process.execPath, '--max-semi-space-size=1', '--v8-pool-size=1', ...program, dir, ...ids]
-}
-
-/** Needs no timeout, because connecting to a Unix socket succeeds or fails immediately. */
-async function isListening(path: string): Promise<boolean> {
-  const socket = connect(path)
-  const isConnected = await once(socket, 'connect').then(
-    () => true,
-    () => false,
-  )
-  socket.destroy()
-  return isConnected
 }
