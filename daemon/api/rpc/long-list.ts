@@ -4,6 +4,7 @@ import type { MethodDefinition } from '@grpc/grpc-js'
 import protobuf from 'protobufjs/minimal.js'
 import { type Clock, yieldToEventLoop } from '../../../runtime/clock.ts'
 import { mapInSlices } from '../../../runtime/pace.ts'
+import { chunks } from '../../../runtime/collections.ts'
 
 /** Lists of up to this many items are encoded in one step. */
 const SHORT = 100
@@ -35,7 +36,7 @@ export function encodeLongList(serialize: Serialize, response: unknown, clock: C
   if (long === undefined) return response
   const [field, list] = long as readonly [string, readonly unknown[]]
   const others = serialize({ ...(response as object), [field]: [] })
-  return encoded(others, slicesOf(list), slice => serialize({ [field]: slice }), clock)
+  return encoded(others, [...chunks(list, SLICE)], slice => serialize({ [field]: slice }), clock)
 }
 
 /**
@@ -53,12 +54,6 @@ async function encoded(
   // bytes.
   await yieldToEventLoop(clock)
   return new EncodedResponse(bytes)
-}
-
-function slicesOf(list: readonly unknown[]): readonly (readonly unknown[])[] {
-  const slices = []
-  for (let at = 0; at < list.length; at += SLICE) slices.push(list.slice(at, at + SLICE))
-  return slices
 }
 
 /** Wraps a serializer so that it passes already encoded responses through unchanged. */
