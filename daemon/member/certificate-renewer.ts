@@ -1,4 +1,4 @@
-import { Counter, Gauge, type Registry } from 'prom-client'
+import type { Counter, Registry } from 'prom-client'
 import type { Identity } from '../../agent/identity/identity.ts'
 import { planRenewal, type RenewalPlan } from '../../agent/identity/renewal.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -6,6 +6,7 @@ import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { Random } from '../../runtime/random.ts'
+import { instruments } from '../../runtime/instruments.ts'
 
 export interface CertificateRenewerDeps {
   readonly clock: Clock
@@ -49,21 +50,19 @@ export class CertificateRenewer {
     this.#deps = deps
     this.#jitter = deps.random.next()
     this.#loop = new Loop({ ...deps, name: 'certificate', pass: () => this.#pass() })
-    this.#renewals = new Counter({
-      name: 'skein_certificate_renewals_total',
-      help: "Number of attempts to renew this node's certificate, by result",
-      labelNames: ['result'],
-      registers: [deps.registry],
-    })
+    const { counter, gauge } = instruments(deps.registry)
+    this.#renewals = counter(
+      'skein_certificate_renewals_total',
+      "Number of attempts to renew this node's certificate, by result",
+      ['result'],
+    )
     for (const result of ['ok', 'failed']) this.#renewals.inc({ result }, 0)
-    new Gauge({
-      name: 'skein_certificate_expiry_timestamp_seconds',
-      help: "Expiry time of this node's certificate, in seconds since the Unix epoch",
-      registers: [deps.registry],
-      collect() {
-        this.set(deps.identity().expiresAtMs / 1_000)
-      },
-    })
+    gauge(
+      'skein_certificate_expiry_timestamp_seconds',
+      "Expiry time of this node's certificate, in seconds since the Unix epoch",
+      [],
+      self => self.set(deps.identity().expiresAtMs / 1_000),
+    )
   }
 
   start(): void {

@@ -1,5 +1,6 @@
-import { Gauge, collectDefaultMetrics, type Registry } from 'prom-client'
+import { collectDefaultMetrics, type Registry } from 'prom-client'
 import { VERSION } from '../version.ts'
+import { instruments } from '../../runtime/instruments.ts'
 
 /**
  * Default prom-client gauges that are named like counters. promtool rejects these names, and other
@@ -21,11 +22,7 @@ const LAG_SAMPLE_MS = 500
 export function processMetrics(registry: Registry): void {
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: LAG_SAMPLE_MS })
   for (const name of MISNAMED) registry.removeSingleMetric(name)
-  const build = new Gauge({
-    name: 'skein_build_info',
-    help: 'Build information of this process; the value is always 1',
-    labelNames: ['version', 'node_version'],
-    registers: [registry],
-  })
+  const help = 'Build information of this process; the value is always 1'
+  const build = instruments(registry).gauge('skein_build_info', help, ['version', 'node_version'])
   build.set({ version: VERSION, node_version: process.version }, 1)
 }

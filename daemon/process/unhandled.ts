@@ -1,6 +1,7 @@
-import { Counter, type Registry } from 'prom-client'
+import type { Counter, Registry } from 'prom-client'
 import { logBackgroundFailure } from '../../runtime/detach.ts'
 import type { Log } from '../../runtime/log.ts'
+import { instruments } from '../../runtime/instruments.ts'
 
 /**
  * Keeps the daemon running after an unhandled promise rejection. Such a rejection is always a bug,
@@ -15,9 +16,6 @@ export function surviveUnhandledRejections(log: Log, registry: Registry): void {
 }
 
 export function unhandledRejections(registry: Registry): Counter {
-  return new Counter({
-    name: 'skein_unhandled_rejections_total',
-    help: 'Unhandled promise rejections; the stack traces are in the log',
-    registers: [registry],
-  })
+  const help = 'Unhandled promise rejections; the stack traces are in the log'
+  return instruments(registry).counter('skein_unhandled_rejections_total', help)
 }
