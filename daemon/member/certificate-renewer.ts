@@ -1,17 +1,11 @@
 import type { Counter, Registry } from 'prom-client'
 import type { Identity } from '../../agent/identity/identity.ts'
 import { planRenewal, type RenewalPlan } from '../../agent/identity/renewal.ts'
-import type { Clock } from '../../runtime/clock.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import type { Log } from '../../runtime/log.ts'
-import { Loop } from '../../runtime/loop.ts'
-import type { Random } from '../../runtime/random.ts'
+import { Loop, type LoopContext } from '../../runtime/loop.ts'
 import { instruments } from '../../runtime/instruments.ts'
 
-export interface CertificateRenewerDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
+export interface CertificateRenewerDeps extends LoopContext {
   readonly registry: Registry
   readonly identity: () => Identity
   /** Returns the addresses (host:port) of the managers that renewal requests are sent to. */

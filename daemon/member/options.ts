@@ -1,20 +1,15 @@
 import type { Registry } from 'prom-client'
 import type { Identity } from '../../agent/identity/identity.ts'
 import type { Commands } from '../../agent/tools/commands.ts'
-import type { Clock } from '../../runtime/clock.ts'
 import type { Fs } from '../../runtime/fs.ts'
-import type { Log } from '../../runtime/log.ts'
-import type { Random } from '../../runtime/random.ts'
+import type { LoopContext } from '../../runtime/loop.ts'
 import type { EntryChecks } from '../doctor/finding.ts'
 import type { DaemonConfig } from '../options.ts'
 import type { StoredAddresses } from '../host/stored-addresses.ts'
 
-export interface NodeDeps {
+export interface NodeDeps extends LoopContext {
   readonly config: DaemonConfig
-  readonly clock: Clock
-  readonly random: Random
   readonly fs: Fs
-  readonly log: Log
   /** The runner for networking commands on the host. */
   readonly commands: Commands
   /** Runs the checks of `skein doctor` before the node enters a cluster. */

@@ -1,16 +1,10 @@
 import { unary } from '../../proto/call.ts'
-import type { Clock } from '../../runtime/clock.ts'
 import { type StatusError, messageOf, toStatusError } from '../../runtime/errors.ts'
-import type { Log } from '../../runtime/log.ts'
-import { Loop } from '../../runtime/loop.ts'
-import type { Random } from '../../runtime/random.ts'
+import { Loop, type LoopContext } from '../../runtime/loop.ts'
 import type { Dialer } from './dialer.ts'
 import type { ManagerRuntime } from './manager-runtime.ts'
 
-export interface RaftJoinerDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
+export interface RaftJoinerDeps extends LoopContext {
   readonly dialer: Dialer
   /** Returns the running manager, or undefined while the node is a worker. */
   readonly managing: () => ManagerRuntime | undefined

@@ -9,16 +9,13 @@ import {
   v1,
   type ContainerStatus,
 } from '../../../proto/index.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
-import type { Log } from '../../../runtime/log.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
-import type { Random } from '../../../runtime/random.ts'
 import type { BundleSource } from '../../../services/model/bundle.ts'
 import { containerName } from '../../../services/model/task.ts'
 import { UnpackedBundles } from '../../bundles/unpacked.ts'
@@ -63,17 +60,15 @@ import { markDeps } from './task-mounts.ts'
 import { TASK_ID } from './labels.ts'
 import { keepDiskRecords, requireRecordedDisks } from '../../containers/disks.ts'
 import { detach } from '../../../runtime/detach.ts'
+import type { LoopContext } from '../../../runtime/loop.ts'
 import { DefaultBridge } from '../../network/containers/default-bridge.ts'
 import { SharedNetworks } from '../../network/containers/shared-networks.ts'
 import { KernelExits } from './kernel-exits.ts'
 
 const SYNC_TIMEOUT_MS = 600_000
 
-export interface DockerExecutorDeps {
+export interface DockerExecutorDeps extends LoopContext {
   readonly docker: Dockerode
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
   readonly metrics: AgentMetrics
   readonly networks: NodeNetworks
   readonly privateFiles: PrivateFiles
