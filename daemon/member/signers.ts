@@ -1,5 +1,7 @@
 // Sends requests to external CAs over HTTPS. Both client and server authenticate with certificates
 // issued under the external CA's root.
+import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
 import { request } from 'node:https'
 import { isIP } from 'node:net'
 import { connect } from 'node:tls'
@@ -24,36 +26,25 @@ export function httpsSigners(
   }
   return {
     post: (url, body, { rootPem, timeoutMs }) =>
-      new Promise((resolve, reject) => {
-        const signal = AbortSignal.timeout(timeoutMs)
-        const failed = (error: unknown): void => reject(requestError(error, signal, timeoutMs))
+      within(timeoutMs, async signal => {
         const headers = {
           'content-type': 'application/json',
           'content-length': Buffer.byteLength(body),
         }
         // Disable the HTTP agent, so that connections are not reused with a different root or
         // client certificate.
-        const options = {
-          method: 'POST',
-          headers,
-          ca: rootPem,
-          ...clientCertificate(),
-          agent: false,
-          signal,
-        }
-        const sent = request(url, options, response => {
-          readBody(response, MAX_RESPONSE_BYTES, 'the response').then(
-            bytes => resolve({ status: response.statusCode ?? 0, body: bytes.toString('utf8') }),
-            failed,
-          )
+        const tls = { ca: rootPem, ...clientCertificate(), agent: false }
+        const response = await new Promise<IncomingMessage>((resolve, reject) => {
+          request(url, { method: 'POST', headers, ...tls, signal }, resolve)
+            .on('error', reject)
+            .end(body)
         })
-        sent.on('error', failed)
-        sent.end(body)
+        const bytes = await readBody(response, MAX_RESPONSE_BYTES, 'the response')
+        return { status: response.statusCode ?? 0, body: bytes.toString('utf8') }
       }),
 
     reach: (url, { rootPem, timeoutMs }) =>
-      new Promise((resolve, reject) => {
-        const signal = AbortSignal.timeout(timeoutMs)
+      within(timeoutMs, async signal => {
         const { hostname, port } = new URL(url)
         const host = hostname.replace(/^\[|\]$/g, '')
         const socket = connect({
@@ -62,20 +53,8 @@ export function httpsSigners(
           servername: nameOf(host),
           ca: rootPem,
           ...clientCertificate(),
-        })
-        const stop = (): void => {
-          socket.destroy(new Error('no response'))
-        }
-        signal.addEventListener('abort', stop)
-        socket.on('secureConnect', () => {
-          signal.removeEventListener('abort', stop)
-          socket.destroy()
-          resolve()
-        })
-        socket.on('error', error => {
-          signal.removeEventListener('abort', stop)
-          reject(requestError(error, signal, timeoutMs))
-        })
+        }).on('error', () => undefined)
+        await once(socket, 'secureConnect', { signal }).finally(() => socket.destroy())
       }),
   }
 }
@@ -85,7 +64,10 @@ function nameOf(host: string): string {
   return isIP(host) === 0 ? host : ''
 }
 
-function requestError(error: unknown, signal: AbortSignal, timeoutMs: number): Error {
-  if (signal.aborted) return new Error(`did not respond within ${timeoutMs} ms`, { cause: error })
-  return new Error(messageOf(error), { cause: error })
+async function within<T>(timeoutMs: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const signal = AbortSignal.timeout(timeoutMs)
+  return work(signal).catch((cause: unknown) => {
+    const reason = signal.aborted ? `did not respond within ${timeoutMs} ms` : messageOf(cause)
+    throw new Error(reason, { cause })
+  })
 }
