@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
+import { asObject, tryParseJson } from '../../runtime/json.ts'
 
 /**
  * The node's address as reported to the cluster, and the addresses of the managers through which
@@ -43,35 +44,18 @@ export function removeAddresses(fs: Fs, dataDir: string): Promise<void> {
 
 /** @throws StatusError DataLoss, with the file's path, if the file is missing or corrupt */
 export async function readAddresses(fs: Fs, dataDir: string): Promise<StoredAddresses> {
-  const bytes = await fs.read(file(dataDir))
-  try {
-    const stored = JSON.parse(new TextDecoder().decode(bytes)) as Partial<StoredAddresses>
-    const {
+  const stored = asObject(tryParseJson(new TextDecoder().decode(await fs.read(file(dataDir)))))
+  const { address, dataPathAddress = address, localAddress, managers, listen, device, mac } = stored
+  if (typeof address === 'string' && typeof dataPathAddress === 'string' && isStringArray(managers))
+    return {
       address,
-      dataPathAddress = address,
-      localAddress,
+      dataPathAddress,
       managers,
-      listen,
-      device,
-      mac,
-    } = stored
-    if (
-      typeof address === 'string' &&
-      typeof dataPathAddress === 'string' &&
-      isStringArray(managers)
-    )
-      return {
-        address,
-        dataPathAddress,
-        managers,
-        ...(typeof localAddress === 'string' && { localAddress }),
-        ...(typeof listen === 'string' && { listen }),
-        ...(typeof device === 'string' && { device }),
-        ...(typeof mac === 'string' && { mac }),
-      }
-  } catch {
-    // The error is reported below, with instructions for fixing it.
-  }
+      ...(typeof localAddress === 'string' && { localAddress }),
+      ...(typeof listen === 'string' && { listen }),
+      ...(typeof device === 'string' && { device }),
+      ...(typeof mac === 'string' && { mac }),
+    }
   throw new StatusError(
     'DataLoss',
     `${file(dataDir)}, which stores this node's address, is missing or corrupt; restore the file, or leave the cluster and join again: skein swarm leave --force`,

@@ -4,6 +4,7 @@ import { unwrapKeys, wrapKeys } from '../../manager/state/wrapped-keys.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { newMemberId, type Random } from '../../runtime/random.ts'
+import { asObject, tryParseJson } from '../../runtime/json.ts'
 
 /**
  * The state that a manager stores outside its Raft log: its Raft ID and the keys that encrypt the
@@ -207,30 +208,18 @@ interface StoredMemberState extends MemberState {
 }
 
 function parsed(bytes: Uint8Array, path: string): StoredMemberState {
-  try {
-    const {
-      raftId,
-      lockedWith,
-      dataKey,
-      formerKeys = [],
-      identityKey,
-    } = JSON.parse(new TextDecoder().decode(bytes)) as Partial<
-      Record<keyof StoredMemberState, unknown>
-    >
-    const isId = Number.isSafeInteger(raftId) && Number(raftId) > 0
-    const isLock = lockedWith === undefined || typeof lockedWith === 'string'
-    if (isId && isLock && Array.isArray(formerKeys))
-      return {
-        raftId: Number(raftId),
-        lockedWith: lockedWith as string | undefined,
-        dataKey: fromBase64(dataKey),
-        formerKeys: formerKeys.map(fromBase64),
-        ...(identityKey !== undefined && { identityKey: fromBase64(identityKey) }),
-      }
-  } catch {
-    // Fall through to the error below, which explains how to recover.
+  const stored = asObject(tryParseJson(new TextDecoder().decode(bytes)))
+  const { raftId, lockedWith, dataKey, formerKeys = [], identityKey } = stored
+  const isId = Number.isSafeInteger(raftId) && Number(raftId) > 0
+  const isLock = lockedWith === undefined || typeof lockedWith === 'string'
+  if (!isId || !isLock || !Array.isArray(formerKeys)) throw corruptFileError(path)
+  return {
+    raftId: Number(raftId),
+    lockedWith,
+    dataKey: fromBase64(dataKey),
+    formerKeys: formerKeys.map(fromBase64),
+    ...(identityKey !== undefined && { identityKey: fromBase64(identityKey) }),
   }
-  throw corruptFileError(path)
 }
 
 function withKeys(

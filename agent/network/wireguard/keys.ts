@@ -1,6 +1,7 @@
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Log } from '../../../runtime/log.ts'
+import { asObject, tryParseJson } from '../../../runtime/json.ts'
 import { isKey, publicKeyOf } from './key.ts'
 
 interface StoredKeys {
@@ -93,18 +94,13 @@ export class WireguardKeys {
 }
 
 function parseKeys(bytes: Uint8Array): StoredKeys | undefined {
-  try {
-    const { privateKey, madeAtMs, nextPrivateKey } = JSON.parse(
-      new TextDecoder().decode(bytes),
-    ) as Partial<Record<keyof StoredKeys, unknown>>
-    if (typeof privateKey !== 'string' || !isKey(privateKey)) return undefined
-    return {
-      privateKey,
-      madeAtMs: typeof madeAtMs === 'number' ? madeAtMs : 0,
-      nextPrivateKey:
-        typeof nextPrivateKey === 'string' && isKey(nextPrivateKey) ? nextPrivateKey : '',
-    }
-  } catch {
-    return undefined
+  const stored = asObject(tryParseJson(new TextDecoder().decode(bytes)))
+  const { privateKey, madeAtMs, nextPrivateKey } = stored
+  if (typeof privateKey !== 'string' || !isKey(privateKey)) return undefined
+  return {
+    privateKey,
+    madeAtMs: typeof madeAtMs === 'number' ? madeAtMs : 0,
+    nextPrivateKey:
+      typeof nextPrivateKey === 'string' && isKey(nextPrivateKey) ? nextPrivateKey : '',
   }
 }
