@@ -83,7 +83,7 @@ export async function updateService(
   const revision =
     given.rollback && !given.revision
       ? deps.store.view(tx => revisionBeforeRestart(tx, tx.resolve('service', given.id)))
-      : given.revision
+      : (given.revision ?? 0)
   const request = { ...given, revision }
   const message = requireValidMessage(request.message)
   const requested = request.rollback

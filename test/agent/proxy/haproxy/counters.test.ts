@@ -93,7 +93,7 @@ t.test('a route is failing while its auth service does not respond', async t => 
   const ledger = new RouteLedger(clock)
   ledger.assign(backends('r', 'task'))
   const meta = { updatedAtMs: 0 }
-  const tx = { get: (kind: string) => (kind === 'service' ? { meta } : undefined) } as ReadTx
+  const tx = { get: (kind: string) => (kind === 'service' ? { meta } : undefined) } as never
   const after = (good: number, bad: number, features = ['forward auth']) => {
     clock.advance(15_000)
     const header = '# pxname,svname,stot,hrsp_2xx,hrsp_5xx'
