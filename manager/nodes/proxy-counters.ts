@@ -3,7 +3,7 @@ import pLimit from 'p-limit'
 import type { RouteCounters } from '../../proto/index.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import { type NodeQueryDeps, queryNodeProxy } from './query-node.ts'
+import { type NodeQueryDeps, queryNode } from './query-node.ts'
 
 const CONCURRENCY = 64
 /** The time within which all nodes must respond, so that unresponsive nodes cannot add up. */
@@ -36,7 +36,8 @@ export async function sampleCounters(
     const leftMs = Math.round(deadlineMs - clock.monotonic())
     if (leftMs <= 0)
       throw new Error('the node was skipped because other nodes responded too slowly')
-    const response = queryNodeProxy(deps, id, { counters: true, ownerIds, failingOnly })
+    const proxy = { counters: true, ownerIds, failingOnly }
+    const response = queryNode(deps, id, { kind: 'proxy', proxy })
     return (await withTimeout(clock, leftMs, "the node's request counters", response)).counters
   }
   await pLimit(CONCURRENCY).map(nodeIds, id =>

@@ -1,14 +1,9 @@
-import {
-  v1,
-  type NetworkAnswer,
-  type NetworkQuestion,
-  type ProxyAnswer,
-  type ProxyQuestion,
-  type StreamFrame,
-  type UsageAnswer,
-  type UsageQuestion,
+import type {
+  NetworkQuestion,
+  ProxyQuestion,
+  StreamFrame,
+  UsageQuestion,
 } from '../../proto/index.ts'
-import { make } from '../../proto/codec.ts'
 import { frameError } from '../../proto/status.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
@@ -29,54 +24,21 @@ export interface NodeQueryDeps {
   readonly openStream?: OpenStream
 }
 
-/**
- * Queries a node about its networks.
- * @throws StatusError the node's own error; Unavailable if the node has no session;
- * DeadlineExceeded if it does not respond
- */
-export function queryNodeNetwork(
-  deps: NodeQueryDeps,
-  nodeId: string,
-  network: NetworkQuestion,
-): Promise<NetworkAnswer> {
-  return sendQuery(deps, nodeId, { kind: 'network', network }, frame => frame.network)
-}
-
-/**
- * Queries a node for the resource usage of the host and its tasks.
- * @throws StatusError in the same cases as queryNodeNetwork()
- */
-export function queryNodeUsage(
-  deps: NodeQueryDeps,
-  nodeId: string,
-  usage: UsageQuestion,
-): Promise<UsageAnswer> {
-  return sendQuery(deps, nodeId, { kind: 'usage', usage }, frame => frame.usage)
-}
-
-/**
- * Queries a node for what its proxy has in force.
- * @throws StatusError in the same cases as queryNodeNetwork()
- */
-export function queryNodeProxy(
-  deps: NodeQueryDeps,
-  nodeId: string,
-  proxy: ProxyQuestion,
-): Promise<ProxyAnswer> {
-  return sendQuery(deps, nodeId, { kind: 'proxy', proxy }, frame => frame.proxy)
-}
-
 type NodeQuery =
   | { readonly kind: 'proxy'; readonly proxy: ProxyQuestion }
   | { readonly kind: 'network'; readonly network: NetworkQuestion }
   | { readonly kind: 'usage'; readonly usage: UsageQuestion }
 
-function sendQuery<T>(
+/**
+ * Queries a node about its networks, its resource usage, or what its proxy has in force.
+ * @throws StatusError the node's own error; Unavailable if the node has no session;
+ * DeadlineExceeded if it does not respond
+ */
+export function queryNode<Kind extends NodeQuery['kind']>(
   deps: NodeQueryDeps,
   nodeId: string,
-  query: NodeQuery,
-  read: (frame: StreamFrame) => T | null,
-): Promise<T> {
+  query: NodeQuery & { readonly kind: Kind },
+): Promise<NonNullable<StreamFrame[Kind]>> {
   return queryStream(deps.clock, {
     what: 'the node’s response',
     limitMs: RESPONSE_TIMEOUT_MS,
@@ -88,19 +50,19 @@ function sendQuery<T>(
         )
       return deps.openStream(nodeId, { id: newId(deps.random), ...query })
     },
-    read: stream => readResponse(stream, read),
+    read: stream => readResponse<Kind>(stream, query.kind),
   })
 }
 
-function readResponse<T>(
+function readResponse<Kind extends NodeQuery['kind']>(
   stream: DispatcherFrameStream,
-  read: (frame: StreamFrame) => T | null,
-): Promise<T> {
+  kind: Kind,
+): Promise<NonNullable<StreamFrame[Kind]>> {
   return new Promise((resolve, reject) => {
     stream.onMessage(frame => {
-      const response = read(frame)
+      const response = frame[kind]
       if (frame.error !== '') reject(frameError(frame))
-      else if (response !== null) resolve(response)
+      else if (response) resolve(response)
       if (frame.end) stream.end()
     })
     stream.onEnd(error =>
@@ -110,22 +72,4 @@ function readResponse<T>(
       ),
     )
   })
-}
-
-/** Builders for each kind of network diagnostic request. */
-export const NETWORK_QUERY = {
-  check: (networkIds: readonly string[], peerIds: readonly string[]): NetworkQuestion => ({
-    kind: 'check',
-    check: { networkIds: [...networkIds], peerIds: [...peerIds] },
-  }),
-  name: (init: { name: string; type: string; taskId: string }): NetworkQuestion => ({
-    kind: 'name',
-    name: make(v1.NameQuestion, init),
-  }),
-  path: (init: {
-    networkId: string
-    taskId: string
-    address: string
-    arrival?: boolean
-  }): NetworkQuestion => ({ kind: 'path', path: make(v1.PathQuestion, init) }),
 }

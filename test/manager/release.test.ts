@@ -4,7 +4,7 @@
 import t from 'tap'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { queryNodeUsage } from '../../manager/nodes/query-node.ts'
+import { queryNode } from '../../manager/nodes/query-node.ts'
 import { queryEngine } from '../../manager/nodes/engines/engine-query.ts'
 import { make } from '../../proto/codec.ts'
 import { type StreamFrame, TaskState, v1 } from '../../proto/index.ts'
@@ -101,7 +101,8 @@ t.test('queued status reports are released when the term ends', async t => {
 
 const QUERIES = {
   'an engine': (deps: Parameters<typeof queryEngine>[0]) => queryEngine(deps, 'n1', '/volumes'),
-  'an agent': (deps: Parameters<typeof queryEngine>[0]) => queryNodeUsage(deps, 'n1', USAGE.usage),
+  'an agent': (deps: Parameters<typeof queryEngine>[0]) =>
+    queryNode(deps, 'n1', { kind: 'usage', usage: USAGE.usage }),
 }
 for (const [whom, query] of Object.entries(QUERIES))
   for (const when of ['before', 'after'])

@@ -1,21 +1,22 @@
 import { make } from '../../../proto/codec.ts'
 import {
-  NodeState,
-  v1,
   type CheckNetworksResponse,
   type ExplainNameResponse,
   type ExplainPathResponse,
   type Network,
+  NodeState,
   type PathHop,
+  type PathQuestionInit,
   type Task,
   type TracedPath,
+  v1,
 } from '../../../proto/index.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { queryNodeNetwork, NETWORK_QUERY } from '../../nodes/query-node.ts'
+import { queryNode } from '../../nodes/query-node.ts'
 import type { ControlDeps } from '../deps.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import { failedPrecondition } from '../sequence.ts'
@@ -40,12 +41,13 @@ export async function checkNetworks(
         : request.nodes.map(reference => tx.resolve('node', reference)),
   }))
   const peerIds = request.nodes.length === 0 ? [] : nodes.map(({ id }) => id)
+  const network = make(v1.NetworkQuestion, { check: { networkIds, peerIds } })
   const reports = await Promise.all(
     nodes.map(async ({ id, status }) => {
       try {
         if (status?.state === NodeState.DOWN)
           throw new StatusError('Unavailable', 'the node is down')
-        const response = await queryNodeNetwork(deps, id, NETWORK_QUERY.check(networkIds, peerIds))
+        const response = await queryNode(deps, id, { kind: 'network', network })
         const report = response.kind === 'report' ? response.report : null
         return make(v1.NodeNetworkReport, { nodeId: id, report })
       } catch (error) {
@@ -71,8 +73,8 @@ export async function explainName(
       `unsupported DNS record type ${request.type}; supported types are ${NAME_TYPES.slice(1).join(', ')}`,
     )
   const task = deps.store.view(tx => requirePlaced(resolveTask(tx, request.task)))
-  const query = NETWORK_QUERY.name({ name: request.name, type, taskId: task.id })
-  const response = await queryNodeNetwork(deps, task.nodeId, query)
+  const network = make(v1.NetworkQuestion, { name: { name: request.name, type, taskId: task.id } })
+  const response = await queryNode(deps, task.nodeId, { kind: 'network', network })
   return {
     task: redact('task', task),
     answer: response.kind === 'name' ? response.name : null,
@@ -121,29 +123,18 @@ async function trace(
   from: Task,
   to: PathDestination,
 ): Promise<TracedPath> {
-  const source = from.networks.find(({ networkId }) => networkId === network.id)?.address ?? ''
-  const address = to.addresses.get(network.id) ?? ''
-  const departing = await hopsOf(
-    deps,
-    from.nodeId,
-    NETWORK_QUERY.path({ networkId: network.id, taskId: from.id, address }),
-  )
-  const targets = deps.store.view(tx => tasksAt(tx, network.id, departing.next))
+  const networkId = network.id
+  const source = from.networks.find(each => each.networkId === networkId)?.address ?? ''
+  const address = to.addresses.get(networkId) ?? ''
+  const departing = await hopsOf(deps, from.nodeId, { networkId, taskId: from.id, address })
+  const targets = deps.store.view(tx => tasksAt(tx, networkId, departing.next))
   const arriving = await Promise.all(
     targets
       .filter(({ id }) => id !== from.id)
-      .map(target =>
-        hopsOf(
-          deps,
-          target.nodeId,
-          NETWORK_QUERY.path({
-            networkId: network.id,
-            taskId: target.id,
-            address: source,
-            arrival: true,
-          }),
-        ).then(({ hops }) => hops.map(hop => ({ nodeId: target.nodeId, hop }))),
-      ),
+      .map(async ({ id: taskId, nodeId }) => {
+        const arrival = { networkId, taskId, address: source, arrival: true }
+        return (await hopsOf(deps, nodeId, arrival)).hops.map(hop => ({ nodeId, hop }))
+      }),
   )
   // The packet test is listed last, although it ran first.
   const own = departing.hops.map(hop => ({ nodeId: from.nodeId, hop }))
@@ -164,10 +155,11 @@ async function trace(
 async function hopsOf(
   deps: ControlDeps,
   nodeId: string,
-  query: Parameters<typeof queryNodeNetwork>[2],
+  path: PathQuestionInit,
 ): Promise<{ readonly hops: readonly PathHop[]; readonly next: readonly string[] }> {
   try {
-    const response = await queryNodeNetwork(deps, nodeId, query)
+    const network = make(v1.NetworkQuestion, { path })
+    const response = await queryNode(deps, nodeId, { kind: 'network', network })
     if (response.kind === 'path') return response.path
     throw new StatusError('Internal', 'the node returned an unexpected response type')
   } catch (error) {

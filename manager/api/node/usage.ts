@@ -3,7 +3,7 @@ import { type GetUsageRequest, NodeState, type Usage, v1 } from '../../../proto/
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { queryNodeUsage } from '../../nodes/query-node.ts'
+import { queryNode } from '../../nodes/query-node.ts'
 import type { ControlDeps } from '../deps.ts'
 import { isAgentUp } from '../../../services/model/node.ts'
 
@@ -31,7 +31,8 @@ export async function getUsage(
     [...queries].map(async ([nodeId, { isDown, ...query }]) => {
       try {
         if (isDown) throw new StatusError('Unavailable', 'the node is down')
-        return (await queryNodeUsage(deps, nodeId, { ...query, spanMs, stepMs })).usages
+        const usage = { ...query, spanMs, stepMs }
+        return (await queryNode(deps, nodeId, { kind: 'usage', usage })).usages
       } catch (error) {
         return [make(v1.Usage, { nodeId, error: messageOf(error) })]
       }

@@ -10,7 +10,7 @@ import { withTimeout } from '../../../runtime/deadline.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { ANY_HOST } from '../../../services/routes/identity.ts'
 import { type DnsCheck, checkDns, dnsTarget } from '../../certificates/dns-check.ts'
-import { queryNodeProxy } from '../../nodes/query-node.ts'
+import { queryNode } from '../../nodes/query-node.ts'
 import type { ControlDeps } from '../deps.ts'
 
 /** The time for all checks of one kind. It is well below the clients' timeout for reads. */
@@ -65,7 +65,7 @@ export async function checkNodes(
   const asked = new Set(serving.slice(0, NODES_MAX))
   const problemOf = async ({ nodeId }: RouteNodeStatus): Promise<string> => {
     try {
-      const query = queryNodeProxy(deps, nodeId, { counters: true, ownerIds })
+      const query = queryNode(deps, nodeId, { kind: 'proxy', proxy: { counters: true, ownerIds } })
       const answer = await withTimeout(deps.clock, CHECKS_MS, 'the request', query)
       counters.push(...answer.counters)
       return lackOf(deps, answer, routes)

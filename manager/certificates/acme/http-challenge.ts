@@ -2,7 +2,7 @@
 import pLimit from 'p-limit'
 import type { Node } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { queryNodeProxy } from '../../nodes/query-node.ts'
+import { queryNode } from '../../nodes/query-node.ts'
 import { servingNodes } from '../../nodes/routed-workloads.ts'
 import type { AcmeStepContext } from './context.ts'
 import { AcmeFailure } from './failure.ts'
@@ -43,8 +43,8 @@ export async function waitForToken(context: AcmeStepContext, token: string): Pro
       .filter(node => isRunning(node) || (isStarting(node) && elapsedMs() < STARTING_WAIT_MS))
   const query = async ({ id }: Node): Promise<void> => {
     if (signal.aborted || elapsedMs() >= WAIT_MS) return
-    const question = { counters: false, ownerIds: [] }
-    const answer = await queryNodeProxy(deps, id, question).catch(() => undefined)
+    const proxy = { counters: false, ownerIds: [] }
+    const answer = await queryNode(deps, id, { kind: 'proxy', proxy }).catch(() => undefined)
     if (answer?.challengeTokens.includes(token)) confirmed.add(id)
   }
   while (elapsedMs() < WAIT_MS) {

@@ -12,7 +12,7 @@ import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isCanarySlot, isRolloutInProgress } from '../../../services/model/rollout.ts'
 import { isTerminal, isDesired, observedState } from '../../../services/model/task.ts'
-import { queryNodeUsage } from '../../nodes/query-node.ts'
+import { queryNode } from '../../nodes/query-node.ts'
 import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import type { WriteWork, LoopWriter } from '../../loops/writer.ts'
@@ -119,7 +119,7 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
         clock,
         USAGE_TIMEOUT_MS,
         "the node's connection counts",
-        queryNodeUsage(queryDeps, nodeId, question),
+        queryNode(queryDeps, nodeId, { kind: 'usage', usage: question }),
       ),
     )
     const [result] = await Promise.all([comparison, lastSample])
