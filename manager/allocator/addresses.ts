@@ -11,7 +11,7 @@ import type { WriteWork } from '../loops/writer.ts'
 import type { StoreChange, ReadTx, Tx } from '../state/store/types.ts'
 import type { TransactionSize } from '../state/store/batch.ts'
 import { AddressPool } from './ipam.ts'
-import type { AddressHolder } from './subnet-pool.ts'
+import type { AddressHolder } from './address-ledger.ts'
 
 /**
  * The address pools of all networks, kept in sync with the store. The allocator and the scheduler

@@ -4,8 +4,9 @@ import { displayName } from '../../services/model/object-names.ts'
 import { ipToNumber, tryIpToNumber } from '../../services/net/ip.ts'
 import { isIpv6Text } from '../../services/net/ipv6.ts'
 import { ipv6SubnetOf, subnetsOf } from '../../services/net/subnets.ts'
+import type { AddressHolder } from './address-ledger.ts'
 import { Ipv6Pool } from './ipv6-pool.ts'
-import { type AddressHolder, SubnetPool } from './subnet-pool.ts'
+import { SubnetPool } from './subnet-pool.ts'
 
 /**
  * The address pool of one network. Addresses are allocated from the first subnet that has a free
@@ -73,9 +74,7 @@ export class AddressPool {
    * Malformed addresses are ignored.
    */
   declare(address: string): void {
-    if (this.#ipv6?.covers(address)) return this.#ipv6.declare(address)
-    const number = tryIpToNumber(address)
-    if (number !== undefined) this.#subnetOf(address)?.declare(number)
+    this.#poolOf(address)?.declare(address)
   }
 
   clearDeclared(): void {

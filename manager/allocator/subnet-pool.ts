@@ -9,23 +9,7 @@ import {
   tryIpToNumber,
 } from '../../services/net/ip.ts'
 import { subnetCapacity } from '../../services/net/usage.ts'
-
-/**
- * The task, gateway or virtual IP that owns an address. Tasks in the same slot form a group and may
- * share the slot's static address.
- */
-export interface AddressHolder {
-  /** A task ID, `gateway:<node id>` or `vip:<service id>`. */
-  readonly id: string
-  /**
-   * Identifies the group whose members may share a static address: `<service id>/<slot>`, or the
-   * owner's ID if the address is not shared.
-   */
-  readonly group: string
-  /** The name of the address's owner, as shown in error messages, for example `task web.1`. */
-  readonly name: string
-  readonly isGateway?: boolean
-}
+import { type AddressHolder, AddressLedger } from './address-ledger.ts'
 
 /**
  * The address pool of one subnet. Static addresses are allocated as requested, dynamic addresses
@@ -33,16 +17,13 @@ export interface AddressHolder {
  * addresses are reused last, so that stale neighbour entries and DNS records for the previous owner
  * do no harm.
  */
-export class SubnetPool {
+export class SubnetPool extends AddressLedger<number> {
   /**
    * Number of usable addresses: all except the network, broadcast, gateway and reserved addresses.
    */
   readonly capacity: number
   readonly #subnet: Cidr
   readonly #range: Cidr
-  readonly #reserved = new Set<number>()
-  readonly #declared = new Set<number>()
-  readonly #held = new Map<number, Map<string, AddressHolder>>()
   /** Released addresses, oldest first. */
   readonly #freed = new Set<number>()
   readonly #gateways = new Set<string>()
@@ -54,16 +35,15 @@ export class SubnetPool {
 
   /** @throws StatusError InvalidArgument if the subnet is malformed */
   constructor(config: IpamConfig) {
+    super(config, ipToNumber)
     this.#subnet = parseCidr(config.subnet)
     this.#range = config.range === '' ? this.#subnet : parseCidr(config.range)
     this.capacity = subnetCapacity(config)
     this.#low = Math.max(this.#subnet.first, this.#range.base)
-    for (const address of [config.gateway, ...Object.values(config.reserved)])
-      if (address !== '') this.#reserved.add(ipToNumber(address))
   }
 
   get used(): number {
-    return this.#held.size
+    return this.held.size
   }
 
   /** Whether the subnet has a free address for a node's gateway. */
@@ -80,25 +60,16 @@ export class SubnetPool {
     return contains(this.#subnet, address)
   }
 
-  /**
-   * Marks the address as in use by `holder`, to reflect an allocation that was read from the store.
-   */
-  hold(address: string, holder: AddressHolder): void {
-    const number = ipToNumber(address)
-    const holders = this.#held.get(number) ?? new Map<string, AddressHolder>()
-    holders.set(holder.id, holder)
-    this.#held.set(number, holders)
-    this.#freed.delete(number)
+  override hold(address: string, holder: AddressHolder): void {
+    super.hold(address, holder)
+    this.#freed.delete(ipToNumber(address))
     if (holder.isGateway) this.#gateways.add(holder.id)
   }
 
   release(address: string, holderId: string): void {
     const number = ipToNumber(address)
-    const holders = this.#held.get(number)
     this.#gateways.delete(holderId)
-    if (!holders?.delete(holderId) || holders.size > 0) return
-    this.#held.delete(number)
-    this.#freed.add(number)
+    if (this.drop(number, holderId)) this.#freed.add(number)
   }
 
   /**
@@ -106,20 +77,13 @@ export class SubnetPool {
    */
   undo(address: string, holderId: string): void {
     const number = ipToNumber(address)
-    const holders = this.#held.get(number)
     this.#gateways.delete(holderId)
-    if (!holders?.delete(holderId) || holders.size > 0) return
-    this.#held.delete(number)
-    this.#low = Math.min(this.#low, Math.max(number, this.#range.base))
+    if (this.drop(number, holderId))
+      this.#low = Math.min(this.#low, Math.max(number, this.#range.base))
   }
 
-  /** Reserves a static address requested by a spec, so that it is not allocated dynamically. */
-  declare(address: number): void {
-    this.#declared.add(address)
-  }
-
-  clearDeclared(): void {
-    this.#declared.clear()
+  override clearDeclared(): void {
+    super.clearDeclared()
     this.#low = Math.max(this.#subnet.first, this.#range.base)
   }
 
@@ -133,19 +97,8 @@ export class SubnetPool {
     const number = tryIpToNumber(address) ?? -1
     if (number < this.#subnet.first || number > this.#subnet.last)
       throw new StatusError('InvalidArgument', `${label} is not a host address of its subnet`)
-    if (this.#reserved.has(number)) throw new StatusError('InvalidArgument', `${label} is reserved`)
-    const other = this.heldByOthers(address, holder.group)
-    if (other)
-      throw new StatusError('ResourceExhausted', `${label} is already in use by ${other.name}`)
-    this.hold(address, holder)
+    this.holdFixed(address, holder, label)
     return address
-  }
-
-  /** Returns an owner of the address that does not belong to `group`, if there is one. */
-  heldByOthers(address: string, group: string): AddressHolder | undefined {
-    const holders = this.#held.get(ipToNumber(address))
-    for (const holder of holders?.values() ?? []) if (holder.group !== group) return holder
-    return undefined
   }
 
   /**
@@ -175,8 +128,8 @@ export class SubnetPool {
    */
   takeHighest(holder: AddressHolder): string | undefined {
     for (let number = this.#subnet.last; number >= this.#subnet.first; number--)
-      if (this.#isFree(number) && !this.#freed.has(number)) return this.#take(number, holder)
-    for (const number of this.#freed) if (this.#isFree(number)) return this.#take(number, holder)
+      if (this.isFree(number) && !this.#freed.has(number)) return this.#take(number, holder)
+    for (const number of this.#freed) if (this.isFree(number)) return this.#take(number, holder)
     return undefined
   }
 
@@ -198,24 +151,20 @@ export class SubnetPool {
     return this.capacity - this.used - this.#keptFree()
   }
 
-  #isFree(number: number): boolean {
-    return !this.#held.has(number) && !this.#reserved.has(number) && !this.#declared.has(number)
-  }
-
   #lowest(): number | undefined {
     const last = Math.min(this.#subnet.last, this.#range.base + this.#range.size - 1)
-    while (this.#low <= last && (!this.#isFree(this.#low) || this.#freed.has(this.#low)))
+    while (this.#low <= last && (!this.isFree(this.#low) || this.#freed.has(this.#low)))
       this.#low += 1
     if (this.#low <= last) return this.#low
     for (const number of this.#freed)
-      if (this.#isFree(number) && number <= last && number >= this.#range.base) return number
+      if (this.isFree(number) && number <= last && number >= this.#range.base) return number
     return undefined
   }
 
   /** Returns the number of static addresses that specs request but no task currently holds. */
   #keptFree(): number {
     let count = 0
-    for (const number of this.#declared) if (!this.#held.has(number)) count += 1
+    for (const number of this.declared) if (!this.held.has(number)) count += 1
     return count
   }
 }

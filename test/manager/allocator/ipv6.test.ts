@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { AddressPool } from '../../../manager/allocator/ipam.ts'
 import { Ipv6Pool } from '../../../manager/allocator/ipv6-pool.ts'
-import type { AddressHolder } from '../../../manager/allocator/subnet-pool.ts'
+import type { AddressHolder } from '../../../manager/allocator/address-ledger.ts'
 import { containsIpv6, ipv6ToNumber, parseIpv6Cidr } from '../../../services/net/ipv6.ts'
 import { aNetwork } from '../world.ts'
 

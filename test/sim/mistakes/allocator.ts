@@ -21,8 +21,8 @@ export const ALLOCATOR: readonly Mistake[] = [
     edits: [
       edit(
         'manager/allocator/subnet-pool.ts',
-        'this.#isFree(number) && !this.#freed.has(number)',
-        'this.#isFree(number)',
+        'this.isFree(number) && !this.#freed.has(number)',
+        'this.isFree(number)',
       ),
     ],
   },
