@@ -1,18 +1,13 @@
 import { byId, groupBy } from '../../runtime/collections.ts'
 import type { Node, Service, Task } from '../../proto/index.ts'
+import type { DockerFilters } from '../../services/docker/filters.ts'
 import { imageText } from '../../services/format/image.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { servicePortsText } from '../../services/format/ports.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { modeName } from '../../services/model/service.ts'
 import { countReplicas } from '../../services/status/replicas.ts'
-import {
-  requireValidValues,
-  type ListFilters,
-  matchExact,
-  matchLabels,
-  matchPrefix,
-} from '../filters.ts'
+import { requireValidValues, matchExact, matchPrefix } from '../filters.ts'
 import type { ListField } from '../output/list.ts'
 import { shortId } from './lookup.ts'
 import { replicaDetail, replicasText } from './replicas.ts'
@@ -33,7 +28,7 @@ export function serviceRows(
   services: readonly Service[],
   tasks: readonly Task[],
   nodes: readonly Node[],
-  filters: ListFilters,
+  filters: DockerFilters,
   nowMs: number,
 ): readonly ServiceListRow[] {
   requireValidValues(filters, 'mode', MODES)
@@ -45,7 +40,7 @@ export function serviceRows(
         matchPrefix(filters, 'id', service.id) &&
         matchPrefix(filters, 'name', displayName(service)) &&
         matchExact(filters, 'mode', service.spec === null ? '' : modeName(service.spec)) &&
-        matchLabels(filters, 'label', service.spec?.annotations?.labels),
+        filters.labels('label', service.spec?.annotations?.labels),
     )
     .toSorted((a, b) => naturalCompare(displayName(a), displayName(b)))
     .map(service => {

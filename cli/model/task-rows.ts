@@ -1,4 +1,5 @@
 import { type Node, type Task, TaskState } from '../../proto/index.ts'
+import type { DockerFilters } from '../../services/docker/filters.ts'
 import { imageText } from '../../services/format/image.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { crashLoopText } from '../../services/model/crash.ts'
@@ -10,7 +11,7 @@ import {
   stateName,
   taskName,
 } from '../../services/model/task.ts'
-import { requireValidValues, type ListFilters, matchExact, matchPrefix } from '../filters.ts'
+import { requireValidValues, matchExact, matchPrefix } from '../filters.ts'
 import { ago } from '../output/ago.ts'
 import type { ListField } from '../output/list.ts'
 import { ellipsis } from '../output/table.ts'
@@ -47,7 +48,7 @@ export interface TaskListRow {
 export function taskRows(
   tasks: readonly Task[],
   nodes: readonly Node[],
-  filters: ListFilters,
+  filters: DockerFilters,
   nowMs: number,
 ): readonly TaskListRow[] {
   requireValidValues(filters, 'desired-state', DESIRED_STATES)
@@ -129,17 +130,15 @@ function isLost(task: Task, names: NodeNameLookup): boolean {
  * As in Docker, `desired-state=running` matches all tasks that should run, including tasks that are
  * waiting to start.
  */
-function isWanted(task: Task, names: NodeNameLookup, filters: ListFilters): boolean {
+function isWanted(task: Task, names: NodeNameLookup, filters: DockerFilters): boolean {
   const desired = stateName(task.desiredState)
-  const states = filters.get('desired-state')
   const isLive = task.desiredState <= TaskState.COMPLETE
-  const desiredOk =
-    states === undefined ||
-    states.some(
-      state =>
-        state.toLowerCase() === desired ||
-        (state.toLowerCase() === 'running' && desired === 'ready' && isLive),
-    )
+  const desiredOk = filters.any(
+    'desired-state',
+    state =>
+      state.toLowerCase() === desired ||
+      (state.toLowerCase() === 'running' && desired === 'ready' && isLive),
+  )
   return (
     desiredOk &&
     matchPrefix(filters, 'id', task.id) &&

@@ -30,6 +30,10 @@ export class DockerFilters {
     return this.any(key, value => texts.includes(value))
   }
 
+  part(key: string, text: string): boolean {
+    return this.any(key, value => text.includes(value))
+  }
+
   prefix(key: string, ...texts: readonly string[]): boolean {
     return this.any(key, value => texts.some(text => text.startsWith(value)))
   }
@@ -38,7 +42,7 @@ export class DockerFilters {
    * Matches label filters of the form `key` or `key=value`. All given labels must match. An empty
    * value matches any value (moby filterMatchLabels).
    */
-  labels(key: string, labels: Readonly<Record<string, string>>): boolean {
+  labels(key: string, labels: Readonly<Record<string, string>> = {}): boolean {
     return this.of(key).every(wanted => {
       const [name = '', ...rest] = wanted.split('=')
       if (!Object.hasOwn(labels, name)) return false

@@ -5,7 +5,7 @@
 import t, { type Test } from 'tap'
 import { Command } from 'commander'
 import { Exit, Failure } from '../../cli/failure.ts'
-import { matchExact, matchLabels, matchPart, matchPrefix, parseFilters } from '../../cli/filters.ts'
+import { matchExact, matchPrefix, parseFilters } from '../../cli/filters.ts'
 import { capability, parseDevice, parseUlimit } from '../../cli/flags/container.ts'
 import { parseMount } from '../../cli/flags/mount.ts'
 import { parsePublish } from '../../cli/flags/port.ts'
@@ -170,11 +170,11 @@ t.test('filters', async t => {
   t.ok(matchPrefix(filters, 'name', 'WEB'), 'matches any value of a key, ignoring case')
   t.notOk(matchPrefix(filters, 'name', 'db'))
   t.ok(matchPrefix(filters, 'id', 'anything'), 'a key without a filter matches everything')
-  t.ok(matchPart(parseFilters(['name=ro'], ['name']), 'name', 'front'))
+  t.ok(parseFilters(['name=ro'], ['name']).part('name', 'front'))
   t.notOk(matchExact(parseFilters(['role=man'], ['role']), 'role', 'manager'))
-  t.ok(matchLabels(filters, 'label', { a: '1', b: 'x' }), 'all label filters must match')
-  t.notOk(matchLabels(filters, 'label', { a: '2', b: 'x' }))
-  t.notOk(matchLabels(filters, 'label', undefined))
+  t.ok(filters.labels('label', { a: '1', b: 'x' }), 'all label filters must match')
+  t.notOk(filters.labels('label', { a: '2', b: 'x' }))
+  t.notOk(filters.labels('label', undefined))
   assertUsageError(t, () => parseFilters(['color=red'], ['name']), /invalid filter "color"/)
   assertUsageError(t, () => parseFilters(['name'], ['name']), /key=value/)
 })

@@ -4,6 +4,7 @@ import t from 'tap'
 import { Exit } from '../../cli/failure.ts'
 import { replicasText } from '../../cli/model/replicas.ts'
 import { byId } from '../../runtime/collections.ts'
+import { DockerFilters } from '../../services/docker/filters.ts'
 import { countReplicas } from '../../services/status/replicas.ts'
 import { runFields, runRows } from '../../cli/model/run-rows.ts'
 import { taskRows } from '../../cli/model/task-rows.ts'
@@ -53,7 +54,7 @@ t.test('service ls counts the completions of the current run', async t => {
   ]
   t.equal(text(global, each), '1/1 (1 completed)')
   t.same(
-    taskRows(each, NODES, new Map(), 0).map(row => row.name),
+    taskRows(each, NODES, new DockerFilters(), 0).map(row => row.name),
     ['job.host-n1', 'job.host-n2'],
   )
 })

@@ -3,6 +3,7 @@
 import t from 'tap'
 import { taskRows } from '../../cli/model/task-rows.ts'
 import { TaskState } from '../../proto/index.ts'
+import { DockerFilters } from '../../services/docker/filters.ts'
 import { aNode, aService, aTask } from './builders.ts'
 
 t.test('a container that never started is not shown as running', async t => {
@@ -11,7 +12,7 @@ t.test('a container that never started is not shown as running', async t => {
   const [row] = taskRows(
     [{ ...task, containerWorkloadId: 'c1', serviceId: '', status } as typeof task],
     [aNode('n1')],
-    new Map(),
+    new DockerFilters(),
     0,
   )
   t.match(row?.currentState, /^Created/)

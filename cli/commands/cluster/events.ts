@@ -1,10 +1,11 @@
 import { Command } from 'commander'
 import type { Event } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
+import type { DockerFilters } from '../../../services/docker/filters.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure, isTransient, usage } from '../../failure.ts'
-import { collect, matchExact, matchPrefix, parseFilters, type ListFilters } from '../../filters.ts'
+import { collect, matchExact, matchPrefix, parseFilters } from '../../filters.ts'
 import { durationMs } from '../../flags/values.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { listFormatOption } from '../../output/report.ts'
@@ -127,7 +128,7 @@ export function eventLine(event: Event): string {
   return `${time} #${event.version} ${kind} ${action} ${name} (${objectId.slice(0, 12)})${place}${tail}`
 }
 
-function isWanted(event: Event, filters: ListFilters): boolean {
+function isWanted(event: Event, filters: DockerFilters): boolean {
   return (
     matchExact(filters, 'type', event.kind) &&
     matchExact(filters, 'event', event.action) &&

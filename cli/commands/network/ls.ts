@@ -3,13 +3,7 @@ import type { Network } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
-import {
-  requireValidValues,
-  matchExact,
-  matchLabels,
-  matchPart,
-  parseFilters,
-} from '../../filters.ts'
+import { requireValidValues, matchExact, parseFilters } from '../../filters.ts'
 import { shortId } from '../../model/lookup.ts'
 import { driverOf } from '../../../services/docker/swarm/write-network.ts'
 import { timestamp } from '../../../services/docker/json.ts'
@@ -54,13 +48,13 @@ export function command(context: CommandContext): Command {
       const shown = networks
         .filter(
           network =>
-            matchPart(filters, 'id', network.id) &&
-            matchPart(filters, 'name', nameOf(network)) &&
+            filters.part('id', network.id) &&
+            filters.part('name', nameOf(network)) &&
             matchExact(filters, 'driver', driverOf(network)) &&
             matchExact(filters, 'scope', 'swarm') &&
             matchExact(filters, 'type', network.spec?.ingress ? 'builtin' : 'custom') &&
             isDangling(network.id).some(text => matchExact(filters, 'dangling', text)) &&
-            matchLabels(filters, 'label', network.spec?.annotations?.labels),
+            filters.labels('label', network.spec?.annotations?.labels),
         )
         .toSorted((a, b) => naturalCompare(nameOf(a), nameOf(b)))
       context.stdout.write(

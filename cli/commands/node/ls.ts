@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { type Cluster, type Node, Reachability } from '../../../proto/index.ts'
 import { rootDigest } from '../../../proto/join-token.ts'
+import type { DockerFilters } from '../../../services/docker/filters.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import {
@@ -18,14 +19,7 @@ import {
   roleName,
 } from '../../../services/model/enum-names.ts'
 import type { CommandContext } from '../../context.ts'
-import {
-  requireValidValues,
-  type ListFilters,
-  matchExact,
-  matchLabels,
-  matchPrefix,
-  parseFilters,
-} from '../../filters.ts'
+import { requireValidValues, matchExact, matchPrefix, parseFilters } from '../../filters.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 import { overlapWarnings } from '../../../services/net/overlaps.ts'
@@ -118,14 +112,14 @@ function managerText(node: Node): string {
   return manager.reachability === Reachability.UNREACHABLE ? 'Unreachable' : 'Reachable'
 }
 
-function isWanted(node: Node, filters: ListFilters): boolean {
+function isWanted(node: Node, filters: DockerFilters): boolean {
   return (
     matchPrefix(filters, 'id', node.id) &&
     matchPrefix(filters, 'name', nodeName(node)) &&
     matchExact(filters, 'role', roleName(node.role)) &&
     matchExact(filters, 'membership', 'accepted') &&
-    matchLabels(filters, 'label', node.description?.engine?.labels) &&
-    matchLabels(filters, 'node.label', node.spec?.annotations?.labels)
+    filters.labels('label', node.description?.engine?.labels) &&
+    filters.labels('node.label', node.spec?.annotations?.labels)
   )
 }
 

@@ -3,7 +3,7 @@ import type { Config, Secret } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { CommandContext } from '../../context.ts'
-import { matchLabels, matchPrefix, parseFilters } from '../../filters.ts'
+import { matchPrefix, parseFilters } from '../../filters.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { addListOptions, labelsText, type ListFlags } from '../list-options.ts'
@@ -31,7 +31,7 @@ export function command(context: CommandContext, kind: 'config' | 'secret'): Com
           payload =>
             matchPrefix(filters, 'id', payload.id) &&
             matchPrefix(filters, 'name', nameOf(payload)) &&
-            matchLabels(filters, 'label', payload.spec?.annotations?.labels),
+            filters.labels('label', payload.spec?.annotations?.labels),
         )
         .toSorted((a, b) => naturalCompare(nameOf(a), nameOf(b)))
       const nowMs = context.clock.now()

@@ -6,7 +6,7 @@ import { isConnected, nodeReference } from '../../../services/model/node.ts'
 import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { describeFailoverProblem, failoverState } from '../../../services/model/failover-state.ts'
 import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
-import { matchExact, matchLabels, matchPart, parseFilters } from '../../filters.ts'
+import { matchExact, parseFilters } from '../../filters.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { type VolumeRow, volumeRows } from '../../volume/rows.ts'
@@ -30,10 +30,10 @@ export function command(context: CommandContext): Command {
       ])
       const shown = volumeRows(volumes, users, nodes).filter(
         ({ volume: { spec }, ...row }) =>
-          matchPart(filters, 'name', row.name) &&
+          filters.part('name', row.name) &&
           matchExact(filters, 'driver', spec?.driver || 'local') &&
           [...row.nodes, ...row.unusedNodes, ''].some(node => matchExact(filters, 'node', node)) &&
-          matchLabels(filters, 'label', spec?.annotations?.labels),
+          filters.labels('label', spec?.annotations?.labels),
       )
       const hasPolicy = shown.some(({ volume }) => volume.failover)
       context.stdout.write(renderList(shown, fields(sizes, context.clock.now(), hasPolicy), flags))

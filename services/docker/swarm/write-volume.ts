@@ -44,7 +44,7 @@ export function matchesVolumeFilters(
   filters: DockerFilters,
 ): boolean {
   return (
-    filters.any('name', part => name.includes(part)) &&
+    filters.part('name', name) &&
     filters.exact('driver', spec?.driver || 'local') &&
     filters.labels('label', spec?.annotations?.labels ?? {}) &&
     (filters.booleanValue('dangling') ?? containers.length === 0) === (containers.length === 0)
