@@ -6,16 +6,17 @@ import { resolveImage } from '../registry.ts'
 import type { Flags } from '../spec/flags.ts'
 
 /**
- * Adds the caller's registry credentials to a spec if `--with-registry-auth` is set. Without the
- * flag, an update keeps the credentials already stored on the managers. The API never returns those
- * credentials, so the client cannot resend them.
+ * Applies `--resolve-image` and `--with-registry-auth` to a spec. Without the latter, an update
+ * keeps the credentials already stored on the managers. The API never returns those credentials, so
+ * the client cannot resend them.
  */
-export async function withRegistryAuth(
+export async function withImageFlags(
   context: CommandContext,
   flags: Flags,
   spec: ServiceSpec,
 ): Promise<ServiceSpec> {
-  return flags.bool('withRegistryAuth') === true ? withStoredAuth(context, spec) : spec
+  const pinned = flags.bool('resolveImage') === true ? await pinnedImage(context, spec) : spec
+  return flags.bool('withRegistryAuth') === true ? withStoredAuth(context, pinned) : pinned
 }
 
 /** Adds the credentials that `docker login` stored for the image's registry, if there are any. */
@@ -32,21 +33,9 @@ export async function withStoredAuth(
 }
 
 /**
- * If `--resolve-image` is set, pins the image to its tag's current digest and records the platforms
- * that it supports. Swarm does this by default. Skein's default is to let the managers resolve the
- * image, so that a service can be created while the registry is unreachable.
- * @throws Failure if the registry does not respond
- */
-export async function withResolvedImage(
-  context: CommandContext,
-  flags: Flags,
-  spec: ServiceSpec,
-): Promise<ServiceSpec> {
-  return flags.bool('resolveImage') === true ? pinnedImage(context, spec) : spec
-}
-
-/**
- * Like withResolvedImage(), but always resolves the image.
+ * Pins the image to its tag's current digest and records the platforms that it supports. Swarm does
+ * this by default. Skein's default is to let the managers resolve the image, so that a service can
+ * be created while the registry is unreachable.
  * @throws Failure if the registry does not respond
  */
 export async function pinnedImage(

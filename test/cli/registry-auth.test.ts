@@ -5,7 +5,7 @@
 import t from 'tap'
 import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { withRegistryAuth } from '../../cli/commands/image.ts'
+import { withImageFlags } from '../../cli/commands/image.ts'
 import type { CommandContext } from '../../cli/context.ts'
 import { Failure } from '../../cli/failure.ts'
 import { registryAuth, registryOf } from '../../cli/registry-auth.ts'
@@ -134,8 +134,8 @@ t.test(
 t.test('credentials are sent only with the flag, and the pull policy is preserved', async t => {
   const context = contextOf({ auths: { [HUB]: { auth: basic('me:pw') } } })
   const spec = withDefaults({ task: { container: { image: 'nginx', pull: { policy: 'always' } } } })
-  t.equal(await withRegistryAuth(context, new Flags({}), spec), spec)
-  const asked = await withRegistryAuth(context, new Flags({ withRegistryAuth: true }), spec)
+  t.equal(await withImageFlags(context, new Flags({}), spec), spec)
+  const asked = await withImageFlags(context, new Flags({ withRegistryAuth: true }), spec)
   t.match(asked.task?.container?.pull, { policy: 'always', registryAuth: /^ey/ })
 })
 

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import { createHash } from 'node:crypto'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { withResolvedImage } from '../../cli/commands/image.ts'
+import { withImageFlags } from '../../cli/commands/image.ts'
 import type { CommandContext } from '../../cli/context.ts'
 import { resolveImage } from '../../cli/registry.ts'
 import { Scope } from '../../cli/scope.ts'
@@ -158,9 +158,9 @@ t.test('the spec is pinned only with the flag', async t => {
   const spec = withDefaults({
     task: { container: { image: `${host}/team/app:1.2` }, placement: { constraints } },
   })
-  t.equal(await withResolvedImage(context, new Flags({}), spec), spec)
-  t.equal(await withResolvedImage(context, new Flags({ resolveImage: false }), spec), spec)
-  const pinned = await withResolvedImage(context, new Flags({ resolveImage: true }), spec)
+  t.equal(await withImageFlags(context, new Flags({}), spec), spec)
+  t.equal(await withImageFlags(context, new Flags({ resolveImage: false }), spec), spec)
+  const pinned = await withImageFlags(context, new Flags({ resolveImage: true }), spec)
   t.match(pinned.task, {
     container: { image: /\/team\/app:1\.2@sha256:[0-9a-f]{64}$/ },
     placement: { constraints, platforms: [{ architecture: 'amd64' }, { architecture: 'arm64' }] },

@@ -8,7 +8,7 @@ import { addMessageOption, addServiceOptions, addWaitOptions } from '../../spec/
 import { fetchReferences } from '../../spec/references.ts'
 import { collect } from '../../filters.ts'
 import { readEnv } from '../env.ts'
-import { withRegistryAuth, withResolvedImage } from '../image.ts'
+import { withImageFlags } from '../image.ts'
 import { announceRoutes } from '../route/announce.ts'
 import { withSecurityFiles } from '../security-files.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
@@ -33,8 +33,7 @@ export function command(context: CommandContext): Command {
       const references = await fetchReferences(api, flags)
       const name = flags.text('name') ?? randomName(context.random)
       const requested = createSpec({ name, image, args, flags, references, env })
-      const pinned = await withResolvedImage(context, flags, requested)
-      const spec = await withRegistryAuth(context, flags, pinned)
+      const spec = await withImageFlags(context, flags, requested)
       const { service, warnings } = await api.control.createService({
         spec,
         message: flags.text('message') ?? '',

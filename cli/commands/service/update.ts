@@ -8,7 +8,7 @@ import { addMessageOption, addServiceOptions, addWaitOptions } from '../../spec/
 import { fetchReferences } from '../../spec/references.ts'
 import { updateSpec } from '../../spec/update.ts'
 import { readEnv } from '../env.ts'
-import { withRegistryAuth, withResolvedImage } from '../image.ts'
+import { withImageFlags } from '../image.ts'
 import { withSecurityFiles } from '../security-files.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 import { changeService } from './change.ts'
@@ -59,9 +59,8 @@ async function update(
   const references = await fetchReferences(api, flags)
   const { service, warnings } = await changeService(api, reference, async before => {
     const requested = updateSpec(before, flags, references, env)
-    const pinned = await withResolvedImage(context, flags, requested)
     return {
-      spec: await withRegistryAuth(context, flags, pinned),
+      spec: await withImageFlags(context, flags, requested),
       message: flags.text('message') ?? '',
       ...(flags.text('image') !== undefined && { refreshImage: true }),
     }
