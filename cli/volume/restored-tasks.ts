@@ -1,6 +1,7 @@
 // Waits for the tasks and containers that a restore has stopped. Unlike the wait after an update,
 // this ignores earlier failures and paused updates, which are often the reason for the restore.
 import { type Node, type Service, type Task, TaskState, type Volume } from '../../proto/index.ts'
+import { hasCrashed } from '../../services/model/crash.ts'
 import { isLostNode } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { isJob } from '../../services/model/service.ts'
@@ -9,7 +10,7 @@ import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
 import { SAME_FAILURES } from '../wait/memory.ts'
 import type { WatchedOperation } from '../wait/operation.ts'
-import { failureReason, hasFailed, slotsOf } from '../wait/view.ts'
+import { failureReason, slotsOf } from '../wait/view.ts'
 
 /**
  * The result has a note for each service or container that needs another volume to be restored.
@@ -38,7 +39,7 @@ export function restoredTasks(api: Api, initial: Volume): WatchedOperation<reado
     for (const slot of waiting) {
       if (slot.abandoned) throw failure(slot.name, slot.abandoned)
       const failed = slot.current.filter(
-        task => hasFailed(task) && (task.meta?.createdAtMs ?? 0) >= sinceMs,
+        task => hasCrashed(task) && (task.meta?.createdAtMs ?? 0) >= sinceMs,
       )
       const seen = new Set([...(failures.get(slot.name) ?? []), ...failed.map(task => task.id)])
       failures.set(slot.name, seen)
@@ -54,7 +55,7 @@ export function restoredTasks(api: Api, initial: Volume): WatchedOperation<reado
     const own = (await api.control.listTasks({})).tasks.filter(
       task => isStandalone(task) && isDesired(task) && containers.has(taskName(task)),
     )
-    const failed = own.find(hasFailed)
+    const failed = own.find(hasCrashed)
     if (failed) throw failure(taskName(failed), failed)
     return own.every(
       task => task.engine?.start === false || observedState(task) >= TaskState.RUNNING,

@@ -1,7 +1,8 @@
 // Waits until the tasks of removed or stopped services have stopped.
-import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
+import type { Node, Service, Task } from '../../proto/index.ts'
+import { occupyingTasks } from '../../services/model/drain.ts'
 import { displayName } from '../../services/model/object-names.ts'
-import { observedState, taskName } from '../../services/model/task.ts'
+import { taskName } from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { unlessMissing } from '../failure.ts'
@@ -17,11 +18,7 @@ const POLL_MS = 300
  */
 export function remainingTasks(tasks: readonly Task[], nodes: readonly Node[]): readonly Task[] {
   const names = new NodeNameLookup(nodes)
-  return tasks.filter(task => {
-    const state = observedState(task)
-    const isOnNode = state >= TaskState.ASSIGNED && state < TaskState.COMPLETE
-    return isOnNode && !names.isLost(task.nodeId)
-  })
+  return occupyingTasks(tasks).filter(task => !names.isLost(task.nodeId))
 }
 
 /**

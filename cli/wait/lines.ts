@@ -1,13 +1,14 @@
 // Formats the progress messages that are shown while waiting for a service. Contains no convergence
 // logic.
 import { type Service, TaskState } from '../../proto/index.ts'
+import { hasCrashed } from '../../services/model/crash.ts'
 import { rolloutOf } from '../../services/model/rollout-record.ts'
 import { reasonText } from '../../services/model/rollout-text.ts'
 import { isRunnable, isTerminal, observedState, stateName } from '../../services/model/task.ts'
 import { isRollback, isUpdating } from '../../services/model/update.ts'
 import type { NodeNameLookup } from '../model/lookup.ts'
 import { earlyExits } from './early-exit.ts'
-import { type SlotView, failureReason, hasFailed, isUnplaceable } from './view.ts'
+import { type SlotView, failureReason, isUnplaceable } from './view.ts'
 
 export type StatusMark = 'good' | 'busy' | 'bad' | 'wait'
 
@@ -63,7 +64,7 @@ export function lineOf(service: Service, slot: SlotView, names: NodeNameLookup):
     return { name: slot.name, text: `${stateName(observedState(done))}${at}`, mark: 'good' }
   }
   const exits = earlyExits(slot.current)
-  const failures = exits.length > 0 ? exits : slot.current.filter(hasFailed)
+  const failures = exits.length > 0 ? exits : slot.current.filter(hasCrashed)
   const [failed] = failures
   const count = failures.length
   const before =

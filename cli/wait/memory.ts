@@ -1,8 +1,9 @@
 // The state that is preserved between convergence checks. It records when each condition began, and
 // remembers failures that may since have been pruned from the task history.
 import type { Service, Task } from '../../proto/index.ts'
+import { hasCrashed } from '../../services/model/crash.ts'
 import { earlyExits } from './early-exit.ts'
-import { type SlotView, hasFailed } from './view.ts'
+import type { SlotView } from './view.ts'
 
 /** Number of consecutive identical failures after which the CLI stops waiting. */
 export const SAME_FAILURES = 3
@@ -38,7 +39,7 @@ export function updateWaitHistory(
   return {
     steadySinceMs: seen.isSteady ? (memory.steadySinceMs ?? nowMs) : undefined,
     stuckSinceMs: seen.isStuck ? (memory.stuckSinceMs ?? nowMs) : undefined,
-    failures: collect(memory.failures, slots, service, tasks => tasks.filter(hasFailed)),
+    failures: collect(memory.failures, slots, service, tasks => tasks.filter(hasCrashed)),
     exits: collect(memory.exits, slots, service, earlyExits),
   }
 }

@@ -6,6 +6,7 @@ import {
   type Service,
   type Task,
 } from '../../proto/index.ts'
+import { hasCrashed } from '../../services/model/crash.ts'
 import {
   CONFIRM_LIMIT_MS,
   SETTLE_MS,
@@ -27,7 +28,7 @@ import { isPausedManually, isRollback, pauseText } from '../../services/model/up
 import { Exit } from '../failure.ts'
 import { EARLY_EXITS, earlyExits, hasExitedEarly, runMs } from './early-exit.ts'
 import { type WaitHistory, SAME_FAILURES } from './memory.ts'
-import { type SlotView, failureReason, hasFailed } from './view.ts'
+import { type SlotView, failureReason } from './view.ts'
 import { hasFailedToListen } from '../../services/model/listening.ts'
 
 /**
@@ -173,7 +174,7 @@ function ofUpdate(
  */
 function culprit(taskId: string | undefined, tasks: readonly Task[]): Task | undefined {
   const failed = tasks.filter(
-    task => hasFailed(task) || hasExitedEarly(task) || hasFailedToListen(task),
+    task => hasCrashed(task) || hasExitedEarly(task) || hasFailedToListen(task),
   )
   return (
     failed.find(task => task.id === taskId) ??

@@ -188,11 +188,6 @@ export function newestFirst(a: Task, b: Task): number {
   )
 }
 
-export function hasFailed(task: Task): boolean {
-  const state = observedState(task)
-  return state === TaskState.FAILED || state === TaskState.REJECTED
-}
-
 /**
  * Returns a one-line failure reason, such as `exited with code 3`, `out of memory`, or the Docker
  * Engine error.
