@@ -1,4 +1,4 @@
-import { type Code, hasCode, messageOf, StatusError } from '../runtime/errors.ts'
+import { type Code, hasCode, ignoreCodes, messageOf, StatusError } from '../runtime/errors.ts'
 
 /** Exit codes for scripts. FAILED is the default for failures that have no specific code. */
 export const Exit = {
@@ -111,10 +111,7 @@ export function isTransient(error: unknown): boolean {
 
 /** Resolves with the response, or with undefined if the requested object does not exist. */
 export function unlessMissing<T>(response: Promise<T>): Promise<T | undefined> {
-  return response.catch((error: unknown) => {
-    if (hasCode(error, 'NotFound')) return undefined
-    throw error
-  })
+  return response.catch(ignoreCodes('NotFound'))
 }
 
 /**

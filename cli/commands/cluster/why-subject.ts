@@ -1,6 +1,6 @@
 // Finds what the argument of `why` refers to.
 import type { ListRoutesResponse, Service, Task } from '../../../proto/index.ts'
-import { hasCode, ignoreCodes } from '../../../runtime/errors.ts'
+import { ignoreCodes } from '../../../runtime/errors.ts'
 import { claimedRoutes } from '../../../services/routes/claims.ts'
 import { isStandalone, ownerId, taskName } from '../../../services/model/task.ts'
 import type { Api } from '../../connection.ts'
@@ -67,10 +67,6 @@ async function findTask(api: Api, reference: string): Promise<Task | undefined> 
     const tasks = (await unlessMissing(api.control.listTasks({ serviceId })))?.tasks ?? []
     return tasks.filter(task => taskName(task) === reference).toSorted(newestFirst)[0]
   }
-  try {
-    return (await api.control.getTask({ id: reference })).task ?? undefined
-  } catch (error) {
-    if (hasCode(error, 'NotFound', 'InvalidArgument', 'FailedPrecondition')) return undefined
-    throw error
-  }
+  const unlessRejected = ignoreCodes('NotFound', 'InvalidArgument', 'FailedPrecondition')
+  return (await api.control.getTask({ id: reference }).catch(unlessRejected))?.task ?? undefined
 }
