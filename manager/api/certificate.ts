@@ -9,11 +9,13 @@ import {
   type SiteCertificate,
   v1,
 } from '../../proto/index.ts'
+import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { redact } from '../../services/kinds/redact.ts'
 import { normalizeHost } from '../../services/routes/address.ts'
+import { allowsHostName } from '../access/host-names.ts'
+import { userOf } from '../access/principal.ts'
 import { type WantedCertificate, wantedCertificates } from '../certificates/wanted.ts'
-import { routedWorkloads } from '../nodes/routed-workloads.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { ControlDeps } from './deps.ts'
 import { failedPrecondition } from './sequence.ts'
@@ -40,11 +42,14 @@ export function certificateListings(tx: ReadTx): readonly CertificateListing[] {
 export async function renewCertificate(
   deps: ControlDeps,
   { name }: RenewCertificateRequest,
+  caller: Caller,
 ): Promise<object> {
   const host = normalizeHost(name)
   await deps.store.update(tx => {
     const [stored, wanted] = [tx.get('certificate', host), wantedCertificates(tx).get(host)]
-    if ((!stored && !wanted) || !mayView(deps, tx, host)) throw notFound(host)
+    const user = userOf(tx, caller, deps.clock.now())
+    if ((!stored && !wanted) || (user && !allowsHostName(tx, user, 'view', host)))
+      throw notFound(host)
     const obstacle = renewalObstacle(host, stored, wanted)
     if (obstacle) throw failedPrecondition(`certificate ${host} cannot be renewed: ${obstacle}`)
     // If nothing is stored, the first attempt is already due.
@@ -81,13 +86,6 @@ export async function removeCertificate(
     tx.delete('certificate', host)
   })
   return {}
-}
-
-function mayView({ permits }: ControlDeps, tx: ReadTx, host: string): boolean {
-  if (!permits || permits('view', '*')) return true
-  return routedWorkloads(tx).some(
-    ({ owner, routes }) => routes.some(route => route.host === host) && permits('view', owner),
-  )
 }
 
 function notFound(host: string): StatusError {
