@@ -3,15 +3,10 @@
 // with the certificate's key.
 import { X509Certificate, createHash, verify } from 'node:crypto'
 import { verifyNodeCertificate } from '../../../proto/certificate.ts'
+import type { IssueCertificateRequest } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { rootsOf } from './rotation.ts'
-
-export interface ExpiredProof {
-  readonly csrPem: string
-  readonly expiredCertificatePem: string
-  readonly expiredSignature: Uint8Array
-}
 
 /** Hashes a CSR. The node object stores this digest for its most recent certificate request. */
 export function requestDigest(csrPem: string): string {
@@ -27,7 +22,7 @@ export function requestDigest(csrPem: string): string {
  */
 export function authenticateExpiredCertificate(
   tx: ReadTx,
-  proof: ExpiredProof,
+  proof: IssueCertificateRequest,
   nowMs: number,
 ): string {
   const cluster = tx.cluster()
@@ -54,7 +49,7 @@ export function authenticateExpiredCertificate(
 }
 
 /** Returns the expired certificate if the request was signed with its key. */
-function certificateOf(proof: ExpiredProof): X509Certificate | undefined {
+function certificateOf(proof: IssueCertificateRequest): X509Certificate | undefined {
   try {
     const certificate = new X509Certificate(proof.expiredCertificatePem)
     const signed = Buffer.from(proof.csrPem, 'utf8')

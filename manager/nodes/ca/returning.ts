@@ -7,12 +7,14 @@ import {
   identityOf,
   verifyNodeCertificate,
 } from '../../../proto/certificate.ts'
+import { nodeTokenSecret, provenCertificate } from '../../../proto/former-node.ts'
 import {
-  type FormerNodeProof,
-  nodeTokenSecret,
-  provenCertificate,
-} from '../../../proto/former-node.ts'
-import { type Cluster, type Node, NodeRole, NodeState } from '../../../proto/index.ts'
+  type Cluster,
+  type IssueCertificateRequest,
+  type Node,
+  NodeRole,
+  NodeState,
+} from '../../../proto/index.ts'
 import { sameSecret } from '../../../proto/join-token.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { nodeHostName } from '../../../services/model/hostname.ts'
@@ -30,15 +32,6 @@ import { roleOfSecret } from './token.ts'
  * original's agent reconnects within a second of the clone leaving.
  */
 const QUIET_MS = 2_000
-
-export interface JoinClaim {
-  readonly tokenSecret: string
-  readonly csrPem: string
-  readonly former: FormerNodeProof | null
-  readonly hostname: string
-  readonly rejoin: boolean
-  readonly volumes: { readonly names: readonly string[] } | null
-}
 
 export interface NodeConnectivity {
   readonly nowMs: number
@@ -65,7 +58,11 @@ export interface JoinAdmission {
  * host must rejoin as a specific node but cannot; Aborted with reason `not-down` if the node that
  * the host previously joined as is not yet marked down
  */
-export function admit(tx: ReadTx, claim: JoinClaim, presence: NodeConnectivity): JoinAdmission {
+export function admit(
+  tx: ReadTx,
+  claim: IssueCertificateRequest,
+  presence: NodeConnectivity,
+): JoinAdmission {
   const cluster = tx.cluster()
   const role = cluster.rootCa ? roleOfSecret(cluster.rootCa, claim.tokenSecret) : undefined
   if (role === undefined) return admitByNodeToken(tx, claim, presence)
@@ -105,7 +102,11 @@ export function admit(tx: ReadTx, claim: JoinClaim, presence: NodeConnectivity):
   }
 }
 
-function admitByNodeToken(tx: ReadTx, claim: JoinClaim, presence: NodeConnectivity): JoinAdmission {
+function admitByNodeToken(
+  tx: ReadTx,
+  claim: IssueCertificateRequest,
+  presence: NodeConnectivity,
+): JoinAdmission {
   const { tokenSecret, volumes } = claim
   const { rootCa } = tx.cluster()
   for (const node of tx.list('node')) {
@@ -129,7 +130,7 @@ function admitByNodeToken(tx: ReadTx, claim: JoinClaim, presence: NodeConnectivi
  */
 function presentedIdentity(
   cluster: Cluster,
-  { former, csrPem }: JoinClaim,
+  { former, csrPem }: IssueCertificateRequest,
   nowMs: number,
 ): (CertificateIdentity & { readonly isTrusted: boolean }) | undefined {
   const certificate = former ? provenCertificate(former, csrPem) : undefined

@@ -3,13 +3,14 @@ import type { Counter, Registry } from 'prom-client'
 import { roleName } from '../../../services/model/enum-names.ts'
 import { make } from '../../../proto/codec.ts'
 import {
+  type Cluster,
+  type IssueCertificateRequest,
+  type IssueCertificateResponse,
+  type Node,
   NodeAvailability,
   NodeRole,
   NodeState,
   v1,
-  type Cluster,
-  type JoiningNetwork,
-  type Node,
 } from '../../../proto/index.ts'
 import type { Caller, HandlersOf } from '../../../proto/service.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
@@ -20,10 +21,10 @@ import type { ReadTx, Store } from '../../state/store/types.ts'
 import { RateLimit } from '../../../runtime/rate-limit.ts'
 import { instruments } from '../../../runtime/instruments.ts'
 import { authorityOf, certify, type CertifyDeps } from './authority.ts'
-import { authenticateExpiredCertificate, requestDigest, type ExpiredProof } from './expired.ts'
+import { authenticateExpiredCertificate, requestDigest } from './expired.ts'
 import type { IssuedCertificate } from './issue.ts'
 import { checkJoiningNetwork } from './joining-network.ts'
-import { type JoinAdmission, type JoinClaim, type NodeConnectivity, admit } from './returning.ts'
+import { type JoinAdmission, type NodeConnectivity, admit } from './returning.ts'
 import { rootsOf } from './rotation.ts'
 
 /** Rate limit for invalid join tokens from a single address. */
@@ -84,27 +85,15 @@ export function caHandlers(deps: CaDeps): HandlersOf<'CA'> {
   }
 }
 
-interface JoinRequest extends JoinClaim {
-  readonly availability: NodeAvailability
-  readonly logFormat: number
-  readonly network: JoiningNetwork | null
-}
-
-interface JoinOutcome {
-  readonly returned: boolean
-  readonly notice: string
-  readonly warnings: readonly string[]
-}
-
 /**
  * Admits a host as a new node or under its former node ID. The token secret determines the role.
  */
 async function join(
   deps: CaDeps,
   metrics: CaMetrics,
-  request: JoinRequest,
+  request: IssueCertificateRequest,
   caller: Caller,
-): Promise<IssueResponse & JoinOutcome> {
+): Promise<IssueCertificateResponse> {
   const { store } = deps
   const { cluster, role, former, notice } = store.view(tx => admitJoin(deps, tx, request))
   const warnings = store.view(tx => checkJoiningNetwork(tx, request.network, former?.id))
@@ -154,7 +143,7 @@ async function join(
  * Returns the existing node object of a rejoining host, updated for its new certificate. The node
  * stays down until its agent registers.
  */
-function returnedNode(former: Node, joined: Node, request: JoinRequest): Node {
+function returnedNode(former: Node, joined: Node, request: IssueCertificateRequest): Node {
   const { role, certificateExpiresAtMs } = joined
   const keepsAvailability = request.rejoin && request.availability === NodeAvailability.ACTIVE
   const availability = keepsAvailability ? former.spec?.availability : undefined
@@ -197,7 +186,7 @@ async function demoteFormerManager(store: Store, { id }: Node): Promise<never> {
 function admitJoin(
   { clock, absentForMs = () => Infinity }: CaDeps,
   tx: ReadTx,
-  request: JoinRequest,
+  request: IssueCertificateRequest,
 ): JoinAdmission & { readonly cluster: Cluster } {
   const cluster = tx.cluster()
   const admission = admit(tx, request, { nowMs: clock.now(), absentForMs })
@@ -216,9 +205,9 @@ function admitJoin(
 async function renew(
   deps: CaDeps,
   metrics: CaMetrics,
-  request: ExpiredProof,
+  request: IssueCertificateRequest,
   caller: Caller,
-): Promise<IssueResponse> {
+): Promise<IssueCertificateResponse> {
   const { csrPem } = request
   const isKnown = caller.role === 'manager' || caller.role === 'worker'
   const { nodeId, cluster, role } = deps.store.view(tx => {
@@ -260,14 +249,6 @@ function renewedRole(tx: ReadTx, nodeId: string): NodeRole {
   return node.spec.role
 }
 
-interface IssueResponse {
-  readonly nodeId: string
-  readonly certificatePem: string
-  readonly rootPem: readonly string[]
-  readonly role: NodeRole
-  readonly clusterId: string
-}
-
 async function issue(
   deps: CaDeps,
   metrics: CaMetrics,
@@ -307,14 +288,14 @@ function issueResponse(
   nodeId: string,
   role: NodeRole,
   issued: IssuedCertificate,
-): IssueResponse {
-  return {
+): IssueCertificateResponse {
+  return make(v1.IssueCertificateResponse, {
     nodeId,
     certificatePem: issued.certificatePem,
     rootPem: rootsOf(cluster),
     role,
     clusterId: cluster.id,
-  }
+  })
 }
 
 /** Removes the port: "10.0.0.1:4711" → "10.0.0.1", "[::1]:4711" → "::1". */
