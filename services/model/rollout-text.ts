@@ -1,13 +1,13 @@
 // Formats rollout reasons as messages. The messages are never parsed; decisions are based on the
 // reason codes.
 import {
-  DependencyCondition,
   DependencyObstacle,
   RolloutCode,
   type RolloutReason,
   RolloutStage,
   type UnmetDependency,
 } from '../../proto/index.ts'
+import { PHASE_CONDITIONS } from '../docker/swarm/enum-names.ts'
 import { pluralize } from '../format/counted.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { stateName } from './task.ts'
@@ -128,15 +128,5 @@ function unmetText(dependency: UnmetDependency): string {
     [DependencyObstacle.OBSTACLE_NO_TASK]: 'its latest revision has no task yet',
     [DependencyObstacle.OBSTACLE_UPDATE]: 'its update is in progress',
   }[obstacle]
-  return `${service}: ${conditionName(condition)} (${why})`
-}
-
-const CONDITIONS: Readonly<Record<DependencyCondition, string>> = {
-  [DependencyCondition.DEPENDENCY_STARTED]: 'started',
-  [DependencyCondition.DEPENDENCY_HEALTHY]: 'healthy',
-  [DependencyCondition.DEPENDENCY_COMPLETED]: 'completed',
-}
-
-export function conditionName(condition: DependencyCondition): string {
-  return CONDITIONS[condition]
+  return `${service}: ${PHASE_CONDITIONS[condition]} (${why})`
 }

@@ -7,9 +7,9 @@ import {
   RolloutVerdict,
   type Service,
 } from '../../proto/index.ts'
+import { PHASE_CONDITIONS } from '../docker/swarm/enum-names.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { rolloutOf } from './rollout-record.ts'
-import { conditionName } from './rollout-text.ts'
 import { isUpdating } from './update.ts'
 
 // The phases in which a new service revision is rolled out. See docs/design/rollout.md.
@@ -117,7 +117,7 @@ export function rolloutText({ rollout }: Pick<Service, 'rollout'>, nowMs?: numbe
 export function phaseTexts(config: RolloutConfig | null): readonly string[] {
   if (config === null) return []
   const { dependsOn, before, after, canary } = config
-  const needs = dependsOn.map(each => `${each.service} ${conditionName(each.condition)}`)
+  const needs = dependsOn.map(each => `${each.service} ${PHASE_CONDITIONS[each.condition]}`)
   const bake = canary?.manual
     ? 'until it is promoted'
     : `for ${formatDuration(canary?.bakeMs || BAKE_MS)}`
