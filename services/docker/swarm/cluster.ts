@@ -3,6 +3,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { type JsonFieldReader, invalidField } from '../fields.ts'
 import { DEFAULT_SUBNET_SIZE } from '../../net/subnets.ts'
 import { type Json, metaOf, nanoseconds, omitEmpty } from '../json.ts'
+import { readDriver } from './read-objects.ts'
 
 // Converts the cluster to and from the Docker API format (moby api/types/swarm/swarm.go). Raft is
 // configured in each daemon's configuration. Raft settings that clients send have no effect, but
@@ -92,10 +93,7 @@ export function readClusterFields(
   const ca = fields.object('CAConfig', readCa)
   const forceRotate = ca?.forceRotate ?? 0
   const defaultLogDriver = fields.object('TaskDefaults', given =>
-    given.object('LogDriver', driver => ({
-      name: driver.text('Name'),
-      options: driver.map('Options'),
-    })),
+    given.object('LogDriver', readDriver),
   )
   const autolock = fields.object('EncryptionConfig', given => given.flag('AutoLockManagers'))
   return {

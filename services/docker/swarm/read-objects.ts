@@ -88,7 +88,7 @@ function readPayload(
   }
 }
 
-function readDriver(fields: JsonFieldReader): NonNullable<SecretSpec['driver']> {
+export function readDriver(fields: JsonFieldReader): NonNullable<SecretSpec['driver']> {
   return { name: fields.text('Name'), options: fields.map('Options') }
 }
 

@@ -14,6 +14,7 @@ import { type JsonFieldReader, invalidField } from '../fields.ts'
 import { isEmpty } from '../json.ts'
 import { readContainer } from './read-container.ts'
 import { CONDITIONS, STRATEGIES } from './enum-names.ts'
+import { readDriver } from './read-objects.ts'
 
 /**
  * Maps Docker Engine's predefined networks to network modes. Task specs list them like any other
@@ -77,10 +78,7 @@ export function readTask(
   const named = fields.objects('Networks', given => readNetwork(given, before))
   const networks = named.length > 0 ? named : legacy
   const own = networks.find(({ target }) => modeOf(target) !== undefined)
-  const logDriver = fields.object('LogDriver', given => ({
-    name: given.text('Name'),
-    options: given.map('Options'),
-  }))
+  const logDriver = fields.object('LogDriver', readDriver)
   return {
     ...before,
     container: {
