@@ -1,20 +1,8 @@
-import type { ManagerFacts, ManagerReport } from '../../proto/index.ts'
+import type { GetManagerStatusResponse, ManagerFacts, ManagerReport } from '../../proto/index.ts'
 import { tolerance, toleranceText } from '../../services/model/quorum.ts'
 import { humanDuration } from '../../services/format/duration.ts'
 import { bytesText } from './pretty.ts'
 import { table } from './table.ts'
-
-/** The status of the Raft group as reported by one manager. */
-export interface ManagerGroupReport {
-  readonly raftId: number
-  readonly leader: number
-  readonly term: number
-  readonly managers: readonly ManagerReport[]
-  readonly oneSuffices: boolean
-  readonly trouble: string
-  readonly logFormat: number
-  readonly commonLogFormat: number
-}
 
 /**
  * The status of one manager, for templates and JSON. Indexes and byte counts are numbers. `Facts`
@@ -59,7 +47,7 @@ export interface GroupObject {
   readonly Managers: readonly ManagerRow[]
 }
 
-export function groupObject(status: ManagerGroupReport): GroupObject {
+export function groupObject(status: GetManagerStatusResponse): GroupObject {
   const longest = Math.max(0, ...status.managers.map(({ facts }) => facts?.lastIndex ?? 0))
   const rows = status.managers.map(report => rowOf(report, status, longest))
   const voters = status.managers.filter(({ learner }) => !learner)
@@ -114,7 +102,11 @@ export function groupText(group: GroupObject, nowMs: number): string {
   ].join('')
 }
 
-function rowOf(report: ManagerReport, status: ManagerGroupReport, longest: number): ManagerRow {
+function rowOf(
+  report: ManagerReport,
+  status: GetManagerStatusResponse,
+  longest: number,
+): ManagerRow {
   const { raftId, facts } = report
   // Use the leader that the queried manager reports, because a partitioned manager may still claim
   // to be the leader.

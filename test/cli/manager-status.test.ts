@@ -25,7 +25,7 @@ const facts = (init: Partial<ManagerFacts> = {}): ManagerFacts => ({
   }),
   ...init,
 })
-const inRaft = { oneSuffices: false, trouble: '', logFormat: 2, commonLogFormat: 2 }
+const inRaft = make(v1.GetManagerStatusResponse, { logFormat: 2, commonLogFormat: 2 })
 const report = (n: number, init: Partial<ManagerReport> = {}): ManagerReport => ({
   ...make(v1.ManagerReport, {
     raftId: n,
@@ -54,7 +54,7 @@ t.test('shows the status when all managers respond', async t => {
       }),
     }),
   ]
-  const group = groupObject({ raftId: 2, leader: 1, term: 4, managers, ...inRaft })
+  const group = groupObject({ ...inRaft, raftId: 2, leader: 1, term: 4, managers })
   t.equal(
     groupText(group, NOW_MS),
     [
@@ -73,7 +73,7 @@ t.test('shows the status when all managers respond', async t => {
 t.test('without quorum, lists the unreachable managers, the reason and the next step', async t => {
   const silent = { facts: null, error: 'connection refused' }
   const managers = [report(1), report(2, silent), report(3, silent)]
-  const group = groupObject({ raftId: 1, leader: 0, term: 9, managers, ...inRaft })
+  const group = groupObject({ ...inRaft, raftId: 1, leader: 0, term: 9, managers })
   const text = groupText(group, NOW_MS)
   t.match(text, /h2 is unreachable: connection refused\nh3 is unreachable/)
   t.match(
@@ -99,7 +99,7 @@ t.test('without quorum, lists the unreachable managers, the reason and the next 
 
 t.test('a partitioned former leader is not shown as leader', async t => {
   const managers = [report(1, { facts: facts({ role: 'leader', term: 3 }) }), report(2), report(3)]
-  const { Managers: rows } = groupObject({ raftId: 2, leader: 3, term: 4, managers, ...inRaft })
+  const { Managers: rows } = groupObject({ ...inRaft, raftId: 2, leader: 3, term: 4, managers })
   t.same(
     rows.map(row => row.Role),
     ['follower', 'follower', 'leader'],
@@ -117,7 +117,7 @@ t.test(
       report(3, { facts: facts({ ...near, diskFreeBytes: 80 * MIB, diskLow: true }) }),
     ]
     const text = groupText(
-      groupObject({ raftId: 1, leader: 1, term: 4, managers, ...inRaft }),
+      groupObject({ ...inRaft, raftId: 1, leader: 1, term: 4, managers }),
       NOW_MS,
     )
     t.match(

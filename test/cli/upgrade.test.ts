@@ -35,13 +35,10 @@ const DOWN = { status: make(v1.NodeStatus, { state: NodeState.DOWN }) }
 /** @param lastIndex each manager's last log index, or undefined for an unreachable manager */
 const groupOf = (...lastIndex: readonly (number | undefined)[]) =>
   groupObject({
+    ...make(v1.GetManagerStatusResponse, {}),
     raftId: 1,
     leader: 1,
     term: 1,
-    oneSuffices: false,
-    trouble: '',
-    logFormat: 0,
-    commonLogFormat: 0,
     managers: lastIndex.map((last, at) =>
       make(v1.ManagerReport, {
         raftId: at + 1,
