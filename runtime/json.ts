@@ -24,3 +24,8 @@ export function asObject(value: unknown): JsonObject {
 export function asString(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
+
+/** Returns the value if it is an array, or an empty array otherwise. */
+export function asList(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : []
+}

@@ -1,7 +1,7 @@
 // Pure functions that build the engine's create request for a standalone container from the
 // client's request, adding the cluster's networks and labels. Fields that Skein does not recognise
 // are passed through unchanged.
-import { asObject, type JsonObject } from '../../runtime/json.ts'
+import { asList, asObject, type JsonObject } from '../../runtime/json.ts'
 import type { Task } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { clusterNetworks } from '../../services/docker/containers/read-run.ts'
@@ -59,8 +59,4 @@ export function configOf({ id, engine }: Task): JsonObject {
     const message = `task ${id}: the container configuration is not valid JSON`
     throw new StatusError('InvalidArgument', message, { cause })
   }
-}
-
-function asList(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : []
 }

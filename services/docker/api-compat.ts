@@ -1,7 +1,7 @@
 // Pure conversions between Docker API versions. Engines reject old API versions, so a request may
 // be forwarded with a newer version than the client's. The response is then converted back for the
 // fields that old clients read.
-import { asObject, tryParseJson } from '../../runtime/json.ts'
+import { asList, asObject, tryParseJson } from '../../runtime/json.ts'
 import type { Json } from './json.ts'
 
 type Form = (json: unknown, version: string) => unknown
@@ -101,16 +101,14 @@ function inspectedContainer(container: Json, version: string): Json {
   const own = [String(id).slice(0, 12), (config as Json | undefined)?.['Hostname']]
   const named = Object.entries(networks).map(([name, endpoint]) => {
     if (ENGINE_NETWORKS.has(name)) return [name, endpoint] as const
-    const aliases = [...list(endpoint['Aliases']), ...own.filter(Boolean)]
+    const aliases = [...asList(endpoint['Aliases']), ...own.filter(Boolean)]
     return [name, { ...endpoint, Aliases: [...new Set(aliases)] }] as const
   })
   return { ...container, NetworkSettings: { ...settings, Networks: Object.fromEntries(named) } }
 }
 
-const list = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [])
-
 const named = (names: unknown, none: string): readonly unknown[] =>
-  list(names).filter(name => name !== none)
+  asList(names).filter(name => name !== none)
 
 const each = (value: unknown, change: (item: Json) => Json): unknown =>
   Array.isArray(value) ? (value as Json[]).map(change) : value

@@ -1,7 +1,7 @@
 // Parses the kernel's network state from the JSON output of iproute2. Missing fields are tolerated,
 // because the fields vary between versions. Output that is not a JSON array is treated as an error,
 // never as an empty state.
-import { asObject, type JsonObject } from '../../../runtime/json.ts'
+import { asList, asObject, asString, type JsonObject } from '../../../runtime/json.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
 /** Routing protocol number of Skein's own routes. iproute2 has no name for it. */
@@ -110,20 +110,20 @@ export function parseLinks(text: string): Map<string, LinkState> {
 
 function parseLink(row: JsonObject): LinkState {
   const info = asObject(row['linkinfo'])
-  const alias = string(row['ifalias'])
+  const alias = asString(row['ifalias'])
   const recorded = parseVxlanAlias(alias)
-  const kind = recorded ? 'vxlan' : string(info['info_kind'])
+  const kind = recorded ? 'vxlan' : asString(info['info_kind'])
   const data = asObject(info['info_data'])
   const slave = info['info_slave_kind'] === 'bridge' ? asObject(info['info_slave_data']) : undefined
-  const master = string(row['master'])
+  const master = asString(row['master'])
   return {
     // Some iproute2 versions print a veth device as name@peer if its peer is in the same namespace.
-    name: string(row['ifname']).split('@')[0] ?? '',
-    alternativeNames: array(row['altnames']).map(string),
+    name: asString(row['ifname']).split('@')[0] ?? '',
+    alternativeNames: asList(row['altnames']).map(asString),
     kind,
     alias,
-    mac: string(row['address']),
-    up: array(row['flags']).includes('UP'),
+    mac: asString(row['address']),
+    up: asList(row['flags']).includes('UP'),
     mtu: number(row['mtu']),
     master: master === '' ? undefined : master,
     nfCallIptables: kind === 'bridge' && number(data['nf_call_iptables']) === 1,
@@ -139,7 +139,7 @@ function parseLink(row: JsonObject): LinkState {
 export function parsePorts(text: string): Map<string, PortState> {
   // A network card with a built-in switch is listed a second time, without flags.
   const ports = rows(text, 'bridge link').filter(row => 'hairpin' in row)
-  return new Map(ports.map(row => [string(row['ifname']), parsePort(row)]))
+  return new Map(ports.map(row => [asString(row['ifname']), parsePort(row)]))
 }
 
 function parsePort(flags: JsonObject): PortState {
@@ -165,11 +165,11 @@ function parseVxlanAlias(alias: string): VxlanState | undefined {
 function parseVxlan(data: JsonObject): VxlanState {
   return {
     vni: number(data['id']),
-    local: string(data['local']),
+    local: asString(data['local']),
     port: number(data['port']),
     learning: data['learning'] === true,
     ttl: number(data['ttl']),
-    device: string(data['link']),
+    device: asString(data['link']),
   }
 }
 
@@ -183,11 +183,11 @@ export function parseAddresses(
 ): Map<string, readonly DeviceAddress[]> {
   const addresses = new Map<string, readonly DeviceAddress[]>()
   for (const row of rows(text, 'ip addr')) {
-    const found = array(row['addr_info'])
+    const found = asList(row['addr_info'])
       .map(asObject)
       .filter(info => info['family'] === family && info['scope'] !== 'link')
-      .map(info => ({ address: string(info['local']), prefix: number(info['prefixlen']) }))
-    if (found.length > 0) addresses.set(string(row['ifname']).split('@')[0] ?? '', found)
+      .map(info => ({ address: asString(info['local']), prefix: number(info['prefixlen']) }))
+    if (found.length > 0) addresses.set(asString(row['ifname']).split('@')[0] ?? '', found)
   }
   return addresses
 }
@@ -202,7 +202,9 @@ export function parseFdb(text: string): Map<string, FdbState> {
     { self: Map<string, string[]>; master: Set<string>; sticky: Set<string> }
   >()
   for (const row of rows(text, 'bridge fdb')) {
-    const [device, mac, dst, state] = ['ifname', 'mac', 'dst', 'state'].map(key => string(row[key]))
+    const [device, mac, dst, state] = ['ifname', 'mac', 'dst', 'state'].map(key =>
+      asString(row[key]),
+    )
     if (!device || !mac) continue
     const own = fdb.get(device) ?? {
       self: new Map<string, string[]>(),
@@ -210,7 +212,7 @@ export function parseFdb(text: string): Map<string, FdbState> {
       sticky: new Set<string>(),
     }
     fdb.set(device, own)
-    const via = string(row['viaIf'])
+    const via = asString(row['viaIf'])
     if (dst && (state === 'static' || state === 'permanent'))
       own.self.set(mac, [...(own.self.get(mac) ?? []), via === '' ? dst : `${dst} via ${via}`])
     else if (!dst && row['master'] !== undefined && state === 'static') own.master.add(mac)
@@ -227,7 +229,7 @@ export function parseFdb(text: string): Map<string, FdbState> {
 export function parseLearned(text: string, master: string): Map<string, string> {
   const learned = new Map<string, string>()
   for (const row of rows(text, 'bridge fdb')) {
-    const [mac, device, state] = ['mac', 'ifname', 'state'].map(key => string(row[key]))
+    const [mac, device, state] = ['mac', 'ifname', 'state'].map(key => asString(row[key]))
     if (!mac || !device || row['master'] !== master) continue
     if (state !== 'static' && state !== 'permanent') learned.set(mac, device)
   }
@@ -243,11 +245,11 @@ export function parseNeighbours(
 ): Map<string, ReadonlyMap<string, string>> {
   const neighbours = new Map<string, Map<string, string>>()
   for (const row of texts.flatMap(text => rows(text, 'ip neigh'))) {
-    const device = string(row['dev'])
-    const address = string(row['dst'])
-    if (!array(row['state']).includes('PERMANENT')) continue
+    const device = asString(row['dev'])
+    const address = asString(row['dst'])
+    if (!asList(row['state']).includes('PERMANENT')) continue
     const entries = neighbours.get(device) ?? new Map<string, string>()
-    neighbours.set(device, entries.set(address, string(row['lladdr'])))
+    neighbours.set(device, entries.set(address, asString(row['lladdr'])))
   }
   return neighbours
 }
@@ -259,14 +261,14 @@ export function parseNeighbours(
  */
 export function parseRoutes(text: string, whole: '/32' | '/128' = '/32'): KernelRoute[] {
   return rows(text, 'ip route').flatMap(row => {
-    const table = string(row['table']) || 'main'
+    const table = asString(row['table']) || 'main'
     // These entries do not lead to other hosts.
-    if (table !== 'main' && !['', 'unicast'].includes(string(row['type']))) return []
-    const destination = string(row['dst'])
+    if (table !== 'main' && !['', 'unicast'].includes(asString(row['type']))) return []
+    const destination = asString(row['dst'])
     const bare = destination === 'default' || destination.includes('/')
     return {
       destination: bare ? destination : `${destination}${whole}`,
-      device: string(row['dev']),
+      device: asString(row['dev']),
       ...(table !== 'main' && { table }),
     }
   })
@@ -278,11 +280,11 @@ export function parseRoutes(text: string, whole: '/32' | '/128' = '/32'): Kernel
  */
 export function parseManagedRoutes(text: string): ManagedRoute[] {
   return rows(text, 'ip route').map(row => ({
-    table: string(row['table']) || 'main',
-    destination: string(row['dst']),
-    device: string(row['dev']),
-    source: string(row['prefsrc']),
-    via: string(row['gateway']),
+    table: asString(row['table']) || 'main',
+    destination: asString(row['dst']),
+    device: asString(row['dev']),
+    source: asString(row['prefsrc']),
+    via: asString(row['gateway']),
   }))
 }
 
@@ -295,8 +297,8 @@ export function parseMarkRules(text: string): string[] {
   return rows(text, 'ip rule')
     .filter(row => row['fwmark'] !== undefined)
     .map(row => {
-      const [mark, mask, table] = ['fwmark', 'fwmask', 'table'].map(key => string(row[key]))
-      const source = row['srclen'] ? ` from ${string(row['src'])}/${Number(row['srclen'])}` : ''
+      const [mark, mask, table] = ['fwmark', 'fwmask', 'table'].map(key => asString(row[key]))
+      const source = row['srclen'] ? ` from ${asString(row['src'])}/${Number(row['srclen'])}` : ''
       return `${number(row['priority'])} ${mark}/${mask} ${table}${source}`
     })
 }
@@ -324,14 +326,6 @@ function rows(text: string, what: string): JsonObject[] {
     })
   }
   throw new StatusError('Internal', `${what} did not print a JSON array: ${text.slice(0, 80)}`)
-}
-
-function array(value: unknown): readonly unknown[] {
-  return Array.isArray(value) ? value : []
-}
-
-function string(value: unknown): string {
-  return typeof value === 'string' ? value : ''
 }
 
 function number(value: unknown): number {

@@ -1,7 +1,8 @@
 // Registers the cluster's account with the authority.
 import type { AcmeAccount, AcmeSettings } from '../../../proto/index.ts'
+import { asList } from '../../../runtime/json.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { type AcmeClient, listIn } from './client.ts'
+import type { AcmeClient } from './client.ts'
 import { AcmeFailure } from './failure.ts'
 import { externalBinding } from './keys.ts'
 
@@ -41,7 +42,7 @@ export async function registerAccount(request: AccountRequest): Promise<AcmeAcco
   )
   if (url === '') throw new AcmeFailure('rejected', 'the authority returned no URL for the account')
   // An existing account is returned unchanged.
-  if (listIn(json, 'contact').join() !== contact.join())
+  if (asList(json['contact']).join() !== contact.join())
     await client.post({ keyPem, url }, url, { contact }, signal)
   return { directoryUrl, keyPem, url, email }
 }

@@ -123,20 +123,9 @@ export class AcmeClient {
   }
 }
 
-/** Returns a string member of a response, or '' if it is absent. */
-export function textIn(json: JsonObject, member: string): string {
-  return asString(json[member])
-}
-
-/** Returns an array member of a response, which is empty if it is absent. */
-export function listIn(json: JsonObject, member: string): readonly unknown[] {
-  const value = json[member]
-  return Array.isArray(value) ? value : []
-}
-
 function directoryOf(url: string, json: JsonObject): AcmeDirectory {
   const required = (member: string): string => {
-    if (textIn(json, member) !== '') return textIn(json, member)
+    if (asString(json[member]) !== '') return asString(json[member])
     throw new AcmeFailure(
       'transient',
       `${url} is not an ACME directory, because it has no "${member}"; check the URL in the authority's documentation`,
@@ -147,7 +136,7 @@ function directoryOf(url: string, json: JsonObject): AcmeDirectory {
     newNonce: required('newNonce'),
     newAccount: required('newAccount'),
     newOrder: required('newOrder'),
-    renewalInfo: textIn(json, 'renewalInfo'),
+    renewalInfo: asString(json['renewalInfo']),
     profiles: Object.keys(asObject(meta['profiles'])),
     requiresExternalAccount: meta['externalAccountRequired'] === true,
   }

@@ -2,7 +2,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type SiteCertificate, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { asObject, type JsonObject } from '../../../runtime/json.ts'
+import { asList, asObject, type JsonObject } from '../../../runtime/json.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 
 const MINUTE_MS = 60_000
@@ -52,8 +52,7 @@ export function problemTypeOf({ type }: JsonObject): string {
 
 /** Returns a problem document (RFC 8555, section 6.7) in the authority's own words. */
 export function problemText(problem: JsonObject): string {
-  const { subproblems } = problem
-  const details = [problem, ...(Array.isArray(subproblems) ? subproblems : [])]
+  const details = [problem, ...asList(problem['subproblems'])]
     .map(each => asObject(each)['detail'])
     .filter(detail => typeof detail === 'string')
   const type = problemTypeOf(problem)

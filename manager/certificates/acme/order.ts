@@ -4,10 +4,9 @@ import { make } from '../../../proto/codec.ts'
 import { CertificateIssuer, v1 } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
-import { asObject, type JsonObject } from '../../../runtime/json.ts'
+import { asList, asObject, asString, type JsonObject } from '../../../runtime/json.ts'
 import { newId } from '../../../runtime/random.ts'
 import { type CertificateBundle, parseCertificateBundle } from '../../nodes/ca/site-bundle.ts'
-import { listIn, textIn } from './client.ts'
 import { type AcmeStepContext, type CertificateEdit, signed } from './context.ts'
 import { usesDns } from './decide.ts'
 import { waitForRecord } from './dns-challenge.ts'
@@ -29,7 +28,7 @@ export async function selectChallenge(context: AcmeStepContext): Promise<Certifi
   const challenge = (await challengesOf(context, order)).find(each => each['type'] === type)
   if (!challenge)
     throw new AcmeFailure('rejected', `the authority offers no ${type} challenge for this name`)
-  const [token, challengeUrl] = [textIn(challenge, 'token'), textIn(challenge, 'url')]
+  const [token, challengeUrl] = [asString(challenge['token']), asString(challenge['url'])]
   if (!TOKEN.test(token) || challengeUrl === '')
     throw new AcmeFailure('rejected', `the authority sent an invalid ${type} challenge`)
   const keyAuthorization = keyAuthorizationOf(account.keyPem, token)
@@ -65,9 +64,9 @@ export async function finalize(context: AcmeStepContext): Promise<CertificateEdi
   const order = await orderAfter(context)
   if (order['status'] === 'ready') {
     const csr = await certificateRequest(certificate.id, keyPem)
-    await signed(context, textIn(order, 'finalize'), { csr })
+    await signed(context, asString(order['finalize']), { csr })
   }
-  const url = textIn(await orderAfter(context, 'ready', 'processing'), 'certificate')
+  const url = asString((await orderAfter(context, 'ready', 'processing'))['certificate'])
   if (url === '') throw new AcmeFailure('rejected', 'the order ended without a certificate')
   const { body } = await signed(context, url)
   const nowMs = deps.clock.now()
@@ -115,7 +114,7 @@ async function orderAfter(context: AcmeStepContext, ...passing: string[]): Promi
   const untilMs = deps.clock.monotonic() + POLL.limitMs
   for (let pauseMs = POLL.firstMs; ; pauseMs = Math.min(POLL.maxMs, pauseMs * 2)) {
     const { json, retryInMs = pauseMs } = await signed(context, certificate.order?.url ?? '')
-    const status = textIn(json, 'status')
+    const status = asString(json['status'])
     if (status === 'invalid') throw new AcmeFailure('rejected', await whyInvalid(context, json))
     if (!passing.includes(status)) return json
     const waitMs = Math.max(retryInMs, pauseMs)
@@ -154,7 +153,7 @@ async function challengesOf(
   context: AcmeStepContext,
   order: JsonObject,
 ): Promise<readonly JsonObject[]> {
-  const [url] = listIn(order, 'authorizations')
+  const [url] = asList(order['authorizations'])
   if (typeof url !== 'string') return []
-  return listIn((await signed(context, url)).json, 'challenges').map(asObject)
+  return asList((await signed(context, url)).json['challenges']).map(asObject)
 }

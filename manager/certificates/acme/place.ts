@@ -1,6 +1,6 @@
 // Places an order exactly once, even if an earlier attempt's response was lost.
-import { asObject } from '../../../runtime/json.ts'
-import { type AcmeResponse, listIn, textIn } from './client.ts'
+import { asList, asObject, asString } from '../../../runtime/json.ts'
+import type { AcmeResponse } from './client.ts'
 import { type AcmeStepContext, type CertificateEdit, signed } from './context.ts'
 import { AcmeFailure, isProblem, isRejection } from './failure.ts'
 import { renewalIdOf } from './renewal.ts'
@@ -47,8 +47,8 @@ async function findOpenOrder(context: AcmeStepContext): Promise<string | undefin
   const candidates = [...urls.slice(-INSPECTED_MAX).toReversed(), ...urls.slice(0, INSPECTED_MAX)]
   for (const url of new Set(candidates)) {
     const { json = {} } = (await signed(context, url).catch(ignoreRejection)) ?? {}
-    const names = listIn(json, 'identifiers').map(each => textIn(asObject(each), 'value'))
-    const isOpen = ['pending', 'ready'].includes(textIn(json, 'status'))
+    const names = asList(json['identifiers']).map(each => asString(asObject(each)['value']))
+    const isOpen = ['pending', 'ready'].includes(asString(json['status']))
     if (isOpen && names.join() === context.certificate.id) return url
   }
   return undefined
@@ -61,10 +61,10 @@ async function listOrders(context: AcmeStepContext): Promise<readonly string[]> 
   const lookup = { onlyReturnExisting: true }
   const found = await client.post({ ...account, url: '' }, newAccount, lookup, signal)
   const urls: string[] = []
-  let page = textIn(found.json, 'orders')
+  let page = asString(found.json['orders'])
   for (let count = 0; page !== '' && count < PAGES_MAX; count++) {
     const { json, next } = await signed(context, page)
-    for (const url of listIn(json, 'orders')) if (typeof url === 'string') urls.push(url)
+    for (const url of asList(json['orders'])) if (typeof url === 'string') urls.push(url)
     page = next
   }
   return urls

@@ -4,8 +4,7 @@ import 'reflect-metadata'
 import * as x509 from '@peculiar/x509'
 import { CertificateIssuer, type SiteCertificate } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
-import { asObject } from '../../../runtime/json.ts'
-import { textIn } from './client.ts'
+import { asObject, asString } from '../../../runtime/json.ts'
 import type { AcmeStepContext, CertificateEdit } from './context.ts'
 
 const HOUR_MS = 3_600_000
@@ -86,7 +85,8 @@ async function fetchSuggestion(
   if (id === undefined) return undefined
   const { json, retryInMs } = await client.get(`${renewalInfo.replace(/\/$/, '')}/${id}`, signal)
   const window = asObject(json['suggestedWindow'])
-  const [startMs, endMs] = [Date.parse(textIn(window, 'start')), Date.parse(textIn(window, 'end'))]
+  const startMs = Date.parse(asString(window['start']))
+  const endMs = Date.parse(asString(window['end']))
   return startMs < endMs ? { startMs, endMs, retryInMs } : undefined
 }
 
