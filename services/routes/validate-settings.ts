@@ -1,8 +1,8 @@
 // Normalizes and validates the cluster's proxy settings, without looking at other objects.
 import type { AcmeSettings, ProxySettings } from '../../proto/index.ts'
 import { parseConstraint } from '../constraint/parse.ts'
-import { tryIpToNumber, parseCidr } from '../net/ip.ts'
-import { isIpv6Text, parseIpv6Cidr } from '../net/ipv6.ts'
+import { tryIpToNumber } from '../net/ip.ts'
+import { canonicalCidr } from '../net/ranges.ts'
 import { type FailValidation, within } from '../spec/check.ts'
 import { hostNameProblem } from './hosts.ts'
 import { normalizeHost } from './address.ts'
@@ -43,8 +43,8 @@ function unique(texts: readonly string[], normalize: (text: string) => string): 
 export function validateProxySettings(settings: ProxySettings, fail: FailValidation): void {
   const { httpPort, httpsPort, idleTimeoutMs, floatingAddress, consoleHost, acme } = settings
   checkList('constraints', settings.constraints, parseConstraint, fail)
-  checkList('PROXY protocol sources', settings.proxyProtocolSources, parseAnyCidr, fail)
-  checkList('trusted proxies', settings.trustedProxies, parseAnyCidr, fail)
+  checkList('PROXY protocol sources', settings.proxyProtocolSources, canonicalCidr, fail)
+  checkList('trusted proxies', settings.trustedProxies, canonicalCidr, fail)
   if (Math.max(httpPort, httpsPort) > MAX_PORT) fail('ports', `must be at most ${MAX_PORT}`)
   if ((httpPort || HTTP_PORT) === (httpsPort || HTTPS_PORT))
     fail('ports', `the HTTP and HTTPS ports must be different (both are ${httpPort || HTTP_PORT})`)
@@ -90,10 +90,6 @@ function checkList(
     if (text.length > MAX_TEXT) fail(path, `an entry is longer than ${MAX_TEXT} characters`)
     within(fail, path, () => void check(text))
   }
-}
-
-function parseAnyCidr(text: string): unknown {
-  return isIpv6Text(text) ? parseIpv6Cidr(text) : parseCidr(text)
 }
 
 function requireDnsName(name: string): void {

@@ -1,8 +1,7 @@
 // Validates normalized routes without cluster state. The proxy relies on these rules: each value is
 // limited to the characters that it needs, and none may contain a control character.
 import { type CorsPolicy, PathMatch, RouteTls, type WebRoute } from '../../proto/index.ts'
-import { parseCidr } from '../net/ip.ts'
-import { isIpv6Text, parseIpv6Cidr } from '../net/ipv6.ts'
+import { canonicalCidr } from '../net/ranges.ts'
 import { checkBytes, type FailValidation, textBytes, within } from '../spec/check.ts'
 import { LIMITS } from '../spec/limits.ts'
 import { PATH_MATCHES, TLS_MODES } from './enum-names.ts'
@@ -50,7 +49,7 @@ export function validateRoute(route: WebRoute, at: string, fail: FailValidation)
   validateHeaders(route.responseHeaders, `${at}.responseHeaders`, fail)
   checkCount('routeClients', route.allow.length, `${at}.allow`, fail)
   for (const [i, cidr] of route.allow.entries())
-    within(fail, `${at}.allow[${i}]`, () => (isIpv6Text(cidr) ? parseIpv6Cidr : parseCidr)(cidr))
+    within(fail, `${at}.allow[${i}]`, () => canonicalCidr(cidr))
   validateAuth(route, at, fail)
   if (route.cors?.origins.length === 0 && !route.fromLabels)
     check('cors', 'CORS requires an origin, such as https://example.com or *')
