@@ -1,7 +1,8 @@
 // Tracks the usage of bounded resources, and exports usage and limits as two gauges.
 
-import { Gauge, type Registry } from 'prom-client'
+import type { Gauge, Registry } from 'prom-client'
 import { StatusError } from './errors.ts'
+import { instruments } from './instruments.ts'
 import { RESOURCE_LIMITS, type ResourceName } from './resource-limits.ts'
 
 /** Releases the acquired amount. Only the first call has an effect. */
@@ -146,14 +147,8 @@ export function resourceMetrics(registry: Registry): Accounts {
     { limit, users: new Set() },
   ])
   const gauge = (name: string, help: string, read: (account: Account) => number): Gauge =>
-    new Gauge({
-      name,
-      help,
-      labelNames: ['resource'],
-      registers: [registry],
-      collect() {
-        for (const [resource, account] of entries) this.set({ resource }, read(account))
-      },
+    instruments(registry).gauge(name, help, ['resource'], self => {
+      for (const [resource, account] of entries) self.set({ resource }, read(account))
     })
   gauge(
     'skein_resource_in_use',
