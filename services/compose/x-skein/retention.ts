@@ -21,7 +21,7 @@ export function readRetention(keep: ComposeReader | undefined): Required<Retenti
   const within = keep.get('within')
   if (!within && counts.every(([, count]) => count === 0))
     keep.fail('requires at least one rule, for example { daily: 7 }')
-  return retentionSettings({ ...Object.fromEntries(counts), withinMs: within ? ageMs(within) : 0 })
+  return retentionSettings({ ...Object.fromEntries(counts), withinMs: positiveMs(within) })
 }
 
 export function writeRetention({
@@ -35,7 +35,12 @@ export function writeRetention({
   }
 }
 
-function ageMs(value: ComposeReader): number {
+/**
+ * Reads a positive duration. An explicit 0 is rejected because the spec uses 0 to select the
+ * default.
+ */
+export function positiveMs(value: ComposeReader | undefined): number {
+  if (!value) return 0
   const ms = value.durationMs()
   return ms > 0 ? ms : value.fail('must be longer than 0s')
 }

@@ -6,7 +6,7 @@ import type { VolumePolicy } from '../../model/volume-policy.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { duration, type ComposeMapping } from '../write/values.ts'
-import { readRetention, writeRetention } from './retention.ts'
+import { positiveMs, readRetention, writeRetention } from './retention.ts'
 import { backupsOf } from '../../model/backup-destinations.ts'
 
 export const VOLUME_EXTENSION = keys('backup failover')
@@ -93,14 +93,4 @@ function backupOf(backup: ComposeReader, secrets: Secrets): VolumeBackup {
         secret.fail(`secret "${secret.text()}" is not declared in the top-level "secrets" section`))
       : '',
   })
-}
-
-/**
- * Reads a positive duration. An explicit 0 is rejected because the spec uses 0 to select the
- * default.
- */
-function positiveMs(value: ComposeReader | undefined): number {
-  if (!value) return 0
-  const ms = value.durationMs()
-  return ms > 0 ? ms : value.fail('must be longer than 0s')
 }
