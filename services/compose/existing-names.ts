@@ -9,7 +9,7 @@ import {
   type ServiceSpecInit,
   type Volume,
 } from '../../proto/index.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { unlessRejected } from './file/diagnostics.ts'
 import { type ComposeOptions, type Stack, STACK_LABEL } from './stack.ts'
 import { volumeName } from './x-skein/volumes.ts'
 
@@ -98,13 +98,8 @@ function existingSources(
  * @returns an empty map if earlier releases would have rejected the files
  */
 function legacyStack(reread: ReparseStack, { name }: Stack): Stack['services'] {
-  try {
-    const legacy = reread({ legacy: true })
-    return legacy.name === name ? legacy.services : new Map()
-  } catch (error) {
-    if (error instanceof StatusError) return new Map()
-    throw error
-  }
+  const legacy = unlessRejected(() => reread({ legacy: true }))
+  return legacy?.name === name ? legacy.services : new Map()
 }
 
 function servicesOf(stack: string, { services }: ClusterObjects): readonly Service[] {

@@ -95,3 +95,13 @@ function at({ fileName, line, column }: FilePosition, message: string): string {
   const shown = message.length > MESSAGE_MAX ? `${message.slice(0, MESSAGE_MAX)}…` : message
   return `${fileName}:${line}:${column}: ${shown}`
 }
+
+/** Runs a whole parse. Returns undefined if the input is rejected. */
+export function unlessRejected<T>(parse: () => T): T | undefined {
+  try {
+    return parse()
+  } catch (error) {
+    if (error instanceof StatusError) return undefined
+    throw error
+  }
+}

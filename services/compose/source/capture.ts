@@ -2,7 +2,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type ComposeSource, type PathLocation, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { unlessRejected } from '../file/diagnostics.ts'
 import { HIDDEN } from '../../fields/field.ts'
 import { decodeText } from '../../format/text-file.ts'
 import { dotEnvText, parseDotEnv, withoutVariables } from '../file/dotenv.ts'
@@ -46,7 +46,7 @@ export function sourceOfFiles(
   if (needs.file !== undefined)
     return omittedSource(`its compose file reads ${needs.file.replace(`${directory}/`, './')}`)
   const variables = dotEnvText(usedVariables(needs, options))
-  const replayed = attempt(() =>
+  const replayed = unlessRejected(() =>
     parseCompose(text, standaloneOptions({ name: stack.name, variables }, declaredIn(stack))),
   )
   return replayed && isSameStack(withLocations(replayed, locations), stack)
@@ -80,7 +80,7 @@ function needsOf(text: string, given: ComposeOptions, stack: Stack): FileNeeds {
       return all[name]
     },
   })
-  attempt(() =>
+  unlessRejected(() =>
     parseCompose(text, {
       ...options,
       env,
@@ -134,14 +134,4 @@ function isSameStack(replayed: Stack, deployed: Stack): boolean {
     ),
   ]
   return equal(partsOf(replayed), partsOf(deployed))
-}
-
-/** Returns undefined if the input is rejected. */
-function attempt<T>(parse: () => T): T | undefined {
-  try {
-    return parse()
-  } catch (error) {
-    if (error instanceof StatusError) return undefined
-    throw error
-  }
 }
