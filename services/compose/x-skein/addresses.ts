@@ -1,7 +1,7 @@
 import type { NetworkAttachmentSpecInit, ServiceSpec } from '../../../proto/index.ts'
 import { isTemplate } from '../../template/parser.ts'
 import type { ComposeReader } from '../reader/reader.ts'
-import { type ComposeExtension, withTask } from './extension.ts'
+import type { ComposeExtension } from './extension.ts'
 
 /**
  * Fixed addresses per network: a list with one address per slot, or a single template for all
@@ -21,7 +21,7 @@ export const addresses: ComposeExtension = {
     })
     for (const [key, listed] of value.entries())
       if (!found.has(key)) listed.reportError(`the service is not attached to network "${key}"`)
-    return withTask(spec, () => ({ networks }))
+    return { ...spec, task: { ...spec.task, networks } }
   },
   write: (spec, { names }) =>
     Object.fromEntries(

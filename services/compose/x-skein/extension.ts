@@ -1,4 +1,4 @@
-import type { ServiceSpec, ServiceSpecInit, TaskSpecInit } from '../../../proto/index.ts'
+import type { ServiceSpec, ServiceSpecInit } from '../../../proto/index.ts'
 import type { ComposeContext } from '../context.ts'
 import type { ComposeKeyTable } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
@@ -24,11 +24,4 @@ export interface ComposeExtension {
    * Returns the value to write to a compose file, or undefined if the spec has the default value.
    */
   readonly write: (spec: ServiceSpec, context: WriteContext) => unknown
-}
-
-export function withTask(
-  spec: ServiceSpecInit,
-  change: (task: TaskSpecInit) => TaskSpecInit,
-): ServiceSpecInit {
-  return { ...spec, task: { ...spec.task, ...change(spec.task ?? {}) } }
 }
