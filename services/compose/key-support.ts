@@ -12,10 +12,6 @@ export type KeySupport =
 
 export type ComposeKeyTable = Readonly<Record<string, KeySupport>>
 
-export function keySupportOf(keys: ComposeKeyTable, key: string): KeySupport | undefined {
-  return Object.hasOwn(keys, key) ? keys[key] : undefined
-}
-
 /** Builds a table of compose keys. @param honoured the supported keys, separated by whitespace */
 export function keys(
   honoured: string,

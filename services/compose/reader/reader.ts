@@ -1,6 +1,6 @@
 import { messageOf } from '../../../runtime/errors.ts'
 import { parseBytes, parseLongDurationMs } from '../../resource/parse.ts'
-import { keySupportOf, type ComposeKeyTable } from '../key-support.ts'
+import type { ComposeKeyTable } from '../key-support.ts'
 import { nearest } from '../../format/suggest.ts'
 import type { ComposeVariables } from '../file/interpolate.ts'
 import type { SourcePosition, ComposeNode } from '../file/tree.ts'
@@ -185,7 +185,7 @@ export class ComposeReader {
     for (const [key, { keyAt, value }] of this.#tree.entries) {
       const { source, pos } = keyAt
       const path = join(this.#path, key)
-      const fate = keySupportOf(keys, key)
+      const fate = Object.hasOwn(keys, key) ? keys[key] : undefined
       if (fate === undefined) {
         if (key.startsWith('x-')) continue
         const near = nearest(key, Object.keys(keys))

@@ -63,8 +63,7 @@ export function readService(
       container: {
         ...container,
         networkMode,
-        secrets: references.secrets,
-        configs: references.configs ?? [],
+        ...references,
         labels: { ...container.labels, [STACK_LABEL]: context.stack },
         mounts,
         deviceRequests: [...(container.deviceRequests ?? []), ...deviceRequests],
