@@ -4,13 +4,9 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import type { RoutedWorkload } from '../routed-workloads.ts'
 
-export interface RouteClaim {
-  readonly kind: 'service' | 'container'
-  readonly id: string
-  readonly name: string
-  /** The stack on which permissions are checked. */
-  readonly owner: string
+export interface RouteClaim extends RoutedWorkload {
   /** The routes of the latest spec. */
   readonly routes: readonly WebRoute[]
   /** The routes of the previous spec, if a rollout holds back the latest one. They are in force. */
@@ -65,6 +61,6 @@ export function hasRoutes({ routes, heldRoutes }: RouteClaim): boolean {
  * because Docker Compose creates a container before it removes the one that it replaces, and
  * because the containers of a scaled Compose service share their routes.
  */
-export function areRivals(a: RouteClaim, b: RouteClaim): boolean {
+export function areRivals(a: RoutedWorkload, b: RoutedWorkload): boolean {
   return a.id !== b.id && !(a.kind === 'container' && b.kind === 'container' && a.owner === b.owner)
 }

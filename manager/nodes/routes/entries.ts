@@ -5,6 +5,7 @@ import { isServing } from '../../../services/model/task.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { type RoutedWorkload, routedWorkloads } from '../routed-workloads.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { areRivals } from './claims.ts'
 import { authResolver } from './forward-auth.ts'
 import { middlewareResolver } from './middlewares.ts'
 
@@ -32,7 +33,9 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
     const [first, ...others] = all.toSorted((a, b) => precedence(tx, a.workload, b.workload))
     if (!first) return []
     const { workload } = first
-    const peers = others.map(other => other.workload).filter(other => arePeers(workload, other))
+    const peers = others
+      .map(other => other.workload)
+      .filter(other => other.id !== workload.id && !areRivals(workload, other))
     const { route, authStack } = withMiddlewares(first.route, workload.owner)
     const entry = {
       id,
@@ -64,8 +67,4 @@ function isUp(tx: ReadTx, { kind, id }: RoutedWorkload): boolean {
   if (kind === 'service') return true
   const task = tx.get('task', tx.get('container', id)?.taskId ?? '')
   return task !== undefined && isServing(task)
-}
-
-function arePeers(a: RoutedWorkload, b: RoutedWorkload): boolean {
-  return a.kind === 'container' && b.kind === 'container' && a.owner === b.owner && a.id !== b.id
 }
