@@ -4,6 +4,7 @@
 // Linux.
 import { type BigIntStats, constants, readlinkSync } from 'node:fs'
 import { ignoreErrors } from './fs.ts'
+import type { FileOwner } from './private-files.ts'
 import * as fs from 'node:fs/promises'
 
 /**
@@ -13,12 +14,8 @@ import * as fs from 'node:fs/promises'
 const O_PATH = 0o10_000_000
 const READ_BYTES = 256 * 1024
 
-export interface FileFacts {
+export interface FileFacts extends FileOwner {
   readonly kind: 'file' | 'directory' | 'symlink' | 'other'
-  /** Permission bits. */
-  readonly mode: number
-  readonly uid: number
-  readonly gid: number
   readonly size: number
   /** The modification time in microseconds. */
   readonly modifiedUs: number
@@ -26,10 +23,7 @@ export interface FileFacts {
   readonly version: string
 }
 
-export interface FileAttributes {
-  readonly mode: number
-  readonly uid: number
-  readonly gid: number
+export interface FileAttributes extends FileOwner {
   /** The modification time in microseconds. If omitted, it is left unchanged. */
   readonly mtimeUs?: number
 }

@@ -11,6 +11,7 @@ const MOUNT_TIMEOUT_MS = 10_000
 export interface FileOwner {
   readonly uid: number
   readonly gid: number
+  /** Permission bits. */
   readonly mode: number
 }
 

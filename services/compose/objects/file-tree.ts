@@ -1,4 +1,5 @@
 // Lists the contents of a local path, if they are within the limits for project files.
+import type { FileOwner } from '../../../runtime/private-files.ts'
 import { BUNDLE_LIMITS } from '../../model/bundle.ts'
 import { isBelow } from '../../model/carried-files.ts'
 import { normalPath } from '../../model/host-path.ts'
@@ -17,12 +18,9 @@ const BUNDLE_DEPTH = 64
 /** Paths such as /dev/stdout, which resolve differently for each process. */
 const PER_PROCESS = /^\/(?:dev|proc)\//
 
-export interface TreeEntry {
+export interface TreeEntry extends FileOwner {
   /** Absolute path on the client. */
   readonly path: string
-  readonly uid: number
-  readonly gid: number
-  readonly mode: number
   /** The symlink's target, or empty for a directory. */
   readonly linkTarget: string
 }
