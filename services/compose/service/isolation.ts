@@ -1,4 +1,4 @@
-import type { ContainerSpecInit } from '../../../proto/index.ts'
+import type { DeviceInit, DeviceRequestInit } from '../../../proto/index.ts'
 import { ALL_DEVICES, GPU_KIND } from '../../resource/demand.ts'
 import { DEVICE, DEVICE_REQUEST } from '../keys.ts'
 import { readNamedText } from '../reader/path.ts'
@@ -7,16 +7,13 @@ import type { ComposeContext } from '../context.ts'
 
 // Compose keys that give a container access to its host: devices, GPUs and security options.
 
-type Devices = NonNullable<ContainerSpecInit['devices']>
-export type DeviceRequestList = NonNullable<ContainerSpecInit['deviceRequests']>
-
 /** Matches a Container Device Interface (CDI) device name, such as `vendor.com/class=name`. */
 const CDI = /^[a-z0-9][a-z0-9.-]*\/[a-z0-9][\w.-]*=[\w.:-]+$/i
 
 /** Reads `devices:` (device paths and Container Device Interface names) and `gpus:`. */
 export function readDevices(service: ComposeReader): {
-  readonly devices: Devices
-  readonly deviceRequests: DeviceRequestList
+  readonly devices: readonly DeviceInit[]
+  readonly deviceRequests: readonly DeviceRequestInit[]
 } {
   const items = service.get('devices')?.items() ?? []
   const cdi = items.filter(item => !item.isMap && CDI.test(item.text())).map(item => item.text())
@@ -32,7 +29,7 @@ export function readDevices(service: ComposeReader): {
 /**
  * Parses a device: `/dev/a`, `/dev/a:/dev/b`, `/dev/a:rw`, `/dev/a:/dev/b:rw`, or the long form.
  */
-function readDevice(reader: ComposeReader): Devices[number] {
+function readDevice(reader: ComposeReader): DeviceInit {
   if (reader.isMap) {
     reader.only(DEVICE)
     const source = reader.get('source')?.text() ?? reader.fail('"source" is required')
@@ -51,7 +48,7 @@ function readDevice(reader: ComposeReader): Devices[number] {
 /**
  * Reads `gpus: all` or a list of device requests. The `gpu` capability is added to each request.
  */
-function readGpus(reader: ComposeReader | undefined): DeviceRequestList {
+function readGpus(reader: ComposeReader | undefined): readonly DeviceRequestInit[] {
   if (reader === undefined) return []
   if (!reader.isList) {
     if (reader.text() !== 'all') return reader.fail('must be "all" or a list of device requests')
@@ -67,7 +64,7 @@ function readGpus(reader: ComposeReader | undefined): DeviceRequestList {
  * Reads one entry of `deploy.resources.reservations.devices`. An entry without `count` or
  * `device_ids` requests all devices.
  */
-export function readDeviceRequest(reader: ComposeReader): DeviceRequestList[number] {
+export function readDeviceRequest(reader: ComposeReader): DeviceRequestInit {
   reader.only(DEVICE_REQUEST)
   const count = reader.get('count')
   const texts = (key: string): readonly string[] => reader.get(key)?.texts() ?? []

@@ -1,13 +1,14 @@
 // Reads a service's limits and reservations from `deploy.resources` and the equivalent
 // service-level keys.
 import type {
+  DeviceRequestInit,
   GenericResourceInit,
   ResourceRequirementsInit,
   ResourcesInit,
   TaskSpecInit,
 } from '../../../proto/index.ts'
 import { parseNanoCpus } from '../../resource/parse.ts'
-import { readDeviceRequest, type DeviceRequestList } from './isolation.ts'
+import { readDeviceRequest } from './isolation.ts'
 import { DISCRETE_RESOURCE, GENERIC_RESOURCE, LIMITS, RESERVATIONS, RESOURCES } from '../keys.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 
@@ -18,7 +19,7 @@ const NANOS = 1_000_000_000
 export interface ServiceResources {
   readonly resources: TaskSpecInit['resources']
   readonly pidsLimit: number | undefined
-  readonly deviceRequests: DeviceRequestList
+  readonly deviceRequests: readonly DeviceRequestInit[]
 }
 
 export function readServiceResources(
