@@ -1,8 +1,7 @@
-import { generateKeyPairSync } from 'node:crypto'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { API_NAME_LABEL } from '../proto/certificate.ts'
-import { certificateRequest } from '../proto/csr.ts'
+import { certificateRequest, newKeyPem } from '../proto/csr.ts'
 import { CredentialKind, type CredentialSpecInit } from '../proto/index.ts'
 import { splitAddress } from '../runtime/address.ts'
 import type { Api } from './connection.ts'
@@ -21,8 +20,7 @@ export async function writeClientCertificate(
   spec: CredentialSpecInit,
   directory: string,
 ): Promise<string> {
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
-  const keyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
+  const keyPem = newKeyPem()
   const labels = isHttps(api.dockerHost)
     ? { [API_NAME_LABEL]: splitAddress(httpsAddress(api.dockerHost)).host }
     : {}

@@ -1,7 +1,7 @@
 // Creates PKCS #10 certificate signing requests (RFC 2986). They have no subject, because the
 // manager assigns the node's identity. The requests are encoded manually because only four DER
 // values are needed, whereas an X.509 library would permanently take up memory in every agent.
-import { createPrivateKey, createPublicKey, sign } from 'node:crypto'
+import { createPrivateKey, createPublicKey, generateKeyPairSync, sign } from 'node:crypto'
 
 const SEQUENCE = 0x30
 const BIT_STRING = 0x03
@@ -15,6 +15,15 @@ const VERSION = Buffer.of(0x02, 0x01, 0x00)
  */
 const ECDSA_WITH_SHA256 = Buffer.from('300a06082a8648ce3d040302', 'hex')
 const LINE = /.{1,64}/g
+
+/** Creates an ECDSA P-256 key, in PEM. */
+export function newKeyPem(): string {
+  return generateKeyPairSync('ec', {
+    namedCurve: 'P-256',
+    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+    publicKeyEncoding: { type: 'spki', format: 'pem' },
+  }).privateKey
+}
 
 /**
  * Creates a PEM certificate signing request for the given key.

@@ -1,5 +1,6 @@
 // Creates the account key, and registers it in a separate step once it has been stored.
 import { make } from '../../../proto/codec.ts'
+import { newKeyPem } from '../../../proto/csr.ts'
 import { type AcmeSettings, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import type { LeaderOperation } from '../../loops/operations.ts'
@@ -9,7 +10,6 @@ import type { AcmeClient } from './client.ts'
 import type { AcmeDeps } from './context.ts'
 import type { AcmePlan, AcmeState } from './decide.ts'
 import { afterFailure, isProblem } from './failure.ts'
-import { newKeyPem } from './keys.ts'
 import { certificateOf, saveAccount, saveCertificate } from './state.ts'
 
 /** The number of certificates on which one failure is recorded, so that a transaction holds them. */

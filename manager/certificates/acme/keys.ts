@@ -1,13 +1,6 @@
 // The cryptography of ACME: account keys, signed requests and certificate requests.
 import 'reflect-metadata'
-import {
-  createHash,
-  createHmac,
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-  sign,
-} from 'node:crypto'
+import { createHash, createHmac, createPublicKey, type KeyObject, sign } from 'node:crypto'
 import * as x509 from '@peculiar/x509'
 import { SIGNATURE, signingKey } from '../../nodes/ca/root.ts'
 
@@ -18,15 +11,6 @@ interface Jws {
   readonly protected: string
   readonly payload: string
   readonly signature: string
-}
-
-/** Creates an ECDSA P-256 key, in PEM. */
-export function newKeyPem(): string {
-  return generateKeyPairSync('ec', {
-    namedCurve: 'P-256',
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-  }).privateKey
 }
 
 /** Returns the public key, with its members in the order that a thumbprint requires (RFC 7638). */

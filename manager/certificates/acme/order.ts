@@ -1,6 +1,7 @@
 // The steps from a placed order to a stored certificate. Each starts by reading the authority's
 // state, so it is safe to repeat.
 import { make } from '../../../proto/codec.ts'
+import { newKeyPem } from '../../../proto/csr.ts'
 import { CertificateIssuer, v1 } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
@@ -12,7 +13,7 @@ import { usesDns } from './decide.ts'
 import { waitForRecord } from './dns-challenge.ts'
 import { AcmeFailure, problemText } from './failure.ts'
 import { waitForToken } from './http-challenge.ts'
-import { certificateRequest, digestOf, keyAuthorizationOf, newKeyPem } from './keys.ts'
+import { certificateRequest, digestOf, keyAuthorizationOf } from './keys.ts'
 import { defaultRenewalMs } from './renewal.ts'
 
 const POLL = { firstMs: 250, maxMs: 5_000, limitMs: 120_000 }
