@@ -1,5 +1,6 @@
 // Tracks the usage of bounded resources, and exports usage and limits as two gauges.
 
+import type { Server } from 'node:net'
 import type { Gauge, Registry } from 'prom-client'
 import { StatusError } from './errors.ts'
 import { instruments } from './instruments.ts'
@@ -110,21 +111,11 @@ export function observeResource(
   return () => void users.delete(user)
 }
 
-/** The part of a `net.Server` that limitConnections() uses. */
-interface ConnectionServer {
-  maxConnections: number
-  on(event: 'connection', listener: (socket: Connection) => void): unknown
-}
-
-interface Connection {
-  once(event: 'close', listener: () => void): unknown
-}
-
 /**
  * Counts the server's connections against the resource pool, and makes the server drop connections
  * that exceed the pool's limit.
  */
-export function limitConnections(server: ConnectionServer, pool: ResourcePool): void {
+export function limitConnections(server: Server, pool: ResourcePool): void {
   server.maxConnections = pool.limit
   server.on('connection', socket => socket.once('close', pool.acquireBeyondLimit()))
 }
