@@ -32,6 +32,7 @@ import { leftoverCleaner } from './data/volumes/move/leftovers.ts'
 import { seedReverts } from './data/volumes/seed/revert-loop.ts'
 import { volumeMover } from './data/volumes/move/mover.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
+import type { OpenStream } from './nodes/dispatcher/streams.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -45,6 +46,8 @@ export function leaderLoops(given: LeaderDeps): {
   const deps = loopDeps(given)
   const addresses = new Addresses(deps.store)
   const dispatcher = new Dispatcher(deps, given.store)
+  const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
+  const nodeDeps = { ...deps, openStream }
   const { loop: schedulerLoop, placer } = scheduler(deps, addresses)
   return {
     loops: [
@@ -61,22 +64,22 @@ export function leaderLoops(given: LeaderDeps): {
       withdrawal(deps, dispatcher),
       reaper(deps),
       rebalancer(deps),
-      rollouts(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
+      rollouts(nodeDeps),
       stackReconciler(deps),
       deployOutcomes(deps, declaredSettings),
-      volumeInventory(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
-      pathSurveyor(deps, (nodeId, request) => dispatcher.openStream(nodeId, request)),
-      directoryVolumes(deps, dispatcher),
-      dataMarker(deps, dispatcher),
+      volumeInventory(nodeDeps),
+      pathSurveyor(nodeDeps),
+      directoryVolumes(nodeDeps),
+      dataMarker(nodeDeps),
       rootRotation(deps),
       floatingAssigner(deps),
       certificateKeeper(deps),
-      volumeMover(deps, dispatcher, recreateContainer),
+      volumeMover(nodeDeps, recreateContainer),
       drainFinisher(deps),
-      leftoverCleaner(deps, dispatcher),
-      seedReverts(deps, dispatcher),
-      volumeBackups(deps, dispatcher),
-      backupHolders(deps, dispatcher),
+      leftoverCleaner(nodeDeps),
+      seedReverts(nodeDeps),
+      volumeBackups(nodeDeps),
+      backupHolders(nodeDeps),
       volumeFailovers(deps),
       failoverEvaluator(deps),
     ],

@@ -7,12 +7,12 @@ import { newId } from '../../../runtime/random.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { observedState } from '../../../services/model/task.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
+import type { LeaderLoop } from '../../loops/loop.ts'
 import { type LeaderOperation, OperationRunner } from '../../loops/operations.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import { mayWrite } from '../../state/store/log-format.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
-import { type NodeOrdersDeps, withNodes } from '../volumes/node-orders.ts'
+import type { NodeLoopDeps } from '../volumes/node-orders.ts'
 import { queryMark } from './query.ts'
 import { recordMark } from './record.ts'
 import {
@@ -44,8 +44,7 @@ interface Check {
   readonly intervalMs: number
 }
 
-export function dataMarker(given: LoopDeps, nodes: Pick<NodeOrdersDeps, 'openStream'>): LeaderLoop {
-  const deps = withNodes(given, nodes)
+export function dataMarker(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random } = deps
   let checks: readonly Check[] = []
   /** The monotonic time until which `checks` is current. */

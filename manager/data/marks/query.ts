@@ -1,11 +1,12 @@
 import type { CheckData, DataMark } from '../../../proto/index.ts'
 import { abortAfter } from '../../../runtime/deadline.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { type NodeOrdersDeps, orderNode } from '../volumes/node-orders.ts'
+import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
+import { orderNode } from '../volumes/node-orders.ts'
 
 /** Asks a node to compare data with its mark, or to mark it. */
 export async function queryMark(
-  deps: NodeOrdersDeps,
+  deps: AgentStreamDeps,
   nodeId: string,
   { source, mark, exact }: CheckData,
   timeoutMs: number,

@@ -9,11 +9,11 @@ import {
   isDesired,
   observedState,
 } from '../../../services/model/task.ts'
-import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
+import type { LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
+import type { NodeLoopDeps } from '../volumes/node-orders.ts'
 import { copiesLeftAsEmpty, isSurveyCurrent } from './placement.ts'
 import { surveyPaths } from './survey.ts'
 import { applySurvey, isIdle } from './surveyed.ts'
@@ -40,8 +40,8 @@ const SURVEY_TIMEOUT_MS = 30_000
  */
 const IDLE_MAX = 1_000
 
-export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
-  const { store, clock, random } = deps
+export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
+  const { store, clock } = deps
   /** Host paths to check on the nodes in the next iteration of the loop. */
   const due = new Set<string>()
   /**
@@ -121,7 +121,7 @@ export function pathSurveyor(deps: LoopDeps, openStream: OpenStream): LeaderLoop
     const paths = [...due]
     due.clear()
     const early = new Set(store.view(tx => tasks.filter(task => awaitsWriter(tx, task))))
-    const surveying = surveyPaths({ store, clock, random, openStream }, paths)
+    const surveying = surveyPaths(deps, paths)
     const result = await loop.untilStopped(surveying)
     const times = new Map<string, number>()
     const nowMs = clock.monotonic()

@@ -10,7 +10,6 @@ import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.t
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import type { OpenStream, AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
-import type { NodeOrdersDeps } from './node-orders.ts'
 import { probeStorage } from './backup/probe.ts'
 import { tasksUsing } from './users.ts'
 
@@ -110,7 +109,7 @@ export async function discoverAllVolumes({
  * while stopped containers refer to it.
  */
 export async function unrecorded(
-  deps: NodeOrdersDeps & { readonly store: Pick<Store, 'view'> },
+  deps: AgentStreamDeps & { readonly store: Pick<Store, 'view'> },
   found: readonly FoundVolume[],
 ): Promise<readonly FoundVolume[]> {
   const { store } = deps

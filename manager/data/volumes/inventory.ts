@@ -1,13 +1,13 @@
 import pLimit from 'p-limit'
 import { messageOf } from '../../../runtime/errors.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
-import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
+import type { LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import type { StoreChange } from '../../state/store/types.ts'
 import { addFound, type FoundVolume, listEngineVolumes, unrecorded } from './discovery.ts'
+import type { NodeLoopDeps } from './node-orders.ts'
 
 /**
  * How often each engine's volumes are listed. A volume that is created manually between listings is
@@ -22,7 +22,7 @@ const MAX_CONCURRENT_QUERIES = 8
  * Lists the volumes in each node's engine when the node becomes ready and periodically after that,
  * and records any unknown volumes.
  */
-export function volumeInventory(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
+export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random, log } = deps
   /** The time at which each node's volumes will next be listed, in Unix milliseconds. */
   const due = new Map<string, number>()
@@ -41,8 +41,7 @@ export function volumeInventory(deps: LoopDeps, openStream: OpenStream): LeaderL
   const inventoryNode = async (writer: LoopWriter, nodeId: string): Promise<void> => {
     due.set(nodeId, clock.now() + PERIOD_MS)
     try {
-      const nodes = { store, clock, random, openStream }
-      const pending = listEngineVolumes(nodes, nodeId).then(found => unrecorded(nodes, found))
+      const pending = listEngineVolumes(deps, nodeId).then(found => unrecorded(deps, found))
       const newVolumes = await loop.untilStopped(pending)
       await writer.all(newVolumes, work)
     } catch (error) {

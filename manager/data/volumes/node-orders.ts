@@ -8,8 +8,9 @@ import { frameError } from '../../../proto/status.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Duplex } from '../../../runtime/duplex.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { newId, type Random } from '../../../runtime/random.ts'
-import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
+import { newId } from '../../../runtime/random.ts'
+import type { LoopDeps } from '../../loops/loop.ts'
+import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 
 /**
  * How long to wait for a progress report from a node that is executing a volume request. Nodes
@@ -17,21 +18,8 @@ import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
  */
 const REPORT_TIMEOUT_MS = 15_000
 
-export interface NodeOrdersDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly openStream: OpenStream
-}
-
-/**
- * Extends a loop's dependencies with the ability to open streams to nodes through the dispatcher.
- */
-export function withNodes<Deps extends Omit<NodeOrdersDeps, 'openStream'>>(
-  deps: Deps,
-  nodes: Pick<NodeOrdersDeps, 'openStream'>,
-): Deps & NodeOrdersDeps {
-  return { ...deps, openStream: (nodeId, request) => nodes.openStream(nodeId, request) }
-}
+/** Dependencies of a control loop that sends requests to nodes. */
+export type NodeLoopDeps = LoopDeps & AgentStreamDeps
 
 /**
  * Sends a volume request to a node and resolves when the node has completed it.
@@ -39,7 +27,7 @@ export function withNodes<Deps extends Omit<NodeOrdersDeps, 'openStream'>>(
  * disconnects or stops responding
  */
 export async function orderNode(
-  deps: NodeOrdersDeps,
+  deps: AgentStreamDeps,
   nodeId: string,
   order: VolumeOrder,
   signal: AbortSignal,
@@ -56,7 +44,7 @@ export async function orderNode(
  * @throws StatusError see orderNode()
  */
 export async function openOffer(
-  deps: NodeOrdersDeps,
+  deps: AgentStreamDeps,
   nodeId: string,
   order: VolumeOrder,
   signal: AbortSignal,

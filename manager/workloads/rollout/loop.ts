@@ -13,7 +13,7 @@ import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isCanarySlot, isRolloutInProgress } from '../../../services/model/rollout.ts'
 import { isTerminal, isDesired, observedState } from '../../../services/model/task.ts'
 import { queryNode } from '../../nodes/query-node.ts'
-import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
+import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import type { WriteWork, LoopWriter } from '../../loops/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
@@ -41,7 +41,7 @@ const USAGE_TIMEOUT_MS = 3_000
  * Runs `advance` for services that have a rollout in progress, and removes hook jobs whose service
  * is gone. While no rollout is in progress, the loop only inspects services that change.
  */
-export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
+export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
   const { store, clock, random, log } = deps
   /** IDs of services that have a rollout in progress, and IDs of hook jobs. */
   const open = new Set<string>()
@@ -53,7 +53,6 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
   const connections = new Map<string, ConnectionComparison | undefined>()
   /** Samplers of the canaries that receive requests through routes, by service ID. */
   const samplers = new Map<string, ResponseSampler>()
-  const queryDeps = { store, clock, random, openStream }
   let everything = true
 
   const note = (service: Service): void => {
@@ -63,7 +62,7 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
     if (!isBaked(service, clock.now())) connections.delete(id)
     if (!samplers.get(id)?.isFor(service)) samplers.delete(id)
     if (hasRoutedCanary(service) && !samplers.has(id))
-      samplers.set(id, new ResponseSampler(queryDeps, service))
+      samplers.set(id, new ResponseSampler(deps, service))
     if (rollout && rollout.hookOf !== '') jobs.add(id)
   }
 
@@ -119,7 +118,7 @@ export function rollouts(deps: LoopDeps, openStream: OpenStream): LeaderLoop {
         clock,
         USAGE_TIMEOUT_MS,
         "the node's connection counts",
-        queryNode(queryDeps, nodeId, { kind: 'usage', usage: question }),
+        queryNode(deps, nodeId, { kind: 'usage', usage: question }),
       ),
     )
     const [result] = await Promise.all([comparison, lastSample])

@@ -30,7 +30,10 @@ async function withStack(t: Test, files: Readonly<Record<string, string>>) {
   const { control, store, clock } = b.manager
   const outside = { random: seededRandom(1), log: silentLog, registry: new Registry() }
   const deps = loopDeps({ store, clock, ...outside, isReachable: async () => false })
-  for (const loop of [seedReverts(deps, b), deployOutcomes(deps, declaredSettings)]) {
+  for (const loop of [
+    seedReverts({ ...deps, openStream: b.openStream }),
+    deployOutcomes(deps, declaredSettings),
+  ]) {
     loop.start()
     t.teardown(() => loop.stop())
   }

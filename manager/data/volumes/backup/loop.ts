@@ -1,7 +1,7 @@
 import { TaskState, type VolumeBackup } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { RESOURCE_LIMITS } from '../../../../runtime/resource-limits.ts'
-import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
+import type { LeaderLoop } from '../../../loops/loop.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import { type OperationPlan, OperationRunner } from '../../../loops/operations.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -22,7 +22,7 @@ import {
 } from './set.ts'
 import { awaitsFirstData } from './first-backup.ts'
 import { awaitsStackStart } from './stopped-users.ts'
-import { type NodeOrdersDeps, withNodes } from '../node-orders.ts'
+import type { NodeLoopDeps } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
 
 /**
@@ -32,12 +32,8 @@ import { isScheduleSuspended } from '../restore/state.ts'
 const SECONDARY_MAX = RESOURCE_LIMITS.volume_backups.limit / 2
 
 /** Runs the requested and scheduled volume backups. */
-export function volumeBackups(
-  deps: LoopDeps,
-  nodes: Pick<NodeOrdersDeps, 'openStream'>,
-): LeaderLoop {
+export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random, log } = deps
-  const orders = withNodes(deps, nodes)
   /**
    * The most recently planned backup sets. A set's members do not change while its backup is
    * running.
@@ -62,7 +58,7 @@ export function volumeBackups(
     const nowMs = clock.now()
     for (const each of configured()) await schedule(writer, each, nowMs)
     sets = await wantedSets(writer)
-    const operations = sets.map(set => runner.active(runKey(set)) ?? backupOperation(orders, set))
+    const operations = sets.map(set => runner.active(runKey(set)) ?? backupOperation(deps, set))
     const backups = configured().map(({ backup }) => backup)
     return { operations, dueMs: nextCheckMs(backups, nowMs) }
   }

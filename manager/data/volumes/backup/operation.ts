@@ -1,7 +1,6 @@
 import { type BackupOrder, BackupPhase, type VolumeOrder } from '../../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
-import type { LoopDeps } from '../../../loops/loop.ts'
 import { incrementCounter } from '../../../metrics/instruments.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
@@ -20,7 +19,7 @@ import {
   isDefaultRun,
 } from './set.ts'
 import { storableSummary } from './known-repositories.ts'
-import { isTransient, type NodeOrdersDeps, orderNode } from '../node-orders.ts'
+import { isTransient, orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { stopForBackup } from '../stop-tasks.ts'
 
 /** How long to retry an unreachable node before the backup fails. */
@@ -35,7 +34,7 @@ export type SetSummary = ReadonlyMap<string, BackupRunSummary>
  * node and stores the results.
  */
 export function backupOperation(
-  deps: LoopDeps & NodeOrdersDeps,
+  deps: NodeLoopDeps,
   members: SetMembers,
 ): LeaderOperation<SetSummary> {
   const { clock, registry, log } = deps
@@ -69,7 +68,7 @@ export function backupOperation(
 }
 
 async function runBackup(
-  deps: LoopDeps & NodeOrdersDeps,
+  deps: NodeLoopDeps,
   members: SetMembers,
   context: OperationContext,
   destination: BackupDestination,

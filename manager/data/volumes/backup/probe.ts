@@ -1,12 +1,13 @@
 import type { ProbeStorage, VolumeReport } from '../../../../proto/index.ts'
 import { withTimeout } from '../../../../runtime/deadline.ts'
-import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
+import type { AgentStreamDeps } from '../../../nodes/dispatcher/streams.ts'
+import { orderNode } from '../node-orders.ts'
 
 const PROBE_MS = 3_000
 
 /** Inspects a node's storage. Returns undefined if the node does not respond in time. */
 export async function probeStorage(
-  deps: NodeOrdersDeps,
+  deps: AgentStreamDeps,
   nodeId: string,
   probe: ProbeStorage,
 ): Promise<Pick<VolumeReport, 'sameFilesystem' | 'empty'> | undefined> {

@@ -3,7 +3,8 @@
 // node can read or write the repository.
 import type { RepositoryDamage, RepositoryLink } from '../../../../proto/index.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
-import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
+import type { AgentStreamDeps } from '../../../nodes/dispatcher/streams.ts'
+import { orderNode } from '../node-orders.ts'
 
 /**
  * An error from the node that stores the backup repository, as opposed to the node that accesses
@@ -31,7 +32,7 @@ export interface RepositoryAccess {
  * @throws HolderError, or any error from `use`
  */
 export async function withRepositoryLink<T>(
-  deps: NodeOrdersDeps,
+  deps: AgentStreamDeps,
   { holderId, volumeId, toNodeId, write = false, checkAll, onRepairs }: RepositoryAccess,
   signal: AbortSignal,
   use: (link: RepositoryLink | null, signal: AbortSignal) => Promise<T>,

@@ -3,10 +3,11 @@
 import type { BackupHolder, Volume } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import type { OperationContext } from '../../../loops/operations.ts'
+import type { AgentStreamDeps } from '../../../nodes/dispatcher/streams.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { type BackupSource, backupSources } from '../backup/sources.ts'
-import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
+import { orderNode } from '../node-orders.ts'
 import { withRepositoryLink } from '../backup/repository-link.ts'
 import { afterRefill, needsRefill, writeAccess } from './damage.ts'
 import { type BackupPlacement, chosenFor, holderOn } from './placement.ts'
@@ -74,7 +75,7 @@ export function historyMissingOn(
 
 /** @throws StatusError see withRepositoryLink() */
 export async function copyBackups(
-  deps: NodeOrdersDeps,
+  deps: AgentStreamDeps,
   missing: readonly MissingCopy[],
   nodeId: string,
   context: OperationContext,

@@ -3,19 +3,16 @@
 import { type BackupOrder, type RepositoryLink, type Volume } from '../../../../proto/index.ts'
 import { messageOf, StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import type { LoopDeps } from '../../../loops/loop.ts'
 import type { OperationContext } from '../../../loops/operations.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { backupHome } from '../backup/home.ts'
-import type { NodeOrdersDeps } from '../node-orders.ts'
+import type { NodeLoopDeps } from '../node-orders.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { HolderError, withRepositoryLink } from '../backup/repository-link.ts'
 import { copyBackups, missingOn, recordCopies } from './copy.ts'
 import { isSuspected, writeAccess } from './damage.ts'
 import { firstHolder, holderOn, NO_HOLDER, placementOf } from './placement.ts'
 import { isHolderFailure, recordFailure } from './records.ts'
-
-type Deps = Pick<LoopDeps, 'store' | 'log'> & NodeOrdersDeps
 
 /** The destination of one backup run. */
 export interface BackupDestination {
@@ -49,7 +46,7 @@ export function requireHolders(tx: ReadTx, volume: Volume): readonly string[] {
  * @throws StatusError FailedPrecondition with each node's error if no node accepts the backup
  */
 export async function withDestination<T>(
-  deps: Deps,
+  deps: NodeLoopDeps,
   volumes: readonly [Volume, ...Volume[]],
   repository: string,
   context: OperationContext,
@@ -88,7 +85,7 @@ export async function withDestination<T>(
 
 /** First copies the existing backups to their new node, so that the backup sends only changes. */
 async function copyHistory(
-  deps: Deps,
+  deps: NodeLoopDeps,
   volumes: readonly Volume[],
   holderId: string,
   context: OperationContext,
@@ -109,7 +106,7 @@ async function copyHistory(
 }
 
 function withLinks<T>(
-  deps: Deps,
+  deps: NodeLoopDeps,
   [volume, ...rest]: readonly Volume[],
   nodes: { readonly holderId: string; readonly homeId: string },
   context: OperationContext,

@@ -2,7 +2,7 @@
 import { equal } from '../../../../runtime/equal.ts'
 import type { BackupHolder, Volume, VolumeBackup, VolumeRestore } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
-import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
+import type { LeaderLoop } from '../../../loops/loop.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import {
   type LeaderOperation,
@@ -11,7 +11,7 @@ import {
 } from '../../../loops/operations.ts'
 import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
 import { backupSources } from '../backup/sources.ts'
-import { isTransient, type NodeOrdersDeps, withNodes } from '../node-orders.ts'
+import { isTransient, type NodeLoopDeps } from '../node-orders.ts'
 import {
   type CopiedBackups,
   copyBackups,
@@ -50,13 +50,9 @@ const FAILURE_MS = 24 * 3_600_000
 const copyKey = ({ volumes }: BackupPlacement, nodeId: string): string =>
   `${volumes[0]?.id}/${nodeId}`
 
-export function backupHolders(
-  deps: LoopDeps,
-  nodes: Pick<NodeOrdersDeps, 'openStream'>,
-): LeaderLoop {
+export function backupHolders(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random, log } = deps
-  const orders = withNodes(deps, nodes)
-  const sweeps = new RepositorySweeper(orders)
+  const sweeps = new RepositorySweeper(deps)
   /**
    * Backup copy errors that were not caused by the destination node, indexed by the key of the copy
    * operation.
@@ -162,7 +158,7 @@ export function backupHolders(
     return {
       key,
       subject: { kind: 'volume', id: first.volume.id },
-      run: context => copyBackups(orders, missing, nodeId, context),
+      run: context => copyBackups(deps, missing, nodeId, context),
       retryInMs(error) {
         log.warn('failed to copy backups', { node: nodeId, error: error.message })
         if (isHolderFailure(error)) return undefined

@@ -2,10 +2,9 @@
 // repositories the node stores and which of them it has repaired.
 import { SetMap } from '../../../../runtime/collections.ts'
 import type { Volume, VolumeReport } from '../../../../proto/index.ts'
-import type { LoopDeps } from '../../../loops/loop.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
+import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import type { CopiedBackups } from './copy.ts'
 import { recordRepairs } from './damage.ts'
 import { chosenFor, holderOn, placements } from './placement.ts'
@@ -15,10 +14,8 @@ import { isAgentUp } from '../../../../services/model/node.ts'
 const EVERY_MS = 3_600_000
 const RETRY_MS = 30_000
 
-type Deps = Pick<LoopDeps, 'store' | 'log'> & NodeOrdersDeps
-
 export class RepositorySweeper {
-  readonly #deps: Deps
+  readonly #deps: NodeLoopDeps
   /**
    * Monotonic time of each node's last repository cleanup, by node ID. A node that reconnects is
    * cleaned up immediately.
@@ -33,7 +30,7 @@ export class RepositorySweeper {
   /** The volumes whose copies may be damaged, by node ID. */
   readonly #suspected = new SetMap<string>()
 
-  constructor(deps: Deps) {
+  constructor(deps: NodeLoopDeps) {
     this.#deps = deps
   }
 

@@ -1,11 +1,10 @@
 import { v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
-import type { LoopDeps } from '../../../loops/loop.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { directoryOn } from '../../../../services/model/bound-volume.ts'
 import { INITIAL_PROGRESS, type VolumeMoveProgress } from './step.ts'
-import { isTransient, type NodeOrdersDeps, openOffer, orderNode } from '../node-orders.ts'
+import { isTransient, openOffer, orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { orderRestore } from '../restore/order.ts'
 import { markOn } from '../marks.ts'
 
@@ -16,15 +15,13 @@ export interface MoveJob {
   progress: VolumeMoveProgress
 }
 
-type Deps = LoopDeps & NodeOrdersDeps
-
 /**
  * Runs one pass of copying a volume's data to the destination node. The result or failure is
  * recorded in `job` for the next step.
  * @param last whether this is the final pass, during which the volume's tasks are stopped
  */
 export function copyOperation(
-  deps: Deps,
+  deps: NodeLoopDeps,
   volume: Volume,
   move: VolumeMove,
   job: MoveJob,
@@ -53,7 +50,7 @@ export function copyOperation(
 }
 
 async function restoreData(
-  deps: Deps,
+  deps: NodeLoopDeps,
   volume: Volume,
   move: VolumeMove,
   { signal }: OperationContext,
@@ -64,7 +61,7 @@ async function restoreData(
 
 /** Copies the changed data from the source node. */
 async function copyData(
-  deps: Deps,
+  deps: NodeLoopDeps,
   volume: Volume,
   { id: moveId, fromNodeId, toNodeId }: VolumeMove,
   { before, last }: { readonly before: VolumeMoveProgress; readonly last: boolean },

@@ -8,14 +8,14 @@ import {
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { observedState } from '../../../../services/model/task.ts'
-import type { LoopDeps, LeaderLoop } from '../../../loops/loop.ts'
+import type { LeaderLoop } from '../../../loops/loop.ts'
 import {
   type LeaderOperation,
   type OperationPlan,
   OperationRunner,
 } from '../../../loops/operations.ts'
 import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
-import { type NodeOrdersDeps, orderNode, withNodes } from '../node-orders.ts'
+import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { HealthyTimer, PROBATION_MS } from '../restore/healthy-timer.ts'
 import { blocksTasks } from '../restore/state.ts'
 import { removeSetAsideRecord, recordSetAside } from '../restore/set-aside.ts'
@@ -41,12 +41,8 @@ export function removableAtMs(leftover: VolumeLeftover, isNewCopyUsed: boolean):
 }
 
 /** Removes the data that volume moves leave behind, as soon as the nodes are reachable. */
-export function leftoverCleaner(
-  deps: LoopDeps,
-  nodes: Pick<NodeOrdersDeps, 'openStream'>,
-): LeaderLoop {
+export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random, log } = deps
-  const orders = withNodes(deps, nodes)
   let hasLeftovers = true
   const probation = new HealthyTimer()
 
@@ -96,7 +92,7 @@ export function leftoverCleaner(
         const order = { moveId, volume: name, kind: 'remove', remove: leftover } as const
         let hasSetAside = false
         if (!isSkipped)
-          await orderNode(orders, nodeId, order, signal, report => {
+          await orderNode(deps, nodeId, order, signal, report => {
             hasSetAside ||= report.setAside
           })
         return hasSetAside

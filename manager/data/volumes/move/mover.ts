@@ -1,7 +1,7 @@
 import { v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
-import type { LoopDeps, LeaderLoop } from '../../../loops/loop.ts'
+import type { LeaderLoop } from '../../../loops/loop.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import { incrementCounter } from '../../../metrics/instruments.ts'
 import {
@@ -21,7 +21,7 @@ import {
 } from './step.ts'
 import { releaseDirectory } from '../directories/release.ts'
 import { copyOperation, type MoveJob } from './copy.ts'
-import { type NodeOrdersDeps, withNodes } from '../node-orders.ts'
+import type { NodeLoopDeps } from '../node-orders.ts'
 import { hasWrongDataOn, isRestoreInPlace } from '../restore/state.ts'
 import { type RecreateContainer, Restorer } from '../restore/restorer.ts'
 import {
@@ -36,14 +36,9 @@ import { type CompanionVolumes, companionsOf, movingWith } from '../together.ts'
 import { tasksUsing } from '../users.ts'
 
 /** Executes the moves and restores that are recorded on volumes. A new leader resumes them. */
-export function volumeMover(
-  deps: LoopDeps,
-  nodes: Pick<NodeOrdersDeps, 'openStream'>,
-  remake: RecreateContainer,
-): LeaderLoop {
+export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): LeaderLoop {
   const { store, clock, random, registry, log } = deps
-  const orders = withNodes(deps, nodes)
-  const restorer = new Restorer(orders, remake)
+  const restorer = new Restorer(deps, remake)
   /** Volume move jobs, keyed by move ID. */
   const jobs = new Map<string, MoveJob>()
 
@@ -66,7 +61,7 @@ export function volumeMover(
       const step = running ? undefined : store.view(tx => stepOf(tx, id, job))
       if (running) operations.push(running)
       else if (step?.do === 'copy')
-        operations.push(copyOperation(orders, volume, move, job, step.last))
+        operations.push(copyOperation(deps, volume, move, job, step.last))
       else if (step && step.do !== 'wait') await executeStep(writer, id, move, job, step)
     }
     return { operations }

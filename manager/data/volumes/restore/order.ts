@@ -6,9 +6,8 @@ import {
   type VolumeMove,
   type VolumeReport,
 } from '../../../../proto/index.ts'
-import type { LoopDeps } from '../../../loops/loop.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
+import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { resolveRepository } from '../backup/repository.ts'
 import { withRepositoryLink } from '../backup/repository-link.ts'
 import { dataIdOf } from '../identity.ts'
@@ -18,7 +17,7 @@ import { dataIdOf } from '../identity.ts'
  * @throws StatusError see orderNode()
  */
 export async function orderRestore(
-  deps: Pick<LoopDeps, 'store'> & NodeOrdersDeps,
+  deps: NodeLoopDeps,
   volume: Volume,
   { id: moveId, toNodeId, restore }: VolumeMove,
   step: RestoreOrder['step'],

@@ -1,14 +1,13 @@
 // Executes in-place restores as part of the volume mover's loop.
 import { type StandaloneContainer, type Task, v1, type Volume } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
-import type { LoopDeps } from '../../../loops/loop.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import { incrementCounter } from '../../../metrics/instruments.ts'
 import type { LeaderOperation } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { abandonRestore, commitRestore, restoredWith } from './end.ts'
-import { isTransient, type NodeOrdersDeps } from '../node-orders.ts'
+import { isTransient, type NodeLoopDeps } from '../node-orders.ts'
 import { orderRestore } from './order.ts'
 import { isRestoreInPlace } from './state.ts'
 import { nextRestoreStep, type RestoreJob, type RestoreMember, type RestoreStep } from './step.ts'
@@ -29,12 +28,12 @@ export type RecreateContainer = (
 ) => void
 
 export class Restorer {
-  readonly #deps: LoopDeps & NodeOrdersDeps
+  readonly #deps: NodeLoopDeps
   readonly #remake: RecreateContainer
   /** Volume restore jobs, keyed by move ID. */
   readonly #jobs = new Map<string, RestoreJob>()
 
-  constructor(deps: LoopDeps & NodeOrdersDeps, remake: RecreateContainer) {
+  constructor(deps: NodeLoopDeps, remake: RecreateContainer) {
     this.#deps = deps
     this.#remake = remake
   }

@@ -4,14 +4,14 @@ import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { describeFiles, isReverting, keyText, pathKey } from '../../../../services/model/seed.ts'
-import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
+import type { LeaderLoop } from '../../../loops/loop.ts'
 import {
   type LeaderOperation,
   type OperationOutcome,
   OperationRunner,
 } from '../../../loops/operations.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { type NodeOrdersDeps, isTransient, withNodes } from '../node-orders.ts'
+import { isTransient, type NodeLoopDeps } from '../node-orders.ts'
 import { homeNodeIds } from '../restore/state.ts'
 import { sendSeedStep } from './step.ts'
 
@@ -20,8 +20,7 @@ const RETRY_MS = 2_000
 const ATTEMPT_MS = 3_600_000
 
 /** Tells nodes to restore the files of volumes whose stack was rolled back. */
-export function seedReverts(deps: LoopDeps, nodes: Pick<NodeOrdersDeps, 'openStream'>): LeaderLoop {
-  const orders = withNodes(deps, nodes)
+export function seedReverts(deps: NodeLoopDeps): LeaderLoop {
   return new OperationRunner<SeedReport>(deps, {
     name: 'seed-reverts',
     notice: change =>
@@ -31,15 +30,12 @@ export function seedReverts(deps: LoopDeps, nodes: Pick<NodeOrdersDeps, 'openStr
       operations: deps.store
         .view(tx => tx.list('volume'))
         .filter(({ seed }) => isReverting(seed))
-        .map(volume => revert(orders, volume)),
+        .map(volume => revert(deps, volume)),
     }),
   })
 }
 
-function revert(
-  deps: LoopDeps & NodeOrdersDeps,
-  { id, seed }: Volume,
-): LeaderOperation<SeedReport> {
+function revert(deps: NodeLoopDeps, { id, seed }: Volume): LeaderOperation<SeedReport> {
   const { store, clock, random } = deps
   const version = seed?.version ?? 0
   return {

@@ -11,11 +11,12 @@ import { abortAfter } from '../../../../runtime/deadline.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { nodeName } from '../../../../services/model/object-names.ts'
 import { isReverting } from '../../../../services/model/seed.ts'
+import type { NodeQueryDeps } from '../../../nodes/query-node.ts'
 import { requireEngineVolume } from '../directories/limits.ts'
 import type { ReadTx, Store } from '../../../state/store/types.ts'
 import { isHeldForBackup } from '../home.ts'
 import { markOn } from '../marks.ts'
-import { type NodeOrdersDeps, orderNode } from '../node-orders.ts'
+import { orderNode } from '../node-orders.ts'
 import { homeNodeIds } from '../restore/state.ts'
 import { oldestVersion } from './versions.ts'
 
@@ -25,9 +26,8 @@ import { oldestVersion } from './versions.ts'
  */
 const LIMIT_MS = 14_000
 
-interface SeedStepDeps extends Omit<NodeOrdersDeps, 'openStream'> {
+interface SeedStepDeps extends NodeQueryDeps {
   readonly store: Pick<Store, 'view'>
-  readonly openStream?: NodeOrdersDeps['openStream'] | undefined
 }
 
 export type SeedStepInit = Parameters<typeof make<typeof v1.SeedOrder>>[1] & {

@@ -15,14 +15,14 @@ import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { withBindVolumes } from '../../../../services/model/bound-volume.ts'
 import { isAgentUp } from '../../../../services/model/node.ts'
 import { pathsRequest } from '../../../../services/model/paths-request.ts'
-import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
+import type { LeaderLoop } from '../../../loops/loop.ts'
 import { Reconciler } from '../../../loops/reconciler.ts'
 import type { LoopWriter } from '../../../loops/writer.ts'
 import { queryEngine } from '../../../nodes/engines/engine-query.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
 import { stackOf } from '../labels.ts'
-import { type NodeOrdersDeps, withNodes } from '../../../data/volumes/node-orders.ts'
+import type { NodeLoopDeps } from '../../../data/volumes/node-orders.ts'
 import { adoptablePaths, adoptDirectory, recordFileType } from './adopt.ts'
 import {
   bindVolumeResolver,
@@ -33,12 +33,8 @@ import {
 const RESPONSE_TIMEOUT_MS = 3_000
 const RETRY_MS = 10_000
 
-export function directoryVolumes(
-  deps: LoopDeps,
-  nodes: Pick<NodeOrdersDeps, 'openStream'>,
-): LeaderLoop {
+export function directoryVolumes(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random } = deps
-  const engines = withNodes(deps, nodes)
   /** The versions of the path records for which the file type has been checked. */
   const checked = new WeakSet<HostPath>()
 
@@ -59,7 +55,7 @@ export function directoryVolumes(
   }: Pick<PathLocation, 'path' | 'nodeId'>): Promise<boolean | undefined> => {
     if (!store.view(tx => isAgentUp(tx.get('node', nodeId)))) return undefined
     const request = pathsRequest([path], { withState: true })
-    const query = queryEngine(engines, nodeId, request, RESPONSE_TIMEOUT_MS)
+    const query = queryEngine(deps, nodeId, request, RESPONSE_TIMEOUT_MS)
     const facts = await loop.untilStopped(query.catch(() => undefined))
     const state = (facts as Record<string, PathFacts> | undefined)?.[path]?.state ?? ''
     return ['file', 'directory', 'empty'].includes(state) ? state === 'file' : undefined

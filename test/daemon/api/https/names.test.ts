@@ -182,7 +182,10 @@ t.test("a rollout does not depend on the name's next owner", async t => {
     log: silentLog,
     registry: new Registry(),
   }
-  const loop = rollouts(loopDeps({ ...deps, isReachable: async () => true }), () => assert.fail())
+  const loop = rollouts({
+    ...loopDeps({ ...deps, isReachable: async () => true }),
+    openStream: () => assert.fail(),
+  })
   loop.start()
   t.teardown(() => loop.stop())
   const message = () => service('blog_web').rollout?.message ?? ''

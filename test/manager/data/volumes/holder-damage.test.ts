@@ -6,9 +6,9 @@ import type { ControlDeps } from '../../../../manager/api/deps.ts'
 import { listVolumeBackups } from '../../../../manager/api/volume/backup/list.ts'
 import { restoreVolume } from '../../../../manager/api/volume/backup/restore.ts'
 import { afterRun } from '../../../../manager/data/volumes/backup/schedule.ts'
-import { withNodes } from '../../../../manager/data/volumes/node-orders.ts'
 import { make } from '../../../../proto/codec.ts'
 import { NodeAvailability, v1 } from '../../../../proto/index.ts'
+import type { OpenStream } from '../../../../manager/nodes/dispatcher/streams.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { HolderWorld } from './holder-world.ts'
@@ -22,7 +22,8 @@ async function cluster(t: Test, copies: number) {
   await h.backUp()
   const holder = h.writes[0]?.slice(-2) ?? ''
   const [older = '', newer = ''] = h.snapshotsOn(holder)
-  const api = withNodes(h.world.deps, h.world.dispatcher) as unknown as ControlDeps
+  const openStream: OpenStream = (id, request) => h.world.dispatcher.openStream(id, request)
+  const api = { ...h.world.deps, openStream } as unknown as ControlDeps
   return { h, api, holder, other: holder === 'n2' ? 'n3' : 'n2', older, newer }
 }
 

@@ -131,8 +131,11 @@ t.test('a canary that fails just before its verdict is not promoted', async t =>
     tx => tx.get('service', service.id)?.rollout?.phase !== RolloutPhase.ROLLOUT_CANARY,
     end(canary?.id ?? '', TaskState.FAILED),
   )
-  const loop = rollouts(loopDeps({ ...w.deps, store }), async () => {
-    throw new Error('no node answers')
+  const loop = rollouts({
+    ...loopDeps({ ...w.deps, store }),
+    openStream: async () => {
+      throw new Error('no node answers')
+    },
   })
   loop.start()
   t.teardown(() => loop.stop())

@@ -93,9 +93,10 @@ t.test('a new leader continues from the stored counts', async t => {
   await serve(30 * SECOND, () => false)
   const stored = rollout()?.reason?.canary?.responses?.total ?? 0
   await w.parts.loops.find(({ name }) => name === 'rollouts')?.stop()
-  const successor = rollouts(loopDeps(w.deps), (nodeId, request) =>
-    w.dispatcher.openStream(nodeId, request),
-  )
+  const successor = rollouts({
+    ...loopDeps(w.deps),
+    openStream: (nodeId, request) => w.dispatcher.openStream(nodeId, request),
+  })
   successor.start()
   await serve(20 * SECOND, isNew)
   await successor.stop()
