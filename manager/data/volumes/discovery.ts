@@ -2,13 +2,13 @@
 // manually or before the cluster tracked volumes.
 import { make } from '../../../proto/codec.ts'
 import { v1, type Volume, type VolumeCopy } from '../../../proto/index.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { newId, type Random } from '../../../runtime/random.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { isWorkspace } from '../../../services/model/workspace-volume.ts'
 import { queryEngine, nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
-import type { OpenStream, AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
+import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
+import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import { probeStorage } from './backup/probe.ts'
 import { tasksUsing } from './users.ts'
@@ -43,12 +43,8 @@ export interface FoundVolume {
   readonly volume: ListedEngineVolume
 }
 
-export interface VolumeDiscoveryDeps {
+export interface VolumeDiscoveryDeps extends NodeQueryDeps {
   readonly store: Store
-  readonly clock: Clock
-  readonly random: Random
-  /** Opens a stream to a node. Undefined if this manager cannot query nodes. */
-  readonly openStream?: OpenStream
 }
 
 /**
@@ -84,21 +80,15 @@ function hasUnlistedCopies({ copies, dataId }: Volume): boolean {
 }
 
 /** Records all volumes that exist on ready nodes but not in the store. */
-export async function discoverAllVolumes({
-  store,
-  clock,
-  random,
-  openStream,
-}: VolumeDiscoveryDeps): Promise<void> {
+export async function discoverAllVolumes(given: VolumeDiscoveryDeps): Promise<void> {
+  const { store, random, openStream } = given
   if (!openStream) return
-  const deps = { clock, random, openStream }
+  const deps = { ...given, openStream }
   const nodes = store.view(nodesWithEngine)
   const lists = await Promise.all(
     nodes.map(({ id }) => listEngineVolumes(deps, id, RESPONSE_TIMEOUT_MS).catch(() => [])),
   )
-  const newVolumes = (
-    await Promise.all(lists.map(list => unrecorded({ ...deps, store }, list)))
-  ).flat()
+  const newVolumes = (await Promise.all(lists.map(list => unrecorded(deps, list)))).flat()
   if (newVolumes.length > 0)
     await store.batch(newVolumes, (tx, each) => addFound(tx, each, random), AUTHOR)
 }
