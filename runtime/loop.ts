@@ -5,7 +5,7 @@ import { Cadence, type Debounce, type Cooldown } from './cadence.ts'
 import { messageOf } from './errors.ts'
 import type { Random } from './random.ts'
 
-/** The dependencies of a control loop. */
+/** The dependencies of a control loop, which most other components need too. */
 export interface LoopContext {
   readonly clock: Clock
   readonly random: Random

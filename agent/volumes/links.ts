@@ -4,11 +4,10 @@ import { X509Certificate } from 'node:crypto'
 import { type TLSSocket, connect, createServer } from 'node:tls'
 import { verifyNodeCertificate } from '../../proto/certificate.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
-import type { Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
-import type { Log } from '../../runtime/log.ts'
-import { newId, type Random } from '../../runtime/random.ts'
+import type { LoopContext } from '../../runtime/loop.ts'
+import { newId } from '../../runtime/random.ts'
 import type { Identity } from '../identity/identity.ts'
 
 /** Time allowed for the other node to authenticate and send its connection token. */
@@ -16,10 +15,7 @@ const HANDSHAKE_MS = 10_000
 const HANDSHAKE_MAX_BYTES = 256
 const KEEPALIVE_MS = 15_000
 
-export interface VolumeLinkDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
+export interface VolumeLinkDeps extends LoopContext {
   /** The host:port address to listen on while at least one other node has permission to connect. */
   readonly listen: string
   /** The address at which other nodes can reach this host. */

@@ -1,17 +1,12 @@
 import type { Registry } from 'prom-client'
 import { Notifier } from '../../runtime/listeners.ts'
-import type { Clock } from '../../runtime/clock.ts'
-import type { Log } from '../../runtime/log.ts'
-import type { Random } from '../../runtime/random.ts'
+import type { LoopContext } from '../../runtime/loop.ts'
 import { LoopWriter } from './writer.ts'
 import type { Store } from '../state/store/types.ts'
 
 /** Dependencies of the components that run on the leader. */
-export interface LeaderDeps {
+export interface LeaderDeps extends LoopContext {
   readonly store: Store
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
   /**
    * The metrics registry. Metrics outlive a leadership term, so declare them with the helpers in
    * manager/metrics/instruments.ts.

@@ -1,9 +1,8 @@
 import type { Readable } from 'node:stream'
 import { Backoff } from '../../../runtime/backoff.ts'
-import { type Clock, sleep } from '../../../runtime/clock.ts'
+import { sleep } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
-import type { Log } from '../../../runtime/log.ts'
-import type { Random } from '../../../runtime/random.ts'
+import type { LoopContext } from '../../../runtime/loop.ts'
 import type { AgentMetrics } from '../../metrics.ts'
 import { readJsonLines } from './json-lines.ts'
 import type { ChangeListener } from '../types.ts'
@@ -32,12 +31,9 @@ interface EngineEvent {
   readonly Actor?: { readonly Attributes?: Readonly<Record<string, string>> }
 }
 
-export interface EventsDeps {
+export interface EventsDeps extends LoopContext {
   /** Opens the engine's event stream. */
   open(signal: AbortSignal): Promise<Readable>
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
   readonly metrics: AgentMetrics
 }
 

@@ -1,10 +1,8 @@
 import type { NetworkTable } from '../../../proto/index.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { messageOf } from '../../../runtime/errors.ts'
-import type { Log } from '../../../runtime/log.ts'
-import type { Random } from '../../../runtime/random.ts'
+import type { LoopContext } from '../../../runtime/loop.ts'
 import {
   answer,
   clientEndpoint,
@@ -33,10 +31,7 @@ export interface DnsMetrics {
   malformed(): void
 }
 
-export interface DnsServerDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
+export interface DnsServerDeps extends LoopContext {
   readonly sockets: DnsSockets
   readonly forwarder: Forwarder
   readonly metrics: DnsMetrics

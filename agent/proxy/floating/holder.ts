@@ -37,14 +37,7 @@ export class FloatingHolder {
 
   constructor(deps: FloatingHolderDeps) {
     this.#deps = deps
-    const { clock, random, log } = deps
-    this.#loop = new Loop({
-      name: 'floating address',
-      clock,
-      random,
-      log,
-      pass: () => this.#pass(),
-    })
+    this.#loop = new Loop({ ...deps, name: 'floating address', pass: () => this.#pass() })
   }
 
   /** Until the first call, an address from before a restart is left in place. */

@@ -3,15 +3,11 @@
 import { Readable } from 'node:stream'
 import { LatestWork } from '../latest-work.ts'
 import type { ServeRepository, SweepRepositories, VolumeReport } from '../../../proto/index.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
-import type { Fs } from '../../../runtime/fs.ts'
-import type { LargeFiles } from '../../../runtime/large-files.ts'
-import type { Log } from '../../../runtime/log.ts'
-import { newId, type Random } from '../../../runtime/random.ts'
+import { newId } from '../../../runtime/random.ts'
 import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
-import type { Commands } from '../../tools/commands.ts'
 import type { VolumeLinks } from '../links.ts'
+import type { ResticCacheDeps } from '../restic/cache.ts'
 import { runTool, QUICK_MS } from '../workspace.ts'
 import { newRepository } from '../restic/new-repository.ts'
 import { ResticProcess } from '../restic/process.ts'
@@ -35,13 +31,7 @@ const UNUSED_FILE = 'unused-since'
 const RESERVE_SHARE = 0.1
 const RESERVE_MAX_BYTES = 5 * 2 ** 30
 
-export interface HolderDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
-  readonly fs: Fs
-  readonly largeFiles: LargeFiles
-  readonly commands: Commands
+export interface HolderDeps extends ResticCacheDeps {
   readonly links: VolumeLinks
   /** The directory that contains the repositories. */
   readonly heldDir: string

@@ -3,12 +3,10 @@
 import { createHash } from 'node:crypto'
 import { basename } from 'node:path'
 import pLimit from 'p-limit'
-import type { Clock } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { LargeFiles } from '../../../runtime/large-files.ts'
-import type { Log } from '../../../runtime/log.ts'
-import type { Random } from '../../../runtime/random.ts'
+import type { LoopContext } from '../../../runtime/loop.ts'
 import type { Commands } from '../../tools/commands.ts'
 import { LONG_MS, runTool } from '../workspace.ts'
 
@@ -19,10 +17,7 @@ const UNUSED_MS = 8 * 24 * 3_600_000
 /** With less free disk space, backups write nothing to the node's disk. */
 const RESERVE_BYTES = 2 ** 30
 
-export interface ResticCacheDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
+export interface ResticCacheDeps extends LoopContext {
   readonly fs: Fs
   readonly largeFiles: LargeFiles
   readonly commands: Commands

@@ -1,18 +1,12 @@
-import type { Clock } from '../../../runtime/clock.ts'
 import { type StatusError, messageOf } from '../../../runtime/errors.ts'
-import type { Log } from '../../../runtime/log.ts'
-import { Loop } from '../../../runtime/loop.ts'
-import type { Random } from '../../../runtime/random.ts'
+import { Loop, type LoopContext } from '../../../runtime/loop.ts'
 import type { EtcdClient } from './client.ts'
 
-export interface PresenceOptions {
+export interface PresenceOptions extends LoopContext {
   readonly client: Pick<EtcdClient, 'grantLease' | 'renewLease' | 'revokeLease' | 'write'>
   /** Key that exists as long as this member is alive. */
   readonly key: string
   readonly seconds: number
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
   /** Called after each renewal or failed renewal, and when the lease may have expired. */
   readonly changed: () => void
 }

@@ -1,9 +1,7 @@
 import type { Message } from 'raft-ts'
 import { Backoff } from '../../../runtime/backoff.ts'
-import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError, messageOf, toStatusError } from '../../../runtime/errors.ts'
-import type { Log } from '../../../runtime/log.ts'
-import type { Random } from '../../../runtime/random.ts'
+import type { LoopContext } from '../../../runtime/loop.ts'
 import { type RaftEnvelope, packEnvelope, type RaftStream } from './envelope.ts'
 import { Outbox } from './outbox.ts'
 
@@ -31,11 +29,8 @@ const GOOD_RETRY_MS = 10
 const MIN_DIAL_GAP_MS = 50
 
 /** Dependencies for connecting to other members. */
-export interface RaftLinkDeps {
+export interface RaftLinkDeps extends LoopContext {
   readonly clusterId: string
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
   /**
    * Opens a stream to the Raft service at host:port. A connection failure closes the stream with an
    * error.

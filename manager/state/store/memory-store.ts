@@ -1,10 +1,8 @@
 import assert from 'node:assert'
-import type { Clock } from '../../../runtime/clock.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
-import type { Log } from '../../../runtime/log.ts'
-import type { Random } from '../../../runtime/random.ts'
 import type { Event } from '../../../proto/index.ts'
+import type { LoopContext } from '../../../runtime/loop.ts'
 import { EventRing } from './events/ring.ts'
 import { applyWrites, writesOf } from './apply.ts'
 import { inTransactions } from './batch.ts'
@@ -44,11 +42,8 @@ export interface StoreObserver {
   updated?(result: 'ok' | 'conflict' | 'invalid' | 'error', seconds: number): void
 }
 
-export interface MemoryStoreOptions {
+export interface MemoryStoreOptions extends LoopContext {
   readonly proposer: Proposer
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
   readonly limits?: StoreLimits | undefined
   readonly observer?: StoreObserver
 }
