@@ -60,7 +60,8 @@ export interface ResticLocation {
   readonly cache?: ResticCache | undefined
 }
 
-export interface RunOptions {
+export interface RunOptions
+  extends Pick<BulkCommandOptions, 'giveUpOn' | 'onOutput' | 'tapOutput' | 'isUrgent'> {
   /** Additional environment variables. */
   readonly environment?: ResticLocation['environment']
   readonly skipsCache?: boolean
@@ -68,14 +69,10 @@ export interface RunOptions {
   readonly limitMs?: number
   readonly directory?: string
   readonly discardsOutput?: boolean
-  readonly giveUpOn?: BulkCommandOptions['giveUpOn']
-  readonly onOutput?: BulkCommandOptions['onOutput']
   /** Whether to supply one line of placeholder input for `backup --stdin`. */
   readonly hasPlaceholderInput?: boolean
-  readonly tapOutput?: BulkCommandOptions['tapOutput']
   /** Marks the command's lock as belonging to a Skein backup (see locks.ts). */
   readonly isWriter?: boolean
-  readonly isUrgent?: boolean
   /** Cancels only this command. The signal passed to the constructor also applies. */
   readonly signal?: AbortSignal
 }

@@ -21,17 +21,13 @@ import { isRemote } from '../../../services/model/volume-driver.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 
 /** A named volume that a task mounts and whose data is stored on a node. */
-export interface MountedVolume {
-  readonly name: string
+export interface MountedVolume extends RunVolume {
   /** The owner of the volume copy: `<service>.<slot>`, or the name of a standalone container. */
   readonly owner: string
   /**
    * Whether the task waits for the node that has the data, instead of starting without the data.
    */
   readonly isRequired: boolean
-  readonly driver: string
-  readonly options: Readonly<Record<string, string>>
-  readonly labels: Readonly<Record<string, string>>
 }
 
 /** Placeholder node for expanding templates before the task is assigned. */
