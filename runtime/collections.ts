@@ -52,3 +52,15 @@ export class BoundedMap<K, V> extends Map<K, V> {
     return super.set(key, value)
   }
 }
+
+/** Caches a pure function's result for as long as its immutable argument exists. */
+export function memoized<K extends object, V>(compute: (key: K) => V): (key: K) => V {
+  const cache = new WeakMap<K, V>()
+  return key => {
+    const known = cache.get(key)
+    if (known !== undefined) return known
+    const value = compute(key)
+    cache.set(key, value)
+    return value
+  }
+}

@@ -1,6 +1,7 @@
 // A cluster backup contains every secret and the CA key, so its password must stay on the managers.
 // Passwords are compared by value, because several secrets may be created from the same file.
 import type { Cluster, Secret, TaskSpec } from '../../proto/index.ts'
+import { memoized } from '../../runtime/collections.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { backupsOf } from '../../services/model/backup-destinations.ts'
@@ -153,13 +154,7 @@ function hasSamePassword(a: Secret | undefined, b: Secret | undefined): boolean 
 }
 
 /** Stored objects never change, so each secret is parsed once. */
-const passwords = new WeakMap<Secret, string>()
-
-function passwordOf(secret: Secret): string {
-  const password =
-    passwords.get(secret) ??
-    environmentOf(secret.spec?.data ?? new Uint8Array())['RESTIC_PASSWORD'] ??
-    ''
-  passwords.set(secret, password)
-  return password
-}
+const passwordOf = memoized(
+  ({ spec }: Secret): string =>
+    environmentOf(spec?.data ?? new Uint8Array())['RESTIC_PASSWORD'] ?? '',
+)

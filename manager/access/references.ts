@@ -1,6 +1,7 @@
 // Checks that the caller may use the objects that a spec refers to. The references have already
 // been resolved, so the check sees exactly what will be stored.
 import type { ServiceSpec, VolumeSpec } from '../../proto/index.ts'
+import { memoized } from '../../runtime/collections.ts'
 import type { SpecReference } from '../../services/fields/field.ts'
 import { SERVICE_SPEC, VOLUME_SPEC } from '../../services/fields/specs.ts'
 import { specName } from '../../services/model/object-names.ts'
@@ -100,13 +101,10 @@ function volumesNamed(tx: ReadTx, source: string): readonly KnownVolume[] {
  * Caches the volumes that each spec mounts, because a deployment scans every service for each new
  * volume. Caching is safe because specs are immutable.
  */
-const mountedBySpec = new WeakMap<ServiceSpec, readonly VolumeReference[]>()
+const mountedBySpec = memoized((spec: ServiceSpec): readonly VolumeReference[] =>
+  (SERVICE_SPEC.references?.(spec) ?? []).filter(each => each.kind === 'volume'),
+)
 
 function volumesOf(spec: ServiceSpec | null): readonly VolumeReference[] {
-  if (!spec) return []
-  const volumes =
-    mountedBySpec.get(spec) ??
-    (SERVICE_SPEC.references?.(spec) ?? []).filter(each => each.kind === 'volume')
-  mountedBySpec.set(spec, volumes)
-  return volumes
+  return spec ? mountedBySpec(spec) : []
 }

@@ -1,6 +1,7 @@
 // Loads certificates into a running HAProxy. HAProxy does not start if any certificate in its files
 // is broken, so a certificate that it rejects is left out of the files.
 import { join } from 'node:path'
+import { memoized } from '../../../runtime/collections.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import {
   deleteCertificate,
@@ -29,18 +30,16 @@ export interface CertificateOutcome {
 }
 
 const PEM_BLOCK = /-----BEGIN [A-Z\d ]+-----[A-Za-z\d+/=\s]+-----END [A-Z\d ]+-----/g
-const normalized = new WeakMap<Certificate, Certificate>()
+
+const normalized = memoized((certificate: Certificate): Certificate => {
+  const blocks = certificate.pem.match(PEM_BLOCK) ?? []
+  const pem = blocks.map(block => `${block.replace(/\s*\n\s*/g, '\n')}\n`).join('')
+  return pem === certificate.pem ? certificate : { ...certificate, pem }
+})
 
 /** Removes comments, blank lines and carriage returns, which the socket does not accept. */
 export function normalizeCertificates(certificates: Certificates): Certificates {
-  const normalize = (certificate: Certificate): Certificate => {
-    const blocks = certificate.pem.match(PEM_BLOCK) ?? []
-    const pem = blocks.map(block => `${block.replace(/\s*\n\s*/g, '\n')}\n`).join('')
-    const result = pem === certificate.pem ? certificate : { ...certificate, pem }
-    normalized.set(certificate, result)
-    return result
-  }
-  return new Map([...certificates].map(([file, it]) => [file, normalized.get(it) ?? normalize(it)]))
+  return new Map([...certificates].map(([file, it]) => [file, normalized(it)]))
 }
 
 /** Adds and replaces certificates. Those that were rejected before are not tried again. */

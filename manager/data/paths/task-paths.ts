@@ -14,13 +14,16 @@ import { isStandalone, taskName } from '../../../services/model/task.ts'
 import { expandedMounts } from '../volumes/mounted.ts'
 import { isTimeZoneMount } from '../../../services/model/time-zone.ts'
 import { supports } from '../../../proto/log-format.ts'
+import { memoized } from '../../../runtime/collections.ts'
 
 const NONE: readonly BoundPath[] = []
 /**
  * Caches the paths for each container create request body, because parsing is slow and a
  * container's tasks share the same body.
  */
-const ofBodies = new WeakMap<Uint8Array, readonly BoundPath[]>()
+const ofBodies = memoized((config: Uint8Array): readonly BoundPath[] =>
+  fromBody(config, NONE, body => boundPaths(runBinds(objectOf(body, 'HostConfig')))),
+)
 
 /**
  * Returns the paths that determine where the task runs. A source template that contains the node or
@@ -58,9 +61,7 @@ export function pathsOfService(spec: ServiceSpec | null | undefined): readonly B
 
 /** @param config the body of the engine's container create request */
 export function pathsOfContainer(config: Uint8Array): readonly BoundPath[] {
-  let paths = ofBodies.get(config)
-  if (paths === undefined) ofBodies.set(config, (paths = parsed(config)))
-  return paths
+  return ofBodies(config)
 }
 
 /** Returns the string that identifies the task in PathCopy.users. */
@@ -84,7 +85,3 @@ export function isPerNode(task: Task): boolean {
 }
 
 const isBind = ({ type }: Mount): boolean => type === MountType.BIND
-
-function parsed(config: Uint8Array): readonly BoundPath[] {
-  return fromBody(config, NONE, body => boundPaths(runBinds(objectOf(body, 'HostConfig'))))
-}

@@ -7,6 +7,7 @@ import {
   VolumeLocality,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { fromBody, objectOf } from '../../../services/docker/containers/run-body.ts'
 import {
   declaresAnonymousVolume,
@@ -118,21 +119,17 @@ function isNodeVolume(mount: Mount): boolean {
 }
 
 /** The scheduler's filters read the mounts of the same tasks in every pass. */
-const expansions = new WeakMap<Task, readonly Mount[]>()
-
-/** Returns the task's mounts with templates expanded. Node fields expand to empty strings. */
-export function expandedMounts(task: Task): readonly Mount[] {
-  if (!task.spec?.container?.mounts.length) return []
-  const mounts = expansions.get(task) ?? expandMounts(task)
-  expansions.set(task, mounts)
-  return mounts
-}
-
-function expandMounts(task: Task): readonly Mount[] {
+const expandMounts = memoized((task: Task): readonly Mount[] => {
   try {
     return expandTask(task, NO_NODE).container?.mounts ?? []
   } catch {
     // Return no mounts, because the agent will reject the task with the template error.
     return []
   }
+})
+
+/** Returns the task's mounts with templates expanded. Node fields expand to empty strings. */
+export function expandedMounts(task: Task): readonly Mount[] {
+  if (!task.spec?.container?.mounts.length) return []
+  return expandMounts(task)
 }

@@ -1,6 +1,7 @@
 import 'reflect-metadata'
 import * as x509 from '@peculiar/x509'
 import { ROLE_UNIT, type CertifiedRole } from '../../../proto/certificate.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import type { Random } from '../../../runtime/random.ts'
 import { requestedKey } from './request.ts'
 import {
@@ -80,19 +81,11 @@ interface Issuer {
   readonly extensions: readonly x509.Extension[]
 }
 
-const prepared = new WeakMap<RootKeyPair, Promise<Issuer>>()
-
 /**
  * Caches the parsed root key and certificate, because parsing them takes half as long as issuing a
  * certificate.
  */
-function preparedIssuer(root: RootKeyPair): Promise<Issuer> {
-  const known = prepared.get(root)
-  if (known) return known
-  const issuer = issuerOf(root)
-  prepared.set(root, issuer)
-  return issuer
-}
+const preparedIssuer = memoized(issuerOf)
 
 async function issuerOf({ certificatePem, keyPem }: RootKeyPair): Promise<Issuer> {
   const certificate = new x509.X509Certificate(certificatePem)

@@ -8,6 +8,7 @@ import {
   type SiteCertificate,
   v1,
 } from '../../../proto/index.ts'
+import { memoized } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { FALLBACK_HOST } from '../../../services/routes/identity.ts'
 import { isPrivateName } from '../../../services/routes/private-names.ts'
@@ -69,18 +70,10 @@ function certificatesOf(tx: ReadTx, entries: readonly RouteEntry[]): readonly Ce
 }
 
 /** Stored objects never change, so the text of an unchanged certificate is not compared again. */
-const certificateEntries = new WeakMap<SiteCertificate, CertificateEntry>()
-
-function certificateEntry(certificate: SiteCertificate): CertificateEntry {
+const certificateEntry = memoized((certificate: SiteCertificate): CertificateEntry => {
   const { id, chainPem, keyPem, fingerprint } = certificate
-  const entry = certificateEntries.get(certificate) ?? {
-    name: id,
-    pem: `${chainPem.trimEnd()}\n${keyPem}`,
-    fingerprint,
-  }
-  certificateEntries.set(certificate, entry)
-  return entry
-}
+  return { name: id, pem: `${chainPem.trimEnd()}\n${keyPem}`, fingerprint }
+})
 
 /** Indexes the entries, reusing the equal entries of `before`, or `before` itself. */
 function reusing<T>(

@@ -1,10 +1,11 @@
 // Names the files of certificates. Only HAProxy can tell whether it accepts a certificate, so those
 // that it rejects are left out when the plan is applied.
 import type { CertificateEntry } from '../../../../proto/index.ts'
+import { memoized } from '../../../../runtime/collections.ts'
 import { FALLBACK_HOST } from '../../../../services/routes/identity.ts'
 import type { HaproxyPlan } from '../types.ts'
 import { digestOf, isHostOrWildcard } from './names.ts'
-import { memoized, reuseMap } from './reuse.ts'
+import { reuseMap } from './reuse.ts'
 
 /** File names are limited to 255 bytes, and temporary files need a suffix. */
 const MAX_NAME_IN_FILE = 200

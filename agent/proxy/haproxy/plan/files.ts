@@ -1,14 +1,12 @@
 // Renders a plan as the files from which HAProxy starts.
+import { memoized } from '../../../../runtime/collections.ts'
 import { CERTIFICATE_LIST_FILE, CONFIG_FILE, type HaproxyMap, type HaproxyPlan } from '../types.ts'
 import { fallbackOf } from './certificates.ts'
 import { directoryOf } from './config.ts'
-import { memoized } from './reuse.ts'
 
-const mapText = memoized(({ kind, entries }: HaproxyMap) => ({
-  text: [...entries]
-    .map(([key, value]) => (kind === 'acl' ? `${key}\n` : `${key} ${value}\n`))
-    .join(''),
-}))
+const mapText = memoized(({ kind, entries }: HaproxyMap) =>
+  [...entries].map(([key, value]) => (kind === 'acl' ? `${key}\n` : `${key} ${value}\n`)).join(''),
+)
 
 /** Returns the content of every file, by its name in the proxy's directory. */
 export function filesOf(plan: HaproxyPlan): ReadonlyMap<string, string> {
@@ -20,7 +18,7 @@ export function filesOf(plan: HaproxyPlan): ReadonlyMap<string, string> {
   // The name after the path limits a certificate to its host, whatever other names it contains.
   const list = [...ordered].map(([file, { name }]) => `${dir}/${file} ${name}\n`)
   files.set(CERTIFICATE_LIST_FILE, list.join(''))
-  for (const [file, map] of plan.maps) files.set(file, mapText(map).text)
+  for (const [file, map] of plan.maps) files.set(file, mapText(map))
   return files.set(CONFIG_FILE, configWithServers(plan))
 }
 

@@ -11,17 +11,3 @@ export function reuseMap<V>(
     if (keys.next().value !== key || previous.get(key) !== value) return next
   return previous
 }
-
-/** Caches a pure function's result for as long as its immutable argument exists. */
-export function memoized<K extends object, V extends object>(
-  compute: (key: K) => V,
-): (key: K) => V {
-  const cache = new WeakMap<K, V>()
-  return key => {
-    const known = cache.get(key)
-    if (known) return known
-    const value = compute(key)
-    cache.set(key, value)
-    return value
-  }
-}

@@ -5,10 +5,10 @@
 // certificate yet). ACTION is forward, redirect (to the host TARGET) or closed. "-" is no value.
 import { make } from '../../../../proto/codec.ts'
 import { type RouteEntry, RouteTls, v1, type WebRoute } from '../../../../proto/index.ts'
+import { memoized } from '../../../../runtime/collections.ts'
 import { ANY_HOST } from '../../../../services/routes/identity.ts'
 import { isPlainHost } from './names.ts'
 import { NO_POLICY, policyOf, type RoutePolicy } from './policy.ts'
-import { memoized } from './reuse.ts'
 import { type RouteKey, routeKeys } from './route-keys.ts'
 
 export interface CompiledRoute {

@@ -1,11 +1,11 @@
 // Turns the endpoints of the ingress network into the servers of a route.
 import { isIPv4 } from 'node:net'
 import { type EndpointEntry, EndpointState, type WebRoute } from '../../../../proto/index.ts'
+import { memoized } from '../../../../runtime/collections.ts'
 import { isPort } from '../../../../services/model/port.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
 import type { HaproxyBackend, HaproxyServer } from '../types.ts'
 import { digestOf } from './names.ts'
-import { memoized } from './reuse.ts'
 
 /**
  * A POST fails if the application closes an idle connection just as it is reused, so the proxy must
@@ -22,7 +22,7 @@ const LAST_RESORT_OPTIONS = ' weight 0'
 
 type NamedServer = readonly [name: string, server: HaproxyServer]
 
-const isUsable = memoized(({ address }: EndpointEntry) => ({ value: isIPv4(address) }))
+const isUsable = memoized(({ address }: EndpointEntry) => isIPv4(address))
 /** The servers of an endpoint, by port and protocol options. */
 const knownServers = memoized<EndpointEntry, Map<string, NamedServer>>(() => new Map())
 
@@ -35,7 +35,7 @@ export function endpointsByOwner(
 ): ReadonlyMap<string, readonly EndpointEntry[]> {
   const byOwner = new Map<string, EndpointEntry[]>()
   for (const endpoint of endpoints) {
-    if (endpoint.serviceId === '' || !isUsable(endpoint).value) continue
+    if (endpoint.serviceId === '' || !isUsable(endpoint)) continue
     const others = byOwner.get(endpoint.serviceId)
     if (others) others.push(endpoint)
     else byOwner.set(endpoint.serviceId, [endpoint])

@@ -1,6 +1,7 @@
 // The Docker API creates containers one at a time, so their data groups are not known in advance.
 // Containers whose data is probably related therefore prefer the same node.
 import type { Task } from '../../../../proto/index.ts'
+import { memoized } from '../../../../runtime/collections.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { createdAtMs, hasProcess, isStandalone } from '../../../../services/model/task.ts'
 import { COMPOSE_LABEL } from '../../../../services/model/compose-project.ts'
@@ -73,13 +74,10 @@ function isReplica(other: Task, task: Task): boolean {
 }
 
 /** Caches mount targets, because parsing a container's create request is slow. */
-const targets = new WeakMap<Uint8Array, string>()
+const targetsIn = memoized((config: Uint8Array): string => mountTargets(config).join('\n'))
 
 function targetsOf({ engine }: Task): string {
-  if (!engine) return ''
-  const known = targets.get(engine.config) ?? mountTargets(engine.config).join('\n')
-  targets.set(engine.config, known)
-  return known
+  return engine ? targetsIn(engine.config) : ''
 }
 
 /**
