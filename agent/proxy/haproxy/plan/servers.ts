@@ -1,7 +1,7 @@
 // Turns the endpoints of the ingress network into the servers of a route.
 import { isIPv4 } from 'node:net'
 import { type EndpointEntry, EndpointState, type WebRoute } from '../../../../proto/index.ts'
-import { memoized } from '../../../../runtime/collections.ts'
+import { memoized, groupBy } from '../../../../runtime/collections.ts'
 import { isPort } from '../../../../services/model/port.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
 import type { HaproxyBackend, HaproxyServer } from '../types.ts'
@@ -33,14 +33,8 @@ export function isStartingEndpoint({ state, weight }: EndpointEntry): boolean {
 export function endpointsByOwner(
   endpoints: readonly EndpointEntry[],
 ): ReadonlyMap<string, readonly EndpointEntry[]> {
-  const byOwner = new Map<string, EndpointEntry[]>()
-  for (const endpoint of endpoints) {
-    if (endpoint.serviceId === '' || !isUsable(endpoint)) continue
-    const others = byOwner.get(endpoint.serviceId)
-    if (others) others.push(endpoint)
-    else byOwner.set(endpoint.serviceId, [endpoint])
-  }
-  return byOwner
+  const usable = endpoints.filter(endpoint => endpoint.serviceId !== '' && isUsable(endpoint))
+  return groupBy(usable, endpoint => endpoint.serviceId)
 }
 
 export function serversOf(
