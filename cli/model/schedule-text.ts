@@ -1,11 +1,6 @@
 import type { Service } from '../../proto/index.ts'
 import { humanDuration } from '../../services/format/duration.ts'
-import { nextTick } from '../../services/schedule/ticks.ts'
-
-/** Returns the time of the next scheduled run in Unix ms, or undefined if there is no schedule. */
-export function nextRunMs({ spec, runs, stopped }: Service): number | undefined {
-  return spec?.schedule && runs && !stopped ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
-}
+import { nextRunMs } from '../../services/schedule/ticks.ts'
 
 /** Formats the next run, e.g. ` · next run in 3 hours`. Empty if there is no schedule. */
 export function nextRunText(service: Service, nowMs: number): string {

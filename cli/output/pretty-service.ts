@@ -14,10 +14,10 @@ import { MOUNT_TYPES, capitalize, updateStateName } from '../../services/model/e
 import { timestamp } from '../../services/docker/json.ts'
 import { PHASES } from '../../services/docker/swarm/enum-names.ts'
 import { CATCH_UPS, OVERLAPS } from '../../services/schedule/enum-names.ts'
-import { nextRunMs } from '../model/schedule-text.ts'
 import { bytesText, type PrettyEntry, mapEntries, pretty } from './pretty.ts'
 import { routeSummary } from '../../services/routes/describe.ts'
 import { routeId } from '../../services/routes/identity.ts'
+import { nextRunMs } from '../../services/schedule/ticks.ts'
 
 /**
  * Formats the output of `service inspect --pretty`.

@@ -1,5 +1,5 @@
 // Computes when a schedule fires. These functions never read the clock.
-import type { Schedule } from '../../proto/index.ts'
+import type { Schedule, Service } from '../../proto/index.ts'
 import { parseDurationMs } from '../resource/parse.ts'
 import { parseCron } from './cron.ts'
 
@@ -85,4 +85,9 @@ function intervalMs(cron: string): number | undefined {
       `the interval of "${cron}" must be a whole number of seconds from 1s to ${INTERVAL_MAX_HOURS}h`,
     )
   return ms
+}
+
+/** Returns the time of the next scheduled run in Unix ms, or undefined if there is no schedule. */
+export function nextRunMs({ spec, runs, stopped }: Service): number | undefined {
+  return spec?.schedule && runs && !stopped ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
 }

@@ -6,13 +6,13 @@ import type {
   ConsoleTaskRow,
 } from '../../../proto/console.ts'
 import type { Config, Secret, Service, Task, TaskSpec } from '../../../proto/index.ts'
-import { nextDecisionMs } from '../../../manager/workloads/schedules/decide.ts'
 import { sanitize } from '../../../runtime/text.ts'
 import { DESCRIPTORS } from '../../../services/kinds/descriptors.ts'
 import type { ObjectKind, StoreTables } from '../../../services/kinds/tables.ts'
 import { crashText, hasCrashed, isCrashLooping } from '../../../services/model/crash.ts'
 import { isMoving, shutdownDelayText } from '../../../services/model/task-shutdown.ts'
 import { isStandalone, observedState, taskName } from '../../../services/model/task.ts'
+import { nextRunMs } from '../../../services/schedule/ticks.ts'
 import { containerFields } from './container-row.ts'
 import { fingerprint } from './fingerprint.ts'
 
@@ -84,7 +84,7 @@ function serviceRow(service: Service): ConsoleServiceRow {
     previousSpec: null,
     hasPrevious: service.previousSpec !== null,
     fingerprint: fingerprintOf(service.spec?.task ?? null),
-    nextRunAtMs: nextDecisionMs(service) ?? 0,
+    nextRunAtMs: nextRunMs(service) ?? 0,
   }
 }
 

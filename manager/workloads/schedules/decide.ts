@@ -26,11 +26,6 @@ export function decideTicks(service: Service, nowMs: number): Service {
   return next.runs ? { ...next, runs: { ...next.runs, tickedAtMs: ticks.untilMs } } : next
 }
 
-/** Returns the job's next scheduled time, in Unix ms. */
-export function nextDecisionMs({ spec, runs, stopped }: Service): number | undefined {
-  return spec?.schedule && runs && !stopped ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
-}
-
 /**
  * @returns the scheduled times for which a run should start, and the latest scheduled time
  * processed (undefined if none is due)

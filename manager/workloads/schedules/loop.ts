@@ -1,7 +1,8 @@
+import { nextRunMs } from '../../../services/schedule/ticks.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
-import { decideTicks, nextDecisionMs } from './decide.ts'
+import { decideTicks } from './decide.ts'
 
 /** Delay before retrying a write that the store rejected. */
 const RETRY_MS = 1_000
@@ -14,7 +15,7 @@ export function scheduleReconciler(deps: LoopDeps): LeaderLoop {
 
   const updateDueTime = (id: string): void => {
     const service = store.view(tx => tx.get('service', id))
-    const atMs = service && nextDecisionMs(service)
+    const atMs = service && nextRunMs(service)
     if (atMs === undefined) due.delete(id)
     else due.set(id, atMs)
   }
