@@ -1,10 +1,9 @@
 import { FixKind, NodeState, type Task, type Volume } from '../../../../proto/index.ts'
-import { matchesAll } from '../../../../services/constraint/match.ts'
-import { type Constraint, parseConstraint } from '../../../../services/constraint/parse.ts'
 import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
 import { duplicateHostnameHint, isLostNode } from '../../../../services/model/node.ts'
 import { failoverNote } from '../../../../services/model/volume-policy.ts'
 import { nodeStateName } from '../../../../services/model/enum-names.ts'
+import { satisfies } from '../../../../services/model/task-constraints.ts'
 import {
   type VolumeHome,
   isHeldForBackup,
@@ -118,15 +117,9 @@ function restrictionFor(task: Task, mounted: MountedVolume, view: ClusterView): 
 function candidates(task: Task, home: VolumeHome, view: ClusterView): readonly string[] {
   const texts = task.spec?.placement?.constraints ?? []
   if (!home.isUnsettled || texts.length === 0) return home.nodeIds
-  let constraints: readonly Constraint[]
-  try {
-    constraints = texts.map(parseConstraint)
-  } catch {
-    return home.nodeIds
-  }
   const named = home.nodeIds.filter(id => {
     const info = view.nodes.get(id)
-    return info !== undefined && matchesAll(constraints, info.node)
+    return info !== undefined && satisfies(texts, info.node)
   })
   return named.length === 0 ? home.nodeIds : named
 }
