@@ -99,10 +99,7 @@ function placeOnFirst(
 
 /** Confirms that a task can run on its preassigned node. */
 export function confirm(task: Task, view: ClusterView, options: PlaceOptions): PlacementResult {
-  const info = view.nodes.get(task.nodeId)
-  const filters = filtersFor(task, view, options.addresses)
-  if (!info || !passes(filters, info, options)) return { assigned: [], unplaced: [task] }
-  return { assigned: [assign(task, info, view)], unplaced: [] }
+  return placeOnFirst(task, [task.nodeId], view, options) ?? { assigned: [], unplaced: [task] }
 }
 
 function passes(
