@@ -53,7 +53,6 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
   const connections = new Map<string, ConnectionComparison | undefined>()
   /** Samplers of the canaries that receive requests through routes, by service ID. */
   const samplers = new Map<string, ResponseSampler>()
-  let everything = true
 
   const note = (service: Service): void => {
     const { id, rollout } = service
@@ -144,8 +143,6 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
-    if (everything) store.view(tx => tx.list('service').forEach(note))
-    everything = false
     const baked = store.view(tx =>
       [...open].flatMap(id => {
         const service = connections.has(id) ? undefined : tx.get('service', id)
@@ -171,8 +168,8 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
       open.clear()
       jobs.clear()
       connections.clear()
-      everything = true
     },
+    scan: tx => tx.list('service').forEach(note),
     pass,
   })
   return loop
