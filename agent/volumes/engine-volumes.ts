@@ -1,6 +1,7 @@
 import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { StatusError } from '../../runtime/errors.ts'
+import { tryParseJson } from '../../runtime/json.ts'
 import type { MountBody } from '../executor/docker/body.ts'
 import { SERVICE_ID, SERVICE_NAME, SUBPATHS } from '../executor/docker/labels.ts'
 import { isMountOf, watchMounts } from './mount-events.ts'
@@ -205,11 +206,8 @@ function subpathsOf(
 
 /** Parses the subpaths label defensively, because users can also set it to any value. */
 function labelledSubpaths(label = '[]'): readonly (readonly unknown[])[] {
-  try {
-    return (JSON.parse(label) as readonly unknown[]).filter(pair => Array.isArray(pair))
-  } catch {
-    return []
-  }
+  const pairs = tryParseJson(label)
+  return Array.isArray(pairs) ? pairs.filter(pair => Array.isArray(pair)) : []
 }
 
 /** Reads a command's output and returns the last part of it. */
