@@ -3,12 +3,9 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
 import { discoverMountedData } from '../../workloads/admission/data.ts'
 import { earlierPaths } from '../../workloads/stack/paths/known-locations.ts'
-import {
-  acceptsBundles,
-  carriedPaths,
-  locateProjectPaths,
-} from '../../workloads/stack/paths/locate.ts'
+import { carriedPaths, locateProjectPaths } from '../../workloads/stack/paths/locate.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
+import { mayWrite } from '../../state/store/log-format.ts'
 import { declaredStack, PARTS_MAX } from '../../workloads/stack/declared.ts'
 import type { ControlDeps } from '../deps.ts'
 import { withLateFiles } from './late-files.ts'
@@ -61,7 +58,7 @@ export async function locatePaths(
     return {
       locations: locateProjectPaths(tx, staying, specs, nowMs),
       carried: shipped,
-      acceptsBundles: acceptsBundles(tx),
+      acceptsBundles: mayWrite(tx, 'bundles'),
     }
   })
   // After a downgrade, 0.3 would not find a file's new volume.

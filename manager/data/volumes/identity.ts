@@ -16,10 +16,6 @@ export function dataSinceMs({ dataChangedAtMs, meta }: Volume): number {
   return dataChangedAtMs || (meta?.createdAtMs ?? 0)
 }
 
-export function mayStoreIdentity(tx: ReadTx): boolean {
-  return mayWrite(tx, 'dataIds')
-}
-
 export function withOtherData(volume: Volume, dataId: string, nowMs: number): Volume {
   return { ...volume, dataId, dataChangedAtMs: nowMs, dataRestored: false }
 }
@@ -55,7 +51,7 @@ export function withCopiesReplaced(
   deps: { readonly nowMs: number; newId(): string },
 ): Volume {
   const after = { ...volume, copies }
-  if (!volume.backup || !mayStoreIdentity(tx)) return after
+  if (!volume.backup || !mayWrite(tx, 'dataIds')) return after
   const [home] = homeNodeIds(volume)
   const isSame = home === undefined || homeNodeIds(after).includes(home)
   return isSame ? after : withOtherData(after, deps.newId(), deps.nowMs)

@@ -23,7 +23,7 @@ import { restoreOf } from './reference.ts'
 import { listSets } from './list-sets.ts'
 import { restoreInPlace } from './restore-in-place.ts'
 import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
-import { mayStoreIdentity } from '../../../data/volumes/identity.ts'
+import { mayWrite } from '../../../state/store/log-format.ts'
 import { sourceVolume } from './source.ts'
 import { checkOtherDestinations, requireCurrentDefault } from './default-source.ts'
 
@@ -120,7 +120,7 @@ function withSnapshot(
 ): VolumeRestore {
   const [latest] = listed && isLatest(restore) ? defaultBackups(restore.volume, listed, source) : []
   const selected = { ...restore, ...(latest && { snapshot: latest.id, holderId: latest.holderId }) }
-  if (!mayStoreIdentity(tx)) return selected
+  if (!mayWrite(tx, 'dataIds')) return selected
   return { ...selected, ...restoredData(restore, selected.snapshot, listed, newDataId) }
 }
 

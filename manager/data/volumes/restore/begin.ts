@@ -9,8 +9,8 @@ import type { Tx } from '../../../state/store/types.ts'
 import { cancelBackups } from '../backup/requests.ts'
 import type { BackupSource } from '../backup/sources.ts'
 import { homeNodeId, isOutOfService } from './state.ts'
-import { mayStoreIdentity } from '../identity.ts'
 import { mapBackups } from '../../../../services/model/backup-destinations.ts'
+import { mayWrite } from '../../../state/store/log-format.ts'
 import { busyReason } from '../move/request.ts'
 
 export interface RestorePlan {
@@ -81,8 +81,8 @@ export function beginRestore(
         volumeId: volume.id,
         snapshot,
         holderId,
-        ...(dataId && mayStoreIdentity(tx) && { dataId }),
-        ...(unconfirmed && mayStoreIdentity(tx) && { unconfirmed }),
+        ...(dataId && mayWrite(tx, 'dataIds') && { dataId }),
+        ...(unconfirmed && mayWrite(tx, 'dataIds') && { unconfirmed }),
         reason: plan.reason ?? '',
         homeLost: isOutOfService(home),
         homeSinceMs: home?.status?.sinceMs ?? 0,

@@ -70,17 +70,13 @@ export function locateProjectPaths(
   return [...known, ...placed]
 }
 
-export function acceptsBundles(tx: ReadTx): boolean {
-  return mayWrite(tx, 'bundles')
-}
-
 /**
  * Returns the names of the offered paths that are project files. A path that is stored as data
  * stays data, unless the client overrides this or the services have stopped using that data.
  */
 export function carriedPaths(tx: ReadTx, request: LocatePathsRequest): readonly string[] {
   const offered = request.paths.filter(
-    ({ mayTravel, mayBundle }) => mayTravel || (mayBundle && acceptsBundles(tx)),
+    ({ mayTravel, mayBundle }) => mayTravel || (mayBundle && mayWrite(tx, 'bundles')),
   )
   if (offered.length === 0) return []
   const known = knownLocations(tx, request)
@@ -113,7 +109,7 @@ function nodeOf(
     throw objectError(
       'FailedPrecondition',
       `service ${specName(spread.spec)}`,
-      `cannot copy ${path.name} to every node of a global service, because the path is larger than ${acceptsBundles(tx) ? '1 GiB' : '1 MiB (1 GiB after skein upgrade --finish)'}, is declared as data, or is shared with another service that must see changes to it; add the files to the image, or use an absolute path that exists on every node`,
+      `cannot copy ${path.name} to every node of a global service, because the path is larger than ${mayWrite(tx, 'bundles') ? '1 GiB' : '1 MiB (1 GiB after skein upgrade --finish)'}, is declared as data, or is shared with another service that must see changes to it; add the files to the image, or use an absolute path that exists on every node`,
     )
   const [nodeId = ''] = [
     ...users.flatMap(spec => chosen.get(specName(spec)) ?? []),
