@@ -12,7 +12,7 @@ import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { boundPorts } from '../host-ports.ts'
 import { exclusiveVolumeFilter } from './exclusive-volumes.ts'
-import type { Filter } from './filter.ts'
+import { type Filter, rejecting } from './filter.ts'
 import { hasHostPaths, hostPathFilter } from './host-paths.ts'
 import { joinedServiceFilter, joinsService } from './joined-service.ts'
 import { missingDataFilter } from './missing-data.ts'
@@ -177,5 +177,5 @@ function fixedAddress(task: Task, view: ClusterView): Filter | undefined {
     }),
   )[0]
   if (held === undefined) return undefined
-  return { name: 'static-address', check: () => held, explain: () => held, everywhere: true }
+  return rejecting('static-address', held)
 }

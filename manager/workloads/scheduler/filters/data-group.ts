@@ -4,7 +4,7 @@ import type { ClusterView } from '../cluster-view.ts'
 import { groupOf } from '../data-groups/group.ts'
 import type { DataGroupMember } from '../data-groups/member.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
-import type { Filter } from './filter.ts'
+import { type Filter, rejecting } from './filter.ts'
 
 /** Maximum number of nodes listed in the reason. */
 const NAMES_MAX = 3
@@ -18,14 +18,9 @@ export function dataGroupFilter(task: Task, view: ClusterView): Filter | undefin
   if (!member || !isUndecided(task, member, view)) return undefined
   const { nodes, limitedBy } = groupOf(member, task, view)
   if (!limitedBy) return undefined
-  const allowed = new Set(nodes.map(({ node }) => node.id))
+  const allowed = nodes.map(({ node }) => node.id)
   const reason = `the task shares data with service ${limitedBy.name}, which must run on ${namesOf(nodes)}`
-  return {
-    name: 'data-group',
-    check: ({ node }) => (allowed.has(node.id) ? undefined : reason),
-    explain: () => reason,
-    everywhere: true,
-  }
+  return rejecting('data-group', reason, allowed)
 }
 
 /** Whether the task requires data but is not yet tied to a node by any of its volumes. */

@@ -4,7 +4,7 @@ import { taskName } from '../../../../services/model/task.ts'
 import { NodeState } from '../../../../proto/index.ts'
 import { mayUseVolumes } from '../../../data/volumes/exclusive.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import type { Filter } from './filter.ts'
+import { type Filter, rejecting } from './filter.ts'
 
 /** Keeps a task pending while another task is using one of its exclusive volumes. */
 export function exclusiveVolumeFilter(task: Task, view: ClusterView): Filter | undefined {
@@ -13,12 +13,7 @@ export function exclusiveVolumeFilter(task: Task, view: ClusterView): Filter | u
     const node = view.nodeOf(taskId)
     if (!rival || !mayUseVolumes(rival, node)) continue
     const reason = `exclusive volume ${volume} ${useOf(taskName(rival), node, view)}`
-    return {
-      name: 'exclusive-volume',
-      check: () => reason,
-      explain: () => reason,
-      everywhere: true,
-    }
+    return rejecting('exclusive-volume', reason)
   }
   return undefined
 }

@@ -14,6 +14,13 @@ export interface Filter {
   readonly everywhere?: boolean
 }
 
+/** Creates a filter that rejects all nodes for the same reason, except those in `allowed`. */
+export function rejecting(name: string, reason: string, allowed: readonly string[] = []): Filter {
+  const ids = new Set(allowed)
+  const check: Filter['check'] = ({ node }) => (ids.has(node.id) ? undefined : reason)
+  return { name, check, explain: () => reason, everywhere: true }
+}
+
 export function passesAll(filters: readonly Filter[], info: SchedulerNodeInfo): boolean {
   return filters.every(filter => filter.check(info) === undefined)
 }

@@ -3,7 +3,7 @@ import { joinedService, joinedTask } from '../../../../services/model/joined.ts'
 import { taskName } from '../../../../services/model/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import type { Filter } from './filter.ts'
+import { type Filter, rejecting } from './filter.ts'
 import { referencedService } from '../../../state/name-binding.ts'
 
 export const JOINED_SERVICE = 'joined-service'
@@ -19,22 +19,17 @@ export function joinedServiceFilter(task: Task, view: ClusterView): Filter | und
   if (service === undefined) return undefined
   if (view.isNameTaken(task, service)) {
     const reason = `the task joins service ${service}, which now belongs to another stack; restore the original service, or create this service again`
-    return { name: JOINED_SERVICE, check: () => reason, explain: () => reason, everywhere: true }
+    return rejecting(JOINED_SERVICE, reason)
   }
   const joined = joinedTask(task, view.tasksOf(service))
   if (joined === undefined) {
     const name = task.slot === 0 ? service : `${service}.${task.slot}`
     const reason = `the task joins the container of ${name}, which is not running`
-    return { name: JOINED_SERVICE, check: () => reason, explain: () => reason, everywhere: true }
+    return rejecting(JOINED_SERVICE, reason)
   }
   const host = view.nodes.get(joined.nodeId)?.hostname ?? joined.nodeId
   const reason = `the task joins the container of ${taskName(joined)}, which is running on ${host}`
-  return {
-    name: JOINED_SERVICE,
-    check: info => (info.node.id === joined.nodeId ? undefined : reason),
-    explain: () => reason,
-    everywhere: true,
-  }
+  return rejecting(JOINED_SERVICE, reason, [joined.nodeId])
 }
 
 /**
