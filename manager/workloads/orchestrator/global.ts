@@ -1,4 +1,5 @@
 import { type Node, NodeAvailability, type Task, TaskState } from '../../../proto/index.ts'
+import { namesText } from '../../../services/format/counted.ts'
 import { globalPlatformCheck } from '../../../services/model/global.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { hasOldFiles } from '../../../services/model/outdated.ts'
@@ -52,9 +53,8 @@ export function skippedNodesText(draft: PlanDraft): string {
     .filter(task => draft.isDirty(task) || hasOldFiles(task, draft.service))
   const names = new Set(outdated.flatMap(({ nodeId }) => draft.node(nodeId) ?? []).map(nodeName))
   if (names.size === 0) return ''
-  const shown = [...names].sort().slice(0, SKIPPED_NAMES_MAX).join(', ')
-  const more = names.size > SKIPPED_NAMES_MAX ? ` and ${names.size - SKIPPED_NAMES_MAX} more` : ''
-  return `the previous version stays on unavailable nodes until they accept tasks again: ${shown}${more}`
+  const shown = namesText([...names].sort(), SKIPPED_NAMES_MAX)
+  return `the previous version stays on unavailable nodes until they accept tasks again: ${shown}`
 }
 
 /** Returns false for a completed job task, which is left alone even if its node changes. */
