@@ -3,7 +3,7 @@ import { crashesAfter, restartDelayMs } from '../../../services/model/crash.ts'
 import { lackedData } from '../../../services/model/missing-data.ts'
 import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
 import { willBeReplaced, mayRestart } from '../../../services/model/restart.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { appliedAtMs, isDesired, observedState, isSameSlot } from '../../../services/model/task.ts'
 import { isPaused } from '../../../services/model/update.ts'
 import {
   type PlanDraft,
@@ -110,11 +110,7 @@ function retireDead(draft: PlanDraft, slot: TaskSlot, task: Task, healthy: reado
 function replacedAlready(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   const known = new Set(slot.tasks.map(other => other.id))
   return draft.tasks.some(
-    other =>
-      !known.has(other.id) &&
-      other.slot === task.slot &&
-      (task.slot !== 0 || other.nodeId === task.nodeId) &&
-      isDesired(other),
+    other => !known.has(other.id) && isSameSlot(task, other) && isDesired(other),
   )
 }
 

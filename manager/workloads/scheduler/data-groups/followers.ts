@@ -6,9 +6,9 @@ import {
   hasProcess,
   isDesired,
   isStandalone,
-  isTerminal,
   observedState,
   ownerId,
+  isActive,
 } from '../../../../services/model/task.ts'
 import { localNetworks } from '../../../allocator/tasks.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
@@ -27,9 +27,7 @@ export interface VolumeFollower {
 
 /** Returns the tasks that have no node yet. */
 export function unassignedTasks(tx: ReadTx): readonly Task[] {
-  return tx
-    .list('task')
-    .filter(task => task.nodeId === '' && isDesired(task) && !isTerminal(observedState(task)))
+  return tx.list('task').filter(task => task.nodeId === '' && isActive(task))
 }
 
 /**
