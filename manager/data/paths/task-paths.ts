@@ -18,14 +18,6 @@ import { memoized } from '../../../runtime/collections.ts'
 
 const NONE: readonly BoundPath[] = []
 /**
- * Caches the paths for each container create request body, because parsing is slow and a
- * container's tasks share the same body.
- */
-const ofBodies = memoized((config: Uint8Array): readonly BoundPath[] =>
-  fromBody(config, NONE, body => boundPaths(runBinds(objectOf(body, 'HostConfig')))),
-)
-
-/**
  * Returns the paths that determine where the task runs. A source template that contains the node or
  * the task ID expands to a different path each time, so it does not tie the task to a node.
  */
@@ -59,10 +51,14 @@ export function pathsOfService(spec: ServiceSpec | null | undefined): readonly B
   return boundPaths(spec?.task?.container?.mounts ?? [], isOfStack)
 }
 
-/** @param config the body of the engine's container create request */
-export function pathsOfContainer(config: Uint8Array): readonly BoundPath[] {
-  return ofBodies(config)
-}
+/**
+ * Caches the paths for each container create request body, because parsing is slow and a
+ * container's tasks share the same body.
+ * @param config the body of the engine's container create request
+ */
+export const pathsOfContainer = memoized((config: Uint8Array): readonly BoundPath[] =>
+  fromBody(config, NONE, body => boundPaths(runBinds(objectOf(body, 'HostConfig')))),
+)
 
 /** Returns the string that identifies the task in PathCopy.users. */
 export function userOf(task: Task): string {
