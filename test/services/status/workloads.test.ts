@@ -140,7 +140,7 @@ t.test('a task that never starts is missing after ten minutes', async t => {
 })
 
 for (const mode of [replicated(1), { global: {} }])
-  t.test(`a ${Object.keys(mode)} one-off service is a problem only if it failed`, async t => {
+  t.test(`a ${Object.keys(mode)[0]} one-off service is a problem only if it failed`, async t => {
     const w = await aWorld(t, ['n1'])
     w.agent('n1').outcome = ({ serviceName }) =>
       serviceName === 'bad' ? TaskState.FAILED : TaskState.COMPLETE
