@@ -44,7 +44,8 @@ export function resolveTakeovers(draft: PlanDraft, slot: TaskSlot): void {
 
 /**
  * A task that stops before its replacement starts remains a fallback for traffic, in case its node
- * fails before stopping it. That ends for good once another task runs or has the slot's data.
+ * fails before stopping it. That ends for good once another task runs or has the slot's data. A
+ * global task that leaves its node has no replacement, so it remains a fallback until it stops.
  */
 export function endFallbacks(draft: PlanDraft, slot: TaskSlot): void {
   for (const task of slot.tasks.filter(isFallbackTask)) {
@@ -52,7 +53,8 @@ export function endFallbacks(draft: PlanDraft, slot: TaskSlot): void {
     const replaces = (other: Task): boolean =>
       (isRunning(other) && isDesired(other)) ||
       (isExclusive && byAge(task, other) < 0 && isPlacedElsewhere(other, task))
-    if (wanted(slot).length === 0 || slot.tasks.some(replaces)) draft.endFallback(task)
+    const isGivenUp = slot.nodeId === '' && wanted(slot).length === 0
+    if (isGivenUp || slot.tasks.some(replaces)) draft.endFallback(task)
   }
 }
 

@@ -6,6 +6,7 @@ import { make } from '../../../../proto/codec.ts'
 import {
   MountType,
   type Node,
+  NodeAvailability,
   NodeState,
   RestartCondition,
   type Service,
@@ -207,4 +208,13 @@ t.test('a task that an update stops first is a fallback until it is replaced', a
   }
   t.strictSame(fallbacks(WEB), [true, true, true, false])
   t.strictSame(fallbacks(DB), [true, true, false, false], 'the data is on another node')
+})
+
+t.test('a global task that leaves a drained node is a fallback until it has stopped', async t => {
+  const service = aService('agent', { global: {} })
+  const networks = [{ networkId: 'back', address: '10.0.0.2' }]
+  const task = aTask(service, { slot: 0, nodeId: 'n3', networks })
+  const nodes = [aNode('n3', { spec: { availability: NodeAvailability.DRAIN } })]
+  const [leaving] = apply([task], decide(service, [task], nodes))
+  t.match(leaving, { desiredState: SHUTDOWN, leaving: { fallback: true } })
 })
