@@ -1,4 +1,5 @@
-// Sends a manager's requests to certificate authorities, name servers and routed host names.
+// Sends a manager's requests to certificate authorities, name servers, routed host names and
+// alert channels.
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import { checkServerIdentity } from 'node:tls'
@@ -24,19 +25,22 @@ export const internetClient: InternetClient = {
 
   resolveText: name => publishedText(name),
 
-  async request({ method, url, headers, body, rootPem, signal: cancelled }) {
-    if (new URL(url).protocol !== 'https:') throw new Error(`${url} is not an https:// URL`)
-    const proxy = proxyFor(url)
+  async request({ method, url, headers, body, rootPem, allowHttp, signal: cancelled }) {
+    const { protocol } = new URL(url)
+    const isPlain = protocol === 'http:' && allowHttp === true
+    if (protocol !== 'https:' && !isPlain) throw new Error(`${url} is not an https:// URL`)
+    // Plain HTTP is for private networks, and a proxy could read its credentials.
+    const proxy = isPlain ? undefined : proxyFor(url)
     return exchange(REQUEST_LIMITS, limit => {
       const signal = cancelled ? AbortSignal.any([limit, cancelled]) : limit
+      const options = { method, headers: { ...HEADERS, ...headers }, signal }
+      if (isPlain) return httpRequest(url, { ...options, agent: false }).end(body)
       const request: ClientRequest = httpsRequest(url, {
-        method,
-        headers: { ...HEADERS, ...headers },
+        ...options,
         ...(rootPem === '' ? {} : { ca: rootPem }),
         agent: proxy ? new HttpsProxyAgent(proxy, { signal }) : false,
         // The agent omits the host, so an IP address would be verified as "localhost".
         checkServerIdentity: (_, peer) => checkServerIdentity(request.host, peer),
-        signal,
       })
       // The agent would otherwise present the proxy's response as the server's.
       request.on('proxyConnect', ({ statusCode }: { statusCode: number }) => {

@@ -15,6 +15,8 @@ export interface InternetRequest {
   readonly body?: string
   /** The roots that the server's certificate must chain to. If empty, the default roots apply. */
   readonly rootPem: string
+  /** Allows an http:// URL, which is requested without a proxy. */
+  readonly allowHttp?: boolean
   readonly signal?: AbortSignal
 }
 
@@ -35,7 +37,7 @@ export interface InternetClient {
   resolveHost(name: string): Promise<readonly string[]>
   /** Returns the TXT values of a name that all of its name servers have published. */
   resolveText(name: string): Promise<readonly string[]>
-  /** Sends an HTTPS request. Other schemes are rejected. */
+  /** Sends an HTTPS request. Other schemes are rejected, unless the request allows HTTP. */
   request(request: InternetRequest): Promise<InternetResponse>
   probe(probe: HttpProbe): Promise<InternetResponse>
 }
