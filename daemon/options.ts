@@ -6,6 +6,7 @@ import { splitAddress } from '../runtime/address.ts'
 import type { Level } from '../runtime/log.ts'
 import { parseResourceLimits } from '../runtime/resource-limits.ts'
 import { parseNodeGeneric } from '../services/resource/generic.ts'
+import { parseBytes, parseLongDurationMs } from '../services/resource/parse.ts'
 
 export interface DaemonOption<T extends string | number = string | number> {
   /** The default value. */
@@ -109,6 +110,24 @@ const DISK = {
     },
   },
   taskLogMaxFiles: number(3, 'n', 'number of log files to keep for each task'),
+  logRetention: {
+    ...text('7d', 'duration', 'how long to keep the logs of removed tasks and of requests'),
+    check: (duration: string): void => {
+      if (parseLongDurationMs(duration) < 1_000)
+        throw new Error(`expected a duration of at least 1s, such as 12h or 7d, got "${duration}"`)
+    },
+  },
+  logArchiveSize: {
+    ...text(
+      '1GiB',
+      'size',
+      'disk space for the logs of removed tasks and of requests; 0 keeps none',
+    ),
+    check: (size: string): void => {
+      if (parseBytes(size) > 0 && parseBytes(size) < 2 ** 16)
+        throw new Error(`expected 0 or a size of at least 64k, such as 500m or 2g, got "${size}"`)
+    },
+  },
   gcHighPercent: number(
     85,
     'n',

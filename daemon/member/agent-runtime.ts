@@ -13,6 +13,7 @@ import { EngineStorage, engineDirectories } from '../../agent/disk/engine-storag
 import { DiskKeeper } from '../../agent/disk/keeper.ts'
 import { Engine } from '../../agent/executor/docker/engine.ts'
 import { DockerExecutor } from '../../agent/executor/docker/executor.ts'
+import type { LogArchive } from '../../agent/logs/archive.ts'
 import { AgentMetrics } from '../../agent/metrics.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import { dockerNetworkEngine } from '../../agent/network/engine-network.ts'
@@ -54,6 +55,7 @@ import { type StoredAddresses, sourceAddress } from '../host/stored-addresses.ts
 import { BUILD, VERSION } from '../version.ts'
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import { nodeProxy } from '../proxy/node-proxy.ts'
+import { nodeLogArchive } from './log-archive.ts'
 import type { NodeDeps } from './options.ts'
 import { type TrustFacts, trustFacts } from './trust-facts.ts'
 import { isDisposable } from '../../services/model/kept-volumes.ts'
@@ -90,6 +92,7 @@ const HOUR_MS = 3_600_000
 export class AgentRuntime {
   readonly agent: Agent
   readonly disk: DiskKeeper
+  readonly logArchive: LogArchive
   readonly #options: AgentRuntimeOptions
   readonly #executor: DockerExecutor
   readonly #networks: OverlayNetworks
@@ -136,6 +139,7 @@ export class AgentRuntime {
       () => this.agent.networksChanged(),
     )
     this.disk = this.#buildDiskKeeper()
+    this.logArchive = nodeLogArchive(options, agentDir(config.dataDir), () => !!this.disk.pressure)
     const { tracker } = this.disk
     const bundles = new BundleStore(options, config.dataDir)
     this.#executor = new DockerExecutor({
@@ -230,6 +234,7 @@ export class AgentRuntime {
       this.#proxy.stop(),
       this.#executor.defaultBridge.stop(),
     ])
+    await this.logArchive.stop()
   }
 
   /**
@@ -271,7 +276,10 @@ export class AgentRuntime {
       // The collector removes containers together with the anonymous volumes that they created.
       hasFinished: id =>
         this.agent.status().tasks.some(task => task.id === id && isDisposable(task)),
-      changed: () => this.agent.describe(),
+      changed: () => {
+        this.agent.describe()
+        this.logArchive.trim()
+      },
     })
   }
 

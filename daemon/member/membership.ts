@@ -218,6 +218,7 @@ export class Membership {
       currentIdentity: () => this.#identity,
     })
     this.#working.disk.start()
+    this.#working.logArchive.trim()
     await this.#working.agent.start()
     if (isDeferred) {
       if (this.managers().some(address => address !== this.ownAddress)) await this.#claim.decided()
