@@ -1,6 +1,4 @@
 // Runs pebble, Let's Encrypt's test authority, and its DNS server, on loopback or on a lab host.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +7,7 @@ import { serverCertificate } from '../support/server-certificate.ts'
 import { LabError } from './errors.ts'
 import type { Host } from './host.ts'
 import { pebblePrograms, type PebbleVersion } from './pebble-versions.ts'
+import { startProgram } from './program.ts'
 import { runOk } from './run.ts'
 import { waitFor } from './wait.ts'
 
@@ -119,27 +118,4 @@ async function writeConfig(
   writeFileSync(pebble.privateKey, keyPem, { mode: 0o600 })
   writeFileSync(join(dir, 'config.json'), JSON.stringify({ pebble }))
   return rootPem
-}
-
-function startProgram(
-  [file = '', ...args]: readonly string[],
-  env: Readonly<Record<string, string>>,
-): { output(): string; stop(): Promise<void> } {
-  const child = spawn(file, args, {
-    env: { PATH: process.env['PATH'], ...env },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    detached: true,
-  })
-  let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', data => (output += data))
-  const closed = once(child, 'close').catch((error: unknown) => (output += String(error)))
-  return {
-    output: () => output,
-    async stop() {
-      // On a lab host, the program is a child of the command that enters the host.
-      const isRunning = child.exitCode === null && child.signalCode === null
-      if (isRunning && child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
-      await closed
-    },
-  }
 }

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
-import { rcloneWithS3 } from '../lab/conda.ts'
+import { condaPackage, rcloneWithS3 } from '../lab/conda.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import { clientBuild, engineBuilds, testedEngines } from '../lab/engine-build.ts'
 import { firewallFiles } from '../lab/firewalls.ts'
@@ -56,6 +56,7 @@ const USES_STAND_INS = /^test\/e2e\/(examples\/|tutorial\.)/
 const USES_VIRTUAL_MACHINES = /^test\/e2e\/hosts\./
 const USES_HAPROXY = /^test\/((agent|daemon)\/proxy\/|e2e\/(https|console-work))/
 const USES_PEBBLE = /^test\/(manager\/certificates\/acme\/pebble|e2e\/(https|tutorial))/
+const USES_NTFY = /^test\/e2e\/(alerts|tutorial)/
 const USES_S3 = /^test\/(e2e\/total-loss|agent\/volumes\/restic\/s3)\./
 
 /** Runs a package.json script with its output on this terminal. @throws if the script fails */
@@ -105,6 +106,7 @@ export async function installFor(
   if (files.includes('test/manual/site/site.slow.test.ts')) installGenerator(log)
   for (const file of files) nodeFor(file)
   if (files.some(file => USES_S3.test(file))) await rcloneWithS3(log)
+  if (files.some(file => USES_NTFY.test(file))) await condaPackage('ntfy', log)
   if (e2e.length === 0) return
   // Some test files use a mix of engine versions, regardless of the version under test.
   await engineBuilds([...testedEngines(), '20', '28'], log)
