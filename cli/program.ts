@@ -4,7 +4,13 @@ import { examplesHelp } from '../services/help/examples.ts'
 import { capitalize } from '../services/model/enum-names.ts'
 import type { CommandContext } from './context.ts'
 import { EXIT_HELP, type Failure, usage } from './failure.ts'
-import { findEntry, type CommandGroup, type LeafCommand } from './tree/entry.ts'
+import {
+  type CommandGroup,
+  entriesAlong,
+  findEntry,
+  type LeafCommand,
+  type TreeEntry,
+} from './tree/entry.ts'
 import { groupedOptionsHelp } from './tree/option-groups.ts'
 import { COMMAND_SECTIONS, TREE } from './tree.ts'
 
@@ -24,27 +30,18 @@ export async function programFor(
 }> {
   const program = rootCommand(context)
   let called: Command | undefined
-  const [first = '', second = ''] = words
-  for (const entry of TREE) {
-    program.commandsGroup(headingOf(entry))
-    const isCalled = findEntry([entry], first) !== undefined
-    if (!('children' in entry)) {
-      const command = isCalled ? await loadCommand(context, entry, entry.name) : stub(entry)
-      if (isCalled) called = command
-      program.addCommand(command)
-      continue
+  const along = entriesAlong(TREE, words)
+  const build = async (entry: TreeEntry): Promise<Command> => {
+    if ('children' in entry) {
+      const group = groupCommand(entry, context)
+      for (const child of entry.children) group.addCommand(await build(child))
+      return group
     }
-    const group = groupCommand(entry, context)
-    for (const child of entry.children) {
-      const isChild = isCalled && findEntry([child], second) !== undefined
-      const command = isChild
-        ? await loadCommand(context, child, `${entry.name} ${child.name}`)
-        : stub(child)
-      if (isChild) called = command
-      group.addCommand(command)
-    }
-    program.addCommand(group)
+    if (entry !== along.at(-1)) return stub(entry)
+    called = await loadCommand(context, entry, pathOf(words).join(' '))
+    return called
   }
+  for (const entry of TREE) program.commandsGroup(headingOf(entry)).addCommand(await build(entry))
   program.addCommand(new Command('daemon').summary('run the Skein daemon on this node'))
   return {
     program,
@@ -53,7 +50,7 @@ export async function programFor(
   }
 }
 
-function headingOf(entry: LeafCommand | CommandGroup): string {
+function headingOf(entry: TreeEntry): string {
   const section = Object.entries(COMMAND_SECTIONS).find(([, entries]) => entries.includes(entry))
   return `${section?.[0]}:`
 }
@@ -175,11 +172,7 @@ export function normalizeBooleanFlags(
 
 /** Returns the canonical path of the invoked command, e.g. `service ls` for `service list -q`. */
 export function pathOf(words: readonly string[]): readonly string[] {
-  const [first = '', second = ''] = words
-  const entry = findEntry(TREE, first)
-  if (entry === undefined) return []
-  const child = 'children' in entry ? findEntry(entry.children, second) : undefined
-  return child === undefined ? [entry.name] : [entry.name, child.name]
+  return entriesAlong(TREE, words).map(({ name }) => name)
 }
 
 /**
@@ -187,19 +180,17 @@ export function pathOf(words: readonly string[]): readonly string[] {
  * @throws Failure (a usage error) if the command does not exist
  */
 export function requireKnownCommand(words: readonly string[]): void {
-  const [first, second] = words
-  if (first === undefined || first.startsWith('-') || first === 'daemon') return
-  const entry = findEntry(TREE, first)
-  if (entry === undefined) throw unknownCommandError(['skein'], first, TREE)
-  if (!('children' in entry) || second === undefined || second.startsWith('-')) return
-  if (findEntry(entry.children, second) === undefined)
-    throw unknownCommandError(['skein', entry.name], second, entry.children)
+  const along = entriesAlong(TREE, words)
+  const [last, word] = [along.at(-1), words[along.length]]
+  if (word === undefined || word.startsWith('-') || words[0] === 'daemon') return
+  if (last && !('children' in last)) return
+  throw unknownCommandError(['skein', ...pathOf(words)], word, last?.children ?? TREE)
 }
 
 function unknownCommandError(
   path: readonly string[],
   word: string,
-  known: readonly (LeafCommand | CommandGroup)[],
+  known: readonly TreeEntry[],
 ): Failure {
   const near = nearest(
     word,

@@ -1,4 +1,5 @@
 import { ROLE, TOKEN, USER } from './tree/access.ts'
+import { ALERT } from './tree/alert.ts'
 import { BACKUP_TARGET } from './tree/backup-target.ts'
 import { CERTIFICATE } from './tree/certificate.ts'
 import { CLUSTER } from './tree/cluster.ts'
@@ -81,6 +82,7 @@ export const COMMAND_SECTIONS: Readonly<Record<string, readonly (LeafCommand | C
     MANAGER,
     CLUSTER,
     PROXY,
+    ALERT,
     {
       name: 'upgrade',
       summary: 'upgrade all nodes to this version, one at a time',

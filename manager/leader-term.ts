@@ -1,4 +1,7 @@
 // Builds the components that exist only while a manager is the leader.
+import { alertDelivery } from './alerts/delivery.ts'
+import { AlertLoop, type CurrentProblems } from './alerts/loop.ts'
+import type { AlertTransport } from './alerts/send.ts'
 import type { Addresses } from './allocator/addresses.ts'
 import { clusterBackups, type SaveState } from './data/backups/loop.ts'
 import { acmeCertificates } from './certificates/acme/loop.ts'
@@ -16,12 +19,15 @@ export interface LeaderTerm {
   readonly dispatcher: Dispatcher
   readonly addresses: Addresses
   readonly role: RoleLoop
+  readonly alerts: AlertLoop
   readonly loops: readonly LeaderLoop[]
 }
 
 interface TermOptions extends Omit<LeaderDeps, 'store'> {
   readonly save?: SaveState
   readonly internet?: InternetClient | undefined
+  readonly alerts?: AlertTransport | undefined
+  readonly problems: () => Promise<CurrentProblems>
 }
 
 /** The caller starts and stops the loops. */
@@ -30,7 +36,7 @@ export function leaderTerm(
   member: ManagerGroupMember,
   options: TermOptions,
 ): LeaderTerm {
-  const { clock, random, registry, log, isReachable, save, internet } = options
+  const { clock, random, registry, log, isReachable, save, internet, alerts, problems } = options
   const deps: LeaderDeps = {
     store: member.store,
     clock,
@@ -46,7 +52,10 @@ export function leaderTerm(
   const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
   const current = (): Promise<void> => member.readIndex()
   const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
+  const alertLoop = new AlertLoop(loopDeps(deps), problems)
   const optional = [
+    alerts && alertLoop,
+    alerts && alertDelivery({ ...loopDeps(deps), alerts }),
     save && clusterBackups(loopDeps(deps), save),
     internet && acmeCertificates({ ...loopDeps(deps), internet, openStream }),
   ]
@@ -55,6 +64,7 @@ export function leaderTerm(
     dispatcher,
     addresses,
     role,
+    alerts: alertLoop,
     loops: [...loops, role, content, ...optional.filter(loop => loop !== undefined)],
   }
 }

@@ -5,7 +5,7 @@ import pLimit from 'p-limit'
 import type { Registry } from 'prom-client'
 import { Notifier } from '../runtime/listeners.ts'
 import { waitUntil } from '../runtime/deadline.ts'
-import type { ManagerFacts, Task } from '../proto/index.ts'
+import type { ManagerFacts } from '../proto/index.ts'
 import type { HandlersOf } from '../proto/service.ts'
 import { sleep } from '../runtime/clock.ts'
 import { detach, logBackgroundFailure } from '../runtime/detach.ts'
@@ -13,6 +13,8 @@ import { StatusError, toStatusError, messageOf } from '../runtime/errors.ts'
 import { onFirstMessage } from '../runtime/first-message.ts'
 import type { Log } from '../runtime/log.ts'
 import { type AccessHandlers, accessHandlers } from './access/handlers.ts'
+import { OutageLoop } from './alerts/outage-loop.ts'
+import type { AlertTransport } from './alerts/send.ts'
 import type { SaveState } from './data/backups/loop.ts'
 import type { ListSavedStates } from './api/deps.ts'
 import type { InternetClient } from './certificates/internet.ts'
@@ -21,9 +23,9 @@ import { caHandlers } from './nodes/ca/server.ts'
 import { controlHandlers } from './api/control.ts'
 import type { ControlDeps } from './api/deps.ts'
 import { type ManagerGroupStatus, getManagerStatus } from './api/cluster/manager-status.ts'
+import { currentProblems } from './api/cluster/problems.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import { type DialLeader, AgentRelay } from './nodes/dispatcher/relay.ts'
-import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { locateBundle } from './nodes/content/bundles.ts'
 import { ImageRemovals } from './nodes/engines/image-removal.ts'
 import { imageHandler } from './nodes/engines/images.ts'
@@ -37,7 +39,7 @@ import { FsyncWindow } from './state/raft/fsync-window.ts'
 import type { EtcdPlacement } from './state/etcd/member.ts'
 import type { ManagerGroupMember, MemberStatus } from './state/group.ts'
 import { RaftMember, type RaftMemberOptions } from './state/raft/member.ts'
-import type { ReadTx, Store, Tx } from './state/store/types.ts'
+import type { Store, Tx } from './state/store/types.ts'
 import { type LeaderTerm, leaderTerm } from './leader-term.ts'
 import { convertState, needsConversion } from './upgrade/convert.ts'
 
@@ -54,6 +56,8 @@ export interface ManagerOptions extends RaftMemberOptions {
   readonly signers?: ExternalCaClient | undefined
   /** If undefined, no certificates are ordered and no host names are resolved. */
   readonly internet?: InternetClient | undefined
+  /** If undefined, no alerts are sent. */
+  readonly alerts?: AlertTransport | undefined
   /** Queries the status of the manager at an address. */
   readonly ask: (address: string) => Promise<ManagerFacts>
   /** Checks whether the host at an address is reachable. */
@@ -93,6 +97,7 @@ export class Manager {
   readonly #log: Log
   readonly #changes = new Notifier()
   readonly #relay: AgentRelay
+  readonly #outages: OutageLoop | undefined
   #term: LeaderTerm | undefined
   /** Serializes the handling of leadership changes. */
   readonly #inTurn = pLimit(1)
@@ -103,6 +108,9 @@ export class Manager {
     this.#disk = disk
     this.#log = options.log.child({ room: 'manager' })
     this.#relay = new AgentRelay({ ...options, leaderAddress: () => this.leaderAddress() })
+    const { alerts } = options
+    const own = { member, isDiskLow: () => disk.isLow, groupStatus: () => this.groupStatus() }
+    this.#outages = alerts && new OutageLoop({ ...options, ...own, alerts, log: this.#log })
     member.onLeadership(() => this.#leadershipChanged())
     this.#leadershipChanged()
   }
@@ -189,26 +197,10 @@ export class Manager {
   }
 
   handlers(store: Store = this.store): ManagerHandlers {
-    const { clock, random, registry, nodeId, signers } = this.#options
+    const { clock, random, registry, signers } = this.#options
     const deps = { store, clock, random, log: this.#log, registry, signers }
-    const openStream: OpenStream = (target, request) =>
-      this.#leadingTerm().dispatcher.openStream(target, request)
-    const control = {
-      ...deps,
-      nodeId: () => nodeId,
-      listSaved: this.#options.listSaved,
-      rateLimits: this.#options.rateLimits,
-      internet: this.#options.internet,
-      raft: this.#asked(),
-      current: () => this.#member.readIndex(),
-      explain: (tx: ReadTx, task: Task) => explain(task, tx, clock.now()),
-      openStream,
-      watchDropped: () => this.#options.observer?.watchDropped?.(),
-      addresses: () => this.#leadingTerm().addresses,
-      isServed: (task: Task) => this.#term?.dispatcher.isServed(task) ?? false,
-      onServed: (listener: () => void) =>
-        this.#term?.dispatcher.onApplied(listener) ?? (() => undefined),
-    }
+    const control = this.#controlDeps(store)
+    const { openStream } = control
     const removals = new ImageRemovals(control)
     const sendImage = imageHandler({ ...deps, openStream, removals, locateBundle })
     return {
@@ -246,8 +238,29 @@ export class Manager {
   /** Stops this manager. If it is the leader, it transfers leadership first. */
   async stop(options: { readonly transfer?: boolean } = {}): Promise<void> {
     this.#relay.stop()
-    await this.#member.stop(options)
+    await Promise.all([this.#outages?.stop(), this.#member.stop(options)])
     await this.#inTurn(() => this.#endTerm())
+  }
+
+  #controlDeps(
+    store: Store,
+  ): ControlDeps & Required<Pick<ControlDeps, 'openStream' | 'current'>> & { registry: Registry } {
+    const { clock, random, registry, nodeId, signers, listSaved, rateLimits } = this.#options
+    const { internet, alerts, observer } = this.#options
+    return {
+      ...{ store, clock, random, log: this.#log, registry, signers },
+      ...{ listSaved, rateLimits, internet, alerts },
+      nodeId: () => nodeId,
+      raft: this.#asked(),
+      current: () => this.#member.readIndex(),
+      explain: (tx, task) => explain(task, tx, clock.now()),
+      openStream: (target, request) => this.#leadingTerm().dispatcher.openStream(target, request),
+      conditions: (tx, problems) => this.#leadingTerm().alerts.conditions(tx, problems),
+      watchDropped: () => observer?.watchDropped?.(),
+      addresses: () => this.#leadingTerm().addresses,
+      isServed: task => this.#term?.dispatcher.isServed(task) ?? false,
+      onServed: listener => this.#term?.dispatcher.onApplied(listener) ?? (() => undefined),
+    }
   }
 
   /**
@@ -317,7 +330,11 @@ export class Manager {
   }
 
   #beginTerm(number: number): void {
-    const term = leaderTerm(number, this.#member, { ...this.#options, log: this.#log })
+    const term = leaderTerm(number, this.#member, {
+      ...this.#options,
+      log: this.#log,
+      problems: () => currentProblems(this.#controlDeps(this.store)),
+    })
     this.#term = term
     this.#log.info('became the leader', { term: number })
     this.#startLoops(term).catch(this.#options.onFatal)

@@ -8,7 +8,7 @@ import type { CommandContext } from '../context.ts'
 import { ContextStore, DEFAULT_CONTEXT } from '../contexts/store.ts'
 import { readGlobals } from '../globals.ts'
 import { TREE } from '../tree.ts'
-import { findEntry, type LeafCommand } from '../tree/entry.ts'
+import { entriesAlong, type LeafCommand } from '../tree/entry.ts'
 
 /** Timeout for fetching object names. It is short because the user is waiting at the prompt. */
 const NAMES_MS = 500
@@ -29,20 +29,15 @@ export async function candidates(
   if (words.length === 2 && ['-c', '--context'].includes(words[0] ?? ''))
     return withPrefix(typed, await namesOf(context, 'context'))
   const { rest: before } = readGlobals(words.slice(0, -1), {})
-  const [first, second] = before
+  const [first] = before
   if (first === undefined) return withPrefix(typed, [...TREE.map(({ name }) => name), 'help'])
   if (first === 'help') return candidates(context, [...before.slice(1), typed])
-  const entry = findEntry(TREE, first)
+  const along = entriesAlong(TREE, before)
+  const [entry, rest] = [along.at(-1), before.slice(along.length)]
   if (entry === undefined) return []
   if (!('children' in entry))
-    return leafCandidates(context, entry, kindOf(entry.name), before.slice(1), typed)
-  if (second === undefined)
-    return withPrefix(
-      typed,
-      entry.children.map(({ name }) => name),
-    )
-  const leaf = findEntry(entry.children, second)
-  return leaf === undefined ? [] : leafCandidates(context, leaf, entry.name, before.slice(2), typed)
+    return leafCandidates(context, entry, along.at(-2)?.name ?? kindOf(entry.name), rest, typed)
+  return withPrefix(typed, rest.length === 0 ? entry.children.map(({ name }) => name) : [])
 }
 
 async function leafCandidates(

@@ -16,8 +16,10 @@ export interface CommandGroup {
   readonly name: string
   readonly summary: string
   readonly aliases?: readonly string[]
-  readonly children: readonly LeafCommand[]
+  readonly children: readonly TreeEntry[]
 }
+
+export type TreeEntry = LeafCommand | CommandGroup
 
 /** Loads a module that implements several commands, such as `secret ls` and `config ls`. */
 export function shared<const Variant>(
@@ -36,4 +38,14 @@ export function findEntry<T extends LeafCommand | CommandGroup>(
   name: string,
 ): T | undefined {
   return entries.find(entry => entry.name === name || entry.aliases?.includes(name))
+}
+
+/** Returns the entries that the leading words name, outermost first. */
+export function entriesAlong(
+  entries: readonly TreeEntry[],
+  [word = '', ...rest]: readonly string[],
+): readonly TreeEntry[] {
+  const entry = findEntry(entries, word)
+  if (entry === undefined) return []
+  return 'children' in entry ? [entry, ...entriesAlong(entry.children, rest)] : [entry]
 }

@@ -26,6 +26,8 @@ import { ResumedLogs } from '../api/rpc/resumed-logs.ts'
 import { Dialer } from './dialer.ts'
 import type { EngineFrames } from '../../proto/frame-stream.ts'
 import { framesToLeader } from '../engine/leader.ts'
+import { notificationSender } from '../alerts/send.ts'
+import { httpsApiAddress } from '../host/api-address.ts'
 import { healthHandlers } from '../api/rpc/health.ts'
 import { managerDisk } from './manager-disk.ts'
 import { raftDir, type MemberKeys } from './member-state.ts'
@@ -321,6 +323,10 @@ function managerOptions(options: ManagerRuntimeOptions): Omit<ManagerOptions, 'o
     rateLimits: options.rateLimits,
     signers: httpsSigners(options.identity),
     internet: internetClient,
+    alerts: {
+      send: notificationSender({ clock, internet: internetClient, rootPem: '' }),
+      consoleAddress: httpsApiAddress(config, splitAddress(options.address).host),
+    },
     ask: address => fetchManagerFacts(options.clientCredentials, address),
     isReachable: address => isHostReachable(address, PROBE_TIMEOUT_MS),
     fs: nodeFs,

@@ -149,6 +149,7 @@ function authorize(tx: ReadTx, user: Principal, write: AdmissionRequest): void {
     case 'administrators':
       return requireEverywhere(user, 'people', what)
     case 'hosts':
+      if (kind === 'channel') return requireEverywhere(user, 'cluster', what)
       if (user.rights.allowsAnyStack('host')) return
       throw permissionDenied(user, 'host', what)
     case 'routes':

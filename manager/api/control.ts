@@ -5,6 +5,14 @@ import { LOG_FORMAT } from '../../proto/log-format.ts'
 import type { Caller, HandlersOf } from '../../proto/service.ts'
 import { authoredBy, storeFor, transactionFor } from '../access/caller-store.ts'
 import { principalOf, userOf } from '../access/principal.ts'
+import {
+  createAlertChannel,
+  listAlertChannels,
+  removeAlertChannel,
+  testAlertChannel,
+} from './alerts/channels.ts'
+import { listAlerts } from './alerts/list.ts'
+import { createAlertSilence, removeAlertSilence } from './alerts/silences.ts'
 import { authorOf } from './author.ts'
 import { listCertificates, removeCertificate, renewCertificate } from './certificate.ts'
 import { getCluster, getJoinTokens, getUnlockKey, updateCluster } from './cluster/cluster.ts'
@@ -220,6 +228,14 @@ export function controlHandlers(
     listCertificates: read(listCertificates),
     renewCertificate: call(renewCertificate),
     removeCertificate: call(removeCertificate),
+
+    listAlerts: read(listAlerts),
+    createAlertChannel: serialized(createAlertChannel),
+    listAlertChannels: read(listAlertChannels),
+    testAlertChannel: read(testAlertChannel),
+    removeAlertChannel: call(removeAlertChannel),
+    createAlertSilence: call(createAlertSilence),
+    removeAlertSilence: call(removeAlertSilence),
 
     getUsage: read(getUsage),
     getRouteTraffic: read(getRouteTraffic),

@@ -10,6 +10,8 @@ import type { Log } from '../../runtime/log.ts'
 import type { Random } from '../../runtime/random.ts'
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import type { Permission } from '../../services/model/permissions.ts'
+import type { AlertLoop } from '../alerts/loop.ts'
+import type { AlertTransport } from '../alerts/send.ts'
 import type { Addresses } from '../allocator/addresses.ts'
 import type { InternetClient } from '../certificates/internet.ts'
 import type { ExternalCaClient } from '../nodes/ca/cfssl.ts'
@@ -74,6 +76,10 @@ export interface ControlDeps {
   readonly signers?: ExternalCaClient | undefined
   /** Resolves and probes routed host names. Undefined if this manager cannot. */
   readonly internet?: InternetClient | undefined
+  /** Undefined if this manager cannot send alerts. */
+  readonly alerts?: AlertTransport | undefined
+  /** Groups problems as the leader's alert loop does. Undefined without control loops. */
+  readonly conditions?: AlertLoop['conditions']
   /** Lists the cluster state backups. Undefined if this manager cannot run restic. */
   readonly listSaved?: ListSavedStates | undefined
   /** The registries that limit this node's requests. Undefined if limits are not tracked. */

@@ -65,6 +65,7 @@ const BACKUP = message<P.VolumeBackup>({
 export const CLUSTER = message<P.Cluster>({
   ...status('id meta tokenGeneration revoked nextVni caError logFormat logRelease'),
   ...status('hasBackupsOnNodes floating'),
+  alertSilences: secret<readonly P.AlertSilence[]>([]),
   acmeAccount: ACME_ACCOUNT,
   siteAuthority: SITE_AUTHORITY,
   spec: message<P.ClusterSpec>({

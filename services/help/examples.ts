@@ -1,5 +1,6 @@
 // Formats the usage examples that appear in `--help` and in docs/reference/commands.md. Both the
 // CLI and the daemon use this module.
+import { ALERT_EXAMPLES } from './alert-examples.ts'
 import { CLUSTER_EXAMPLES } from './cluster-examples.ts'
 import type { ExampleTable } from './example.ts'
 import { PROXY_EXAMPLES } from './proxy-examples.ts'
@@ -13,6 +14,7 @@ export const EXAMPLES: ExampleTable = {
   ...RESOURCE_EXAMPLES,
   ...PROXY_EXAMPLES,
   ...REMOTE_EXAMPLES,
+  ...ALERT_EXAMPLES,
   init: CLUSTER_EXAMPLES['swarm init'] ?? [],
   join: CLUSTER_EXAMPLES['swarm join'] ?? [],
 }

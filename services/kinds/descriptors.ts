@@ -1,6 +1,7 @@
 // One descriptor for each kind of stored object (docs/contributing/add-an-object.md).
 import { codec } from '../../proto/codec.ts'
 import { type Node, type StackSource, v1 } from '../../proto/index.ts'
+import { ALERT_CHANNEL } from '../fields/alerts.ts'
 import { SITE_CERTIFICATE } from '../fields/certificates.ts'
 import * as FIELDS from '../fields/objects.ts'
 import { nameOf } from '../model/object-names.ts'
@@ -210,6 +211,18 @@ const DECLARED = {
     stackPart: null,
     visibility: 'owner',
     fields: FIELDS.STACK_SOURCE,
+    isWatched: false,
+    hasTimers: false,
+    consoleList: null,
+  },
+  channel: {
+    codec: codec(v1.AlertChannel),
+    snapshot: { field: 'channels', number: 20, isLarge: true },
+    nameOf,
+    hasUniqueNames: true,
+    stackPart: null,
+    visibility: 'hosts',
+    fields: ALERT_CHANNEL,
     isWatched: false,
     hasTimers: false,
     consoleList: null,

@@ -19,6 +19,7 @@ export interface StoreTables {
   readonly path: P.HostPath
   readonly certificate: P.SiteCertificate
   readonly source: P.StackSource
+  readonly channel: P.AlertChannel
 }
 export type ObjectKind = keyof StoreTables
 export type StoreObject = StoreTables[ObjectKind]

@@ -49,6 +49,7 @@ export const PROBLEM_CODES = {
   'route-failing': 'critical',
   'certificate-invalid': 'critical',
   'certificate-expiring': 'warning',
+  'alert-channel-failing': 'critical',
 } as const satisfies Readonly<Record<string, Severity>>
 
 export type ProblemCode = keyof typeof PROBLEM_CODES

@@ -1,6 +1,7 @@
 // Lists everything that needs attention. `skein status` and the console show this list.
 import type { Annotations, CertificateListing, ListRoutesResponse } from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import type { StoreTables } from '../kinds/tables.ts'
 import { stacksOfLabels } from '../model/compose-project.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
@@ -79,6 +80,16 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     const stack = stacksByHost.get(host) ?? ''
     yield problemsFrom('certificate', host, host, stack, [certificateFinding(listing, nowMs)])
   }
+  for (const channel of state.list('channel'))
+    yield problemsFrom('channel', channel.id, displayName(channel), '', [
+      channel.failingSinceMs > 0 && {
+        code: 'alert-channel-failing',
+        message: 'cannot deliver alerts',
+        remedy: `skein alert channel test ${shellQuote(displayName(channel))}`,
+        output: [channel.error],
+        sinceMs: channel.failingSinceMs,
+      },
+    ])
 }
 
 function* problemsOfKind<K extends 'network' | 'volume' | 'service' | 'container'>(

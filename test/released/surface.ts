@@ -28,7 +28,9 @@ async function linesOf(
   const lines = [entry.name, ...(entry.aliases ?? [])].map(async name => {
     const path = `${above} ${name}`
     if ('children' in entry) {
-      const below = await Promise.all(entry.children.map(child => linesOf(path, entry.name, child)))
+      const below = await Promise.all(
+        entry.children.map(child => linesOf(path, `${group} ${entry.name}`.trim(), child)),
+      )
       return [path, `${path} --help`, ...below.flat()]
     }
     return [path, ...flagsOf(path, await buildCommand(`${group} ${entry.name}`.trim(), entry))]

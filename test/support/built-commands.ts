@@ -4,7 +4,7 @@ import type { CommandContext } from '../../cli/context.ts'
 import { paint } from '../../cli/output/color.ts'
 import { sanitizingSink } from '../../cli/output/sink.ts'
 import { Scope } from '../../cli/scope.ts'
-import type { CommandGroup, LeafCommand } from '../../cli/tree/entry.ts'
+import type { LeafCommand, TreeEntry } from '../../cli/tree/entry.ts'
 import { TREE } from '../../cli/tree.ts'
 import { daemonCommand } from '../../daemon/config.ts'
 import { doctorCommand } from '../../daemon/doctor/command.ts'
@@ -33,28 +33,23 @@ export interface BuiltCommand {
 
 /** Returns all commands in the order in which the help lists them. */
 export async function builtCommands(): Promise<readonly BuiltCommand[]> {
-  const below = TREE.flatMap(entry =>
-    'children' in entry
-      ? entry.children.map(child => placed(child, entry))
-      : [placed(entry, undefined)],
-  )
+  const below = TREE.flatMap(entry => leavesOf(entry, []))
   const built = below.map(async place => ({
     ...place,
     command: await buildCommand(place.path, place.entry),
   }))
   const daemon = { name: 'daemon', summary: 'run the node', load: unreached }
-  return [...(await Promise.all(built)), { ...placed(daemon, undefined), command: daemonCommand() }]
+  const own = leavesOf(daemon, []).map(place => ({ ...place, command: daemonCommand() }))
+  return [...(await Promise.all(built)), ...own]
 }
 
-function placed(
-  entry: LeafCommand,
-  group: CommandGroup | undefined,
-): Omit<BuiltCommand, 'command'> {
+/** @param above the spellings of the entry's group */
+function leavesOf(entry: TreeEntry, above: readonly string[]): Omit<BuiltCommand, 'command'>[] {
   const names = [entry.name, ...(entry.aliases ?? [])]
-  const spellings = group
-    ? [group.name, ...(group.aliases ?? [])].flatMap(above => names.map(name => `${above} ${name}`))
-    : names
-  return { path: spellings[0] ?? '', spellings, entry }
+  const spellings =
+    above.length === 0 ? names : above.flatMap(group => names.map(name => `${group} ${name}`))
+  if ('children' in entry) return entry.children.flatMap(child => leavesOf(child, spellings))
+  return [{ path: spellings[0] ?? '', spellings, entry }]
 }
 
 export async function buildCommand(path: string, entry: LeafCommand): Promise<Command> {

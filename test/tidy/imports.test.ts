@@ -99,6 +99,7 @@ const MANAGER_LAYERS = [
   'data',
   'workloads',
   'certificates',
+  'alerts',
   'upgrade',
   'api',
 ]

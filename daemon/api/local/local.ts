@@ -2,10 +2,9 @@
 // open.
 import { NodeRole, TaskState } from '../../../proto/index.ts'
 import type { HandlersOf } from '../../../proto/service.ts'
-import { joinAddress, splitAddress } from '../../../runtime/address.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import type { ManagerRuntime } from '../../member/manager-runtime.ts'
-import type { DaemonConfig } from '../../options.ts'
+import { httpsApiAddress } from '../../host/api-address.ts'
 import type { EngineFrames } from '../../../proto/frame-stream.ts'
 import { exportContent, importContent } from '../../member/backup-content.ts'
 import { systemFs } from '../../../runtime/fs.ts'
@@ -125,11 +124,6 @@ async function restoreContent(
     )
   await importContent({ fs: systemFs, clock }, config, receiveStream(stream))
   stream.send({})
-}
-
-function httpsApiAddress({ apiListen }: DaemonConfig, address: string): string {
-  if (apiListen === 'off') return ''
-  return joinAddress(address, splitAddress(apiListen).port)
 }
 
 /** Returns the state to report for a node that is not an active member of a cluster. */

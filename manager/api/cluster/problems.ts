@@ -3,16 +3,13 @@ import type { Caller } from '../../../proto/service.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { needsBackups } from '../../../services/status/backups.ts'
-import {
-  type Finding,
-  type Problem,
-  problemOf,
-  type StatusState,
-} from '../../../services/status/problem.ts'
-import { CLUSTER_NAME, problemsOf } from '../../../services/status/problems.ts'
+import { clusterProblem, DISK_FULL, noLeaderFinding } from '../../../services/status/leader.ts'
+import type { Problem, StatusState } from '../../../services/status/problem.ts'
+import { problemsOf } from '../../../services/status/problems.ts'
 import { type Principal, userOf } from '../../access/principal.ts'
 import { allowsHostName } from '../../access/host-names.ts'
 import { mayView } from '../../access/response-filter.ts'
+import type { CurrentProblems } from '../../alerts/loop.ts'
 import type { Kind, ReadTx } from '../../state/store/types.ts'
 import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -20,19 +17,8 @@ import { listRoutes } from '../route/list.ts'
 
 const ALL_ROUTES = { address: '', ownerIds: [], checkDns: false, checkNodes: false }
 
-const NO_LEADER: Finding = {
-  code: 'no-leader',
-  message:
-    'has no leader that this manager can reach; containers keep running, but nothing can be changed or rescheduled, and other problems are unknown',
-  remedy:
-    'start the managers that skein manager status lists as unreachable; if a majority is lost for good, see: skein cluster recover --help',
-}
-
-const DISK_FULL: Finding = {
-  code: 'leader-disk-full',
-  message: "rejects changes, because the leader's disk is nearly full",
-  remedy: 'free up disk space on the leader, which skein manager status shows',
-}
+/** The manager itself, which may view everything. */
+const SELF: Caller = { nodeId: '', role: 'local', address: '' }
 
 /**
  * Lists the problems that the caller may view. Only the leader can query the proxies, but a
@@ -43,17 +29,34 @@ export async function listProblems(
   _request: object,
   caller: Caller,
 ): Promise<ListProblemsResponse> {
-  const { id } = deps.store.view(tx => tx.cluster())
-  const cluster = { kind: 'cluster', id, name: CLUSTER_NAME, stack: '' }
   try {
     await deps.current?.()
   } catch {
     const { trouble = '', oneSuffices } = deps.raft?.status() ?? {}
-    const remedy = oneSuffices ? "restore the managers' access to etcd" : NO_LEADER.remedy
-    const problem = problemOf(cluster, { ...NO_LEADER, remedy, output: [trouble] })
+    const { id } = deps.store.view(tx => tx.cluster())
+    const problem = clusterProblem(id, { ...noLeaderFinding(oneSuffices), output: [trouble] })
     return { problems: [problem], volumesWithoutBackup: [] }
   }
-  const ofLeader = (await leaderFacts(deps))?.diskLow ? [problemOf(cluster, DISK_FULL)] : []
+  const ofLeader = await leaderProblems(deps)
+  const { problems } = await currentProblems(deps, caller)
+  return deps.store.view(tx => {
+    const user = userOf(tx, caller, deps.clock.now())
+    return {
+      problems: [...ofLeader, ...problems.filter(each => !user || isVisible(tx, user, each))],
+      volumesWithoutBackup: tx
+        .list('volume')
+        .filter(each => !each.backup && needsBackups(each))
+        .filter(each => !user || mayView(tx, user, 'volume', each))
+        .map(displayName),
+    }
+  })
+}
+
+/**
+ * Derives the problems from this manager's store, critical ones first. It omits the problems of the
+ * leader itself, and of the routes that the caller may not view.
+ */
+export async function currentProblems(deps: ControlDeps, caller = SELF): Promise<CurrentProblems> {
   const routes = await listRoutes(deps, ALL_ROUTES, caller)
   const facts = deps.store.view(tx => ({
     nowMs: deps.clock.now(),
@@ -68,17 +71,12 @@ export async function listProblems(
     if (pace.isDue()) await pace.pause()
   }
   problems.sort((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical'))
-  return deps.store.view(tx => {
-    const user = userOf(tx, caller, facts.nowMs)
-    return {
-      problems: [...ofLeader, ...problems.filter(each => !user || isVisible(tx, user, each))],
-      volumesWithoutBackup: tx
-        .list('volume')
-        .filter(each => !each.backup && needsBackups(each))
-        .filter(each => !user || mayView(tx, user, 'volume', each))
-        .map(displayName),
-    }
-  })
+  return { problems, routes: routes.routes }
+}
+
+export async function leaderProblems(deps: ControlDeps): Promise<readonly Problem[]> {
+  const { id } = deps.store.view(tx => tx.cluster())
+  return (await leaderFacts(deps))?.diskLow ? [clusterProblem(id, DISK_FULL)] : []
 }
 
 /** Reads the store as it is at the time of each call, because a view cannot outlast a pause. */

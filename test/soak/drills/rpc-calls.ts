@@ -107,6 +107,8 @@ export const RPC_CALLS: readonly Drill[] = [
   ok('Control.finishUpgrade'),
   ok('Control.listBackupTargets'),
   ok('Control.listCertificates'),
+  ok('Control.listAlerts'),
+  ok('Control.listAlertChannels'),
 
   stream('Control.watch', 'version', { kinds: ['node'] }),
   stream('Logs.subscribe', GREETING, {
@@ -143,6 +145,11 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Control.restoreVolume', 'NotFound', { ...unknown, name: 'restored' }),
   rejected('Control.createBackupTarget', 'InvalidArgument', { name: 'cluster' }),
   rejected('Control.removeBackupTarget', 'NotFound', { name: 'unknown' }),
+  rejected('Control.createAlertChannel', 'InvalidArgument'),
+  rejected('Control.testAlertChannel', 'NotFound', unknown),
+  rejected('Control.removeAlertChannel', 'NotFound', unknown),
+  rejected('Control.createAlertSilence', 'InvalidArgument'),
+  rejected('Control.removeAlertSilence', 'NotFound', { name: 'unknown' }),
   rejected('Control.renewCertificate', 'NotFound', { name: 'unknown.test' }),
   rejected('Control.prepareSeed', 'NotFound', {
     spec: { annotations: { name: 'seeded' } },

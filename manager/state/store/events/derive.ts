@@ -62,6 +62,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'container':
     case 'user':
     case 'role':
+    case 'channel':
       return emitObjectEvents(change, to)
     case 'credential':
       // Emit no events for credentials, because login sessions would flood the event buffer.
@@ -302,10 +303,8 @@ function emitCertificateEvents(
     to.tell(subject, `${action}-failed`, { detail: after.error })
 }
 
-type Named = Extract<
-  StoreChange,
-  { kind: 'network' | 'secret' | 'config' | 'volume' | 'stack' | 'container' | 'user' | 'role' }
->
+type Named = Extract<StoreChange, { kind: OwnedKind | 'user' | 'role' | 'channel' }>
+type OwnedKind = 'network' | 'secret' | 'config' | 'volume' | 'stack' | 'container'
 
 function emitObjectEvents({ kind, before, after }: Named, to: EventSink): void {
   const object = after ?? before

@@ -47,7 +47,7 @@ export const METHOD_ACCESS = byEntry({
     Local.info, Control.getCluster, Control.getManagerStatus, Control.getNode, Control.listNodes
     Control.getService, Control.listServices, Control.listRevisions, Control.listRoutes
     Control.getTask, Control.listTasks, Control.explainTask, Control.planDrain, Control.getUsage
-    Control.getRouteTraffic, Control.listProblems
+    Control.getRouteTraffic, Control.listProblems, Control.listAlerts
     Control.getNetwork, Control.listNetworks, Control.explainName, Control.explainPath
     Control.getSecret, Control.listSecrets, Control.getConfig, Control.listConfigs
     Control.listCertificates
@@ -78,6 +78,8 @@ export const METHOD_ACCESS = byEntry({
     Control.renumberIngress
     Control.updateCluster, Control.backupCluster, Control.finishUpgrade, Control.removeNode
     Control.createBackupTarget, Control.listBackupTargets, Control.removeBackupTarget
+    Control.createAlertChannel, Control.listAlertChannels, Control.testAlertChannel
+    Control.removeAlertChannel, Control.createAlertSilence, Control.removeAlertSilence
     Control.listClusterBackups, Control.removeCertificate`,
   people: `
     Access.listUsers, Access.createUser, Access.updateUser, Access.removeUser

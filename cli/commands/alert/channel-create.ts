@@ -1,0 +1,77 @@
+import { Command, Option } from 'commander'
+import { CHANNEL_TYPES } from '../../../services/alerts/destination.ts'
+import type { CommandContext } from '../../context.ts'
+import { usage } from '../../failure.ts'
+import { collect } from '../../filters.ts'
+
+interface CreateFlags {
+  readonly type: string
+  readonly urlStdin?: boolean
+  readonly signingSecretFile?: string
+  readonly stack?: readonly string[]
+  readonly severity?: string
+  readonly deploys?: boolean
+  readonly allowHttp?: boolean
+  readonly replace?: boolean
+}
+
+export function command(context: CommandContext): Command {
+  return new Command('create')
+    .description('Create an alert channel. Without --url-stdin, the command prompts for its URL')
+    .argument('<name>')
+    .addOption(
+      new Option('--type <type>', 'type of the receiver')
+        .choices(CHANNEL_TYPES)
+        .makeOptionMandatory(),
+    )
+    .option('--url-stdin', 'read the URL, which is a credential, from standard input')
+    .option(
+      '--stack <pattern>',
+      'send only the alerts of these stacks, e.g. shop* (repeatable)',
+      collect,
+    )
+    .addOption(
+      new Option('--severity <level>', 'minimum severity (default: warning)').choices([
+        'warning',
+        'critical',
+      ]),
+    )
+    .option('--deploys', 'also send completed deploys and updates')
+    .option('--allow-http', 'allow a connection without TLS')
+    .option(
+      '--signing-secret-file <path>',
+      "file with the key that signs a webhook's requests (default: generate one)",
+    )
+    .option('--replace', 'if the channel exists, replace all of its settings and keep its queue')
+    .action((name: string, flags: CreateFlags) => create(context, name, flags))
+}
+
+async function create(context: CommandContext, name: string, flags: CreateFlags): Promise<void> {
+  const { type, stack = [], severity = '', deploys = false, allowHttp = false } = flags
+  const { urlStdin, signingSecretFile: secretFile, replace = false } = flags
+  if (urlStdin && secretFile === '-')
+    throw usage('standard input cannot supply both the URL and the signing secret')
+  const url = await (urlStdin ? readText(context, '-') : context.ask('URL: ', { hidden: true }))
+  if (url === undefined)
+    throw usage(
+      'cannot prompt for the URL because no terminal is attached',
+      'pass the URL on standard input, and add --url-stdin',
+    )
+  const signingSecret = secretFile === undefined ? '' : await readText(context, secretFile)
+  if (secretFile !== undefined && signingSecret === '') throw usage(`${secretFile} is empty`)
+  const settings = { type, url, signingSecret, stacks: [...stack], severity, deploys, allowHttp }
+  const { control } = await context.connect()
+  const spec = { annotations: { name }, ...settings }
+  const created = await control.createAlertChannel({ spec, replace })
+  context.stdout.write(`${name}\n`)
+  if (created.signingSecret !== '')
+    context.stderr.write(`Signing secret, which is shown only once: ${created.signingSecret}\n`)
+  context.stderr.write(`To check that it works, run: skein alert channel test ${name}\n`)
+}
+
+/** Removes a byte order mark and surrounding white space. Windows PowerShell writes UTF-16. */
+async function readText(context: CommandContext, path: string): Promise<string> {
+  const bytes = await context.readFile(path)
+  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
+  return new TextDecoder(encoding).decode(bytes).trim()
+}

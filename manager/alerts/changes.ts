@@ -1,0 +1,72 @@
+// Turns the events of completed changes into items. An event's details may quote a container's
+// output, so they are never copied.
+import type { AlertItem, Event } from '../../proto/index.ts'
+import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
+import type { ReadTx } from '../state/store/types.ts'
+
+export interface CompletedChange {
+  readonly version: number
+  readonly owner: string
+  readonly item: AlertItem
+  /** Whether only channels with `deploys` receive it. */
+  readonly isRoutine: boolean
+}
+
+interface Wording {
+  readonly code: string
+  /** "info" marks a routine change. */
+  readonly severity: 'critical' | 'warning' | 'info'
+  readonly message: string
+  /** A command that takes the object's name. */
+  readonly command: string
+}
+
+function wordingOf(tx: ReadTx, { kind, action, objectId, fields }: Event): Wording | undefined {
+  switch (`${kind} ${action}`) {
+    case 'service rollback-complete':
+      return { ...ROLLED_BACK, command: 'service history' }
+    case 'stack deploy-rolled-back':
+      return { ...ROLLED_BACK, command: 'stack history' }
+    case 'volume failover': {
+      const message = `failed over from ${fields?.from} to ${fields?.to}; changes since its last backup are lost`
+      return { code: 'failed-over', severity: 'critical', message, command: 'volume inspect' }
+    }
+    case 'service create':
+    case 'service update-complete': {
+      const service = tx.get('service', objectId)
+      if (!service || service.rollout?.hookOf) return undefined
+      const [image] = (service.spec?.task?.container?.image ?? '').split('@')
+      const message = `was ${action === 'create' ? 'created' : 'updated'}, with image ${image}`
+      return { code: 'deployed', severity: 'info', message, command: 'service ps' }
+    }
+    default:
+      return undefined
+  }
+}
+
+const ROLLED_BACK = {
+  code: 'rolled-back',
+  severity: 'warning',
+  message: 'was rolled back',
+} as const
+
+export function changesAfter(
+  tx: ReadTx,
+  events: readonly Event[],
+  afterVersion: number,
+): readonly CompletedChange[] {
+  const start = events.findLastIndex(({ version }) => version <= afterVersion) + 1
+  return events.slice(start).flatMap(event => {
+    const wording = event.kind === 'task' ? undefined : wordingOf(tx, event)
+    if (!wording) return []
+    const { version, kind, objectId: id, name, owner, atMs: sinceMs } = event
+    const { code, severity, message, command } = wording
+    const item: AlertItem = {
+      ...{ state: 'changed', severity, code, kind, id, name, sinceMs, affected: [] },
+      stack: kind !== 'stack' && owner === name ? '' : owner,
+      message: sanitizeLine(message),
+      remedy: `skein ${command} ${shellQuote(name)}`,
+    }
+    return { version, owner, item, isRoutine: severity === 'info' }
+  })
+}

@@ -1,0 +1,39 @@
+// Decides what a manager reports when it cannot confirm that the cluster has a leader.
+import type { GetManagerStatusResponse } from '../../proto/index.ts'
+import { namesText } from '../../services/format/counted.ts'
+import { noLeaderFinding } from '../../services/status/leader.ts'
+import type { Finding } from '../../services/status/problem.ts'
+
+export interface Outage {
+  readonly finding: Finding
+  /** Of the managers that reach each other, only one sends the alert. */
+  readonly isSender: boolean
+}
+
+/** Returns undefined if another manager has a leader, which then reports this manager instead. */
+export function leaderlessOutage({
+  raftId,
+  managers,
+  oneSuffices,
+}: Pick<GetManagerStatusResponse, 'raftId' | 'managers' | 'oneSuffices'>): Outage | undefined {
+  const peers = managers.filter(each => each.raftId !== raftId && each.facts)
+  // With etcd, a manager that has lost its connection still names the last leader that it knew.
+  const isLed = peers.some(
+    ({ facts }) => facts?.role === 'leader' || (!oneSuffices && facts?.leader !== 0),
+  )
+  if (isLed) return undefined
+  const names = (list: typeof managers): string =>
+    namesText(list.map(({ hostname, address }) => hostname || address))
+  const own = names(managers.filter(each => each.raftId === raftId))
+  const lost = managers.filter(({ facts }) => !facts)
+  const effect = 'containers keep running, but nothing can be changed or rescheduled'
+  // A manager that is cut off cannot tell whether the others have a leader.
+  const message =
+    lost.length === 0
+      ? `has no leader; ${effect}`
+      : `has no leader that ${own} can reach, and no response from ${names(lost)}; unless only the network to ${own} has failed, quorum is lost: ${effect}`
+  return {
+    finding: { ...noLeaderFinding(oneSuffices), message },
+    isSender: peers.every(each => each.raftId > raftId),
+  }
+}

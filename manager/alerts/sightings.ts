@@ -1,0 +1,65 @@
+// Tracks how long each condition has been present or absent. This is kept in memory, so a new
+// leader starts every delay again: it may be late, but is never early.
+import type { ProblemCode } from '../../services/status/problem.ts'
+import { type Condition, isCritical } from './conditions.ts'
+
+const DELAY_MS = 30_000
+const DELAYS_MS: Readonly<Record<string, number>> = {
+  // Detection, an election and the batch must also fit within 45 s.
+  'node-down': 25_000,
+  // These usually become node-down, which should be the only message.
+  'node-unresponsive': 45_000,
+  'manager-unreachable': 60_000,
+  'alert-channel-failing': 60_000,
+  'content-copies-missing': 600_000,
+  'backup-unprotected': 600_000,
+  'replicas-on-one-node': 3_600_000,
+} satisfies Partial<Record<ProblemCode, number>>
+/** How long a condition that began as a warning must be critical to be sent as critical. */
+const ESCALATION_MS = 10_000
+
+/** Since when something has been true, in monotonic time, or Infinity if it is not. */
+export interface Sighting {
+  readonly presentMs: number
+  /** Present, and not explained by a failed node. */
+  readonly unexplainedMs: number
+  readonly criticalMs: number
+  readonly absentMs: number
+}
+
+export type Sightings = ReadonlyMap<string, Sighting>
+
+export interface Observation {
+  readonly conditions: readonly Condition[]
+  /** The keys of reported conditions that are known to be gone unless they are listed. */
+  readonly watched: readonly string[]
+  readonly monotonicMs: number
+}
+
+export function observe(before: Sightings, now: Observation): Sightings {
+  const sightingOf = (key: string, condition?: Condition): [string, Sighting] => {
+    const since = (field: keyof Sighting, isTrue: boolean): number =>
+      isTrue ? Math.min(before.get(key)?.[field] ?? Infinity, now.monotonicMs) : Infinity
+    const sighting = {
+      presentMs: since('presentMs', condition !== undefined),
+      unexplainedMs: since('unexplainedMs', condition !== undefined && !condition.cause),
+      criticalMs: since('criticalMs', condition !== undefined && isCritical(condition.item)),
+      absentMs: since('absentMs', condition === undefined),
+    }
+    return [key, sighting]
+  }
+  return new Map([
+    ...now.watched.map(key => sightingOf(key)),
+    ...now.conditions.map(each => sightingOf(each.key, each)),
+  ])
+}
+
+/** Returns the monotonic time from which a condition is worth a message. */
+export function dueAt(sightings: Sightings, { key, item, cause }: Condition): number {
+  const sighting = sightings.get(key)
+  if (!sighting) return Infinity
+  const { presentMs, unexplainedMs, criticalMs } = sighting
+  const delayMs = DELAYS_MS[cause?.item.code ?? item.code] ?? DELAY_MS
+  const dueMs = (cause ? presentMs : unexplainedMs) + delayMs
+  return criticalMs === Infinity ? dueMs : Math.max(dueMs, criticalMs + ESCALATION_MS)
+}

@@ -1,0 +1,24 @@
+// The problems that keep the cluster from storing anything.
+import { type Finding, type Problem, problemOf } from './problem.ts'
+import { CLUSTER_NAME } from './problems.ts'
+
+export const DISK_FULL: Finding = {
+  code: 'leader-disk-full',
+  message: "rejects changes, because the leader's disk is nearly full",
+  remedy: 'free up disk space on the leader, which skein manager status shows',
+}
+
+export function noLeaderFinding(isEtcd = false): Finding {
+  return {
+    code: 'no-leader',
+    message:
+      'has no leader that this manager can reach; containers keep running, but nothing can be changed or rescheduled, and other problems are unknown',
+    remedy: isEtcd
+      ? "restore the managers' access to etcd"
+      : 'start the managers that skein manager status lists as unreachable; if a majority is lost for good, see: skein cluster recover --help',
+  }
+}
+
+export function clusterProblem(id: string, finding: Finding): Problem {
+  return problemOf({ kind: 'cluster', id, name: CLUSTER_NAME, stack: '' }, finding)
+}
