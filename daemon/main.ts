@@ -103,7 +103,7 @@ async function main(): Promise<void> {
   const http = httpServer({
     clock: systemClock,
     registry: () => node.registry,
-    clusterMetrics: clusterMetrics(() => node.membership?.managing?.manager.store, systemClock),
+    clusterMetrics: clusterMetrics(() => node.membership?.managing?.manager, systemClock),
     targets: () => {
       const store = node.membership?.managing?.manager.store
       if (!store)

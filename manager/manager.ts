@@ -5,7 +5,7 @@ import pLimit from 'p-limit'
 import type { Registry } from 'prom-client'
 import { Notifier } from '../runtime/listeners.ts'
 import { waitUntil } from '../runtime/deadline.ts'
-import type { ManagerFacts } from '../proto/index.ts'
+import type { ManagerFacts, Problem } from '../proto/index.ts'
 import type { HandlersOf } from '../proto/service.ts'
 import { sleep } from '../runtime/clock.ts'
 import { detach, logBackgroundFailure } from '../runtime/detach.ts'
@@ -23,7 +23,7 @@ import { caHandlers } from './nodes/ca/server.ts'
 import { controlHandlers } from './api/control.ts'
 import type { ControlDeps } from './api/deps.ts'
 import { type ManagerGroupStatus, getManagerStatus } from './api/cluster/manager-status.ts'
-import { currentProblems } from './api/cluster/problems.ts'
+import { currentProblems, knownProblems } from './api/cluster/problems.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import { type DialLeader, AgentRelay } from './nodes/dispatcher/relay.ts'
 import { locateBundle } from './nodes/content/bundles.ts'
@@ -194,6 +194,10 @@ export class Manager {
   /** Returns all members of the manager group, with the status of each member that responds. */
   groupStatus(): Promise<ManagerGroupStatus> {
     return getManagerStatus({ store: this.store, raft: this.#asked() }, { all: true })
+  }
+
+  problems(): Promise<readonly Problem[]> {
+    return knownProblems(this.#controlDeps(this.store))
   }
 
   handlers(store: Store = this.store): ManagerHandlers {

@@ -1,4 +1,5 @@
 # Prometheus with Skein's recording and alerting rules, plus Alertmanager.
+# Every manager runs both, with its own data, so alerts are still sent when any one host is lost.
 # Before you deploy, set the alert receivers in monitoring/alertmanager.yml.
 #
 #   skein deploy deploy/examples/monitoring.yml
@@ -16,7 +17,8 @@ services:
       - --storage.tsdb.retention.time=15d
     # Prometheus discovers all nodes through the manager on the host where it runs.
     extra_hosts: ["manager:host-gateway"]
-    deploy:
+    deploy: &on-every-manager
+      mode: global
       placement:
         constraints: [node.role == manager]
     ports: ["9090:9090"]
@@ -31,9 +33,13 @@ services:
 
   alertmanager:
     image: ${ALERTMANAGER_IMAGE:-prom/alertmanager:v0.28.1}
+    # The replicas share silences and send each alert once. They must advertise their address on the stack's network.
+    entrypoint: [/bin/sh, -c, 'exec /bin/alertmanager --cluster.advertise-address="$$(hostname -i):9094" "$$@"', --]
     command:
       - --config.file=/etc/alertmanager/alertmanager.yml
       - --storage.path=/alertmanager
+      - --cluster.peer=tasks.alertmanager:9094
+    deploy: *on-every-manager
     ports: ["9093:9093"]
     volumes: [alertmanager:/alertmanager]
     configs:

@@ -24,6 +24,8 @@ const requests = (code: string): string =>
   service('skein_route_requests_total', `, route="shop.example.com", code="${code}"`)
 const site = (name: string): string =>
   `skein_site_certificate_${name}{${C}, node="m1", host="shop.test"}`
+const problem = (code: string): string =>
+  `skein_problem{${C}, node="m1", code="${code}", severity="critical", kind="service", name="web"}`
 const SHOP = { cluster: 'c', host: 'shop.test' }
 const WEB = { cluster: 'c', service: 'web' }
 const H1 = { cluster: 'c', node: 'h1' }
@@ -206,6 +208,18 @@ export const SITUATIONS: Readonly<Record<string, AlertScenario>> = {
     at: '6m',
     labels: WEB,
     quiet: { [service('skein_service_tasks_crash_looping')]: '0x40' },
+  },
+  SkeinJobFailed: {
+    series: { [problem('job-failed')]: '1x20', [problem('crash-loop')]: '1x20' },
+    at: '1m',
+    labels: { cluster: 'c', name: 'web' },
+    quiet: { [problem('job-failed')]: '1 stale' },
+  },
+  SkeinProblem: {
+    series: { [problem('blocked')]: '1x20', [problem('crash-loop')]: '1x20' },
+    at: '2m',
+    labels: { cluster: 'c', code: 'blocked', kind: 'service', name: 'web' },
+    quiet: { [problem('blocked')]: '1 1 stale' },
   },
   SkeinRouteErrors: {
     series: { [requests('2xx')]: '0+90x80', [requests('5xx')]: '0+10x80' },

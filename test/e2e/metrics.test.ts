@@ -1,6 +1,6 @@
 // Goal: with the shipped configuration and no manually added targets, Debian's Prometheus scrapes
 // every node and records correct values. The example stack runs Prometheus and Alertmanager on the
-// cluster.
+// cluster, and survives the loss of a host.
 // Method: runs Prometheus on a lab manager, and again as a service, and queries the Prometheus API.
 import t from 'tap'
 import { copyFileSync, cpSync, mkdirSync, writeFileSync } from 'node:fs'
@@ -126,10 +126,26 @@ t.test('the number of running tasks is correct before and after scaling', async 
   t.equal((await query('sum(skein_raft_is_leader)'))[0]?.value, '1')
 })
 
-t.test('the example stack runs Prometheus and Alertmanager on the cluster', async t => {
-  for (const [image, program] of [
-    ['prom/prometheus:test', 'prometheus'],
-    ['prom/alertmanager:test', 'prometheus-alertmanager'],
+/** Reads from the example stack. Published ports are reachable on every host. */
+const get = async (path: string): Promise<unknown> => {
+  const { code, stdout } = await h2.exec(['curl', '-sfg', '-m', '5', `http://127.0.0.1:${path}`])
+  return code === 0 ? JSON.parse(stdout) : undefined
+}
+
+/** Waits until several responses in a row match, so that every replica has been asked. */
+function untilAllMatch(path: string, matches: (text: string) => boolean): Promise<unknown> {
+  const read = async (): Promise<string> => JSON.stringify(await get(path)) ?? ''
+  const allMatch = async (): Promise<boolean> => {
+    for (let round = 0; round < 6; round++) if (!matches(await read())) return false
+    return true
+  }
+  return until(allMatch, 90_000, read)
+}
+
+t.test('the example stack runs Prometheus and Alertmanager on every manager', async t => {
+  for (const [name, program] of [
+    ['prometheus', 'prometheus'],
+    ['alertmanager', 'prometheus-alertmanager'],
   ] as const) {
     const dir = join(h1.dir, program)
     mkdirSync(dir, { recursive: true })
@@ -138,14 +154,15 @@ t.test('the example stack runs Prometheus and Alertmanager on the cluster', asyn
     writeFileSync(
       join(dir, 'Dockerfile'),
       `FROM skein/tools:1
-      COPY program /bin/program
+      COPY program /bin/${name}
       COPY files ${SHARED_FILES}
-      ENTRYPOINT ["/bin/program"]`,
+      ENTRYPOINT ["/bin/${name}"]`,
     )
     const docker = ['docker', '-H', 'unix:///run/skein/skein.sock']
-    const { code, stderr } = await h1.exec([...docker, 'build', '-t', image, dir])
+    const { code, stderr } = await h1.exec([...docker, 'build', '-t', `prom/${name}:test`, dir])
     t.equal(code, 0, stderr)
   }
+  await cluster.run(h1, 'node', 'promote', 'h2', 'h3')
   const images = 'PROMETHEUS_IMAGE=prom/prometheus:test ALERTMANAGER_IMAGE=prom/alertmanager:test'
   const stack = join(deploy, 'examples/monitoring.yml')
   const { code, stderr } = await h1.exec([
@@ -154,24 +171,17 @@ t.test('the example stack runs Prometheus and Alertmanager on the cluster', asyn
     `${images} ${join(deploy, 'skein')} deploy ${stack}`,
   ])
   t.equal(code, 0, stderr)
-  // Published ports are reachable on every host.
-  const get = async (path: string): Promise<unknown> => {
-    const { code, stdout } = await h2.exec(['curl', '-sfg', '-m', '5', `http://127.0.0.1:${path}`])
-    return code === 0 ? JSON.parse(stdout) : undefined
-  }
-  const up = '9090/api/v1/query?query=count(up{job="skein"}==1)'
-  await until(
-    async () => JSON.stringify(await get(up))?.includes('"3"]'),
-    90_000,
-    async () => JSON.stringify([await get(up), await get('9090/api/v1/targets')]),
+  const services = await cluster.rows(h1, 'stack', 'services', 'monitoring')
+  t.match(services, [{ Replicas: /^3\/3/ }, { Replicas: /^3\/3/ }])
+  await untilAllMatch('9090/api/v1/query?query=count(up{job="skein"}==1)', text =>
+    text.includes('"3"]'),
   )
-  const alerts = async (): Promise<string> => JSON.stringify(await get('9093/api/v2/alerts')) ?? ''
-  await until(async () => (await alerts()).includes('SkeinWatchdog'), 90_000, alerts)
-  t.notMatch(await alerts(), /SkeinDiscoveryFails/)
-  await cluster.run(h1, 'stack', 'rm', 'monitoring')
+  await untilAllMatch('9093/api/v2/status', text => text.match(/:9094"/g)?.length === 3)
+  await untilAllMatch('9093/api/v2/alerts', text => text.includes('SkeinWatchdog'))
+  t.notMatch(JSON.stringify(await get('9093/api/v2/alerts')), /SkeinDiscoveryFails/)
 })
 
-t.test('a node that is down remains a target, so that its absence is visible', async t => {
+t.test('a node that is down remains a target, and the example stack reports it', async t => {
   t.same(await query('up == 0'), [], 'all targets are up before the node is killed')
   await h3.kill()
   await until(
@@ -180,4 +190,8 @@ t.test('a node that is down remains a target, so that its absence is visible', a
     async () => JSON.stringify(await query('up')),
   )
   t.equal((await query('up{job="skein"} == 1')).length, 2)
+  await untilAllMatch('9090/api/v1/query?query=skein_problem{code="node-down"}', text =>
+    text.includes('"name":"h3"'),
+  )
+  await untilAllMatch('9093/api/v2/alerts', text => text.includes('SkeinWatchdog'))
 })

@@ -3,9 +3,11 @@
 // a scraper would read.
 import t from 'tap'
 import { clusterMetricsText } from '../../daemon/api/monitoring/cluster-gauges.ts'
+import { knownProblems } from '../../manager/api/cluster/problems.ts'
 import type { Store } from '../../manager/state/store/types.ts'
-import { type Service, TaskState } from '../../proto/index.ts'
+import { NodeState, type Service, TaskState } from '../../proto/index.ts'
 import { type Clock, SimClock, systemClock } from '../../runtime/clock.ts'
+import { frozen } from '../services/status/support.ts'
 import { aNetwork, aNode, aService, aTask, aTaskSpec, SECOND, World } from './world.ts'
 
 const textOf = async (store: Store, clock: Clock = new SimClock()): Promise<string> =>
@@ -128,5 +130,24 @@ t.test(
     t.equal(new Set(lines).size, lines.length)
     t.ok(lines.length > 90_000, `${lines.length} lines`)
     t.ok(pauses > lines.length / 60, `${pauses} pauses`)
+  },
+)
+
+t.test(
+  'exports the problems of skein status, and only the lack of a leader without one',
+  async t => {
+    const w = await frozen({ node: [aNode('h"1', { status: { state: NodeState.DOWN } })] })
+    const exported = async (leader?: number): Promise<string[]> => {
+      const raft = { status: () => ({ raftId: 1, leader }) } as never
+      const problems = await knownProblems({ ...w.deps, nodeId: () => 'n1', raft })
+      const text = Buffer.concat(await clusterMetricsText(w.store, w.clock, problems)).toString()
+      return text.split('\n').filter(line => line.startsWith('skein_problem'))
+    }
+    t.strictSame(await exported(2), [
+      'skein_problem{code="node-down",severity="critical",kind="node",name="h\\"1",stack=""} 1',
+    ])
+    t.strictSame(await exported(), [
+      'skein_problem{code="no-leader",severity="critical",kind="cluster",name="The cluster",stack=""} 1',
+    ])
   },
 )

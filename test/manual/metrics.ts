@@ -10,6 +10,7 @@ import { serverMetrics } from '../../daemon/api/rpc/metrics.ts'
 import { unhandledRejections } from '../../daemon/process/unhandled.ts'
 import { caHandlers } from '../../manager/nodes/ca/server.ts'
 import { collectClusterMetrics } from '../../daemon/api/monitoring/cluster-gauges.ts'
+import { problemSeries } from '../../daemon/api/monitoring/problem-gauges.ts'
 import { GaugeText } from '../../manager/metrics/gauge-text.ts'
 import { logsHandlers } from '../../manager/nodes/logbroker/logs.ts'
 import { LEADER_METRICS } from '../../manager/metrics/instruments.ts'
@@ -90,6 +91,7 @@ export async function metricRows(): Promise<{ node: MetricRow[]; cluster: Metric
   const build = rowsOf(own).filter(row => row.name.startsWith('skein_'))
   const cluster = new GaugeText()
   await collectClusterMetrics(cluster, store, new SimClock())
+  problemSeries(cluster, [make(v1.Problem, {})])
   const ordered = (rows: readonly MetricRow[]): MetricRow[] =>
     rows.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {

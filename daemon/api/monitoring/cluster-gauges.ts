@@ -5,6 +5,7 @@ import {
   NodeAvailability,
   NodeRole,
   NodeState,
+  type Problem,
   type Service,
   type Task,
   TaskState,
@@ -34,6 +35,7 @@ import { heldBy } from '../../../services/resource/demand.ts'
 import { addResources, NO_RESOURCES } from '../../../services/resource/resource.ts'
 import { GaugeText } from '../../../manager/metrics/gauge-text.ts'
 import type { ReadTx, Store } from '../../../manager/state/store/types.ts'
+import { problemSeries } from './problem-gauges.ts'
 import { certificateSeries, certificatesInUse, proxySeries } from './proxy-gauges.ts'
 import { countReplicas, type NodesById } from '../../../services/status/replicas.ts'
 import {
@@ -60,9 +62,11 @@ const VIEWED = 10
 export async function clusterMetricsText(
   store: Store,
   clock: Clock,
+  problems: readonly Problem[] = [],
 ): Promise<readonly Uint8Array[]> {
   const text = new GaugeText()
   await collectClusterMetrics(text, store, clock)
+  problemSeries(text, problems)
   return text.write(clock)
 }
 

@@ -1,5 +1,6 @@
 import { clusterMetricsText } from './cluster-gauges.ts'
 import type { Store } from '../../../manager/state/store/types.ts'
+import type { Problem } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 
 /** How long the rendered metrics are cached for subsequent scrapes. */
@@ -7,6 +8,11 @@ const CACHE_MS = 1_000
 
 /** The rendered metrics, as encoded chunks. */
 type Text = Promise<readonly Uint8Array[]>
+
+interface MetricsSource {
+  readonly store: Store
+  problems(): Promise<readonly Problem[]>
+}
 
 interface CachedMetrics {
   readonly store: Store
@@ -19,20 +25,21 @@ interface CachedMetrics {
 }
 
 /**
- * Creates a provider of cluster-wide metrics, which are read from `store`. The provider returns
- * undefined while this node has no store.
+ * Creates a provider of cluster-wide metrics, which are read from this node's manager. The provider
+ * returns undefined while the node has none.
  */
 export function clusterMetrics(
-  store: () => Store | undefined,
+  manager: () => MetricsSource | undefined,
   clock: Clock,
 ): () => Text | undefined {
   let last: CachedMetrics | undefined
   return () => {
-    const present = store()
+    const present = manager()
     if (!present) return undefined
-    if (last?.store === present && clock.monotonic() < last.untilMs) return last.text
-    const text = clusterMetricsText(present, clock)
-    const entry: CachedMetrics = { store: present, text, untilMs: Infinity }
+    if (last?.store === present.store && clock.monotonic() < last.untilMs) return last.text
+    const { store } = present
+    const text = present.problems().then(problems => clusterMetricsText(store, clock, problems))
+    const entry: CachedMetrics = { store, text, untilMs: Infinity }
     last = entry
     const end = (): void => {
       entry.untilMs = clock.monotonic() + CACHE_MS

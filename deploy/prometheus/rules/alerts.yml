@@ -180,6 +180,13 @@ groups:
         annotations:
           summary: "{{ $value }} tasks of {{ $labels.service }} are crash looping"
           next_step: "skein service logs --tail 20 {{ $labels.service }}"
+      - alert: SkeinJobFailed
+        expr: max by (cluster, name) (skein_problem{code="job-failed"}) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The last run of job {{ $labels.name }} failed or missed its deadline"
+          next_step: "skein logs {{ $labels.name }}"
       - alert: SkeinRouteErrors
         expr: >-
           sum by (cluster, route, service) (rate(skein_route_requests_total{code="5xx"}[5m]))
@@ -345,6 +352,20 @@ groups:
         annotations:
           summary: "Network {{ $labels.network }} has allocated {{ $value | humanizePercentage }} of its addresses"
           next_step: "create a larger network: skein network create --subnet"
+
+  - name: skein-problems
+    rules:
+      # The critical problems of skein status that no other rule covers.
+      - alert: SkeinProblem
+        expr: >-
+          max by (cluster, code, kind, name) (
+            skein_problem{code=~"backup-failed|blocked|ca-failing|path-broken|restore-failed|rollout-stopped"}
+          ) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.name }} has a problem: {{ $labels.code }}"
+          next_step: skein status
 
   - name: skein-monitoring
     rules:

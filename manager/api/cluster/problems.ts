@@ -32,10 +32,7 @@ export async function listProblems(
   try {
     await deps.current?.()
   } catch {
-    const { trouble = '', oneSuffices } = deps.raft?.status() ?? {}
-    const { id } = deps.store.view(tx => tx.cluster())
-    const problem = clusterProblem(id, { ...noLeaderFinding(oneSuffices), output: [trouble] })
-    return { problems: [problem], volumesWithoutBackup: [] }
+    return { problems: [noLeaderProblem(deps)], volumesWithoutBackup: [] }
   }
   const ofLeader = await leaderProblems(deps)
   const { problems } = await currentProblems(deps, caller)
@@ -77,6 +74,20 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
 export async function leaderProblems(deps: ControlDeps): Promise<readonly Problem[]> {
   const { id } = deps.store.view(tx => tx.cluster())
   return (await leaderFacts(deps))?.diskLow ? [clusterProblem(id, DISK_FULL)] : []
+}
+
+/** Returns the problems that this manager knows of, without waiting for another manager. */
+export async function knownProblems(deps: ControlDeps): Promise<readonly Problem[]> {
+  const { raftId, leader } = deps.raft?.status() ?? {}
+  if (deps.raft && leader === undefined) return [noLeaderProblem(deps)]
+  const ofLeader = leader === raftId ? await leaderProblems(deps) : []
+  return [...ofLeader, ...(await currentProblems(deps)).problems]
+}
+
+function noLeaderProblem({ store, raft }: ControlDeps): Problem {
+  const { trouble = '', oneSuffices } = raft?.status() ?? {}
+  const { id } = store.view(tx => tx.cluster())
+  return clusterProblem(id, { ...noLeaderFinding(oneSuffices), output: [trouble] })
 }
 
 /** Reads the store as it is at the time of each call, because a view cannot outlast a pause. */

@@ -114,7 +114,7 @@ async function serve(dir: string, leader: string | undefined): Promise<Paths> {
   const http = httpServer({
     clock: systemClock,
     registry: () => registry,
-    clusterMetrics: clusterMetrics(() => store, systemClock),
+    clusterMetrics: clusterMetrics(() => ({ store, problems: async () => [] }), systemClock),
     targets: () =>
       discoverTargets(
         store.view(tx => tx.list('node')),
