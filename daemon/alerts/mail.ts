@@ -11,7 +11,6 @@ import { mailAddresses, type ParsedDestination } from '../../services/alerts/des
 import { messageText, renderMessage } from '../../services/alerts/message.ts'
 import { DeliveryError, type Notification } from '../../services/alerts/notification.ts'
 
-const TIMEOUT_MS = 30_000
 const RESPONSE_BYTES_MAX = 64 * 1024
 const SUBMISSION_PORT = 587
 const SUBMISSION_TLS_PORT = 465
@@ -30,14 +29,12 @@ export interface MailOptions {
 export async function sendMail(
   destination: ParsedDestination,
   notification: Notification,
-  { allowPlain, rootPem, signal: cancelled }: MailOptions,
+  { allowPlain, rootPem, signal }: MailOptions,
 ): Promise<string> {
   const { url } = destination
   const secure = url.protocol === 'smtps:'
   const host = url.hostname.replace(/^\[|\]$/g, '')
   const port = Number(url.port) || (secure ? SUBMISSION_TLS_PORT : SUBMISSION_PORT)
-  const limit = AbortSignal.timeout(TIMEOUT_MS)
-  const signal = AbortSignal.any([limit, cancelled])
   // nodemailer's own connection would ignore /etc/hosts for a name in DNS, and cannot be aborted.
   const socket = connect({ host, port })
   const connection = new SMTPConnection({
@@ -59,7 +56,6 @@ export async function sendMail(
     const aborted = (): StatusError => new StatusError('Cancelled', 'the delivery was cancelled')
     return await abortable(Promise.race([sent, failed]), signal, aborted)
   } catch (error) {
-    if (limit.aborted) throw new DeliveryError(`no response within ${TIMEOUT_MS / 1_000} s`)
     throw deliveryError(error)
   } finally {
     connection.close()

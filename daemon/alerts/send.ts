@@ -31,6 +31,7 @@ export function notificationSender({ clock, internet, rootPem }: SenderDeps): Se
     try {
       return withoutSecrets(await deliver(), destination, signingSecret)
     } catch (error) {
+      if (signal.aborted) throw new DeliveryError('the receiver did not respond in time')
       const reason = withoutSecrets(messageOf(error), destination, signingSecret)
       throw new DeliveryError(reason, error instanceof DeliveryError ? error : {})
     }

@@ -98,7 +98,7 @@ function textProblem(text: string): string | undefined {
 
 function httpProblem(type: ChannelType, url: URL, allowHttp: boolean): string | undefined {
   if (url.protocol === 'http:' && !allowHttp)
-    return 'is not encrypted; use https://, or allow plain HTTP with --allow-http'
+    return 'is not encrypted; use https://, or allow a connection without TLS (--allow-http)'
   if (url.protocol !== 'https:' && url.protocol !== 'http:') return 'must start with https://'
   if (type === 'ntfy' && !NTFY_TOPIC.test(url.pathname))
     return 'must end with a topic of up to 64 letters, digits, - and _'

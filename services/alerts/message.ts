@@ -71,11 +71,13 @@ type Fit = (text: string, maxBytes: number) => string
 function itemText(item: NotificationItem, nowMs: number, fit: Fit): string {
   const { state, affected, remedy, sinceMs } = item
   const sentence = fit(`${subjectOf(item)} ${item.message}`, SENTENCE_BYTES_MAX)
+  if (state === 'resolved') {
+    const duration = sinceMs > 0 ? `, after ${humanDuration(nowMs - sinceMs).toLowerCase()}` : ''
+    return `RESOLVED: ${fit(subjectOf(item), NAME_BYTES_MAX)}${duration}\nThe alert was: ${sentence}`
+  }
   const lines = [`${labelOf(item)}: ${sentence}`]
   if (affected.length > 0) lines.push(`Affected: ${fit(namesText(affected), DETAIL_BYTES_MAX)}`)
-  if (state === 'resolved' && sinceMs > 0)
-    lines.push(`This is over. It began ${humanDuration(nowMs - sinceMs).toLowerCase()} ago.`)
-  if (state !== 'resolved' && remedy !== '') lines.push(`Next: ${fit(remedy, DETAIL_BYTES_MAX)}`)
+  if (remedy !== '') lines.push(`Next: ${fit(remedy, DETAIL_BYTES_MAX)}`)
   return lines.join('\n')
 }
 

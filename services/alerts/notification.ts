@@ -31,6 +31,7 @@ export interface Notification {
 
 /**
  * Sends one notification, without retries. A heartbeat channel ignores the items.
+ * The caller limits its duration with `signal`.
  * @returns the receiver's response as one line without secrets
  * @throws DeliveryError
  */

@@ -163,6 +163,6 @@ t.test('cancelling closes the connection to a mail server that never greets', as
   let onClose = (): void => undefined
   const closed = new Promise<void>(resolve => (onClose = resolve))
   const { spec } = await mailServer(t, { cert, key, onConnect: () => cancel.abort(), onClose })
-  await t.rejects(send(spec('smtp'), { signal: cancel.signal }), /cancelled/)
+  await t.rejects(send(spec('smtp'), { signal: cancel.signal }), /did not respond in time/)
   await closed
 })

@@ -22,8 +22,8 @@ CRITICAL: node h2 is down
 Affected: a, b, c, d, e and 2 more
 Next: skein node ls
 
-RESOLVED: service web keeps crashing
-This is over. It began 5 minutes ago.
+RESOLVED: service web, after 5 minutes
+The alert was: service web keeps crashing
 
 https://10.0.0.1:2443`,
   )
