@@ -63,6 +63,7 @@ const Backups = lazy(() => import('./screens/backups/backups.tsx').then(screen =
 const Images = lazy(() => import('./screens/images/images.tsx').then(screen => screen.Images))
 const Secrets = lazy(() => import('./screens/secrets.tsx').then(screen => screen.Secrets))
 const Events = lazy(() => import('./screens/events.tsx').then(screen => screen.Events))
+const Alerts = lazy(() => import('./screens/alerts/alerts.tsx').then(screen => screen.AlertsPage))
 const Managers = lazy(() => import('./screens/nodes/managers.tsx').then(screen => screen.Managers))
 const Audit = lazy(() => import('./screens/access/audit.tsx').then(screen => screen.Audit))
 const Account = lazy(() => import('./screens/access/account.tsx').then(screen => screen.Account))
@@ -137,6 +138,7 @@ function Pages() {
       <Route path="/images" component={Images} />
       <Route path="/secrets" component={Secrets} />
       <Route path="/events/:at?/:of?">{({ at, of }) => <Events at={at} of={of} />}</Route>
+      <Route path="/alerts" component={Alerts} />
       <Route path="/account" component={Account} />
       <Route path="/people" component={UsersPage} />
       <Route path="/audit" component={Audit} />

@@ -168,6 +168,7 @@ export class Harbour {
               store.view(tx => tx.list('task')),
             ),
       internet: EMPTY_INTERNET,
+      alerts: { send: async () => 'HTTP 200 ok', consoleAddress: '' },
       explain: (tx, task) => explain(task, tx, clock.now()),
     }) as unknown as Record<string, (...args: readonly unknown[]) => never>
     const answers: typeof control = {

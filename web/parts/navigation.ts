@@ -2,6 +2,7 @@
 import {
   Activity,
   Archive,
+  Bell,
   Boxes,
   ClipboardList,
   Container,
@@ -59,6 +60,7 @@ export const NAVIGATION: readonly (readonly [heading: string, links: readonly Na
         ['Nodes', '/nodes', 'n', Server],
         ['Networks', '/networks', 'w', Network],
         ['Managers', '/managers', 'r', Crown],
+        ['Alerts', '/alerts', 'x', Bell],
         ['Events', '/events', 'e', Activity],
       ],
     ],

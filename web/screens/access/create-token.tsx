@@ -4,9 +4,9 @@ import { CredentialKind } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { access } from '../../live/call.ts'
 import { listOf, repeatedFlag } from '../../model/roles.ts'
-import { Action, Dialog } from '../../parts/action.tsx'
-import { Command } from '../../parts/command.tsx'
+import { Action } from '../../parts/action.tsx'
 import { HOUR_MS } from '../../parts/period.tsx'
+import { SecretDialog } from '../../parts/secret-dialog.tsx'
 import { TextField } from '../../parts/text-field.tsx'
 import { RoleChoice, type RoleDialogProps } from './fields.tsx'
 
@@ -68,17 +68,7 @@ export function CreateToken({
           change={setNetworks}
         />
       </Action>
-      {secret !== '' && (
-        <Dialog title="New token" close={() => setSecret('')}>
-          <form method="dialog">
-            <p>Copy the token now. It will not be shown again.</p>
-            <Command line={secret} />
-            <div class="buttons">
-              <button type="submit">Close</button>
-            </div>
-          </form>
-        </Dialog>
-      )}
+      <SecretDialog title="New token" noun="token" value={secret} change={setSecret} />
     </>
   )
 }
