@@ -65,6 +65,7 @@ const RUN_EARLY = [
   'tutorial',
   'commands',
   'disk',
+  'alerts/lost-host',
   'console-work',
   'packages',
   'install',

@@ -24,6 +24,7 @@ export const MAIN_SCENARIOS: readonly string[] = [
  * exceed. The slow tier has a cheaper scenario for each of their subjects.
  */
 export const RELEASE_SCENARIOS: readonly string[] = [
+  'test/e2e/alerts/causes.test.ts',
   'test/e2e/examples/tomcat.test.ts',
   'test/e2e/examples/wordpress-local.test.ts',
   'test/e2e/examples/wordpress.test.ts',

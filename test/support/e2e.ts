@@ -77,6 +77,8 @@ const SUBNETS: Readonly<Record<string, string>> = {
   https: '10.80.211',
   floating: '10.80.212',
   stacks: '10.80.232',
+  alerts: '10.80.240',
+  'alert-causes': '10.80.241',
   'sick-node': '10.80.231',
 }
 

@@ -9,7 +9,7 @@ import {
   SIGNATURE,
   signingKey,
 } from '../../manager/nodes/ca/root.ts'
-import { systemRandom as random } from '../../runtime/random.ts'
+import { newId, systemRandom as random } from '../../runtime/random.ts'
 
 const VALIDITY_MS = 30 * 86_400_000
 
@@ -18,7 +18,8 @@ export async function serverCertificate(
   address: string,
 ): Promise<{ rootPem: string; certificatePem: string; keyPem: string }> {
   const nowMs = Date.now()
-  const root = await createRoot({ clusterId: 'test-server', nowMs, random })
+  // Roots need distinct names, so that a client can trust several.
+  const root = await createRoot({ clusterId: `test-server-${newId(random)}`, nowMs, random })
   const keys = await crypto.subtle.generateKey(SIGNATURE, true, ['sign', 'verify'])
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: newSerial(random),
