@@ -26,7 +26,9 @@ export class Scope {
   readonly #controller = new AbortController()
   readonly #operations = new Set<AbortController>()
   readonly #timers = new Set<() => void>()
-  readonly #onInterrupt = (): void => this.#abort(this.#interrupt.reason)
+  readonly #onInterrupt = (): void =>
+    this.#trap ? this.#trap() : this.#abort(this.#interrupt.reason)
+  #trap: (() => void) | undefined
   #isClosed = false
 
   constructor(clock: Clock, interrupt: AbortSignal) {
@@ -64,6 +66,11 @@ export class Scope {
     } finally {
       done()
     }
+  }
+
+  /** Makes an interrupt call `handler` instead of aborting the scope's operations. */
+  trapInterrupt(handler: () => void): void {
+    this.#trap = handler
   }
 
   /** Aborts all open operations and cancels all timers. */

@@ -53,6 +53,11 @@ export const COMMAND_SECTIONS: Readonly<Record<string, readonly (LeafCommand | C
       load: () => import('./commands/container/exec.ts'),
     },
     {
+      name: 'run',
+      summary: "run a one-off command with a service's image and settings",
+      load: () => import('./commands/container/run.ts'),
+    },
+    {
       name: 'restart',
       summary: 'restart stacks or services one task at a time',
       load: () => import('./commands/cluster/restart.ts'),

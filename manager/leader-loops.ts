@@ -33,6 +33,7 @@ import { seedReverts } from './data/volumes/seed/revert-loop.ts'
 import { volumeMover } from './data/volumes/move/mover.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
+import { type OneOffCleaner, oneOffCleaner } from './workloads/one-off/loop.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -42,6 +43,7 @@ export function leaderLoops(given: LeaderDeps): {
   readonly loops: readonly LeaderLoop[]
   readonly dispatcher: Dispatcher
   readonly addresses: Addresses
+  readonly oneOffs: OneOffCleaner
 } {
   const deps = loopDeps(given)
   const addresses = new Addresses(deps.store)
@@ -49,6 +51,7 @@ export function leaderLoops(given: LeaderDeps): {
   const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
   const nodeDeps = { ...deps, openStream }
   const { loop: schedulerLoop, placer } = scheduler(deps, addresses)
+  const oneOffs = oneOffCleaner(deps)
   return {
     loops: [
       addresses,
@@ -65,6 +68,7 @@ export function leaderLoops(given: LeaderDeps): {
       reaper(deps),
       rebalancer(deps),
       rollouts(nodeDeps),
+      oneOffs,
       stackReconciler(deps),
       deployOutcomes(deps, declaredSettings),
       volumeInventory(nodeDeps),
@@ -85,5 +89,6 @@ export function leaderLoops(given: LeaderDeps): {
     ],
     dispatcher,
     addresses,
+    oneOffs,
   }
 }

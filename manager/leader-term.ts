@@ -13,11 +13,13 @@ import { type LeaderDeps, type LeaderLoop, loopDeps } from './loops/loop.ts'
 import { leaderLoops } from './leader-loops.ts'
 import { RoleLoop, type RaftGroup } from './nodes/role/loop.ts'
 import type { ManagerGroupMember } from './state/group.ts'
+import type { OneOffCleaner } from './workloads/one-off/loop.ts'
 
 export interface LeaderTerm {
   readonly number: number
   readonly dispatcher: Dispatcher
   readonly addresses: Addresses
+  readonly oneOffs: OneOffCleaner
   readonly role: RoleLoop
   readonly alerts: AlertLoop
   readonly loops: readonly LeaderLoop[]
@@ -47,7 +49,7 @@ export function leaderTerm(
     oneSuffices: member.status().oneSuffices,
     log,
   }
-  const { loops, dispatcher, addresses } = leaderLoops(deps)
+  const { loops, dispatcher, addresses, oneOffs } = leaderLoops(deps)
   const role = new RoleLoop(loopDeps(deps), raftGroup(member))
   const openStream: OpenStream = (nodeId, request) => dispatcher.openStream(nodeId, request)
   const current = (): Promise<void> => member.readIndex()
@@ -62,6 +64,7 @@ export function leaderTerm(
   return {
     number,
     dispatcher,
+    oneOffs,
     addresses,
     role,
     alerts: alertLoop,

@@ -262,6 +262,7 @@ export class Manager {
       conditions: (tx, problems) => this.#leadingTerm().alerts.conditions(tx, problems),
       watchDropped: () => observer?.watchDropped?.(),
       addresses: () => this.#leadingTerm().addresses,
+      renewOneOff: (id: string) => this.#term?.oneOffs.renew(id),
       isServed: task => this.#term?.dispatcher.isServed(task) ?? false,
       onServed: listener => this.#term?.dispatcher.onApplied(listener) ?? (() => undefined),
     }

@@ -30,6 +30,7 @@ export const NEW_FEATURES = {
   ingressRenumbering: 'changes to the ingress subnet',
   keptVolumes: 'anonymous volumes that outlive their tasks',
   listeners: "reports of a task's listening ports",
+  oneOffCommands: 'one-off commands',
   optionalTimeZone: 'time zone mounts that are omitted if the file is missing',
   proxyProtocol: 'PROXY protocol sources',
   retentionByAge: 'retention rules by age',

@@ -29,7 +29,9 @@ export function earlierWriter(
     const { task: other, seen } = manager
     if (other.id === task.id) continue
     const anonymous = Object.values(seen.anonymousVolumes ?? {})
-    if (seen.phase === 'running' && anonymous.some(name => inherited.includes(name)))
+    // A one-off command shares the volumes with the slot's task, as it does with named volumes.
+    const isShared = task.oneOffSource || other.oneOffSource
+    if (!isShared && seen.phase === 'running' && anonymous.some(name => inherited.includes(name)))
       return `task ${other.id}, which writes to the same anonymous volume,`
     if (isDesired(other)) continue
     if (seen.phase !== 'running' && isTerminal(observedState(other))) continue

@@ -73,6 +73,7 @@ function choose(
 ): VolumeUser {
   const wanted = beforeService.toLowerCase()
   const [chosen] = users
+    .filter(({ isOneOff }) => !isOneOff)
     .filter(({ service, name }) => wanted === '' || (service || name).toLowerCase() === wanted)
     .toSorted((a, b) => Number(b.isWriter) - Number(a.isWriter) || (a.name < b.name ? -1 : 1))
   if (chosen) return chosen

@@ -3,7 +3,7 @@ import type Dockerode from 'dockerode'
 import { StatusError } from '../../runtime/errors.ts'
 import { tryParseJson } from '../../runtime/json.ts'
 import type { MountBody } from '../executor/docker/body.ts'
-import { SERVICE_ID, SERVICE_NAME, SUBPATHS } from '../executor/docker/labels.ts'
+import { SERVICE_ID, SERVICE_NAME, SUBPATHS, ONE_OFF } from '../executor/docker/labels.ts'
 import { isMountOf, watchMounts } from './mount-events.ts'
 
 /** A volume in the node's engine. */
@@ -33,6 +33,8 @@ export interface VolumeUser {
   readonly state: string
   /** Whether the container mounts the volume read-write. */
   readonly isWriter: boolean
+  /** Set for the container of a one-off command, which does not run the service's program. */
+  readonly isOneOff?: boolean
 }
 
 export interface EngineVolumes {
@@ -122,6 +124,7 @@ export function dockerVolumes(docker: Dockerode): EngineVolumes {
         service: (Labels[SERVICE_ID] ?? '') === '' ? '' : (Labels[SERVICE_NAME] ?? Id),
         state: State,
         isWriter: Mounts.some(mount => isMountOf(mount, name) && mount.RW),
+        ...(ONE_OFF in Labels && { isOneOff: true }),
       })),
 
     watchMounts: (names, signal) => watchMounts(docker, names, signal),

@@ -37,11 +37,38 @@ export async function runExecSession(
   id: string,
   { interactive, tty }: ExecSessionOptions,
 ): Promise<number> {
-  const { stdin, stdout, stderr } = context.stdio
   const start = { Detach: false, Tty: tty, ConsoleSize: tty ? consoleSize(context) : undefined }
   const socket = await client.upgrade(`/exec/${id}/start`, start)
-  const stopResizing = tty ? followSize(context, client, id) : undefined
-  let lastKeys = ''
+  try {
+    const options = { interactive, tty, path: `/exec/${id}` }
+    const { hasDetached } = await relayStreams(context, client, socket, options)
+    return hasDetached ? 0 : await exitCodeOf(context, client, id)
+  } finally {
+    if (interactive) context.stdio.stdin.destroy()
+  }
+}
+
+export interface RelayEnd {
+  /** Whether the user typed the detach keys. */
+  readonly hasDetached: boolean
+  /** Whether the last frame was empty, which marks the complete output of a one-off command. */
+  readonly hasEndFrame: boolean
+}
+
+/**
+ * Relays input and output until the connection ends, and then destroys it.
+ * @param options `path` is the API path of the exec instance or container
+ * @throws Failure or StatusError if the connection fails
+ */
+export async function relayStreams(
+  context: CommandContext,
+  client: ContainerClient,
+  socket: Duplex,
+  { interactive, tty, path }: ExecSessionOptions & { readonly path: string },
+): Promise<RelayEnd> {
+  const { stdin, stdout, stderr } = context.stdio
+  const stopResizing = tty ? followSize(context, client, path) : undefined
+  let [lastKeys, hasEndFrame] = ['', false]
   const noteKeys = (chunk: Buffer): void => {
     if (!lastKeys.includes(DETACH_KEYS)) lastKeys = lastKeys.slice(-1) + chunk.toString('latin1')
   }
@@ -51,18 +78,18 @@ export async function runExecSession(
     if (interactive && tty) stdin.on('data', noteKeys)
     for await (const frame of splitFrames(socket, tty, 'daemon')) {
       const output = frame.stderr ? stderr : stdout
+      hasEndFrame = frame.data.length === 0
       if (!output.write(frame.data)) await once(output, 'drain', { signal: context.interrupt })
     }
   } catch (error) {
     context.interrupt.throwIfAborted()
-    throw error instanceof StatusError ? error : connectionLost(error)
+    if (!hasEndFrame) throw error instanceof StatusError ? error : connectionLost(error)
   } finally {
     stopResizing?.()
     socket.destroy()
-    if (interactive && tty) stdin.setRawMode?.(false)
-    if (interactive) stdin.destroy()
+    if (interactive && tty) stdin.off('data', noteKeys).setRawMode?.(false)
   }
-  return lastKeys.includes(DETACH_KEYS) ? 0 : exitCodeOf(context, client, id)
+  return { hasDetached: lastKeys.includes(DETACH_KEYS), hasEndFrame }
 }
 
 function relayInput({ stdio: { stdin } }: CommandContext, socket: Duplex): void {
@@ -78,7 +105,7 @@ async function enterRawMode(context: CommandContext): Promise<void> {
 }
 
 /** Keeps the size of the command's terminal in sync. Returns a function that stops doing so. */
-function followSize(context: CommandContext, client: ContainerClient, id: string): () => void {
+function followSize(context: CommandContext, client: ContainerClient, path: string): () => void {
   const { stdout, stderr } = context.stdio
   const terminal = stdout.isTTY ? stdout : stderr
   let [isSending, isStopped, sent] = [false, false, '']
@@ -89,7 +116,7 @@ function followSize(context: CommandContext, client: ContainerClient, id: string
       const query = size ? `h=${size[0]}&w=${size[1]}` : sent
       if (query === sent || isStopped) return
       try {
-        await client.json('POST', `/exec/${id}/resize?${query}`)
+        await client.json('POST', `${path}/resize?${query}`)
         sent = query
       } catch {
         // The engine rejects the request until the process has started.

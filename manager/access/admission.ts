@@ -121,6 +121,8 @@ function withOwner(
   { kind, stored, requested }: AdmissionRequest,
 ): StoreObject | undefined {
   if (!requested || !recordsOwner(kind)) return requested
+  // A one-off command belongs to the owner of its service, whatever its own name is.
+  if (kind === 'service' && (requested as Service).oneOff) return requested
   const stackOf = (object: StoreObject): unknown =>
     labelledStack((object as OwnedObject).spec?.annotations)
   const owner =
@@ -187,7 +189,8 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
   // Tasks and revisions need no check, because they only copy the spec of a workload that has
   // already passed admission control.
   if (!recordsOwner(kind)) return
-  if (owner !== previous) requireName(user, kind, nameOf(kind, requested), owner)
+  const isNamedByUser = kind !== 'service' || !(requested as Service).oneOff
+  if (owner !== previous && isNamedByUser) requireName(user, kind, nameOf(kind, requested), owner)
   if (kind === 'network' && (requested as Network).spec?.ingress)
     requireEverywhere(user, 'cluster', `ingress ${what}`)
   if (kind === 'network')

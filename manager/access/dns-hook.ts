@@ -20,7 +20,8 @@ export function requireDnsHookAccess(
   const hook = tx.list('cluster')[0]?.spec?.proxy?.acme?.dnsHook.toLowerCase() ?? ''
   if (hook === '') return
   const name = [stored, requested]
-    .map(service => (service ? nameOf(service).toLowerCase() : ''))
+    .map(service => (service ? (service.oneOff?.source?.serviceName ?? nameOf(service)) : ''))
+    .map(each => each.toLowerCase())
     .find(each => each === hook || each === dnsHookRunName(hook))
   if (name !== undefined && !equal(stored?.spec, requested?.spec))
     requireEverywhere(user, 'cluster', `service ${name}, which is the cluster's DNS hook,`)

@@ -76,6 +76,7 @@ import { prepareSeed, readSeed, writeSeed } from './volume/seed.ts'
 import { acceptData } from './volume/accept.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
 import { watch } from './watch/watch.ts'
+import { createOneOff, startOneOff, waitOneOff } from './service/one-off.ts'
 
 /** Wraps a handler as a service method that passes it the caller-specific dependencies. */
 type Binding = <Request, Response>(
@@ -144,6 +145,9 @@ export function controlHandlers(
     restartService: serialized(restartService),
     pinRevision: call(pinRevision),
     runJob: call(runJob),
+    createOneOff: serialized(createOneOff),
+    startOneOff: call(startOneOff),
+    waitOneOff: read(waitOneOff),
     removeService: call(removeService),
 
     getTask: read(getTask),

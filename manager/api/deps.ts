@@ -103,6 +103,8 @@ export interface ControlDeps {
    * change.
    */
   readonly onServed?: (listener: () => void) => () => void
+  /** Notes that the client of a one-off command is still there. Undefined without control loops. */
+  readonly renewOneOff?: (id: string) => void
   /** Called for each watch that is closed because its client is too slow. */
   readonly watchDropped?: (() => void) | undefined
   /** Runs the scheduler in explain mode for a task against the given state. */

@@ -109,10 +109,19 @@ export const NODE = message<P.Node>({
   }),
 })
 
+const ONE_OFF_SOURCE = message<P.OneOffSource>({
+  ...status('serviceId serviceName'),
+  serviceLabels: LABEL_HASHES,
+})
+
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped'),
+  oneOff: message<P.OneOff>({
+    ...status('slot nodeId anonymousVolumes detached released timeoutMs'),
+    source: ONE_OFF_SOURCE,
+  }),
   ...each('spec previousSpec', SERVICE_SPEC),
 })
 
@@ -123,6 +132,7 @@ export const TASK = message<P.Task>({
   ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage portWait'),
   spec: TASK_SPEC,
   volumes: list(VOLUME_SPEC),
+  oneOffSource: ONE_OFF_SOURCE,
   serviceLabels: LABEL_HASHES,
   engine: secret<P.EngineContainer>(null as never),
 })

@@ -15,6 +15,11 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
     ['Open a shell in a task of the web service', '-it web sh'],
     ['Run a command as another user in the first slot of db', '--user postgres db.1 psql -l'],
   ],
+  run: [
+    ['Run a migration, even if the service does not start', 'shop_web bin/rails db:migrate'],
+    ['Open a shell in a new container of the service', '-it --entrypoint sh shop_web'],
+    ['Run a long command in the background', '--detach --timeout 2h shop_web bin/reindex'],
+  ],
   cp: [
     ['Copy a file from a task to the current directory', 'db.1:/tmp/dump.sql .'],
     ['Copy the contents of a directory into a task', './site/. web.2:/srv/www'],

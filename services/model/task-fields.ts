@@ -35,6 +35,7 @@ export const TASK_FIELDS = {
   routePorts: 140,
   storage: 220,
   portWait: 221,
+  oneOffSource: 520,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
 
 export const STATUS_FIELDS = {
@@ -121,6 +122,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     routePorts: task.routePorts,
     storage: task.storage,
     portWait: task.portWait,
+    oneOffSource: task.oneOffSource,
   }
 }
 

@@ -145,6 +145,12 @@ export function taskName(task: Task): string {
   return `${task.serviceName}.${task.slot === 0 ? task.nodeId : task.slot}`
 }
 
+/** The name of the slot whose data the task uses. A one-off command uses another service's slot. */
+export function dataSlotName(task: Task): string {
+  const source = task.oneOffSource
+  return taskName(source ? { ...task, serviceName: source.serviceName } : task)
+}
+
 /** The name of the task's container in the engine, `web.2.<task id>`. Names are never reused. */
 export function containerName(task: Task): string {
   return `${taskName(task)}.${task.id}`

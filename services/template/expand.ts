@@ -54,8 +54,9 @@ const DATA_SHAPE: TemplateDataShape = {
 
 /** The data passed to a template: Service, Node and Task, with the same fields as in Swarm. */
 export function templateData(task: Task, node: Node): unknown {
+  const { serviceId, serviceName, serviceLabels } = task.oneOffSource ?? task
   return {
-    Service: { ID: task.serviceId, Name: task.serviceName, Labels: task.serviceLabels },
+    Service: { ID: serviceId, Name: serviceName, Labels: serviceLabels },
     Node: {
       ID: node.id,
       Hostname: node.description?.hostname ?? '',

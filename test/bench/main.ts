@@ -22,6 +22,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   'project-files': async () => (await import('./project-files.ts')).projectFilesBenchmark,
   raft: async () => (await import('./raft.ts')).raftBenchmark,
   rest: async () => (await import('./rest.ts')).restBenchmark,
+  run: async () => (await import('./run.ts')).runBenchmark,
   scheduler: async () => (await import('./scheduler.ts')).schedulerBenchmark,
   starts: async () => (await import('./starts.ts')).startsBenchmark,
   store: async () => (await import('./store.ts')).storeBenchmark,

@@ -126,7 +126,9 @@ t.test('every command that accepts a service suggests its name, and does nothing
   for (const path of paths)
     for (const name of ['web', 'shop_wbe']) {
       const line = `${path} ${(ARGUMENTS[path] ?? 'NAME').replace('NAME', name)}`
-      t.match(await skein(...line.split(' ')), { code: 1, stderr: 'did you mean shop_web?' }, line)
+      // `run` leaves all other exit codes to its command.
+      const code = path === 'run' ? 125 : 1
+      t.match(await skein(...line.split(' ')), { code, stderr: 'did you mean shop_web?' }, line)
     }
   t.same(services(), before)
 })

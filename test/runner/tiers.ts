@@ -30,6 +30,7 @@ export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/examples/wordpress.test.ts',
   'test/e2e/hosts.test.ts',
   'test/e2e/install.test.ts',
+  'test/e2e/run-repeated.test.ts',
 ]
 
 export function isE2e(file: string): boolean {

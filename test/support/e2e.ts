@@ -79,6 +79,8 @@ const SUBNETS: Readonly<Record<string, string>> = {
   stacks: '10.80.232',
   alerts: '10.80.240',
   'alert-causes': '10.80.241',
+  run: '10.80.177',
+  'run-repeated': '10.80.178',
   'sick-node': '10.80.231',
 }
 

@@ -57,6 +57,8 @@ export function createBody(task: Task, context: CreateContext): CreateBody {
     Image: context.image ?? spec.image,
     Labels: containerLabels(task, context.clusterId),
     StopTimeout: stopTimeoutSeconds(spec),
+    // The engine then passes the end of the attached client's input on to the command.
+    ...(task.oneOffSource && spec.openStdin && { StdinOnce: true }),
     ...(env.length > 0 && { Env: env }),
     ...(Object.keys(exposed).length > 0 && { ExposedPorts: exposed }),
     HostConfig: {

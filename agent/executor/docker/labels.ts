@@ -10,6 +10,8 @@ export const SERVICE_ID = 'io.skein.service.id'
 export const SERVICE_NAME = 'io.skein.service.name'
 export const NODE_ID = 'io.skein.node.id'
 export const CLUSTER = 'io.skein.cluster'
+/** The name of the service, on the container of a one-off command. */
+export const ONE_OFF = 'io.skein.one-off'
 /**
  * Lists the container's volumes and their subpaths as JSON pairs. Set only on engines that do not
  * support subpaths.
@@ -29,5 +31,6 @@ export function containerLabels(task: Task, clusterId: string): Record<string, s
     [SERVICE_NAME]: task.serviceName,
     [NODE_ID]: task.nodeId,
     [CLUSTER]: clusterId,
+    ...(task.oneOffSource && { [ONE_OFF]: task.oneOffSource.serviceName }),
   }
 }

@@ -42,7 +42,7 @@ export class ConsoleSocketServer {
       const release = this.#pool.tryAcquire()
       if (!release) return connection.close(TRY_AGAIN_LATER)
       this.#watch(connection, closed.signal)
-      const client = new ConsoleSocket(connection, closed.signal)
+      const client = new ConsoleSocket(connection, closed.signal, this.#clock)
       serve(client)
         .finally(release)
         .then(
@@ -69,8 +69,10 @@ export class ConsoleSocketServer {
 export class ConsoleSocket {
   readonly connection: WebSocket
   readonly signal: AbortSignal
+  readonly clock: Clock
 
-  constructor(connection: WebSocket, signal: AbortSignal) {
+  constructor(connection: WebSocket, signal: AbortSignal, clock: Clock) {
+    this.clock = clock
     this.connection = connection
     this.signal = signal
   }

@@ -123,12 +123,13 @@ export async function collectClusterMetrics(
   const paths = brokenPaths(nodes)
   await each(nodes, (node, tx) => nodeSeries(text, node, tx.tasksOnNode(node.id), paths))
   await each(services, (service, tx) => {
-    serviceSeries(text, service, tx.tasksOfService(service.id), nodesById)
+    // Each one-off command has a new name, and its failure must not raise an alert.
+    if (!service.oneOff) serviceSeries(text, service, tx.tasksOfService(service.id), nodesById)
     taken.byService(service)
   })
   const hostnames = new Map(nodes.map(node => [node.id, nodeName(node)]))
   await each(tasks, task => {
-    taskSeries(text, task, hostnames)
+    if (!task.oneOffSource) taskSeries(text, task, hostnames)
     taken.byTask(task)
   })
   const uses = taken.uses()

@@ -6,6 +6,7 @@ import { beginRun, QUEUE_MAX } from '../../workloads/schedules/runs.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { changeService } from './rollout.ts'
+import { requireChangeable } from '../../workloads/admission/service.ts'
 
 /**
  * Starts a job run. If another run is in progress, the schedule's `overlap` policy applies.
@@ -22,6 +23,7 @@ export function runJob(
 }
 
 function withRequestedRun(service: Service, nowMs: number): Service {
+  requireChangeable(service)
   const { spec, runs } = service
   const name = specName(spec) || service.id
   if (!spec || !isJob(spec))

@@ -62,15 +62,19 @@ export async function stopStack(
   deps: ControlDeps,
   { name }: StackRequest,
 ): Promise<LifecycleResponse> {
-  const { services, updating } = await deps.store.update(tx => {
-    const services = servicesOf(tx, name)
+  const { services, updating, commands } = await deps.store.update(tx => {
+    const all = servicesOf(tx, name)
+    const services = all.filter(({ oneOff }) => !oneOff)
+    const commands = all.filter(({ oneOff, runs }) => oneOff && runs?.current).map(nameOf)
     stopServices(tx, name)
-    return { services, updating: services.filter(each => hasOutdatedTasks(tx, each)) }
+    return { services, commands, updating: services.filter(each => hasOutdatedTasks(tx, each)) }
   })
   const warnings = updating.map(
     each =>
       `service ${nameOf(each)} has an unfinished update, so all of its tasks will start with the new version; to prevent that, run: skein service rollback ${nameOf(each)}`,
   )
+  for (const each of commands)
+    warnings.push(`one-off command ${each} keeps running; to end it, run: skein service rm ${each}`)
   return { services: committed(deps, services), warnings }
 }
 

@@ -10,7 +10,7 @@ import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { fromBody, objectOf } from '../../../services/docker/containers/run-body.ts'
 import { runBinds } from '../../../services/docker/containers/run-binds.ts'
 import { type BoundPath, boundPaths } from '../../../services/model/host-path.ts'
-import { isStandalone, taskName } from '../../../services/model/task.ts'
+import { dataSlotName, isStandalone } from '../../../services/model/task.ts'
 import { expandedMounts } from '../volumes/mounted.ts'
 import { isTimeZoneMount } from '../../../services/model/time-zone.ts'
 import { supports } from '../../../proto/log-format.ts'
@@ -62,7 +62,7 @@ export const pathsOfContainer = memoized((config: Uint8Array): readonly BoundPat
 
 /** Returns the string that identifies the task in PathCopy.users. */
 export function userOf(task: Task): string {
-  return isStandalone(task) ? `/${task.serviceName}` : taskName(task)
+  return isStandalone(task) ? `/${task.serviceName}` : dataSlotName(task)
 }
 
 /**

@@ -76,7 +76,7 @@ export function exclusiveVolumesFree(tx: ReadTx, task: Task, volumes: ExclusiveV
  * Returns the task's exclusive volume names in lower case, because volume names are
  * case-insensitive.
  */
-function exclusiveVolumes(task: Task): readonly string[] {
+export function exclusiveVolumes(task: Task): readonly string[] {
   if (!hasExclusiveVolume(task)) return []
   const mounted = expandedMounts(task)
     .filter(({ type, source, volumeExclusive }) => {

@@ -17,7 +17,7 @@ import {
   writableSources,
 } from '../../../services/docker/containers/run-volumes.ts'
 import { volumeOfMount } from '../../../services/model/bound-volume.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { taskName, dataSlotName } from '../../../services/model/task.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 
@@ -53,7 +53,7 @@ export function mountedVolumes(task: Task): readonly MountedVolume[] {
     return [
       {
         name: volumeOfMount(mount)?.name ?? '',
-        owner: taskName(task),
+        owner: dataSlotName(task),
         isRequired: mount.volumeLocality === VolumeLocality.REQUIRED,
         driver: mount.volumeDriver,
         options: mount.volumeOptions,

@@ -97,12 +97,13 @@ export class VolumeIndex {
 
   #mounter(task: Task, { name, owner }: MountedVolume): VolumeConsumer {
     const ids = this.#mounting.get(name.toLowerCase())
-    const spec = this.#services.get(task.serviceId)?.spec
+    const { serviceId } = task.oneOffSource ?? task
+    const spec = this.#services.get(serviceId)?.spec
     return {
       owner,
       kind: task.serviceId === '' ? 'container' : task.slot === 0 ? 'node' : 'slot',
       slots: (spec && desiredReplicas(spec)) ?? 1,
-      isAlone: ids === undefined || (ids.size === 1 && ids.has(task.serviceId)),
+      isAlone: ids === undefined || (ids.size === 1 && ids.has(serviceId)),
     }
   }
 }
@@ -114,6 +115,8 @@ function nameOf({ spec }: Volume): string {
 }
 
 function namesOf(service: Service | undefined): readonly string[] {
+  // A one-off command must not turn the copies of its service's slots into shared ones.
+  if (service?.oneOff) return []
   const mounts = service?.spec?.task?.container?.mounts ?? []
   return mounts.length === 0 ? [] : literalVolumes(mounts).map(name => name.toLowerCase())
 }

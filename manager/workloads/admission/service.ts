@@ -86,6 +86,7 @@ export function admitServiceUpdate(
   requested: ServiceSpec,
   { nowMs, images, message = '' }: SpecOrigin,
 ): Service | undefined {
+  requireChangeable(service)
   const before = service.spec
   const submitted = withHiddenValues(requested, before)
   const name = specName(before)
@@ -126,6 +127,16 @@ export function admitServiceUpdate(
     message,
   }
   return withRollout(service, next, nowMs)
+}
+
+/** @throws StatusError FailedPrecondition for the job of a one-off command, which runs only once */
+export function requireChangeable(service: Service): void {
+  if (!service.oneOff) return
+  throw objectError(
+    'FailedPrecondition',
+    `service ${displayName(service)}`,
+    `a one-off command cannot be changed or repeated; to start another one, run: skein run ${service.oneOff.source?.serviceName} COMMAND`,
+  )
 }
 
 /**
@@ -185,6 +196,7 @@ export function rolledBack(
   nowMs: number,
   message = 'rollback to the previous spec',
 ): Service {
+  requireChangeable(service)
   if (!service.previousSpec) {
     const name = displayName(service)
     throw new StatusError(

@@ -81,7 +81,7 @@ function dataProblem(tx: ReadTx, volume: Volume): string {
   const name = nameOf('volume', volume)
   const users = tx
     .list('service')
-    .flatMap(({ spec }) => spec ?? [])
+    .flatMap(({ spec, oneOff }) => (oneOff ? [] : (spec ?? [])))
     .filter(spec => serviceVolumes(spec).includes(name))
   for (const spec of users) {
     const service = specName(spec)

@@ -212,6 +212,7 @@ export class PlanDraft {
         createdOrder: input.nextOrder(),
       }),
       spec: this.#withLogDriver(spec),
+      oneOffSource: service.oneOff?.source ?? null,
       serviceLabels: service.spec?.annotations?.labels ?? {},
       routePorts: routePortsOf(service.spec?.routes ?? []),
       endpoint: {

@@ -35,7 +35,7 @@ export function endRun(draft: PlanDraft, slots: readonly TaskSlot[]): void {
   // Changes to the service are not written while its newest revision is waiting to be rolled out.
   if (!draft.service.runs?.current || draft.isHeld) return
   const deadlineMs = runDeadlineMs(draft.service)
-  if (isOver(draft, slots)) record(draft, slots, verdictOf(slots))
+  if (isOver(draft, slots)) recordResult(draft, slots, verdictOf(slots))
   else if (deadlineMs < Infinity) draft.due(deadlineMs)
 }
 
@@ -60,7 +60,11 @@ export function expireRun(draft: PlanDraft, slots: readonly TaskSlot[]): void {
     .reduce((latestMs, task) => Math.max(latestMs, reportedByMs(draft, task)), 0)
   if (draft.nowMs < limitMs) return draft.due(limitMs)
   const wasCut = slots.some(slot => !isComplete(slot) && !hasCrashed(newest(slot) as Task))
-  record(draft, slots, isOver(draft, slots) && !wasCut ? verdictOf(slots) : JobResult.RUN_EXPIRED)
+  recordResult(
+    draft,
+    slots,
+    isOver(draft, slots) && !wasCut ? verdictOf(slots) : JobResult.RUN_EXPIRED,
+  )
 }
 
 /**
@@ -91,7 +95,11 @@ function verdictOf(slots: readonly TaskSlot[]): JobResult {
   return slots.every(isComplete) ? JobResult.RUN_COMPLETE : JobResult.RUN_FAILED
 }
 
-function record(draft: PlanDraft, slots: readonly TaskSlot[], result: JobResult): void {
+export function recordResult(
+  draft: PlanDraft,
+  slots: readonly TaskSlot[],
+  result: JobResult,
+): void {
   const tasks = Math.max(slots.length, completionsOf(draft))
   const completed = slots.filter(isComplete).length
   const { error = '', ...output } = resultOf(slots, result)

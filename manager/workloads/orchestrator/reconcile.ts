@@ -12,6 +12,7 @@ import { awaitsStart, stopSlots } from './stopped.ts'
 import { endFallbacks, resolveTakeovers } from './takeover.ts'
 import { stepUpdate } from './update.ts'
 import { reconcileKeptVolumes } from './kept-volumes.ts'
+import { runOnce } from './one-off.ts'
 
 const ROUNDS_MAX = 8
 
@@ -30,7 +31,8 @@ export function reconcile(input: ReconcileInput): ReconcilePlan {
     const before = draft.writes
     draft.beginRound()
     reconcileKeptVolumes(draft)
-    if (draft.service.stopped) stopSlots(draft)
+    if (draft.service.oneOff) runOnce(draft, draft.service.oneOff)
+    else if (draft.service.stopped) stopSlots(draft)
     else if (isJob(spec)) runJob(draft, isGlobal(spec))
     else runRound(draft, isGlobal(spec))
     if (draft.writes === before || draft.rolledBack) break

@@ -24,8 +24,13 @@ export type HookKind = 'before' | 'after'
 
 /** Returns the name of the job that runs the hook. */
 export function hookName(service: Service, kind: HookKind): string {
+  return derivedName(service, kind)
+}
+
+/** Appends a suffix to the service's name, which is shortened if necessary. */
+export function derivedName(service: Service, suffix: string): string {
   const name = nameOf(service)
-  return `${name.slice(0, OBJECT_NAME_MAX - kind.length - 1).replace(/[-_]+$/, '')}-${kind}`
+  return `${name.slice(0, OBJECT_NAME_MAX - suffix.length - 1).replace(/[-_]+$/, '')}-${suffix}`
 }
 
 /**

@@ -24,6 +24,8 @@ import { partsOf } from './labels.ts'
 export function stopServices(tx: Tx, stack: string): void {
   requireFeature(tx, 'stoppedStacks')
   for (const service of partsOf(tx, 'service', stack).filter(({ stopped }) => !stopped)) {
+    // One-off commands also run in a stopped stack, and could not be resumed.
+    if (service.oneOff) continue
     if (service.rollout?.hookOf && tx.tasksOfService(service.id).some(isRunnable))
       throw new StatusError(
         'FailedPrecondition',

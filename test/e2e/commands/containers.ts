@@ -1,4 +1,4 @@
-// Scenarios for exec, cp and port-forward. The task runs on a worker, so every stream is relayed.
+// Scenarios for exec, run, cp and port-forward. The task runs on a worker, so every stream is relayed.
 import { mkdirSync, readFileSync, readlinkSync, symlinkSync } from 'node:fs'
 import type { Exit } from '../../../cli/failure.ts'
 import { runProcess } from './process.ts'
@@ -25,6 +25,14 @@ export const CONTAINERS: readonly CommandScenario[] = [
     await c.ok('-i db head -n 1', /^y\n$/, { input: 'y\n'.repeat(10_000_000) })
     await c.fails('db.2 true', /no such slot: db\.2/)
     await c.fails('bd true', /did you mean db\?/)
+  }),
+  scenario('run', async c => {
+    const script = 'echo $A $(id -u) $PWD $(cat) $(pidof nc)'
+    const flags = '--rm -i -e A={{b}} -u 7 -w /bin --entrypoint sh db -c'.split(' ')
+    await c.ok([...flags, script], /^\{\{b\}\} 7 \/bin piped$/m, { input: 'piped' })
+    await c.fails('db nope', /executable file not found/, { exit: 127 as Exit })
+    await c.misused('nginx:1 true', /service nginx:1 not found[^]*docker run/)
+    await c.misused('-p 80 db true', /does not support --publish/)
   }),
   scenario('cp', async c => {
     mkdirSync(c.path('site'))

@@ -127,6 +127,9 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Control.checkNetworks', 'NotFound', { networks: ['unknown'] }),
   rejected('Control.explainPath', 'NotFound', { from: 'unknown', to: 'unknown' }),
   rejected('Control.runJob', 'FailedPrecondition', base),
+  rejected('Control.createOneOff', 'NotFound', { id: 'unknown' }),
+  rejected('Control.startOneOff', 'FailedPrecondition', base),
+  rejected('Control.waitOneOff', 'FailedPrecondition', base),
   rejected('Control.backupCluster', 'InvalidArgument', { settings: { repository: 'relative' } }),
   // This call may be rejected, because a scenario sets the backup destination shortly before it
   // creates the repository.

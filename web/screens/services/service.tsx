@@ -84,7 +84,7 @@ export function ServicePage({ id }: { readonly id: string }) {
 }
 
 function Actions({ view }: { readonly view: ServiceView }) {
-  const { id, service, name, mode, running } = view
+  const { id, service, name } = view
   const stacks = [stackOf(service)]
   return (
     <>
@@ -98,13 +98,11 @@ function Actions({ view }: { readonly view: ServiceView }) {
           Logs
         </LinkButton>
       </Allowed>
-      {(mode === 'job' ? view.tasks.length : running) > 0 && (
-        <Allowed right="exec" stacks={stacks}>
-          <LinkButton href={`#/shell/service/${id}`} icon={SquareTerminal}>
-            Shell
-          </LinkButton>
-        </Allowed>
-      )}
+      <Allowed right="exec" stacks={stacks}>
+        <LinkButton href={`#/shell/service/${id}`} icon={SquareTerminal}>
+          Shell
+        </LinkButton>
+      </Allowed>
       <Allowed right="deploy" stacks={stacks}>
         <Scale views={[view]} />
         <Restart views={[view]} />

@@ -3,6 +3,8 @@ import { shellQuote } from '../../../runtime/text.ts'
 export interface ShellRequest {
   /** The engine's container ID. */
   readonly container: string
+  /** If set, the shell runs in a new container of this service, and `container` is ignored. */
+  readonly service?: string | undefined
   /** `user[:group]`, or an empty string for the container's own user. */
   readonly user: string
   /** The words of the command. If there are none, the manager starts bash or sh. */
@@ -10,11 +12,11 @@ export interface ShellRequest {
 }
 
 export function shellQuery(
-  { container, user, command }: ShellRequest,
+  { container, service, user, command }: ShellRequest,
   size: { readonly rows: number; readonly cols: number },
 ): string {
   const query = new URLSearchParams({
-    container,
+    ...(service === undefined ? { container } : { service }),
     rows: String(size.rows),
     columns: String(size.cols),
   })
@@ -23,8 +25,12 @@ export function shellQuery(
   return query.toString()
 }
 
-export function execCommand({ container, user, command }: ShellRequest): string {
+export function execCommand({ container, service, user, command }: ShellRequest): string {
   const options = user === '' ? [] : ['--user', user]
-  const words = [...options, container.slice(0, 12), ...(command.length > 0 ? command : ['sh'])]
-  return `docker exec -it ${words.map(shellQuote).join(' ')}`
+  const [program = 'sh', ...args] = command
+  const words =
+    service === undefined
+      ? ['docker', 'exec', '-it', ...options, container.slice(0, 12), program, ...args]
+      : ['skein', 'run', '-it', ...options, '--entrypoint', program, service, ...args]
+  return words.map(shellQuote).join(' ')
 }

@@ -24,8 +24,12 @@ import './shell.css'
 const LOOKS = { connecting: 'starting', connected: 'running', disconnected: 'off' } as const
 
 interface ShellSession extends ShellRequest {
-  readonly task: ConsoleTaskRow
+  /** Undefined for a shell in a new container. */
+  readonly task?: ConsoleTaskRow
 }
+
+/** The choice in the list of tasks that starts a one-off container. */
+const NEW_CONTAINER = 'new'
 
 export function Shell({ id }: { readonly id: string }) {
   const task = tables.task.value.get(id)
@@ -39,7 +43,7 @@ export function Shell({ id }: { readonly id: string }) {
   )
 }
 
-/** A shell in one of a service's running tasks. */
+/** A shell in one of a service's running tasks, or in a new container with its settings. */
 export function ServiceShell({ id }: { readonly id: string }) {
   const view = services.value.find(each => each.id === id || each.name === id)
   const above = [
@@ -52,7 +56,7 @@ export function ServiceShell({ id }: { readonly id: string }) {
       <Sessions
         tasks={tasks ?? []}
         empty={view ? 'The service has no running tasks.' : 'The service no longer exists.'}
-        hasChoice
+        service={view?.service.oneOff ? undefined : view?.name}
       />
     </Page>
   )
@@ -87,21 +91,24 @@ function isRunning(task: ConsoleTaskRow): boolean {
 function Sessions({
   tasks,
   empty,
-  hasChoice = false,
+  service,
 }: {
   readonly tasks: readonly ConsoleTaskRow[]
   readonly empty: string
-  readonly hasChoice?: boolean
+  /** The name of the service, if the user can choose among its tasks and a new container. */
+  readonly service?: string | undefined
 }) {
   const [session, setSession] = useState<ShellSession>()
   const [fields, setFields] = useState({ taskId: '', user: '', command: '' })
   const [error, setError] = useState('')
-  const task = tasks.find(({ id }) => id === (fields.taskId || session?.task.id)) ?? tasks[0]
+  const chosen = fields.taskId || (session && (session.task?.id ?? NEW_CONTAINER))
+  const task =
+    chosen === NEW_CONTAINER ? undefined : (tasks.find(({ id }) => id === chosen) ?? tasks[0])
   const connect = (): void => {
-    if (!task) return setError(empty)
+    if (!task && service === undefined) return setError(empty)
     try {
-      const command = shellWords(fields.command)
-      setSession({ task, container: task.containerId, user: fields.user.trim(), command })
+      const target = task ? { task, container: task.containerId } : { container: '', service }
+      setSession({ ...target, user: fields.user.trim(), command: shellWords(fields.command) })
       setError('')
     } catch (thrown) {
       setError(capitalize(messageOf(thrown)))
@@ -110,7 +117,18 @@ function Sessions({
   useEffect(() => {
     if (task && !session) connect()
   }, [task?.id])
-  if (!session) return task ? null : <Empty icon={SquareTerminal}>{empty}</Empty>
+  if (!session && task) return null
+  if (!session)
+    return (
+      <Empty icon={SquareTerminal}>
+        {empty}{' '}
+        {service !== undefined && (
+          <Button icon={Plug} onClick={connect}>
+            Open a shell in a new container
+          </Button>
+        )}
+      </Empty>
+    )
   const input = (name: 'user' | 'command', placeholder: string) => (
     <input
       type="text"
@@ -131,15 +149,17 @@ function Sessions({
           connect()
         }}
       >
-        {hasChoice && (
+        {service !== undefined && (
           <label>
             Task
             <Select
-              options={tasks.map(each => [
-                each.id,
-                `${taskTitle(each)} on ${nodeNameOf(each.nodeId)}`,
-              ])}
-              value={task?.id ?? ''}
+              options={[
+                ...tasks.map(
+                  each => [each.id, `${taskTitle(each)} on ${nodeNameOf(each.nodeId)}`] as const,
+                ),
+                [NEW_CONTAINER, 'A new container'],
+              ]}
+              value={task?.id ?? NEW_CONTAINER}
               change={taskId => setFields({ ...fields, taskId })}
             />
           </label>
@@ -173,13 +193,14 @@ function TerminalFrame({
     () => (place.current ? openTerminal(place.current, session, setStatus) : undefined),
     [session],
   )
-  const { task, user } = session
+  const { task, service, user } = session
+  const title = task ? taskTitle(task) : service
   return (
     <div class="terminal-frame">
       <div class="terminal-bar">
         <SquareTerminal />
-        <b>{user === '' ? taskTitle(task) : `${user}@${taskTitle(task)}`}</b>
-        <span class="soft">on {nodeNameOf(task.nodeId)}</span>
+        <b>{user === '' ? title : `${user}@${title}`}</b>
+        <span class="soft">{task ? `on ${nodeNameOf(task.nodeId)}` : 'in a new container'}</span>
         <span role="status">
           <Status look={LOOKS[state]} text={capitalize(state)} />
         </span>

@@ -17,7 +17,9 @@ export function StackActions({ name, services: own }: StackView) {
           Edit
         </LinkButton>
         {isStopped ? <StartStack name={name} /> : <RestartStack name={name} />}
-        {own.some(({ service }) => !service.stopped) && <StopStack name={name} />}
+        {own.some(({ service }) => !service.stopped && !service.oneOff) && (
+          <StopStack name={name} />
+        )}
       </Allowed>
       <Allowed right="logs" stacks={[name]}>
         <LinkButton href={logs} icon={ScrollText}>

@@ -16,7 +16,7 @@ export function StackState({
   isCapitalized = false,
 }: Pick<StackView, 'services'> & { readonly isCapitalized?: boolean }) {
   const troubled = (['failed', 'waiting'] as const).flatMap(state =>
-    own.filter(({ look }) => look === state),
+    own.filter(({ look, service }) => look === state && !service.oneOff),
   )
   const [first] = troubled
   if (!first) {

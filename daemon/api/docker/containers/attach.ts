@@ -9,6 +9,7 @@ import { forward, protocolOf } from '../engines/forward.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { locateContainer } from './owner.ts'
 import { atLeast } from '../../../../services/docker/api-compat.ts'
+import { STDOUT, framed } from '../../../../services/docker/output-frames.ts'
 
 /**
  * Before this API version, a WebSocket is always attached to the container's stdin, regardless of
@@ -38,12 +39,24 @@ async function attach(
   call: DockerApiCall,
   action: string,
 ): Promise<HttpResponse> {
-  const { node, id } = await locateContainer(backend, call, call.id)
-  const response = await forward(backend, call, node, `/containers/${id}/${action}`)
+  const { node, id, task } = await locateContainer(backend, call, call.id)
+  let response = await forward(backend, call, node, `/containers/${id}/${action}`)
+  const marksEnd = task?.oneOffSource && !task.spec?.container?.tty && action === 'attach'
+  if (marksEnd && 'stream' in response && response.input)
+    response = { ...response, stream: withEndFrame(response.stream) }
   if (!('stream' in response) || !response.input || attachesInput(call)) return response
   // Discard the client's input. Otherwise, an engine whose API version is older than the client's
   // would accept input that the client is not authorized to send.
   return { ...response, input: discarding(response.input) }
+}
+
+/**
+ * Appends an empty frame to complete output. Without it, a client cannot tell the end of the output
+ * from a broken connection.
+ */
+async function* withEndFrame(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield* stream
+  yield framed(STDOUT, new Uint8Array())
 }
 
 /** Returns a stream that discards all data and forwards only end-of-stream to `target`. */

@@ -4,7 +4,7 @@ import { newId } from '../../../../runtime/random.ts'
 import { incrementCounter } from '../../../metrics/instruments.ts'
 import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import type { Tx } from '../../../state/store/types.ts'
+import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { afterRun, type BackupRunSummary } from './schedule.ts'
 import { backupOrder } from './order.ts'
 import { backupHome } from './home.ts'
@@ -21,6 +21,7 @@ import {
 import { storableSummary } from './known-repositories.ts'
 import { isTransient, orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { stopForBackup } from '../stop-tasks.ts'
+import { tasksUsingAny } from '../users.ts'
 
 /** How long to retry an unreachable node before the backup fails. */
 const RETRY_TIMEOUT_MS = 120_000
@@ -89,6 +90,7 @@ async function runBackup(
     ),
   )
   const stopping = members.filter(({ backup }) => backup.stop)
+  store.view(tx => requireNoOneOff(tx, stopping, nodeId))
   const summaries = new Map<string, BackupRunSummary>()
   let wasRead = stopping.length === 0
   const orderedAtMs = clock.now()
@@ -120,6 +122,17 @@ async function runBackup(
       )
   })
   return new Map(members.map(({ id }) => [id, summaryOf(summaries, id)]))
+}
+
+/** A one-off command is never stopped for a backup, so the services would wait for it while down. */
+function requireNoOneOff(tx: ReadTx, stopping: readonly SetMember[], nodeId: string): void {
+  const names = stopping.map(each => nameOf('volume', each))
+  const command = tasksUsingAny(tx, names, nodeId).find(({ oneOffSource }) => oneOffSource)
+  if (command)
+    throw new StatusError(
+      'Unavailable',
+      `one-off command ${command.serviceName} is using the volume`,
+    )
 }
 
 /** A single volume is sent as a plain backup request. */

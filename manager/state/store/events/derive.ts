@@ -157,6 +157,10 @@ function emitServiceEvents(
     serviceName: name,
   }
   if (!after) return to.tell(subject, 'remove')
+  if (!before && after.oneOff) {
+    const detail = `one-off command in ${after.oneOff.source?.serviceName}`
+    return to.tell(subject, 'create', { detail })
+  }
   if (!before) return to.tell(subject, 'create', { to: sizeOf(after) })
   if (before.meta?.specVersion !== after.meta?.specVersion) {
     const [old, size] = [sizeOf(before), sizeOf(after)]

@@ -4,21 +4,21 @@ import { pluralize } from '../../../../services/format/counted.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import type { Filter } from './filter.ts'
 
-/** Rejects nodes whose release would mount the wrong directory for a project's files. */
+/** Rejects nodes whose release would mount the wrong data for the task. */
 export function nodeRelease(task: Task): (Filter & { passes: typeof passes }) | undefined {
-  if (!hasNewMounts(task)) return undefined
+  if (!hasNewMounts(task) && !task.oneOffSource) return undefined
+  const what = task.oneOffSource ? 'one-off commands' : 'the project files'
   return {
     name: 'release',
     passes,
     check: info =>
-      passes(info)
-        ? undefined
-        : 'the project files require Skein 0.4 on the node; run: skein upgrade',
-    explain: count => `Skein is too old for the project files on ${pluralize(count, 'node')}`,
+      passes(info) ? undefined : `${what} require Skein 0.4 on the node; run: skein upgrade`,
+    explain: count => `Skein is too old for ${what} on ${pluralize(count, 'node')}`,
   }
 }
 
 export function releaseInputs(task: Task): string {
+  if (task.oneOffSource) return '\fone-off'
   return hasNewMounts(task) ? '\fbundle' : ''
 }
 

@@ -53,6 +53,7 @@ export const METHOD_ACCESS = byEntry({
     Control.listCertificates
     Control.listStacks, Control.listStackRevisions, Control.getStackSource, Control.listVolumes
     Control.getContainer, Control.listContainers, Control.listEvents, Control.watch`,
+  exec: 'Control.createOneOff, Control.startOneOff, Control.waitOneOff',
   logs: 'Logs.subscribe',
   deploy: `
     Control.createService, Control.updateService, Control.removeService, Control.runJob

@@ -19,6 +19,7 @@ export function drainCluster(world: World) {
     log,
     nodeId: () => 'n1',
     addresses: () => parts.addresses,
+    renewOneOff: id => parts.oneOffs.renew(id),
   })
   return {
     control,

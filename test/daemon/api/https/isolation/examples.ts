@@ -20,6 +20,7 @@ export function examples(name: string): Readonly<Record<string, Json>> {
   const engineConfig = bytes(JSON.stringify({ Image: 'own:1' }))
   return {
     CreateServiceRequest: { spec: service },
+    CreateOneOffRequest: { command: ['true'] },
     CreateNetworkRequest: { spec: { annotations } },
     CreateSecretRequest: { spec: payload },
     CreateConfigRequest: { spec: payload },

@@ -1,0 +1,115 @@
+// Goal: `skein run` works for services that do not run, on the node that has their data; it passes
+// data and exit codes through unchanged; and it runs at most once and leaves nothing behind.
+// Method: three managers with real engines. The subtests build on each other.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Host } from '../lab/lab.ts'
+import { until } from '../support/cluster.ts'
+import { clusterFor } from '../support/e2e.ts'
+import { type ProcessOptions, type ProcessResult, runProcess } from './commands/process.ts'
+
+const COMPOSE = `
+x-common: &common
+  image: skein/tools:1
+  stop_signal: SIGKILL
+services:
+  web:
+    <<: *common
+    hostname: front
+    command: sleep 1000
+    volumes: [/kept]
+  app:
+    <<: *common
+    command: sh -c 'echo crashed >> /data/log; exit 1'
+    environment: { MODE: live }
+    secrets: [key]
+    volumes: [data:/data]
+    deploy: { placement: { constraints: [node.hostname!=h1] } }
+secrets:
+  key: { file: key }
+volumes:
+  data:
+`
+const WAIT_MS = 60_000
+
+const cluster = await clusterFor(t, 'run', { managers: 3 })
+const [h1, h2] = cluster.lab.hosts as readonly [Host, Host]
+const skein = (...args: string[]): Promise<string> => cluster.run(h1, ...args)
+const run = (args: string[], options: ProcessOptions = {}, on = h2): Promise<ProcessResult> =>
+  runProcess(on, cluster.command('run', ...args), options)
+const sh = (service: string, script: string): string[] => [service, 'sh', '-c', script]
+const jobs = async (): Promise<string[]> =>
+  (await skein('service', 'ls')).match(/\S+-run-\S+/g) ?? []
+const untilShown = (pattern: RegExp, ...args: string[]): Promise<unknown> =>
+  until(
+    async () => pattern.test((await cluster.skein(h1, ...args)).stdout),
+    WAIT_MS,
+    () => skein(...args),
+  )
+
+writeFileSync(join(h1.dir, 'key'), 'sesame')
+writeFileSync(join(h1.dir, 'compose.yaml'), COMPOSE)
+await skein('deploy', '--detach', '--name', 'shop', '-f', join(h1.dir, 'compose.yaml'))
+await untilShown(/Running/, 'ps', 'shop_web')
+await untilShown(/Failed/, 'ps', 'shop_app')
+
+t.test('Ctrl-C reaches the command', async t => {
+  const script = 'trap "echo bye; exit 9" INT; echo up; while :; do sleep 0.1; done'
+  const result = await run(sh('shop_web', script), { stop: { after: /up/, signal: 'SIGINT' } })
+  // On a busy machine, the command may be stopped before it has reacted.
+  t.ok(result.exit === 130 || (result.exit === 9 && result.stdout === 'up\nbye\n'), { result })
+  t.strictSame(await jobs(), [])
+})
+
+t.test('a crash-looping service, and one without replicas', async t => {
+  const script = 'echo $MODE $(cat /run/secrets/key) $(head -n 1 /data/log); echo oh >&2; exit 42'
+  const expected = { exit: 42, stdout: 'live sesame crashed\n', stderr: 'oh\n' }
+  t.match(await run(sh('shop_app', script)), expected)
+  await skein('service', 'scale', '--detach', 'shop_app=0')
+  t.match(await run(sh('shop_app', script)), expected)
+})
+
+t.test("the command shares the service's anonymous volume, but not its names", async t => {
+  const script =
+    'echo new > /kept/file; hostname -i; for name in web front; do nslookup -type=a $name. | tail -n +3; done'
+  const { stdout } = await run(sh('shop_web', script))
+  const [own = '', ...answers] = stdout.match(/\d+\.\d+\.\d+\.\d+/g) ?? []
+  t.equal(answers.length, 2, 'each name has one address', { stdout })
+  t.notOk(answers.includes(own))
+  const read = cluster.command('exec', 'shop_web', 'cat', '/kept/file')
+  t.match(await runProcess(h1, read, {}), { stdout: 'new\n' })
+})
+
+t.test('binary data passes through unchanged, also over HTTPS', async t => {
+  await cluster.untilHttpsListens(h2)
+  const token = await skein('token', 'create', '--role', 'operator', 'laptop')
+  const env = { SKEIN_HOST: `https://${h2.address}:2443`, SKEIN_TOKEN: token }
+  const script = 'head -c 10000000 /dev/urandom > "$0" && "$@" < "$0" | cmp - "$0" && echo same'
+  const cat = cluster.command('run', '-i', 'shop_app', 'cat')
+  const argv = ['sh', '-c', script, join(h1.dir, 'random'), ...cat]
+  t.match(await runProcess(cluster.lab.client, argv, { env }), { exit: 0, stdout: 'same\n' })
+})
+
+t.test('a detached command keeps its output and exit code', async t => {
+  const name = (await run(['--detach', ...sh('shop_web', 'echo done; exit 3')])).stdout.trim()
+  await untilShown(/exit(?:ed with)? code 3|\s3\s/, 'job', 'history', name)
+  t.match(await skein('logs', name), /done/)
+  await skein('service', 'rm', '--detach', name)
+})
+
+t.test('a command fails with its node, and outlives the leader', async t => {
+  const home = /h[23]/.exec(await skein('volume', 'ls'))?.[0] ?? ''
+  const [lost, other] = [home, home === 'h2' ? 'h3' : 'h2'].map(name => cluster.lab.host(name))
+  if (!lost || !other) throw new Error('the volume has no node')
+  const running = run(sh('shop_app', 'echo ran >> /data/runs; sleep 1000'), {}, other)
+  await untilShown(/-run-.*Running/, 'stack', 'ps', 'shop')
+  t.equal(await cluster.leader(), h1)
+  await cluster.stopDaemon(h1)
+  await cluster.startDaemon(h1)
+  await untilShown(/h1.*Ready[^]*h2.*Ready[^]*h3.*Ready/, 'node', 'ls')
+  t.match(await lost.docker('ps'), /-run-/, 'the command is still running')
+  await lost.kill()
+  t.match(await running, { exit: 125, stderr: `node ${home} is down, so the result` })
+  t.strictSame(await jobs(), [])
+})
