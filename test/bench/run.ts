@@ -3,7 +3,7 @@ import type { Host } from '../lab/lab.ts'
 import { Cluster } from '../support/cluster.ts'
 import type { Benchmark } from './report.ts'
 import { IMAGE, onLab } from './system.ts'
-import { atMost } from './targets.ts'
+import { costVsPeer } from './targets.ts'
 
 const RUNS_PER_ROUND = 5
 const ALLOWED_S = 1
@@ -19,10 +19,10 @@ export const runBenchmark: Benchmark = ({ rounds, log }) =>
         skein.push(await secondsOf(host, cluster.command('run', 'app', 'echo', 'done')))
         peer.push(await secondsOf(host, ['docker', 'run', '--rm', IMAGE, 'echo', 'done']))
       }
-      const extra = skein.map((seconds, run) => seconds - (peer[run] ?? 0))
+      const allowed = peer.map(seconds => seconds + ALLOWED_S)
       return [
         { what: 'run echo', unit: 's', skein, peer },
-        { what: 'time beyond docker run', unit: 's', skein: extra, peer: [], target: atMost(ALLOWED_S) },
+        { what: 'run echo, against docker run plus 1 s', unit: 's', skein, peer: allowed, target: costVsPeer(1, 1) },
       ]
     },
     log,

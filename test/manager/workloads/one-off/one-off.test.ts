@@ -25,10 +25,14 @@ const { ONE_OFF_READY, ONE_OFF_RUNNING, ONE_OFF_EXITED, ONE_OFF_FAILED } = OneOf
 const MINUTE = 60 * SECOND
 const DB = 'shop_db'
 
-function db(replicas: number, mount?: InitOf<typeof v1.Mount>, more: ServiceSpecInit = {}): ServiceSpec {
+function db(
+  replicas: number,
+  mount?: InitOf<typeof v1.Mount>,
+  more: ServiceSpecInit = {},
+): ServiceSpec {
   const volume = { type: MountType.VOLUME, source: 'data', target: '/data', ...mount }
   const container = { image: 'db:1', args: ['serve'], mounts: mount ? [volume] : [] }
-  return aSpec(DB, { task: { container }, replicated: { replicas }, ...more })
+  return aSpec(DB, { task: { container }, replicated: { replicas }, ...more } as ServiceSpecInit)
 }
 
 async function aShop(t: Test, spec: ServiceSpec) {
@@ -43,10 +47,15 @@ async function aShop(t: Test, spec: ServiceSpec) {
     await control.deployStack(make(v1.DeployStackRequest, request), LOCAL)
     await w.run(20 * SECOND)
   }
-  const create = (init: InitOf<typeof v1.CreateOneOffRequest> = {}) =>
-    control.createOneOff(make(v1.CreateOneOffRequest, { id: DB, command: ['fix'], ...init }), LOCAL)
+  const create = async (init: InitOf<typeof v1.CreateOneOffRequest> = {}) => {
+    const request = make(v1.CreateOneOffRequest, { id: DB, command: ['fix'], ...init })
+    return make(v1.CreateOneOffResponse, await control.createOneOff(request, LOCAL))
+  }
   const status = async (id: string) => (await control.waitOneOff({ id, seen: null }, LOCAL)).status
-  await control.createVolume(make(v1.CreateVolumeRequest, { spec: { annotations: { name: 'data' } } }), LOCAL)
+  await control.createVolume(
+    make(v1.CreateVolumeRequest, { spec: { annotations: { name: 'data' } } }),
+    LOCAL,
+  )
   await deploy(spec)
   const service = () => w.store.view(tx => tx.resolve('service', DB))
   return {
@@ -65,7 +74,12 @@ async function aShop(t: Test, spec: ServiceSpec) {
       await w.run(SECOND)
       return { ...job, task: w.tasks(job.id)[0] as Task }
     },
-    async end(task: Task, exitCode: number, reason = 'exit', error = `exited with code ${exitCode}`) {
+    async end(
+      task: Task,
+      exitCode: number,
+      reason = 'exit',
+      error = `exited with code ${exitCode}`,
+    ) {
       const agent = w.agent(task.nodeId)
       agent.details = () => ({ container: { exitCode }, error })
       agent.report(task, TaskState.FAILED, reason)
@@ -90,12 +104,17 @@ t.test('an attached command waits for its client, and has none of the traffic', 
   t.strictSame([task.endpoint?.ports, task.networks, task.spec?.logDriver?.name], [[], [], 'none'])
   await shop.end(task, 42)
   t.match(await shop.status(id), { stage: ONE_OFF_EXITED, exitCode: 42, message: /^$/ })
-  t.strictSame(problemsIn(shop.w.store, shop.w.clock.now()), [])
+  t.strictSame(await problemsIn(shop.w), [])
 })
 
 t.test('only a missing or unusable program has its own exit code', async t => {
   const shop = await aShop(t, db(0))
-  for (const [engineCode, exitCode] of [[127, 127], [126, 126], [128, 125], [0, 125]] as const) {
+  for (const [engineCode, exitCode] of [
+    [127, 127],
+    [126, 126],
+    [128, 125],
+    [0, 125],
+  ] as const) {
     const { id, task } = await shop.run()
     await shop.end(task, engineCode, 'start', 'no start')
     t.match(await shop.status(id), { stage: ONE_OFF_FAILED, exitCode, message: 'no start' })
@@ -115,7 +134,11 @@ t.test("it uses the slot's copy of a volume, and changes no copy", async t => {
   t.strictSame(shop.copies(), copies)
 
   await shop.deploy(db(3, mount))
-  t.equal(new Set(shop.copies().map(({ nodeId }) => nodeId)).size, 3, 'a new slot gets its own copy')
+  t.equal(
+    new Set(shop.copies().map(({ nodeId }) => nodeId)).size,
+    3,
+    'a new slot gets its own copy',
+  )
   await shop.deploy(db(0, mount))
   shop.w.agent(home(1) ?? '').silent = true
   await shop.w.run(MINUTE)
@@ -129,14 +152,23 @@ t.test('the service starts where a command has created its data', async t => {
   const shop = await aShop(t, db(0, {}))
   const { task } = await shop.run()
   await shop.deploy(db(1, {}))
-  t.strictSame(shop.up().map(({ nodeId }) => nodeId), [task.nodeId])
+  t.strictSame(
+    shop.up().map(({ nodeId }) => nodeId),
+    [task.nodeId],
+  )
   await t.rejects(shop.create({ command: [] }), /a second instance of service shop_db would write/)
 })
 
 t.test('a command of a global service uses the data of one node', async t => {
   const { task } = db(0, {})
-  const shop = await aShop(t, { ...make(v1.ServiceSpec, { annotations: { name: DB }, global: {} }), task })
-  t.match((await shop.run({ slot: 'n3' })).task, { nodeId: 'n3', status: { state: TaskState.RUNNING } })
+  const shop = await aShop(t, {
+    ...make(v1.ServiceSpec, { annotations: { name: DB }, global: {} }),
+    task,
+  })
+  t.match((await shop.run({ slot: 'n3' })).task, {
+    nodeId: 'n3',
+    status: { state: TaskState.RUNNING },
+  })
   t.strictSame(shop.copies(), [])
 })
 
@@ -189,32 +221,38 @@ t.test('it outlives a deploy and a stop, but not its stack', async t => {
     t.match(await shop.status(each), { stage: ONE_OFF_RUNNING })
   await shop.control.removeStack(make(v1.RemoveStackRequest, { name: 'shop' }), LOCAL)
   await shop.w.run(20 * SECOND)
-  t.strictSame(shop.w.store.view(tx => tx.list('task')), [])
+  t.strictSame(
+    shop.w.store.view(tx => tx.list('task')),
+    [],
+  )
 })
 
-t.test('a job is removed a minute after its client, which a new leader waits for again', async t => {
-  const shop = await aShop(t, db(0))
-  const [attached, detached] = [await shop.run({ detach: false }), await shop.run()]
-  for (let call = 0; call < 3; call++) {
+t.test(
+  'a job is removed a minute after its client, which a new leader waits for again',
+  async t => {
+    const shop = await aShop(t, db(0))
+    const [attached, detached] = [await shop.run({ detach: false }), await shop.run()]
+    for (let call = 0; call < 3; call++) {
+      await shop.w.run(50 * SECOND)
+      await shop.status(attached.id)
+    }
     await shop.w.run(50 * SECOND)
-    await shop.status(attached.id)
-  }
-  await shop.w.run(50 * SECOND)
-  await shop.w.parts.oneOffs.stop()
-  const { oneOffs } = leaderLoops(shop.w.deps)
-  oneOffs.start()
-  t.teardown(() => oneOffs.stop())
-  await shop.w.run(55 * SECOND)
-  t.ok(shop.exists(attached.id))
-  await shop.w.run(10 * SECOND)
-  t.strictSame([shop.exists(attached.id), shop.w.tasks(attached.id)], [false, []])
-  await shop.end(detached.task, 3)
-  await shop.w.run(2 * MINUTE)
-  t.match(await shop.status(detached.id), { exitCode: 3 })
-  shop.w.clock.wrongMs = 24 * 60 * MINUTE
-  await shop.w.run(2 * MINUTE)
-  t.notOk(shop.exists(detached.id))
-})
+    await shop.w.parts.oneOffs.stop()
+    const { oneOffs } = leaderLoops(shop.w.deps)
+    oneOffs.start()
+    t.teardown(() => oneOffs.stop())
+    await shop.w.run(55 * SECOND)
+    t.ok(shop.exists(attached.id))
+    await shop.w.run(10 * SECOND)
+    t.strictSame([shop.exists(attached.id), shop.w.tasks(attached.id)], [false, []])
+    await shop.end(detached.task, 3)
+    await shop.w.run(2 * MINUTE)
+    t.match(await shop.status(detached.id), { exitCode: 3 })
+    shop.w.clock.wrongMs = 24 * 60 * MINUTE
+    await shop.w.run(2 * MINUTE)
+    t.notOk(shop.exists(detached.id))
+  },
+)
 
 t.test('a stack has a limited number of commands', async t => {
   const shop = await aShop(t, db(0))
