@@ -22,7 +22,13 @@ export const runBenchmark: Benchmark = ({ rounds, log }) =>
       const allowed = peer.map(seconds => seconds + ALLOWED_S)
       return [
         { what: 'run echo', unit: 's', skein, peer },
-        { what: 'run echo, against docker run plus 1 s', unit: 's', skein, peer: allowed, target: costVsPeer(1, 1) },
+        {
+          what: 'run echo, against docker run plus 1 s',
+          unit: 's',
+          skein,
+          peer: allowed,
+          target: costVsPeer(1, 1),
+        },
       ]
     },
     log,

@@ -31,6 +31,7 @@ Add \`--help\` to any command to see its flags and examples. Where Docker has an
 - **Previews.** \`--dry-run\` shows what a command would do, and changes nothing.
 - **Waiting.** \`--timeout\` limits a wait. The command then exits with code 3, and the operation continues. \`rebalance\`,
   \`network update\` and \`upgrade\` start each step themselves, so run them again for the remaining steps.
+  \`run --timeout\` stops its command instead.
 - **Cancelling.** If an operation can be cancelled, pass \`--cancel\` to the command that started it.
 - **Formats.** A \`--format\` value that the command does not list is a usage error. A Go template must contain \`{{\`.
 - **Names.** If a service name is mistyped or lacks its stack's prefix, the command fails and suggests a service that you may view.

@@ -35,6 +35,8 @@ ${table(['quantity', 'limit'], rows)}
 
 The changes of one \`stack deploy\` are limited to 1.5 MiB in total. To deploy a larger stack, first deploy a file with some of its objects, without \`--prune\`, and then the full file.
 
+A stack can run 20 [one-off commands](../workloads/run.md) at a time, and keeps the results of about 20 detached ones.
+
 Concurrent large requests are read one at a time, because each uses several times its size in a manager's memory. A request that has to wait
 for more than 5 seconds is rejected with \`Unavailable\`. The rejected request has no effect, so it is safe to retry.
 
