@@ -51,7 +51,9 @@ const STOP_MS = 10_000
 /** How long the managers may take to store the release of the lease. */
 const RELEASE_MS = 6_000
 
-export interface AgentDeps extends LoopContext, Omit<StreamServerDeps, 'usage' | 'task'> {
+export interface AgentDeps
+  extends LoopContext,
+    Omit<StreamServerDeps, 'usage' | 'task' | 'allTasks'> {
   readonly fs: Fs
   /** The agent's metrics, which are shared with the executor. */
   readonly metrics: AgentMetrics
@@ -159,6 +161,7 @@ export class Agent {
     this.#streams = new StreamServer({
       ...deps,
       task: id => this.#worker.task(id),
+      allTasks: () => this.#worker.tasks({ withDropped: true }),
       usage: usage && (query => usage.query(query)),
     })
     this.#session = new SessionLoop({

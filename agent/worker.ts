@@ -122,9 +122,9 @@ export class Worker {
   }
 
   /** All tasks that the managers assigned, with their latest status. */
-  tasks(): readonly Task[] {
+  tasks({ withDropped = false } = {}): readonly Task[] {
     return [...this.#entries.values()]
-      .filter(entry => !entry.dropped)
+      .filter(entry => withDropped || !entry.dropped)
       .map(entry => entry.manager.task)
   }
 

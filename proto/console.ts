@@ -124,7 +124,7 @@ export interface ConsoleUpdate {
 
 /**
  * A log line: Unix milliseconds, additional nanoseconds, task ID, whether it was written to stderr,
- * and the text.
+ * the text, and the task's name if the task has been removed.
  */
 export type LogLine = readonly [
   timeMs: number,
@@ -132,6 +132,7 @@ export type LogLine = readonly [
   taskId: string,
   isError: boolean,
   text: string,
+  taskName?: string,
 ]
 
 export interface LogBatch {

@@ -31,6 +31,7 @@ export const NEW_FEATURES = {
   keptVolumes: 'anonymous volumes that outlive their tasks',
   listeners: "reports of a task's listening ports",
   oneOffCommands: 'one-off commands',
+  logArchive: 'logs of removed tasks',
   optionalTimeZone: 'time zone mounts that are omitted if the file is missing',
   proxyProtocol: 'PROXY protocol sources',
   retentionByAge: 'retention rules by age',

@@ -30,6 +30,8 @@ export interface CollectorDeps {
   review(removal: ImageRemoval): Promise<RemovalVerdict>
   /** Whether the task is assigned to this node and has finished. */
   hasFinished(taskId: string): boolean
+  /** Copies a container's log into the node's archive. */
+  archiveLog?(containerId: string): Promise<void>
   removed(kind: 'image' | 'container'): void
   prunedCache(bytes: number): void
 }
@@ -95,6 +97,7 @@ export class Collector {
     for (const container of (await storage.containers()).toReversed()) {
       if (!this.#isFinishedTask(container)) continue
       try {
+        await this.#deps.archiveLog?.(container.Id)
         await storage.removeContainer(container.Id)
         log.info('removed container to free disk space', { task_id: container.Labels?.[TASK_ID] })
         this.#deps.removed('container')
@@ -175,6 +178,7 @@ export class Collector {
     const isUnchanged = await ledger.update(() => ledger.entries.get(id) === entry)
     if (!isUnchanged || latest.tags.some(tag => !tags.includes(tag))) return false
     for (const container of containers) {
+      await this.#deps.archiveLog?.(container.Id)
       await storage.removeContainer(container.Id)
       this.#deps.removed('container')
     }

@@ -28,7 +28,7 @@ const REVISIONS_HINT =
 
 export interface DiskKeeperDeps
   extends LoopContext,
-    Pick<CollectorDeps, 'storage' | 'review' | 'hasFinished'> {
+    Pick<CollectorDeps, 'storage' | 'review' | 'hasFinished' | 'archiveLog'> {
   readonly fs: Fs
   readonly registry: Registry
   readonly settings: DiskSettings

@@ -102,8 +102,11 @@ export interface Controller {
   stop(graceMs?: number): Promise<void>
   /** Deletes the secrets and configs of a container that will not run again. */
   release(): Promise<void>
-  /** Removes the container and its files, and by default its anonymous volumes. */
-  remove(keepsVolumes?: boolean): Promise<void>
+  /**
+   * Removes the container and its files, and by default its anonymous volumes.
+   * @param latest the task with its current status, which is recorded with its archived log
+   */
+  remove(keepsVolumes?: boolean, latest?: Task): Promise<void>
   /**
    * Replaces the task's spec. The new spec may differ only in secrets and configs that can be
    * updated in a running container.

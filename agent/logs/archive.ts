@@ -58,7 +58,7 @@ export class LogArchive {
 
   /** The size limit of one segment, which leaves room for other sources. 0 if nothing is kept. */
   get maxSegmentBytes(): number {
-    return this.#isStopped ? 0 : this.#maxBytes / 2
+    return this.#maxBytes / 2
   }
 
   /** Schedules the deletion of what exceeds the limits. Call it when disk pressure has changed. */
@@ -78,7 +78,7 @@ export class LogArchive {
    * @returns false if the line was dropped because the disk cannot keep up
    */
   append(source: LogSource, line: ArchivedLine): boolean {
-    if (this.maxSegmentBytes === 0) return true
+    if (this.#isStopped || this.maxSegmentBytes === 0) return true
     if (this.#rolling.pendingBytes >= MAX_PENDING_BYTES) return false
     this.#rolling.add(source, line)
     this.#flushing.trigger(this.#rolling.pendingBytes >= FLUSH_BYTES ? 0 : FLUSH_MS)

@@ -287,7 +287,7 @@ export class TaskManager {
           this.#released = true
           break
         case 'remove':
-          await controller.remove(leavesVolumes(this.#task, this.seen))
+          await controller.remove(leavesVolumes(this.#task, this.seen), this.#task)
           this.#removed = true
           break
       }

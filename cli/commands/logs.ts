@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { type LogEntry, type Node, type Task } from '../../proto/index.ts'
 import { logDetails } from '../../services/docker/log-details.ts'
+import { requireFiltered } from '../../services/logs/search.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { taskName } from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
@@ -15,6 +16,8 @@ export interface LogFlags {
   readonly since?: string
   readonly until?: string
   readonly tail: string
+  readonly grep?: string
+  readonly stack?: string
   readonly timestamps?: boolean
   readonly raw?: boolean
   readonly taskIds?: boolean
@@ -33,6 +36,7 @@ export function addLogOptions(command: Command): Command {
     )
     .option('--until <time>', 'show logs until a timestamp or a relative time')
     .option('-n, --tail <lines>', "number of lines to show from the end of each task's log", 'all')
+    .option('--grep <text>', 'show only lines that contain this text, ignoring case')
     .option('-t, --timestamps', 'show timestamps')
     .option('--raw', 'do not prefix lines with task names')
     .option('--no-task-ids', 'do not include task IDs in the output')
@@ -59,11 +63,20 @@ export async function showLogs(
     sinceMs: flags.since === undefined ? 0 : parseTime('--since', flags.since, nowMs),
     untilMs: flags.until === undefined ? 0 : parseTime('--until', flags.until, nowMs),
     tail: flags.tail === 'all' ? -1 : wholeNumber('--tail', flags.tail),
+    grep: flags.grep?.replace(/[\r\n]+$/, '') ?? '',
     stdout: true,
     stderr: true,
   }
   let warnings = 0
-  for await (const message of logMessages(context, api, { targets, query })) {
+  const stacks = flags.stack === undefined ? [] : [flags.stack]
+  for await (const message of logMessages(context, api, {
+    targets,
+    stacks,
+    query,
+    history: true,
+  })) {
+    requireFiltered(query.grep, message)
+    if (message.notice !== '') context.stderr.write(`Warning: ${message.notice}\n`)
     if (message.warning !== '') {
       warnings++
       context.stderr.write(`Warning: ${message.warning}\n`)
@@ -114,9 +127,9 @@ class Writers {
     if (raw === true && details !== true) return { prefix: '', serviceId: '' }
     let writer = this.#known.get(entry.taskId)
     if (writer === undefined) {
-      const task = await this.#task(entry.taskId)
+      const task = entry.taskName === '' ? await this.#task(entry.taskId) : null
       const name = sanitizeLine(await this.#name(entry, task))
-      writer = { name, serviceId: task?.serviceId ?? '' }
+      writer = { name, serviceId: task?.serviceId ?? entry.serviceId }
       this.#known.set(entry.taskId, writer)
       this.#widest = Math.max(this.#widest, writer.name.length)
     }
@@ -133,7 +146,8 @@ class Writers {
     }
   }
 
-  async #name({ taskId, nodeId }: LogEntry, task: Task | null): Promise<string> {
+  async #name(entry: LogEntry, task: Task | null): Promise<string> {
+    const { taskId, nodeId, taskName: archived } = entry
     const isNamed = this.#flags.resolve !== false
     const id = shortId(taskId, this.#flags.trunc === false)
     // The node may have joined after the node list was fetched. If the refresh fails, e.g. during
@@ -142,9 +156,13 @@ class Writers {
       this.#nodes =
         (await this.#api.control.listNodes({}).catch(() => undefined))?.nodes ?? this.#nodes
     const node = isNamed ? new NodeNameLookup(this.#nodes ?? []).of(nodeId) : nodeId
-    if (task === null) return `${id}@${node}`
-    const serviceName = isNamed ? task.serviceName : task.serviceId || task.containerWorkloadId
     const tail = this.#flags.taskIds === false ? '' : `.${id}`
+    if (task === null && archived === '') return `${id}@${node}`
+    if (task === null) {
+      const slot = archived.slice(archived.lastIndexOf('.'))
+      return `${isNamed ? archived : entry.serviceId + slot}${tail}@${node}`
+    }
+    const serviceName = isNamed ? task.serviceName : task.serviceId || task.containerWorkloadId
     return `${taskName({ ...task, serviceName })}${tail}@${node}`
   }
 }

@@ -14,6 +14,7 @@ import { Failure } from '../failure.ts'
 import { ago, elapsedText } from '../output/ago.ts'
 import type { ListField } from '../output/list.ts'
 import { NodeNameLookup } from './lookup.ts'
+import { errorLine } from '../../services/logs/crash-output.ts'
 
 export interface RunRow {
   readonly run: JobRun
@@ -107,7 +108,7 @@ export function runFields(noTrunc: boolean): readonly ListField<RunRow>[] {
       name: 'Output',
       header: 'LAST LINES',
       value: ({ run }) => run.lastLines.join('\n'),
-      inTable: ({ run }) => (noTrunc ? run.lastLines.join(' / ') : (run.lastLines.at(-1) ?? '')),
+      inTable: ({ run }) => (noTrunc ? run.lastLines.join(' / ') : summaryLine(run)),
     },
   ]
 }
@@ -133,4 +134,8 @@ const RESULTS: Readonly<Record<JobResult, string>> = {
   [JobResult.RUN_FAILED]: 'failed',
   [JobResult.RUN_EXPIRED]: 'stopped at its deadline',
   [JobResult.RUN_REPLACED]: 'replaced by the next run',
+}
+
+function summaryLine({ exitCode, lastLines }: Pick<JobRun, 'exitCode' | 'lastLines'>): string {
+  return exitCode === 0 ? (lastLines.at(-1) ?? '') : errorLine(lastLines)
 }

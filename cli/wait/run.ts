@@ -24,6 +24,7 @@ import { EMPTY_WAIT_HISTORY, type WaitHistory } from './memory.ts'
 import type { WaitGoal } from './outcome.ts'
 import { waitLimitMs } from './poll.ts'
 import { failureReason } from './view.ts'
+import { errorExcerpt } from '../../services/logs/crash-output.ts'
 
 /**
  * Maximum delay between convergence checks. Some outcomes, such as a timeout or the end of the
@@ -209,7 +210,9 @@ export function taskWhy(task: Task, names: NodeNameLookup): readonly string[] {
 }
 
 function lastLines(log: readonly string[]): readonly string[] {
-  return log.length === 0 ? [] : ['last log lines:', ...log.slice(-10).map(line => `  ${line}`)]
+  return log.length === 0
+    ? []
+    : ['last log lines:', ...errorExcerpt(log, 10).map(line => `  ${line}`)]
 }
 
 export function nextSteps(name: string, exit: Exit, task: Task | undefined): readonly string[] {

@@ -162,6 +162,7 @@ export class AgentRuntime {
       fs,
       tracker,
       logSettings: config,
+      logArchive: this.logArchive,
       bringImage: order =>
         tracker.fetch(order.image, 'node', async () => transferImage(this.#imageDeps(), order)),
       rateLimits: options.rateLimits,
@@ -185,6 +186,7 @@ export class AgentRuntime {
       registry,
       metrics,
       executor: this.#executor,
+      logArchive: this.logArchive,
       networks: this.#networks,
       proxy: this.#proxy,
       prober: new KernelProber({ clock, commands: options.commands, files: systemKernelFiles }),
@@ -276,6 +278,7 @@ export class AgentRuntime {
       // The collector removes containers together with the anonymous volumes that they created.
       hasFinished: id =>
         this.agent.status().tasks.some(task => task.id === id && isDisposable(task)),
+      archiveLog: id => this.#executor.archiveLog(id),
       changed: () => {
         this.agent.describe()
         this.logArchive.trim()

@@ -23,7 +23,7 @@ export async function clearEngine(
     containers.map(container =>
       kept.includes(container)
         ? executor.setAside(container.containerId)
-        : executor.discard(container.containerId),
+        : executor.discard(container.containerId, false),
     ),
   )
   // A stopped container cannot start again without its networks.

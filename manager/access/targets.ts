@@ -4,7 +4,8 @@
 import type * as P from '../../proto/index.ts'
 import type { Permission } from '../../services/model/permissions.ts'
 import { withoutSetId } from '../../services/model/seed.ts'
-import { resolveTargets } from '../nodes/logbroker/targets.ts'
+import { splitTargets, wantsHistory } from '../nodes/logbroker/named-targets.ts'
+import { requireTargetCount, resolveTargets, workloadsOf } from '../nodes/logbroker/targets.ts'
 import { ownerOf } from '../state/owner.ts'
 import { findContainer } from '../state/resolve-container.ts'
 import { resolveTask } from '../state/resolve-task.ts'
@@ -78,22 +79,7 @@ export const TARGETS = {
     const { serviceId: id } = request
     return id === '' ? request : { ...request, serviceId: existing('service')(call, { id }).id }
   },
-  logs(
-    call: TargetContext,
-    request: { readonly targets: readonly string[]; readonly resumed?: boolean },
-  ) {
-    // Resolve all targets in one call first, to enforce the limit on the number of targets.
-    resolveTargets(call.tx, request.targets, request.resumed)
-    const targets = request.targets.flatMap(target => {
-      const { serviceIds, taskIds } = resolveTargets(call.tx, [target], request.resumed)
-      const [kind, ids] =
-        serviceIds.size > 0 ? ['service' as const, serviceIds] : ['task' as const, taskIds]
-      return [...ids].map(id =>
-        authorizeObject(call, kind, call.tx.resolve(kind, id), `${kind} ${target}`),
-      )
-    })
-    return { ...request, targets }
-  },
+  logs,
 
   stack: (
     { person: user, right: permission }: TargetContext,
@@ -137,6 +123,35 @@ function container(call: TargetContext, request: ById): ById {
   const object = (container ?? task) as StoreObject
   authorizeObject(call, container ? 'container' : 'task', object, `container ${request.id}`)
   return { ...request, id: container?.id ?? request.id }
+}
+
+/** Archived logs are authorized on the nodes, by comparing their recorded owner with the grant. */
+function logs(call: TargetContext, request: P.LogsRequest): P.LogsRequest {
+  const { tx, person: user, right: permission } = call
+  const authorize = (target: string, isResumed = false): readonly string[] => {
+    const { serviceIds, taskIds } = resolveTargets(tx, [target], isResumed)
+    const [kind, ids] =
+      serviceIds.size > 0 ? ['service' as const, serviceIds] : ['task' as const, taskIds]
+    return [...ids].map(id =>
+      authorizeObject(call, kind, tx.resolve(kind, id), `${kind} ${target}`),
+    )
+  }
+  if (!wantsHistory(request)) {
+    requireTargetCount(request.targets.length, request.resumed)
+    const targets = request.targets.flatMap(target => authorize(target, request.resumed))
+    return { ...request, targets }
+  }
+  const { ids, names } = splitTargets(tx, request, authorize)
+  for (const name of request.stacks) requirePermission(user, permission, name, `stack ${name}`)
+  const allows = (stack: string): boolean => user.rights.allows(permission, stack)
+  for (const { kind, id } of workloadsOf(tx, [...names, ...request.stacks].filter(allows)))
+    followOwner(user, permission, kind, id)
+  const patterns = user.rights.grants.flatMap(({ rights, stacks }) =>
+    rights.includes(permission) ? stacks : [],
+  )
+  // allows() records each pattern, so the stream ends if one of them is revoked.
+  const owners = names.length > 0 ? patterns.filter(allows) : patterns
+  return { ...request, targets: ids, grant: { names, owners } }
 }
 
 function viewedNetwork(call: TargetContext, { network }: ByNetwork): ById {

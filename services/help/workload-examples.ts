@@ -10,7 +10,10 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
     ['List the active tasks in the cluster', ''],
     ['List the tasks of the web service, including stopped tasks', 'web'],
   ],
-  logs: [['Follow the logs of two services', '--follow --tail 20 web worker']],
+  logs: [
+    ['Follow the logs of two services', '--follow --tail 20 web worker'],
+    ['Search a stack, including its removed tasks', '--since 72h --grep "order 4711" --stack shop'],
+  ],
   exec: [
     ['Open a shell in a task of the web service', '-it web sh'],
     ['Run a command as another user in the first slot of db', '--user postgres db.1 psql -l'],

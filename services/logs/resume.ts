@@ -50,6 +50,7 @@ export class LogResume {
     const sinceMs = query.tail < 0 ? query.sinceMs : Math.max(query.sinceMs, this.#startedAtMs)
     const taskSinceMs = { ...query.taskSinceMs, ...this.#positions.all() }
     return {
+      ...this.#request,
       targets: this.#start?.targets ?? targets,
       query: { ...query, tail: -1, sinceMs, taskSinceMs },
       resumed: true,

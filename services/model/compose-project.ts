@@ -1,5 +1,5 @@
 import type { Service, Task } from '../../proto/index.ts'
-import { isStandalone } from './task.ts'
+import { OWNER_LABEL, isStandalone } from './task.ts'
 
 // Finds the stack or Compose project that a service or task belongs to. When several projects use
 // the same DNS name on a shared network, the name is resolved within the container's own project
@@ -24,4 +24,18 @@ export function projectOfService(service: Pick<Service, 'spec'>): string {
 export function projectOfTask(task: Task): string {
   const labels = isStandalone(task) ? task.spec?.container?.labels : task.serviceLabels
   return labels?.[STACK_LABEL] ?? labels?.[COMPOSE_LABEL] ?? ''
+}
+
+/** Returns the owner that a task's service had when it created the task. */
+export function recordedOwner(task: Pick<Task, 'serviceLabels' | 'serviceName'>): string {
+  const { serviceLabels, serviceName } = task
+  return serviceLabels[OWNER_LABEL] ?? stacksOfLabels(serviceLabels)[0] ?? serviceName
+}
+
+/** Returns the `serviceLabels` of a new task, from which recordedOwner() gets the true owner. */
+export function labelsForTask(service: Pick<Service, 'spec' | 'owner'>): Task['serviceLabels'] {
+  const { labels = {}, name = '' } = service.spec?.annotations ?? {}
+  const owner = service.owner || (stacksOfLabels(labels)[0] ?? name)
+  const isImplied = recordedOwner({ serviceLabels: labels, serviceName: name }) === owner
+  return isImplied ? labels : { ...labels, [OWNER_LABEL]: owner }
 }

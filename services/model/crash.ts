@@ -2,6 +2,7 @@ import { type Task, TaskState } from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { lackedData } from './missing-data.ts'
 import { isRunnable, observedState } from './task.ts'
+import { errorLine } from '../logs/crash-output.ts'
 
 // Crash loop backoff: a task that fails repeatedly is restarted with increasing delays. Swarm
 // restarts such a task every five seconds indefinitely (moby issues 24082, 32158). The backoff is
@@ -97,7 +98,7 @@ export function crashLoopText(
  */
 export function crashText(task: Task): string {
   const container = task.status?.container
-  const last = container?.lastLogLines.at(-1)?.trim() ?? ''
+  const last = errorLine(container?.lastLogLines ?? [])
   const code = container?.exitCode ?? 0
   const what = container?.oomKilled
     ? 'out of memory'

@@ -4,8 +4,8 @@ import { type Node, NodeState, type Task, TaskState } from '../../proto/index.ts
 // the observed state, and the task counts used for spreading depend on the desired state.
 
 /**
- * Label in the `serviceLabels` of a standalone container's task that identifies the container's
- * owner.
+ * Label in a task's `serviceLabels` that identifies the owner of its standalone container, or of
+ * its service if the other labels do not.
  */
 export const OWNER_LABEL = 'skein.owner'
 

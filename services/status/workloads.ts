@@ -30,6 +30,7 @@ import {
 import { isPaused, isPausedManually, isRollback, pauseText } from '../model/update.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
+import { errorExcerpt } from '../logs/crash-output.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
@@ -60,7 +61,7 @@ export function serviceFinding(
       code: 'rollout-stopped',
       message: 'was not started, because its first rollout failed',
       remedy: `fix the cause and deploy again; for details, run: ${remedy}`,
-      output: [...rollout.logLines.slice(-3), rollout.message],
+      output: [...errorExcerpt(rollout.logLines, 3), rollout.message],
     }
   const slots = [...groupBy(tasks.toSorted(byAge), task => task.slot || task.nodeId).values()]
   const stuck = slots.flatMap(slot => slot.filter(task => isStuck(state, task, slot, nowMs)))
@@ -103,7 +104,7 @@ function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Find
       code: 'crash-loop',
       message: `has failed ${task.crashCount} times in a row${exit}`,
       remedy: container?.lastLogLines.length ? `skein logs --tail 20 ${name}` : `skein why ${name}`,
-      output: container?.lastLogLines.length ? container.lastLogLines.slice(-3) : [error],
+      output: container?.lastLogLines.length ? errorExcerpt(container.lastLogLines, 3) : [error],
       sinceMs: previous && appliedAtMs(previous),
       failures: task.crashCount,
     }
@@ -209,7 +210,7 @@ function jobFinding({ runs }: Service, name: string): Finding | undefined {
     code: 'job-failed',
     message: `had a ${isExpired ? 'run that missed its deadline' : `failed run${exitText(last.exitCode || undefined)}`}`,
     remedy: `fix the cause, then run: skein job run ${name}`,
-    output: [last.error, ...last.lastLines.slice(-3)],
+    output: [last.error, ...errorExcerpt(last.lastLines, 3)],
     sinceMs: last.endedAtMs,
   }
 }
@@ -226,7 +227,7 @@ export function containerFinding(
     return undefined
   const details = {
     remedy: `skein why ${shellQuote(displayName(container))}`,
-    output: status.lastLogLines.slice(-3),
+    output: errorExcerpt(status.lastLogLines, 3),
   }
   const { restarts: failures = 0, exitCode, oomKilled } = status.crashLoop ?? {}
   if (failures > 0) {

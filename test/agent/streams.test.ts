@@ -31,6 +31,7 @@ async function ask(
     networks,
     openStream: () => agent,
     task: () => undefined,
+    allTasks: () => [],
   })
   server.serve(request, '10.0.0.1:2377')
   await settle()

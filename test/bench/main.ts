@@ -18,6 +18,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   ingress: async () => (await import('./ingress.ts')).ingressBenchmark,
   saturation: async () => (await import('./saturation.ts')).saturationBenchmark,
   lists: async () => (await import('./lists.ts')).listsBenchmark,
+  logs: async () => (await import('./logs.ts')).logsBenchmark,
   network: async () => (await import('./network.ts')).networkBenchmark,
   'project-files': async () => (await import('./project-files.ts')).projectFilesBenchmark,
   raft: async () => (await import('./raft.ts')).raftBenchmark,

@@ -264,14 +264,16 @@ t.test('plans a Compose file, and reports errors with their line number', async 
   t.equal(store.view(tx => tx.byName('service', 'shop_web')).length, 1)
 })
 
-t.test('logs are filtered before they are sent', async t => {
-  const lines = ['GET /a', 'ERROR <b>', 'error \u001b[31mred', 'GET /b']
+t.test('logs are searched on the nodes, and include removed tasks', async t => {
+  const lines = ['ERROR <b>', 'error \u001b[31mred']
+  const requests: unknown[] = []
   const stream = (
     _service: string,
     _method: string,
-    _request: unknown,
+    request: unknown,
     outlet: ResponseStream<unknown>,
   ): void => {
+    requests.push(request)
     const entries = lines.map((text, at) => ({
       taskId: 't1',
       nodeId: 'm1',
@@ -279,13 +281,14 @@ t.test('logs are filtered before they are sent', async t => {
       timeSubNs: 0,
       stderr: false,
       data: Buffer.from(text),
+      taskName: at === 0 ? 'web.2' : '',
     }))
-    outlet.send({ entries, warning: '' })
+    outlet.send({ entries, warning: '', filtered: true })
     outlet.send({ entries: [], warning: 'node w3 is down' })
     outlet.end()
   }
   const { base, port } = await site(t, { stream })
-  const socket = new WebSocket(`ws://127.0.0.1:${port}/api/logs?of=web&find=error`)
+  const socket = new WebSocket(`ws://127.0.0.1:${port}/api/logs?of=web&stack=shop&find=error`)
   const messages: unknown[] = []
   await new Promise(resolve => {
     socket.on('message', data => messages.push(JSON.parse((data as Buffer).toString())))
@@ -294,16 +297,17 @@ t.test('logs are filtered before they are sent', async t => {
   t.same(messages, [
     {
       lines: [
-        [2, 0, 't1', false, 'ERROR <b>'],
-        [3, 0, 't1', false, 'error \u001b[31mred'],
+        [1, 0, 't1', false, 'ERROR <b>', 'web.2'],
+        [2, 0, 't1', false, 'error \u001b[31mred'],
       ],
     },
     { warning: 'node w3 is down' },
     { end: '' },
   ])
+  t.has(requests, [{ targets: ['web'], stacks: ['shop'], history: true, query: { grep: 'error' } }])
   const file = await fetch(`${base}/api/logs?of=web`)
   t.match(file.headers.get('content-disposition'), /attachment/)
-  t.match(await file.text(), /^1970-01-01T00:00:00.001Z t1 GET \/a\n/)
+  t.match(await file.text(), /^1970-01-01T00:00:00.001Z web.2 ERROR <b>\n/)
 })
 
 t.test('a shell streams bytes in both directions and reports its exit', async t => {

@@ -31,6 +31,7 @@ export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/hosts.test.ts',
   'test/e2e/install.test.ts',
   'test/e2e/run-repeated.test.ts',
+  'test/e2e/logs/ten-updates.test.ts',
 ]
 
 export function isE2e(file: string): boolean {

@@ -81,6 +81,8 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'alert-causes': '10.80.241',
   run: '10.80.177',
   'run-repeated': '10.80.178',
+  logs: '10.80.244',
+  'logs-updates': '10.80.245',
   'sick-node': '10.80.231',
 }
 

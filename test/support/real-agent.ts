@@ -3,7 +3,7 @@
 import Dockerode from 'dockerode'
 import { Registry } from 'prom-client'
 import { DockerExecutor } from '../../agent/executor/docker/executor.ts'
-import { serveLogs } from '../../agent/logs.ts'
+import { serveLogs } from '../../agent/logs/serve.ts'
 import { AgentMetrics } from '../../agent/metrics.ts'
 import { ObjectStore } from '../../agent/objects.ts'
 import { Reporter } from '../../agent/reporter.ts'
@@ -126,7 +126,7 @@ export class RealAgent {
     })
     const { log, executor, worker } = this.#life
     const task = (id: string): Task | undefined => worker.task(id)
-    const deps = { clock: systemClock, log, executor, task }
+    const deps = { clock: systemClock, log, executor, task, allTasks: () => worker.tasks() }
     await serveLogs({ id: 'l', kind: 'logs', logs }, logs, agent, deps)
     await ended
     return lines

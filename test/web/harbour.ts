@@ -13,7 +13,15 @@ import { accessHandlers } from '../../manager/access/handlers.ts'
 import { controlHandlers } from '../../manager/api/control.ts'
 import { explain } from '../../manager/workloads/scheduler/explain.ts'
 import { make } from '../../proto/codec.ts'
-import { type Node, NodeRole, Reachability, type Task, TaskState, v1 } from '../../proto/index.ts'
+import {
+  type LogsRequest,
+  type Node,
+  NodeRole,
+  Reachability,
+  type Task,
+  TaskState,
+  v1,
+} from '../../proto/index.ts'
 import type { Caller, ResponseStream } from '../../proto/service.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { MemoryLog } from '../../runtime/log.ts'
@@ -189,7 +197,7 @@ export class Harbour {
         return (service === 'Access' ? access : answers)[method]?.(request, caller)
       },
       stream: (service, method, request, outlet, caller) => {
-        if (service === 'Logs') this.#logs(outlet)
+        if (service === 'Logs') this.#logs(request as LogsRequest, outlet)
         else control[method]?.(request, outlet, caller)
       },
       docker: async call => {
@@ -331,7 +339,17 @@ export class Harbour {
     })
   }
 
-  #logs(outlet: ResponseStream<unknown>): void {
+  /** A stack's log starts with long lines of a removed task. */
+  #logs({ stacks }: LogsRequest, outlet: ResponseStream<unknown>): void {
+    const history = Array.from({ length: 500 * stacks.length }, (_, at) =>
+      make(v1.LogEntry, {
+        taskId: 'removed',
+        taskName: `${stacks[0]}_old.1`,
+        timeMs: Date.now() - 1_000 + at,
+        data: Buffer.from(`${'a long line '.repeat(60)}${at}`),
+      }),
+    )
+    outlet.send({ entries: history, warning: '' })
     const tasks = this.world.store.view(tx => tx.list('task')).slice(0, 8)
     let number = 0
     const timer = setInterval(() => {
@@ -350,6 +368,7 @@ export class Harbour {
         data,
       }
       outlet.send({
+        filtered: true,
         entries: [entry],
         warning: number === 3 ? 'shop_web.5: node h6 is down, its lines are missing' : '',
       })

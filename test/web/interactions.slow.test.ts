@@ -2,6 +2,7 @@
 // loss of its manager.
 // Method: drive Chromium against an in-process cluster.
 import t, { type Test } from 'tap'
+import { until } from '../support/cluster.ts'
 import { browserFor, type WatchedPage, watchedPage } from './browser.ts'
 import { Harbour, portOf, serveHarbour } from './harbour.ts'
 import { servedHost } from './served.ts'
@@ -229,6 +230,32 @@ t.test('logs distinguish tasks by color and expand the fields of a line', async 
   )
   t.ok(tasks > 2)
   t.equal(new Set(colours).size, Math.min(tasks, 7))
+  t.same(faults, [])
+})
+
+t.test('a stack’s log opens at the newest line, and stays where the user scrolls', async t => {
+  const { page, faults } = await newPage(t)
+  const gap =
+    "(log => log.scrollHeight - log.scrollTop - log.clientHeight)(document.querySelector('.log'))"
+  const moreLines = async (): Promise<void> => {
+    const rows = page.locator('.log > *')
+    await rows.nth((await rows.count()) + 4).waitFor({ state: 'attached' })
+  }
+  await page.goto(`http://${host}/#/stacks/shop`)
+  await page.getByRole('main').getByRole('link', { name: 'Logs', exact: true }).click()
+  await page.getByText('shop_old.1').last().waitFor({ state: 'attached' })
+  await page.getByText('skein logs -f --stack shop').waitFor()
+  await moreLines()
+  await until(
+    async () => (await page.evaluate<number>(gap)) < 2,
+    10_000,
+    () => 'the view is not at the end',
+  )
+  await page.locator('.log').hover()
+  await page.mouse.wheel(0, -1_000)
+  await moreLines()
+  await moreLines()
+  t.ok((await page.evaluate<number>(gap)) > 500)
   t.same(faults, [])
 })
 

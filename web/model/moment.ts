@@ -15,6 +15,9 @@ export function eventsPath(atMs: number | undefined, of = ''): string {
   return atMs === undefined && of === '' ? '/events' : `/events/${at}${filter}`
 }
 
+/** The prefix of a target of the logs page that is a whole stack. */
+export const STACK_TARGET = 'stack:'
+
 /**
  * Returns the path of the logs page for the given services and tasks. The page shows the lines at
  * the given time, or the latest lines by default.

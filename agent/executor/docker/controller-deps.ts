@@ -1,3 +1,4 @@
+import type { Task } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Log } from '../../../runtime/log.ts'
@@ -39,6 +40,8 @@ export interface ControllerDeps extends ContainerCreateDeps {
    */
   readonly outOfMemory: Set<string>
   readonly processes: Pick<Processes, 'hasExited' | 'isRunning'>
+  /** Copies the container's log into the node's archive. */
+  archiveLog?(container: string, task: Task): Promise<void>
   /** The engine's API version. */
   apiVersion(): Promise<string>
   /**

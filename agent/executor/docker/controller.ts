@@ -353,7 +353,8 @@ export class DockerController implements Controller {
     if (this.#hasSubpaths) await this.#deps.subpaths.release(this.#task.id)
   }
 
-  async remove(keepsVolumes = false): Promise<void> {
+  async remove(keepsVolumes = false, latest = this.#task): Promise<void> {
+    await this.#deps.archiveLog?.(this.#name, latest)
     await this.#deps.adapter.remove(this.#name, keepsVolumes)
     this.#deps.outOfMemory.delete(this.#task.id)
     await this.release()

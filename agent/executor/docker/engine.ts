@@ -139,6 +139,7 @@ const CODES: Readonly<Record<number, Code>> = {
   404: 'NotFound',
   409: 'AlreadyExists',
   500: 'Internal',
+  501: 'Unimplemented',
   503: 'Unavailable',
 }
 

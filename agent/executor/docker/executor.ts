@@ -22,6 +22,8 @@ import { UnpackedBundles } from '../../bundles/unpacked.ts'
 import { runTool } from '../../volumes/workspace.ts'
 import { ContainerController } from '../../containers/controller.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
+import type { LogArchive } from '../../logs/archive.ts'
+import { LogCopier } from '../../logs/copy.ts'
 import type { AgentMetrics } from '../../metrics.ts'
 import type { NodeNetworks } from '../../network/types.ts'
 import type { RegistryRateLimits } from '../../../services/docker/images/rate-limits.ts'
@@ -41,8 +43,7 @@ import type {
 import { EngineAdapter, type EngineInfo, graceMsOf } from './adapter.ts'
 import { containerUser } from './container-user.ts'
 import { DockerController } from './controller.ts'
-import { splitFrames } from '../../../services/docker/output-frames.ts'
-import { readLines } from './demux.ts'
+import { archiveLog, containerLines } from './container-logs.ts'
 import { describeNode } from './describe.ts'
 import { Engine } from './engine.ts'
 import { EngineInfoCache } from './engine-facts.ts'
@@ -90,6 +91,8 @@ export interface DockerExecutorDeps extends LoopContext {
   readonly tracker?: ImageTracker
   /** If undefined, containers get the engine's log settings. */
   readonly logSettings?: LogRotationSettings
+  /** If undefined, logs are deleted with their containers. */
+  readonly logArchive?: LogArchive
   /** See TaskImages. */
   readonly claimImage?: ClaimImage
   /** The node's generic resources, as declared by the operator. */
@@ -122,6 +125,7 @@ export class DockerExecutor implements Executor {
   readonly #processes: Processes
   readonly #exits: KernelExits
   readonly #logRotation: LogRotation | undefined
+  readonly #copier: LogCopier | undefined
   readonly #listeners = new Set<ChangeListener>()
 
   constructor(deps: DockerExecutorDeps) {
@@ -129,7 +133,8 @@ export class DockerExecutor implements Executor {
     const engine = new Engine(deps.docker, deps.clock, deps.metrics)
     this.#adapter = new EngineAdapter(engine, deps.clock, deps.metrics.registry)
     this.#facts = new EngineInfoCache(this.#adapter, deps.clock)
-    const { logSettings: settings, log } = deps
+    const { logSettings: settings, logArchive: archive, clock, log } = deps
+    this.#copier = archive && new LogCopier({ archive, clock, log })
     this.#logRotation = settings && new LogRotation({ adapter: this.#adapter, log, settings })
     this.#localNetworks = new LocalNetworks(engine)
     const commands = (this.#networkCommands = deps.networkCommands ?? deps.commands)
@@ -187,6 +192,7 @@ export class DockerExecutor implements Executor {
       processes: this.#processes,
       adapter: this.#adapter,
       logRotation: this.#logRotation,
+      archiveLog: (name: string, latest: Task) => this.archiveLog(name, latest),
       images: this.#images,
       unpacked: this.#unpacked,
       files: this.#files,
@@ -208,10 +214,16 @@ export class DockerExecutor implements Executor {
     return this.#adapter.list(this.#deps.clusterId, this.#deps.nodeId)
   }
 
-  async discard(containerId: string): Promise<void> {
+  /** Call this before removing a container. See archiveLog(). */
+  archiveLog(container: string, task?: Task): Promise<void> {
+    return archiveLog({ adapter: this.#adapter, copier: this.#copier }, container, task)
+  }
+
+  async discard(containerId: string, keepsLog = true): Promise<void> {
     const inspect = await this.#adapter.inspect(containerId)
     if (!inspect) return
     await this.#adapter.stop(containerId, graceMsOf(inspect))
+    if (keepsLog) await this.archiveLog(containerId)
     const isKept = await mayHaveKeptVolumes(markDeps(this.#deps, this.#adapter), inspect)
     await this.#adapter.remove(containerId, isKept)
   }
@@ -304,14 +316,8 @@ export class DockerExecutor implements Executor {
     const name = task.engine ? task.status?.container?.containerId : containerName(task)
     const inspect = name ? await this.#adapter.inspect(name) : undefined
     if (!inspect) throw new StatusError('NotFound', `task ${task.id} has no container on this node`)
-    const { Tty: tty } = inspect.Config
-    const stream = await this.#adapter.logs(inspect.Id, query, signal)
-    try {
-      for await (const line of readLines(splitFrames(stream, tty), tty)) {
-        yield { ...make(v1.LogEntry, { taskId: task.id, nodeId: task.nodeId }), ...line }
-      }
-    } finally {
-      stream.destroy()
-    }
+    const entry = make(v1.LogEntry, { taskId: task.id, nodeId: task.nodeId })
+    for await (const line of containerLines(this.#adapter, inspect, query, signal))
+      yield { ...entry, ...line }
   }
 }

@@ -6,9 +6,12 @@ import { type Code, StatusError, type Reason } from '../../../runtime/errors.ts'
 import type { Observation } from '../types.ts'
 import { isRateLimitMessage } from '../../../services/docker/images/rate-limits.ts'
 import { pluralize } from '../../../services/format/counted.ts'
+import { lastLinesWithError } from '../../../services/logs/crash-output.ts'
 
-/** How many log lines to save from a failed container, and the maximum length of each line. */
-export const LAST_LINES = 20
+/** How many log lines to read from a failed container. A stack trace can be this long. */
+export const LAST_LINES = 200
+/** How many of those lines to save, and the maximum length of each line. */
+const SAVED_LINES = 20
 const MAX_LINE_CHARACTERS = 2_048
 const MIB = 1_048_576
 
@@ -28,13 +31,17 @@ type Inspect = Pick<Dockerode.ContainerInspectInfo, 'Id' | 'State'> & {
  */
 export function containerStatus(inspect: Inspect, lastLines: readonly string[]): ContainerStatus {
   const { State: state } = inspect
+  const hasSucceeded = phaseOf(state.Status) === 'exited' && state.ExitCode === 0
+  const saved = hasSucceeded
+    ? lastLines.slice(-SAVED_LINES)
+    : lastLinesWithError(lastLines, SAVED_LINES)
   return {
     containerId: inspect.Id,
     pid: state.Pid,
     exitCode: state.ExitCode,
     oomKilled: state.OOMKilled,
     signal: phaseOf(state.Status) === 'exited' ? (signalOf(state.ExitCode) ?? '') : '',
-    lastLogLines: lastLines.slice(-LAST_LINES).map(line => line.slice(0, MAX_LINE_CHARACTERS)),
+    lastLogLines: saved.map(line => line.slice(0, MAX_LINE_CHARACTERS)),
     health: healthOf(inspect),
     state: '',
     networkIds: [],

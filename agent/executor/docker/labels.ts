@@ -1,4 +1,5 @@
 import type { Task } from '../../../proto/index.ts'
+import { recordedOwner } from '../../../services/model/compose-project.ts'
 import { taskName } from '../../../services/model/task.ts'
 
 /**
@@ -8,6 +9,8 @@ export const TASK_ID = 'io.skein.task.id'
 export const TASK_NAME = 'io.skein.task.name'
 export const SERVICE_ID = 'io.skein.service.id'
 export const SERVICE_NAME = 'io.skein.service.name'
+/** The stack that may read the log of a service's container after its task is gone. */
+export const OWNER = 'io.skein.owner'
 export const NODE_ID = 'io.skein.node.id'
 export const CLUSTER = 'io.skein.cluster'
 /** The name of the service, on the container of a one-off command. */
@@ -29,6 +32,7 @@ export function containerLabels(task: Task, clusterId: string): Record<string, s
     [TASK_NAME]: taskName(task),
     [SERVICE_ID]: task.serviceId,
     [SERVICE_NAME]: task.serviceName,
+    ...(task.serviceId !== '' && { [OWNER]: recordedOwner(task) }),
     [NODE_ID]: task.nodeId,
     [CLUSTER]: clusterId,
     ...(task.oneOffSource && { [ONE_OFF]: task.oneOffSource.serviceName }),

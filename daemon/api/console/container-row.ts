@@ -5,6 +5,7 @@ import type { Task } from '../../../proto/index.ts'
 import { sanitize } from '../../../runtime/text.ts'
 import { COMPOSE_LABEL, projectOfTask } from '../../../services/model/compose-project.ts'
 import { OWNER_LABEL } from '../../../services/model/task.ts'
+import { errorExcerpt } from '../../../services/logs/crash-output.ts'
 
 /** Limits for the log lines in a row. The container's page shows the full logs. */
 const LINES_MAX = 3
@@ -25,9 +26,9 @@ export function containerFields(task: Task): Partial<ConsoleTaskRow> {
       ports: task.endpoint?.ports ?? [],
       hasRoutes: task.routePorts.length > 0,
       lastExit: exitText(crashLoop ?? { exitCode, oomKilled }),
-      lastLines: lastLogLines
-        .slice(-LINES_MAX)
-        .map(line => sanitize(stripVTControlCharacters(line).slice(0, LINE_CHARACTERS_MAX))),
+      lastLines: errorExcerpt(lastLogLines, LINES_MAX).map(line =>
+        sanitize(stripVTControlCharacters(line).slice(0, LINE_CHARACTERS_MAX)),
+      ),
       project: labels[COMPOSE_LABEL] ?? '',
       composeService: labels['com.docker.compose.service'] ?? '',
       dependsOn: labels['com.docker.compose.depends_on'] ?? '',

@@ -1,37 +1,42 @@
-// Merges and filters the logs of several services and tasks, for display in the console or for
-// download.
+// Relays the logs of services, tasks and stacks, for display in the console or for download.
 import type { LogBatch, LogLine } from '../../../proto/console.ts'
 import { type LogEntry, type LogsMessage, v1 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { onAbort } from '../../../runtime/abort.ts'
 import { hasCode, messageOf } from '../../../runtime/errors.ts'
+import { requireFiltered } from '../../../services/logs/search.ts'
 import { taskName } from '../../../services/model/task.ts'
 import { OutletQueue } from '../docker/swarm/outlet-queue.ts'
 import type { UserCalls } from '../https/site.ts'
 import { controlOf } from './bridge.ts'
 import type { ConsoleSocket } from './sockets.ts'
 
-/** The parsed query string: `?of=web&of=db.1&tail=500&since=…&until=…&find=error&follow`. */
+/** The parsed query string: `?of=web&stack=shop&tail=500&since=…&until=…&find=error&follow`. */
 interface ConsoleLogsQuery {
   readonly targets: readonly string[]
+  readonly stacks: readonly string[]
   readonly tail: number
   readonly sinceMs: number
   /** End of the time range, or 0 for no limit. */
   readonly untilMs: number
   readonly follow: boolean
+  /** True after a reconnect, when the user did not choose `since`. */
+  readonly isResumed: boolean
   /** Only lines that contain this string are returned. The match is case-insensitive. */
-  readonly find: string
+  readonly grep: string
 }
 
 function parseLogsQuery(query: URLSearchParams): ConsoleLogsQuery {
   return {
     targets: query.getAll('of'),
+    stacks: query.getAll('stack'),
     tail: Math.trunc(Number(query.get('tail') ?? -1)) || -1,
     sinceMs: Math.trunc(Number(query.get('since') ?? 0)) || 0,
     untilMs: Math.trunc(Number(query.get('until') ?? 0)) || 0,
     follow: query.has('follow'),
-    find: (query.get('find') ?? '').toLowerCase(),
+    isResumed: query.has('resumed'),
+    grep: query.get('find') ?? '',
   }
 }
 
@@ -74,7 +79,7 @@ export async function* logFile(
     for await (const { entries, warning } of read(calls, request, signal, caller)) {
       const lines = entries.map(entry => {
         const [timeMs, , taskId, , text] = lineOf(entry)
-        return `${new Date(timeMs).toISOString()} ${names.get(taskId) ?? taskId} ${text}\n`
+        return `${new Date(timeMs).toISOString()} ${names.get(taskId) ?? (entry.taskName || taskId)} ${text}\n`
       })
       if (warning !== '') lines.push(`# ${warning}\n`)
       yield Buffer.from(lines.join(''))
@@ -86,27 +91,29 @@ export async function* logFile(
 
 async function* read(
   calls: UserCalls,
-  { targets, find, ...query }: ConsoleLogsQuery,
+  { targets, stacks, isResumed, ...query }: ConsoleLogsQuery,
   signal: AbortSignal,
   caller: Caller,
 ): AsyncGenerator<LogsMessage, void, undefined> {
   const queue = new OutletQueue<LogsMessage>()
   onAbort(signal, () => queue.end())
   const all = make(v1.LogsQuery, { ...query, stdout: true, stderr: true })
-  calls.stream('Logs', 'subscribe', { targets, query: all, resumed: false }, queue, caller)
-  for await (const message of queue) {
-    const entries = find === '' ? message.entries : message.entries.filter(containing(find))
-    if (entries.length > 0 || message.warning !== '') yield { ...message, entries }
+  const request = make(v1.LogsRequest, { targets, stacks, query: all, history: true })
+  calls.stream('Logs', 'subscribe', request, queue, caller)
+  try {
+    for await (const message of queue) {
+      requireFiltered(query.grep, message)
+      const warning = message.warning || (isResumed ? '' : message.notice) || ''
+      if (message.entries.length > 0 || warning !== '') yield { ...message, warning }
+    }
+  } finally {
+    queue.end()
   }
 }
-
-const containing =
-  (text: string) =>
-  (entry: LogEntry): boolean =>
-    textOf(entry).toLowerCase().includes(text)
 
 const textOf = ({ data }: LogEntry): string => Buffer.from(data).toString('utf8')
 
 function lineOf(entry: LogEntry): LogLine {
-  return [entry.timeMs, entry.timeSubNs, entry.taskId, entry.stderr, textOf(entry)]
+  const line = [entry.timeMs, entry.timeSubNs, entry.taskId, entry.stderr, textOf(entry)] as const
+  return entry.taskName ? [...line, entry.taskName] : line
 }

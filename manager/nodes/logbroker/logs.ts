@@ -2,6 +2,7 @@ import type { Registry } from 'prom-client'
 import { ResourcePool } from '../../../runtime/resources.ts'
 import { instruments } from '../../../runtime/instruments.ts'
 import type { HandlersOf } from '../../../proto/service.ts'
+import { resolveHistoryTargets, wantsHistory } from './named-targets.ts'
 import { LogSubscription, type SubscriptionDeps } from './subscription.ts'
 import { resolveTargets } from './targets.ts'
 
@@ -20,7 +21,11 @@ export function logsHandlers(deps: LogsDeps): HandlersOf<'Logs'> {
   const clients = gauge('skein_stream_clients', 'Open live streams', ['kind'])
   return {
     subscribe(request, outlet) {
-      const targets = deps.store.view(tx => resolveTargets(tx, request.targets, request.resumed))
+      const targets = deps.store.view(tx =>
+        wantsHistory(request)
+          ? resolveHistoryTargets(tx, request)
+          : resolveTargets(tx, request.targets, request.resumed),
+      )
       outlet.onEnd(subscriptions.acquire())
       const subscription = new LogSubscription(deps, targets, request.query, outlet, bytes =>
         relayed.inc(bytes),

@@ -1,18 +1,28 @@
-// One reader's log subscription. It opens one stream per node that has matching tasks and merges
-// the lines in order of arrival. A slow reader applies backpressure to the nodes instead of filling
-// the manager's memory. In follow mode, the subscription survives service updates and node
-// failures.
+// One reader's log subscription. If history is requested, it first sends the existing lines in time
+// order. It then opens one stream per node that has matching tasks and merges the lines in order of
+// arrival. A slow reader applies backpressure to the nodes instead of filling the manager's memory.
+// In follow mode, the subscription survives service updates and node failures.
 import { make } from '../../../proto/codec.ts'
-import type { PlainOf } from '../../../proto/codec.ts'
-import { v1, type LogEntry, type LogsQuery } from '../../../proto/index.ts'
+import {
+  v1,
+  type LogEntry,
+  type LogsMessage,
+  type LogsQuery,
+  type Task,
+} from '../../../proto/index.ts'
 import type { ResponseStream } from '../../../proto/service.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { sleep } from '../../../runtime/clock.ts'
+import { StatusError, toStatusError } from '../../../runtime/errors.ts'
+import { TimeSlicer } from '../../../runtime/pace.ts'
 import { LogPositions } from '../../../services/logs/positions.ts'
 import { isInterruption } from '../../../services/logs/resume.ts'
+import { type LineSearch, lineSearch } from '../../../services/logs/search.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import type { Store } from '../../state/store/types.ts'
+import { LogHistory } from './history.ts'
+import type { HistoryTargets } from './named-targets.ts'
 import { NodeStream } from './node-stream.ts'
-import { planLogs, tasksOf, type LogTargets } from './targets.ts'
+import { planLogs, tasksOf, type LogTargets, workloadsOf } from './targets.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
 
 /** Size limits for one message. A smaller batch is sent after FLUSH_MS. */
@@ -26,7 +36,7 @@ const MAX_BUFFERED_BYTES = 16 * 1024 * 1024
 /** Retry interval for broken streams in follow mode. */
 const RETRY_MS = 1_000
 
-type LogsMessage = PlainOf<(typeof v1)['LogsMessage']>
+const EMPTY = make(v1.LogsMessage, {})
 
 export interface SubscriptionDeps extends AgentStreamDeps {
   readonly store: Store
@@ -34,7 +44,7 @@ export interface SubscriptionDeps extends AgentStreamDeps {
 
 export class LogSubscription {
   readonly #deps: SubscriptionDeps
-  readonly #targets: LogTargets
+  readonly #targets: LogTargets | HistoryTargets
   readonly #query: LogsQuery
   readonly #outlet: ResponseStream<LogsMessage>
   readonly #relayed: (bytes: number) => void
@@ -49,6 +59,11 @@ export class LogSubscription {
    * only if a tail was requested.
    */
   #tailed: { readonly taskIds: ReadonlySet<string>; readonly atMs: number } | undefined
+  readonly #search: LineSearch
+  readonly #abort = new AbortController()
+  #history: LogHistory | undefined
+  /** While the history is being sent, all requested tasks that have existed since it began. */
+  #awaiting: Map<string, Task> | undefined
   readonly #warned = new Set<string>()
   #held: LogEntry[] = []
   #heldBytes = 0
@@ -61,12 +76,17 @@ export class LogSubscription {
 
   constructor(
     deps: SubscriptionDeps,
-    targets: LogTargets,
+    targets: LogTargets | HistoryTargets,
     query: LogsQuery | null,
     outlet: ResponseStream<LogsMessage>,
     relayed: (bytes: number) => void,
   ) {
-    const requested = query ?? make(v1.LogsQuery, { tail: -1 })
+    const requested = {
+      ...(query ?? make(v1.LogsQuery, { tail: -1 })),
+      history: false,
+      removed: [],
+    }
+    this.#search = lineSearch(requested.grep)
     const neither = !requested.stdout && !requested.stderr
     this.#deps = deps
     this.#targets = targets
@@ -87,11 +107,42 @@ export class LogSubscription {
         if (batch.reset || concerns) this.#plan()
       })
     }
+    if (!('selectors' in this.#targets)) return this.#plan()
+    this.#sendHistory(this.#targets).catch((error: unknown) => this.#end(toStatusError(error)))
+  }
+
+  async #sendHistory(targets: HistoryTargets): Promise<void> {
+    const { clock, store } = this.#deps
+    const { signal } = this.#abort
+    const awaiting = (this.#awaiting = new Map<string, Task>())
+    this.#plan()
+    this.#history = new LogHistory(this.#deps, targets, this.#query, {
+      signal,
+      warn: warning => this.#warn(warning),
+      notice: notice => this.#outlet.send({ ...EMPTY, notice }),
+    })
+    const isNew = this.#positions.filter()
+    const pace = new TimeSlicer(clock)
+    for await (const entry of this.#history.lines()) {
+      if (!this.#query.follow || isNew(entry)) this.#entry(entry)
+      if (pace.isDue()) await pace.pause()
+      while (this.#paused) await sleep(clock, FLUSH_MS, signal)
+      signal.throwIfAborted()
+    }
+    this.#awaiting = undefined
+    this.#planned = true
+    if (!this.#query.follow || this.#stopped) return this.#endIfDone()
+    for (const { id, nodeId, spec } of awaiting.values()) {
+      // An unreadable log has been reported, and would break the stream of the node's other tasks.
+      if (spec?.logDriver?.name === 'none') this.#covered.add(id)
+      else if (nodeId !== '' && !store.view(tx => tx.get('task', id))) this.#ask(nodeId, [id])
+    }
     this.#plan()
   }
 
   stop(): void {
     this.#stopped = true
+    this.#abort.abort()
     this.#cancelWatch?.()
     this.#cancelFlush?.()
     this.#cancelRetry?.()
@@ -107,16 +158,18 @@ export class LogSubscription {
       const tasks = store.view(tx => tasksOf(tx, this.#targets))
       this.#tailed = { taskIds: new Set(tasks.map(({ id }) => id)), atMs }
     }
-    this.#outlet.send({
-      entries: [],
-      warning: '',
-      start: { targets: [...serviceIds, ...taskIds], atMs },
-    })
+    const names = 'names' in this.#targets ? this.#targets.names : []
+    this.#outlet.send({ ...EMPTY, start: { targets: [...serviceIds, ...taskIds, ...names], atMs } })
   }
 
   /** Requests log streams for the tasks that do not have one yet. */
   #plan(): void {
     if (this.#stopped) return
+    if (this.#awaiting) {
+      for (const task of this.#deps.store.view(tx => tasksOf(tx, this.#targets)))
+        this.#awaiting.set(task.id, task)
+      return
+    }
     const { follow } = this.#query
     const { nodes, warnings } = this.#deps.store.view(tx => planLogs(tx, this.#targets, follow))
     for (const warning of warnings) this.#warn(warning)
@@ -129,23 +182,27 @@ export class LogSubscription {
   }
 
   /** Returns the timestamp from which the task's log lines still need to be sent to the reader. */
-  #sinceMs(taskId: string): number {
+  #sinceMs(nodeId: string, taskId: string): number {
     const { sinceMs, taskSinceMs } = this.#query
     // The `tail` limit applies only to the first request for a task's logs. Later requests fetch
     // all lines written since the first request.
-    const tailedAtMs = this.#planned && this.#tailed?.taskIds.has(taskId) ? this.#tailed.atMs : 0
+    const tailedAtMs =
+      this.#planned && this.#tailed?.taskIds.has(taskId)
+        ? (this.#history?.readAtMs.get(nodeId) ?? this.#tailed.atMs)
+        : 0
     return this.#positions.sinceMs(taskId) ?? taskSinceMs[taskId] ?? Math.max(sinceMs, tailedAtMs)
   }
 
   #ask(nodeId: string, taskIds: readonly string[]): void {
     for (const id of taskIds) this.#covered.add(id)
-    const taskSinceMs = Object.fromEntries(taskIds.map(id => [id, this.#sinceMs(id)]))
+    const taskSinceMs = Object.fromEntries(taskIds.map(id => [id, this.#sinceMs(nodeId, id)]))
     const tail = this.#planned ? -1 : this.#query.tail
     const query = { ...this.#query, taskIds, tail, taskSinceMs }
     const isNew = this.#positions.filter()
     const stream = new NodeStream(this.#deps, nodeId, query, {
       entry: entry => {
-        if (!query.follow || isNew(entry)) this.#entry(entry)
+        // Nodes of the previous release do not filter.
+        if ((!query.follow || isNew(entry)) && this.#search.matches(entry.data)) this.#entry(entry)
       },
       end: error => this.#ended(stream, error),
       lostLeadership: error => this.#end(error),
@@ -189,7 +246,7 @@ export class LogSubscription {
     if (behind) return this.#flushSoon()
     if (this.#held.length > 0) {
       this.#relayed(this.#heldBytes)
-      this.#outlet.send({ entries: this.#held, warning: '', start: null })
+      this.#outlet.send({ ...EMPTY, entries: this.#held, filtered: this.#query.grep !== '' })
       this.#held = []
       this.#heldBytes = 0
     }
@@ -226,7 +283,7 @@ export class LogSubscription {
   #warn(warning: string): void {
     if (this.#warned.has(warning)) return
     this.#warned.add(warning)
-    this.#outlet.send({ entries: [], warning, start: null })
+    this.#outlet.send({ ...EMPTY, warning })
   }
 
   /**
@@ -234,16 +291,17 @@ export class LogSubscription {
    * lines can arrive.
    */
   #endIfDone(): void {
-    if (this.#streams.size > 0 || this.#cancelRetry) return
+    if (this.#streams.size > 0 || this.#cancelRetry || this.#awaiting) return
     if (this.#query.follow && this.#mayComeMore()) return
     if (this.#held.length > 0) return this.#flushSoon()
     this.#end()
   }
 
   #mayComeMore(): boolean {
-    const { serviceIds, taskIds } = this.#targets
+    const { serviceIds, taskIds, stacks } = this.#targets
     return this.#deps.store.view(
       tx =>
+        workloadsOf(tx, stacks).length > 0 ||
         [...serviceIds].some(id => tx.get('service', id) || tx.tasksOfService(id).length > 0) ||
         [...taskIds].some(id => tx.get('task', id) && !this.#covered.has(id)),
     )

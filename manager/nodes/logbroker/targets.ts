@@ -4,6 +4,7 @@ import { NodeState, TaskState, type Node, type Task } from '../../../proto/index
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { isDesired, observedState, taskName } from '../../../services/model/task.ts'
+import { storedOwner } from '../../state/owner.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -11,6 +12,8 @@ import type { ReadTx } from '../../state/store/types.ts'
 export interface LogTargets {
   readonly serviceIds: ReadonlySet<string>
   readonly taskIds: ReadonlySet<string>
+  /** The stacks whose services and containers are requested, including future ones. */
+  readonly stacks: readonly string[]
 }
 
 export interface NodePlan {
@@ -37,12 +40,7 @@ export function resolveTargets(
   references: readonly string[],
   isResumed = false,
 ): LogTargets {
-  if ((references.length === 0 && !isResumed) || references.length > MAX_TARGETS) {
-    throw new StatusError(
-      'InvalidArgument',
-      `logs: specify between 1 and ${MAX_TARGETS} services or tasks (got ${references.length})`,
-    )
-  }
+  requireTargetCount(references.length, isResumed)
   const serviceIds = new Set<string>()
   const taskIds = new Set<string>()
   for (const reference of references) {
@@ -57,7 +55,37 @@ export function resolveTargets(
       }
     }
   }
-  return { serviceIds, taskIds }
+  return { serviceIds, taskIds, stacks: [] }
+}
+
+export function requireTargetCount(count: number, isResumed: boolean): void {
+  if ((count > 0 || isResumed) && count <= MAX_TARGETS) return
+  throw new StatusError(
+    'InvalidArgument',
+    `logs: specify between 1 and ${MAX_TARGETS} services or tasks (got ${count})`,
+  )
+}
+
+export function notFound(reference: string): StatusError {
+  return new StatusError(
+    'NotFound',
+    `service or task ${reference} not found; list services with "skein service ls" and their tasks with "skein service ps SERVICE"`,
+  )
+}
+
+/** Lists the services and standalone containers that belong to the stacks. */
+export function workloadsOf(
+  tx: ReadTx,
+  stacks: readonly string[],
+): readonly { readonly kind: 'service' | 'container'; readonly id: string }[] {
+  if (stacks.length === 0) return []
+  const wanted = new Set(stacks.map(stack => stack.toLowerCase()))
+  return (['service', 'container'] as const).flatMap(kind =>
+    tx
+      .list(kind)
+      .filter(workload => wanted.has(storedOwner(workload).toLowerCase()))
+      .map(({ id }) => ({ kind, id })),
+  )
 }
 
 /** Resolves a task reference, or an ID prefix of a task or service. */
@@ -75,16 +103,21 @@ function resolveTaskOrPrefix(
       serviceIds.add(tx.resolve('service', reference).id)
     } catch (other) {
       if (!hasCode(other, 'NotFound')) throw other
-      throw new StatusError(
-        'NotFound',
-        `service or task ${reference} not found; list services with "skein service ls" and their tasks with "skein service ps SERVICE"`,
-      )
+      throw notFound(reference)
     }
   }
 }
 
-/** Finds the requested tasks that have, or will have, log lines, and groups them by node. */
-export function planLogs(tx: ReadTx, targets: LogTargets, follow: boolean): LogPlan {
+/**
+ * Finds the requested tasks that have, or will have, log lines, and groups them by node.
+ * @param withStarting whether to include tasks that are not running yet
+ */
+export function planLogs(
+  tx: ReadTx,
+  targets: LogTargets,
+  follow: boolean,
+  withStarting = follow,
+): LogPlan {
   const perNode = new Map<string, string[]>()
   const warnings: string[] = []
   for (const task of tasksOf(tx, targets)) {
@@ -95,7 +128,7 @@ export function planLogs(tx: ReadTx, targets: LogTargets, follow: boolean): LogP
       }
       continue
     }
-    if (state < TaskState.RUNNING && !follow) continue
+    if (state < TaskState.RUNNING && !withStarting) continue
     const node = tx.get('node', task.nodeId)
     const reason = unreachableReason(node)
     if (reason !== undefined) {
@@ -111,12 +144,15 @@ export function planLogs(tx: ReadTx, targets: LogTargets, follow: boolean): LogP
   }
 }
 
-export function tasksOf(tx: ReadTx, { serviceIds, taskIds }: LogTargets): readonly Task[] {
+export function tasksOf(tx: ReadTx, { serviceIds, taskIds, stacks }: LogTargets): readonly Task[] {
+  const ofStacks = workloadsOf(tx, stacks).flatMap(({ kind, id }) =>
+    kind === 'service'
+      ? tx.tasksOfService(id)
+      : (tx.get('task', tx.get('container', id)?.taskId ?? '') ?? []),
+  )
   const ofServices = [...serviceIds].flatMap(id => tx.tasksOfService(id))
-  const single = [...taskIds]
-    .map(id => tx.get('task', id))
-    .filter(task => task !== undefined && !serviceIds.has(task.serviceId)) as Task[]
-  return [...ofServices, ...single]
+  const single = [...taskIds].flatMap(id => tx.get('task', id) ?? [])
+  return [...new Map([...ofServices, ...ofStacks, ...single].map(task => [task.id, task])).values()]
 }
 
 /** Returns why a node is unreachable, or undefined if it is reachable. */

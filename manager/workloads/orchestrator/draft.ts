@@ -9,6 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeAvailability, NodeState, TaskState, v1 } from '../../../proto/index.ts'
+import { labelsForTask } from '../../../services/model/compose-project.ts'
 import { monitorMs } from '../../../services/model/monitor.ts'
 import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -213,7 +214,7 @@ export class PlanDraft {
       }),
       spec: this.#withLogDriver(spec),
       oneOffSource: service.oneOff?.source ?? null,
-      serviceLabels: service.spec?.annotations?.labels ?? {},
+      serviceLabels: labelsForTask(service),
       routePorts: routePortsOf(service.spec?.routes ?? []),
       endpoint: {
         spec: service.spec?.endpoint ?? null,

@@ -13,6 +13,7 @@ import { recordRunEnd } from '../schedules/runs.ts'
 import type { PlanDraft } from './draft.ts'
 import { stopDeadlineMs } from '../../../services/model/task-withdrawal.ts'
 import { isStopped, newest, type TaskSlot, wanted } from './slots.ts'
+import { errorExcerpt } from '../../../services/logs/crash-output.ts'
 
 /**
  * The number of trailing output lines that the job history stores for each run, and the maximum
@@ -142,13 +143,13 @@ function resultOf(slots: readonly TaskSlot[], result: JobResult): Partial<JobRun
     .at(-1)
   if (!last) return {}
   const { container, error = '' } = last.status ?? {}
+  const lines = container?.lastLogLines ?? []
+  const kept = container?.exitCode ? errorExcerpt(lines, LINES_KEPT) : lines.slice(-LINES_KEPT)
   return {
     exitCode: container?.exitCode ?? 0,
     error: error.slice(0, LINE_CHARACTERS),
     nodeId: last.nodeId,
-    lastLines: (container?.lastLogLines ?? [])
-      .slice(-LINES_KEPT)
-      .map(line => line.slice(0, LINE_CHARACTERS)),
+    lastLines: kept.map(line => line.slice(0, LINE_CHARACTERS)),
   }
 }
 

@@ -52,6 +52,7 @@ t.test('a minimal task sets only the image, labels and stop timeout', async t =>
       'io.skein.task.name': 'web.1',
       'io.skein.service.id': 's1',
       'io.skein.service.name': 'web',
+      'io.skein.owner': 'web',
       'io.skein.node.id': 'n1',
       'io.skein.cluster': 'c1',
     },

@@ -3,6 +3,7 @@ import type { LogBatch, LogLine } from '../../../proto/console.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { openSocket } from '../../live/socket.ts'
 import { tables, taskTitle } from '../../live/store.ts'
+import { STACK_TARGET } from '../../model/moment.ts'
 import { LogView } from './log-view.ts'
 import './logs.css'
 
@@ -39,8 +40,9 @@ export function LogStream({
   )
 }
 
-/** Returns the display name, such as `web.2`, for a task or service reference. */
+/** Returns the display name, such as `web.2`, for a task, service or stack reference. */
 export function targetName(target: string): string {
+  if (target.startsWith(STACK_TARGET)) return `Stack ${target.slice(STACK_TARGET.length)}`
   const task = tables.task.value.get(target)
   return task ? taskTitle(task) : nameOf(tables.service.value.get(target)) || target
 }
@@ -76,7 +78,7 @@ function follow(
   const open = (): void => {
     const before = new Map(last)
     const firstMs = Number(/since=(\d+)/.exec(query)?.[1] ?? 0)
-    const since = lastMs === 0 ? '' : `&since=${Math.max(firstMs, lastMs - OVERLAP_MS)}`
+    const since = lastMs === 0 ? '' : `&since=${Math.max(firstMs, lastMs - OVERLAP_MS)}&resumed`
     const requested = lastMs === 0 ? query : query.replace(/&?(?:tail|since)=\d+/, '')
     socket = openSocket(`/api/logs?${requested}${since}${isLive ? '&follow' : ''}`)
     socket.onmessage = ({ data }: MessageEvent<string>) => {

@@ -9,6 +9,8 @@ import { foldedFields } from './log-fields.ts'
 const LINES_MAX = 5_000
 /** The view auto-scrolls while the scroll position is within this distance of the bottom. */
 const NEAR_PX = 40
+/** The number of frames without movement after which the rows' heights are final. */
+const SETTLE_FRAMES = 3
 /** The number of CSS classes (`hue0`, `hue1`, ...) that colour task names. */
 const HUES = 7
 
@@ -21,10 +23,22 @@ export class LogView {
   readonly #hues = new Map<string, number>()
   /** The single expandable line that can be reached with the Tab key. */
   #stop: HTMLElement | null = null
+  /** Whether the view stays at the newest line. Only scrolling up ends this. */
+  #isFollowing = true
+  #scrollTop = 0
+  #frame = 0
 
   constructor(list: HTMLElement, nameOf: (taskId: string) => string) {
     this.#list = list
     this.#nameOf = nameOf
+    list.onscroll = () => {
+      const { scrollHeight, scrollTop, clientHeight } = list
+      if (scrollHeight - scrollTop - clientHeight < NEAR_PX) this.#isFollowing = true
+      else if (scrollTop < this.#scrollTop) this.#isFollowing = false
+      this.#scrollTop = scrollTop
+      // The browser's adjustment for dropped rows would look like scrolling up.
+      list.style.overflowAnchor = this.#isFollowing ? 'none' : 'auto'
+    }
   }
 
   clear(): void {
@@ -34,15 +48,13 @@ export class LogView {
 
   /** Inserts lines in timestamp order, which may differ from their arrival order. */
   add(lines: readonly LogLine[]): void {
-    const { scrollHeight, scrollTop, clientHeight } = this.#list
-    const isAtEnd = scrollHeight - scrollTop - clientHeight < NEAR_PX
     for (const line of lines) this.#insert(line[0] + line[1] / 1e6, this.#row(line))
     const excess = this.#times.length - LINES_MAX
     if (excess > 0) {
       this.#times.splice(0, excess)
       for (let n = 0; n < excess; n++) this.#list.firstElementChild?.remove()
     }
-    if (isAtEnd) this.toEnd()
+    this.#keepAtEnd()
   }
 
   /** Inserts a notice that explains why some lines are missing. */
@@ -51,10 +63,23 @@ export class LogView {
     row.className = 'remark'
     row.textContent = text
     this.#insert(Date.now(), row)
+    this.#keepAtEnd()
   }
 
-  toEnd(): void {
-    this.#list.scrollTop = this.#list.scrollHeight
+  /**
+   * A row has an estimated height until it has been displayed, so scrolling to the end moves the
+   * end if lines wrap. Repeat it until the height has settled.
+   */
+  #keepAtEnd(frames = SETTLE_FRAMES): void {
+    cancelAnimationFrame(this.#frame)
+    if (frames === 0) return
+    this.#frame = requestAnimationFrame(() => {
+      if (!this.#isFollowing) return
+      const before = this.#list.scrollTop
+      this.#list.scrollTop = this.#list.scrollHeight
+      this.#scrollTop = this.#list.scrollTop
+      this.#keepAtEnd(this.#scrollTop === before ? frames - 1 : SETTLE_FRAMES)
+    })
   }
 
   #insert(time: number, row: HTMLElement): void {
@@ -64,19 +89,18 @@ export class LogView {
     this.#times.splice(at, 0, time)
   }
 
-  #row([timeMs, , taskId, isError, text]: LogLine): HTMLElement {
+  #row([timeMs, , taskId, isError, text, taskName]: LogLine): HTMLElement {
     const hasFields = fieldsOf(text) !== undefined
     const row = document.createElement(hasFields ? 'div' : 'p')
     if (isError) row.className = 'stderr'
     const line = lineOf(text)
-    row.append(timeOf(timeMs), ' ', this.#name(taskId), ' ')
+    row.append(timeOf(timeMs), ' ', this.#name(taskName ?? this.#nameOf(taskId)), ' ')
     row.append(hasFields ? this.#folded(line, text) : line)
     return row
   }
 
   /** Assigns colours in the order in which tasks appear, so that few tasks share a colour. */
-  #name(taskId: string): HTMLElement {
-    const text = this.#nameOf(taskId)
+  #name(text: string): HTMLElement {
     const hue = this.#hues.get(text) ?? this.#hues.size % HUES
     this.#hues.set(text, hue)
     const name = document.createElement('b')

@@ -1,4 +1,4 @@
-// Streams the logs of several services, tasks and containers, merged and filtered on the manager.
+// Streams the logs of stacks, services, tasks and containers, including removed tasks.
 import { Download, ScrollText } from 'lucide-preact'
 import { useEffect, useState } from 'preact/hooks'
 import { messageOf } from '../../../runtime/errors.ts'
@@ -7,7 +7,8 @@ import { apiResponse } from '../../live/call.ts'
 import { containers } from '../../live/containers.ts'
 import { useCall } from '../../live/query.ts'
 import { services } from '../../live/store.ts'
-import { logsPath, momentOf } from '../../model/moment.ts'
+import { STACK_TARGET, logsPath, momentOf } from '../../model/moment.ts'
+import { projectOfService } from '../../../services/model/compose-project.ts'
 import { clock } from '../../model/time.ts'
 import { Button } from '../../parts/button.tsx'
 import { Command } from '../../parts/command.tsx'
@@ -28,13 +29,14 @@ const PERIODS = [
   [900_000, 'Last 15 minutes'],
   [3_600_000, 'Last 1 hour'],
   [86_400_000, 'Last 1 day'],
+  [604_800_000, 'Last 7 days'],
 ] as const
 
 /** The time range shown before and after the selected time. */
 const AROUND_MS = 5 * 60_000
 
 export interface LogsProps {
-  /** Service or task names or IDs, separated by `+`. */
+  /** Service or task names or IDs, or `stack:NAME`, separated by `+`. */
   readonly of?: string
   /** If set, shows the logs around this time. By default, the view follows the latest lines. */
   readonly at?: string | undefined
@@ -98,7 +100,7 @@ export function Logs({ of = '', at = '' }: LogsProps) {
       ) : (
         <>
           <LogStream query={query} isLive={momentMs === undefined} />
-          <Command line={commandOf(targets, momentMs)} />
+          <Command line={commandOf(targets, find, momentMs)} />
         </>
       )}
     </Page>
@@ -112,7 +114,9 @@ function TargetSelect({
   readonly targets: readonly string[]
   readonly add: (target: string) => void
 }) {
+  const stacks = new Set(services.value.flatMap(({ service }) => projectOfService(service) || []))
   const groups = {
+    Stacks: [...stacks].map(name => [STACK_TARGET + name, name] as const),
     Services: services.value.map(({ name }) => [name, name] as const),
     Containers: containers.value.map(({ task, name }) => [task.id, name] as const),
   }
@@ -141,8 +145,11 @@ function TargetSelect({
   )
 }
 
-function commandOf(targets: readonly string[], momentMs: number | undefined): string {
-  const names = targets.map(shellQuote).join(' ')
+function commandOf(targets: readonly string[], find: string, momentMs: number | undefined): string {
+  const words = targets.map(target => target.replace(STACK_TARGET, ''))
+  if (targets.length === 1 && words[0] !== targets[0]) words.unshift('--stack')
+  if (find !== '') words.unshift('--grep', find)
+  const names = words.map(shellQuote).join(' ')
   if (momentMs === undefined) return `skein logs -f ${names}`
   const [since = '', until = ''] = [momentMs - AROUND_MS, momentMs + AROUND_MS].map(ms =>
     new Date(ms).toISOString(),
@@ -156,18 +163,19 @@ function queryOf(
   periodMs: number,
   momentMs: number | undefined,
 ): string {
-  const query = new URLSearchParams(targets.map(target => ['of', target]))
+  const query = new URLSearchParams(
+    targets.map(target =>
+      target.startsWith(STACK_TARGET)
+        ? ['stack', target.slice(STACK_TARGET.length)]
+        : ['of', target],
+    ),
+  )
+  if (find !== '') query.set('find', find)
   if (momentMs !== undefined) {
-    if (find !== '') query.set('find', find)
     query.set('since', String(momentMs - AROUND_MS))
     query.set('until', String(momentMs + AROUND_MS))
-    return query.toString()
-  }
-  // With a filter, search the last hour instead of only the last 500 lines.
-  const sinceMs = periodMs === 0 && find !== '' ? 3_600_000 : periodMs
-  if (find !== '') query.set('find', find)
-  if (sinceMs === 0) query.set('tail', '500')
-  else query.set('since', String(Date.now() - sinceMs - (Date.now() % 60_000)))
+  } else if (periodMs === 0) query.set('tail', '500')
+  else query.set('since', String(Date.now() - periodMs - (Date.now() % 60_000)))
   return query.toString()
 }
 

@@ -1,6 +1,7 @@
 import { Pencil, Play, RotateCw, ScrollText, Square, Trash2 } from 'lucide-preact'
 import { shellQuote } from '../../../runtime/text.ts'
 import { control } from '../../live/call.ts'
+import { STACK_TARGET, logsPath } from '../../model/moment.ts'
 import { count } from '../../model/text.ts'
 import { Action } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
@@ -8,7 +9,7 @@ import { LinkButton } from '../../parts/button.tsx'
 import type { StackView } from './stack-state.tsx'
 
 export function StackActions({ name, services: own }: StackView) {
-  const logs = `#/logs/${own.map(each => encodeURIComponent(each.name)).join('+')}`
+  const logs = `#${logsPath([STACK_TARGET + name])}`
   const isStopped = own.some(({ service }) => service.stopped)
   return (
     <>

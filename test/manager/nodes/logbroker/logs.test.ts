@@ -115,8 +115,7 @@ const line = (taskId: string, text: string, timeMs = 1): StreamFrame =>
 const end = (error?: { error: string; errorCode: number }): StreamFrame =>
   make(v1.StreamFrame, { end: true, ...error })
 const subscribe = (targets: string[], query: object = {}) => ({
-  targets,
-  resumed: false,
+  ...make(v1.LogsRequest, { targets }),
   query: make(v1.LogsQuery, { tail: -1, stdout: true, stderr: true, ...query }),
 })
 

@@ -3,14 +3,14 @@
 // Method: in virtual time, run serveLogs against an engine that closes each stream after sending
 // the existing lines.
 import t from 'tap'
-import type { Executor } from '../../agent/executor/types.ts'
-import { serveLogs } from '../../agent/logs.ts'
-import { make } from '../../proto/codec.ts'
-import { type LogEntry, type StreamFrame, type Task, TaskState, v1 } from '../../proto/index.ts'
-import { SimClock } from '../../runtime/clock.ts'
-import { duplexPair } from '../../runtime/duplex.ts'
-import { silentLog } from '../../runtime/log.ts'
-import { advance } from './builders.ts'
+import type { Executor } from '../../../agent/executor/types.ts'
+import { serveLogs } from '../../../agent/logs/serve.ts'
+import { make } from '../../../proto/codec.ts'
+import { type LogEntry, type StreamFrame, type Task, TaskState, v1 } from '../../../proto/index.ts'
+import { SimClock } from '../../../runtime/clock.ts'
+import { duplexPair } from '../../../runtime/duplex.ts'
+import { silentLog } from '../../../runtime/log.ts'
+import { advance } from '../builders.ts'
 
 t.test('follows a task’s log from before the task is assigned until it exits', async t => {
   const clock = new SimClock(1_000_000)
@@ -32,7 +32,13 @@ t.test('follows a task’s log from before the task is assigned until it exits',
     if (log || end) got.push(log ? Buffer.from(log.data).toString() : 'end')
   })
   const query = make(v1.LogsQuery, { taskIds: ['t'], follow: true, tail: -1 })
-  const deps = { clock, log: silentLog, executor: { logs } as Executor, task: () => task }
+  const deps = {
+    clock,
+    log: silentLog,
+    executor: { logs } as Executor,
+    task: () => task,
+    allTasks: () => [],
+  }
   const served = serveLogs(make(v1.StreamRequest, { id: 's' }), query, agent, deps)
   await advance(clock, 1_000, 250)
   await reach(TaskState.READY)
