@@ -2,6 +2,7 @@ import type { Registry } from 'prom-client'
 import { make } from '../proto/codec.ts'
 import {
   v1,
+  type AccessLogQuery,
   type EngineCall,
   type StreamRequest,
   type UsageAnswer,
@@ -24,6 +25,12 @@ export interface StreamServerDeps extends LogServerDeps {
   readonly networks: NodeNetworks
   /** The node's HTTP proxy. If undefined, the node serves no routes. */
   readonly proxy?: NodeProxy | undefined
+  /** Sends the proxy's recorded requests. If undefined, such queries are rejected. */
+  readonly accessLog?: (
+    request: StreamRequest,
+    query: AccessLogQuery,
+    stream: AgentFrameStream,
+  ) => Promise<void>
   /** Opens a stream to the manager at `address`, which has requested one. */
   openStream(address: string): AgentFrameStream
   /** Serves an engine request until it completes. If undefined, engine requests are rejected. */
@@ -70,7 +77,7 @@ export class StreamServer {
   }
 
   async #work(request: StreamRequest, stream: AgentFrameStream): Promise<void> {
-    const { engineCall, volumeOrder, usage, networks, proxy } = this.#deps
+    const { engineCall, volumeOrder, usage, networks, proxy, accessLog } = this.#deps
     if (request.kind === 'engine' && engineCall) {
       stream.send(make(v1.StreamFrame, { streamId: request.id }))
       return engineCall(request.engine, stream)
@@ -84,6 +91,8 @@ export class StreamServer {
     }
     if (request.kind === 'proxy' && proxy)
       return reply(request, stream, async () => ({ proxy: await proxy.answer(request.proxy) }))
+    if (request.kind === 'accessLog' && accessLog)
+      return accessLog(request, request.accessLog, stream)
     if (request.kind !== 'network') return rejectRequest(request, stream, UNSUPPORTED)
     return reply(request, stream, async () => ({ network: await networks.answer(request.network) }))
   }

@@ -8,6 +8,7 @@ import { type UnaryCall, clientFor, isRead } from '../proto/grpc.ts'
 import { CALL_TIMEOUT_MS } from '../proto/timeouts.ts'
 import { type CallsOf, type ClientOf, callsOf } from '../proto/handlers.ts'
 import {
+  type AccessLogMessage,
   type BackupChunk,
   type LogsMessage,
   type RestoreResponse,
@@ -41,6 +42,7 @@ const ENTRY_MS = 150_000
 const SLOW_READS: readonly string[] = ['listClusterBackups', 'listVolumeBackups']
 
 export type WatchRequest = Parameters<ClientOf<'Control'>['watch']>[0]
+export type AccessLogRequest = Parameters<ClientOf<'Control'>['readAccessLog']>[0]
 export type LogsRequest = Parameters<ClientOf<'Logs'>['subscribe']>[0]
 
 /** The gRPC services that the daemon exposes on its socket. */
@@ -55,6 +57,7 @@ export interface Api {
    */
   watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage>
   logs(request: LogsRequest, signal: AbortSignal): AsyncIterable<LogsMessage>
+  accessLog(request: AccessLogRequest, signal: AbortSignal): AsyncIterable<AccessLogMessage>
   /**
    * Streams a backup file in chunks. The stream ends or throws under the same conditions as
    * watch().
@@ -124,6 +127,7 @@ export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
     health: unaryCalls('Health', health, scope, deps),
     watch: (request, signal) => streamed(() => control.watch(request), scope, signal),
     logs: (request, signal) => streamed(() => logs.subscribe(request), scope, signal),
+    accessLog: (request, signal) => streamed(() => control.readAccessLog(request), scope, signal),
     backup: (request, signal) => streamed(() => local.backup(request), scope, signal),
     restore: (backup, target) =>
       scope.run(signal => {

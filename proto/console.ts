@@ -2,6 +2,7 @@
 // `web` reads them.
 import type { Code } from '../runtime/errors.ts'
 import type {
+  AccessLogEntry,
   Cluster,
   Config,
   Network,
@@ -245,4 +246,14 @@ export interface OidcRedirect {
   readonly url: string
   /** The login's secrets, which the console stores and returns with the provider's response. */
   readonly attempt: string
+}
+
+/** The response of `GET /api/requests`. */
+export interface RecentRequests {
+  /** Oldest first. */
+  readonly entries: readonly AccessLogEntry[]
+  /** Why requests may be missing. */
+  readonly notes: readonly string[]
+  /** The maximum number of entries. */
+  readonly limit: number
 }

@@ -13,6 +13,7 @@ export const PREVIOUS_RELEASE = { version: '0.3.0', logFormat: 5 } as const
  * error messages use for it.
  */
 export const NEW_FEATURES = {
+  accessLogs: 'access logs',
   alerts: 'alert channels and silences',
   backupDestinations: 'several backup destinations',
   backupSecrets: 'records of the secrets of earlier cluster backups',

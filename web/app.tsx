@@ -38,6 +38,9 @@ const Editor = lazy(() => import('./screens/stacks/editor.tsx').then(screen => s
 const DomainsPage = lazy(() =>
   import('./screens/domains/domains.tsx').then(screen => screen.DomainsPage),
 )
+const RequestsPage = lazy(() =>
+  import('./screens/domains/requests.tsx').then(screen => screen.RequestsPage),
+)
 const Logs = lazy(() => import('./screens/logs/logs.tsx').then(screen => screen.Logs))
 const Containers = lazy(() =>
   import('./screens/containers/containers.tsx').then(screen => screen.Containers),
@@ -122,6 +125,7 @@ function Pages() {
       <Route path="/stacks/:name/edit">{({ name }) => <Editor key={name} stack={name} />}</Route>
       <Route path="/stacks/:name">{({ name }) => <StackPage key={name} name={name} />}</Route>
       <Route path="/domains" component={DomainsPage} />
+      <Route path="/domains/requests" component={RequestsPage} />
       <Route path="/routes" component={DomainsPage} />
       <Route path="/logs">
         <Logs />

@@ -6,7 +6,7 @@ import { parseConstraint } from '../../services/constraint/parse.ts'
 import { isLostNode } from '../../services/model/node.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { formatDuration } from '../../services/resource/parse.ts'
-import { IDLE_TIMEOUT_MS, proxyPorts } from '../../services/routes/settings.ts'
+import { accessLogMode, IDLE_TIMEOUT_MS, proxyPorts } from '../../services/routes/settings.ts'
 import { pretty } from '../output/pretty.ts'
 import { table } from '../output/table.ts'
 
@@ -27,6 +27,7 @@ export interface ProxyReport {
   readonly TrustedProxies: readonly string[]
   readonly ProxyProtocol: readonly string[]
   readonly IdleTimeout: string
+  readonly AccessLog: string
   readonly ReadLabels: boolean
   readonly FloatingAddress: string
   readonly ConsoleHost: string
@@ -56,6 +57,7 @@ export function proxyReport(
     TrustedProxies: settings.trustedProxies,
     ProxyProtocol: settings.proxyProtocolSources,
     IdleTimeout: formatDuration(settings.idleTimeoutMs || IDLE_TIMEOUT_MS),
+    AccessLog: accessLogMode(settings),
     ReadLabels: settings.readLabels,
     FloatingAddress: settings.floatingAddress,
     ConsoleHost: settings.consoleHost,
@@ -107,6 +109,7 @@ function settingsText({ ACME: acme, FloatingAddress: address, ...report }: Proxy
     ['Trusted proxies', report.TrustedProxies.join(', ')],
     ['PROXY protocol', report.ProxyProtocol.join(', ')],
     ['Idle timeout', report.IdleTimeout],
+    ['Access log', report.AccessLog],
     ['Read labels', report.ReadLabels ? 'yes' : 'no'],
     ['Floating address', address && `${address} (held by ${holder})`],
     ['Console host', report.ConsoleHost],

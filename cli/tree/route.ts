@@ -5,6 +5,11 @@ export const ROUTE: CommandGroup = {
   summary: 'inspect the host names and paths that lead to services',
   children: [
     {
+      name: 'logs',
+      summary: 'show the requests that the proxies have recorded',
+      load: () => import('../commands/route/logs.ts'),
+    },
+    {
       name: 'ls',
       summary: 'list routes',
       aliases: ['list'],

@@ -22,6 +22,7 @@ import type { OverlayNetworks } from '../../agent/network/overlay-networks.ts'
 import { newPrivateKey } from '../../agent/network/wireguard/key.ts'
 import { KernelProber } from '../../agent/network/paths/prober.ts'
 import { WireguardKeys } from '../../agent/network/wireguard/keys.ts'
+import { serveRequests } from '../../agent/proxy/serve-requests.ts'
 import type { NodeProxy } from '../../agent/proxy/types.ts'
 import { dockerVolumes } from '../../agent/volumes/engine-volumes.ts'
 import { VolumeLinks } from '../../agent/volumes/links.ts'
@@ -175,6 +176,7 @@ export class AgentRuntime {
     })
     this.#proxy = nodeProxy({
       ...options,
+      archive: this.logArchive,
       isConnected: () => this.agent.status().connected,
       changed: () => this.agent.proxyChanged(),
     })
@@ -209,6 +211,8 @@ export class AgentRuntime {
           bundles,
           tracker,
         }),
+      accessLog: (request, query, stream) =>
+        serveRequests(request, query, stream, { clock, archive: this.logArchive }),
       volumeOrder: this.#volumeOrder(),
       measure: {
         files: systemKernelFiles,

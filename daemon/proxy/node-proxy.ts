@@ -1,8 +1,10 @@
 // Combines HAProxy and the floating address into the node's proxy.
 import { existsSync } from 'node:fs'
+import type { LogArchive } from '../../agent/logs/archive.ts'
 import { FloatingHolder, releaseFloatingAddress } from '../../agent/proxy/floating/holder.ts'
 import { HaproxyProxy } from '../../agent/proxy/haproxy/proxy.ts'
 import { systemHaproxySockets } from '../../agent/proxy/haproxy/socket/sockets.ts'
+import { RequestLog } from '../../agent/proxy/request-log.ts'
 import type { NodeProxy } from '../../agent/proxy/types.ts'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import { make } from '../../proto/codec.ts'
@@ -15,6 +17,7 @@ import { HostHaproxy, proxyDir } from './process.ts'
 
 export interface NodeProxyDeps extends NodeDeps {
   readonly interfaces: () => Interfaces
+  readonly archive: LogArchive
   readonly isConnected: () => boolean
   /** Called when the condition or the applied revision has changed. */
   readonly changed: () => void
@@ -31,7 +34,12 @@ export function nodeProxy(deps: NodeProxyDeps): NodeProxy {
     isConnected,
   })
   const manage = (): HaproxyProxy =>
-    new HaproxyProxy({ ...context, process: haproxyProcess(deps), sockets: systemHaproxySockets })
+    new HaproxyProxy({
+      ...context,
+      process: haproxyProcess(deps),
+      sockets: systemHaproxySockets,
+      requests: new RequestLog(deps.archive, clock),
+    })
   // A node that has never served routes neither looks for HAProxy nor creates its directory.
   let haproxy = existsSync(proxyDir(config.runDir)) ? manage() : undefined
   let revisionWithoutProxy = 0

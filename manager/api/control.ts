@@ -42,6 +42,7 @@ import { explainName, explainPath, checkNetworks } from './network/diagnostics.t
 import { drainNode, planDrain } from './node/drain.ts'
 import { getNode, leaveCluster, listNodes, removeNode, updateNode } from './node/node.ts'
 import { getUsage } from './node/usage.ts'
+import { readAccessLog } from './route/access-log.ts'
 import { getRouteTraffic } from './route/traffic.ts'
 import { rebalance } from './cluster/rebalance.ts'
 import { listRoutes } from './route/list.ts'
@@ -91,6 +92,7 @@ export function controlHandlers(
   shared: ControlDeps & { readonly registry: Registry },
 ): HandlersOf<'Control'> {
   const watches = new ResourcePool(shared.registry, 'watches')
+  const logReaders = new ResourcePool(shared.registry, 'log_subscriptions')
   const uploads = new BundleUploads()
   // Serializes calls that depend on objects they read but do not write (such as the service that
   // owns a port, or the services attached to a network), because the store detects only conflicting
@@ -243,6 +245,10 @@ export function controlHandlers(
 
     getUsage: read(getUsage),
     getRouteTraffic: read(getRouteTraffic),
+    readAccessLog: (request, outlet, caller) => {
+      outlet.onEnd(logReaders.acquire())
+      readAccessLog(shared, request, outlet, caller)
+    },
     listEvents: read((_deps, request, caller) => {
       const { store, clock } = shared
       const principal = store.view(tx => userOf(tx, caller, clock.now()))

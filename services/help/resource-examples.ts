@@ -53,6 +53,10 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
   ],
   'volume rm': [['Remove a volume and its data', 'pgdata']],
   'volume prune': [['Remove all unused volumes, including named volumes', '--all']],
+  'route logs': [
+    ["Follow a site's server errors", '--status 5xx --follow shop.example.com'],
+    ["Show one client's requests of the last hour", '--since 1h --grep 203.0.113.7'],
+  ],
   'route ls': [
     ['List all routes', ''],
     ['List the routes of the shop stack without checking DNS', '--filter target=shop_ --no-dns'],

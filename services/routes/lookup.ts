@@ -36,7 +36,7 @@ export function routesAt<T extends { readonly route: Matchable }>(
   return []
 }
 
-function parseAddress(address: string): { readonly host: string; readonly path?: string } {
+export function parseAddress(address: string): { readonly host: string; readonly path?: string } {
   const text = address.trim().replace(/^(https?|wss?):\/\//i, '')
   const url = URL.canParse(`http://${text}`) ? new URL(`http://${text}`) : undefined
   if (!url)

@@ -7,6 +7,16 @@ export const IDLE_TIMEOUT_MS = 10 * 60_000
 /** The path on which every proxy reports its health to external load balancers, for any host. */
 export const HEALTH_PATH = '/.well-known/skein/health'
 
+export const ACCESS_LOG_MODES = ['all', 'errors', 'off'] as const
+export type AccessLogMode = (typeof ACCESS_LOG_MODES)[number]
+
+/** Returns which requests are logged, according to the proxy's settings or a route table. */
+export function accessLogMode(
+  settings: { readonly accessLog: string } | null | undefined,
+): AccessLogMode {
+  return ACCESS_LOG_MODES.find(mode => mode === settings?.accessLog) ?? 'errors'
+}
+
 export function proxyPorts(cluster: Cluster | undefined): {
   readonly httpPort: number
   readonly httpsPort: number

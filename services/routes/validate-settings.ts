@@ -7,7 +7,7 @@ import { type FailValidation, within } from '../spec/check.ts'
 import { hostNameProblem } from './hosts.ts'
 import { normalizeHost } from './address.ts'
 import { normalizeCidr } from './normalize.ts'
-import { HTTPS_PORT, HTTP_PORT } from './settings.ts'
+import { ACCESS_LOG_MODES, HTTPS_PORT, HTTP_PORT } from './settings.ts'
 
 const MAX_PORT = 65_535
 const MAX_ENTRIES = 1_000
@@ -25,6 +25,7 @@ export function normalizeProxySettings({ acme, ...settings }: ProxySettings): Pr
     constraints: unique(settings.constraints, text => text.trim()),
     proxyProtocolSources: unique(settings.proxyProtocolSources, normalizeCidr),
     trustedProxies: unique(settings.trustedProxies, normalizeCidr),
+    accessLog: settings.accessLog.trim().toLowerCase(),
     floatingAddress: settings.floatingAddress.trim(),
     consoleHost: normalizeHost(settings.consoleHost),
     acme: acme && {
@@ -50,6 +51,8 @@ export function validateProxySettings(settings: ProxySettings, fail: FailValidat
     fail('ports', `the HTTP and HTTPS ports must be different (both are ${httpPort || HTTP_PORT})`)
   if (idleTimeoutMs !== 0 && (idleTimeoutMs < MIN_IDLE_MS || idleTimeoutMs > MAX_IDLE_MS))
     fail('idle timeout', 'must be between 1s and 576h, or 0s for the default')
+  if (!['', ...ACCESS_LOG_MODES].includes(settings.accessLog))
+    fail('access log', 'must be all, errors or off')
   const isUnicast =
     tryIpToNumber(floatingAddress) !== undefined && !NOT_UNICAST.test(floatingAddress)
   if (floatingAddress !== '' && !isUnicast)

@@ -1,29 +1,32 @@
 // Compares Skein's proxy with Traefik. Both run on the three nodes of one cluster, have the same
 // 1,000 routes, and forward to the same tasks.
 import { spawn } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ensurePackages } from '../lab/install.ts'
-import type { Host, Lab } from '../lab/lab.ts'
+import type { Lab } from '../lab/lab.ts'
 import { createServer, storeServer } from '../load/server-service.ts'
 import { Cluster } from '../support/cluster.ts'
+import { accessLogCost } from './ingress/access-log.ts'
+import {
+  cpuSeconds,
+  HTTPS_PORT,
+  listenerPid,
+  PROTOCOLS,
+  REQUESTS,
+  sendRequests,
+} from './ingress/requests.ts'
 import { startTraefik, TRAEFIK_PORT, type Traefik } from './ingress/traefik.ts'
 import type { Benchmark, Row } from './report.ts'
-import { processTree, ticksOf } from './rest/processes.ts'
 import { onLab } from './system.ts'
 import { atMost, rateVsPeer } from './targets.ts'
 
 const SERVICES = 10
 const ROUTES_PER_SERVICE = 100
 const CHANGES_PER_ROUND = 10
-const REQUESTS = 30_000
-const TICKS_PER_SECOND = 100
-const HTTPS_PORT = 443
 /** The pause before each change, in which the systems finish the previous one. */
 const SETTLE_MS = 1_000
-const PROTOCOLS = { 'HTTP/1.1': ['--h1', '--clients=32'], 'HTTP/2': ['--clients=4', '-m8'] }
 
 interface Setup {
   readonly cluster: Cluster
@@ -34,8 +37,9 @@ interface Setup {
   readonly untilServed: (name: string, port: number) => Promise<void>
 }
 
-export const ingressBenchmark: Benchmark = async ({ rounds, log }) => {
+export const ingressBenchmark: Benchmark = async ({ rounds, only, log }) => {
   await ensurePackages(['haproxy', 'nghttp2-client'], log)
+  if (only === 'access-log') return onLab(lab => accessLogCost(lab, rounds, log), log, 1)
   return onLab(async lab => {
     const poller = startPoller(lab)
     try {
@@ -110,27 +114,6 @@ async function throughput(
     rows.push({ what, unit: '/s', ...measured, target: rateVsPeer(2, 1) })
   }
   return rows
-}
-
-async function sendRequests(lab: Lab, address: string, flags: readonly string[]): Promise<void> {
-  const argv = ['h2load', `--requests=${REQUESTS}`, `--connect-to=${address}`, ...flags]
-  const { stdout } = await lab.client.exec([...argv, 'https://s0.web0.test/'], {
-    timeoutMs: 300_000,
-  })
-  if (!stdout.includes(`status codes: ${REQUESTS} 2xx`)) throw new Error(`h2load: ${stdout}`)
-}
-
-async function listenerPid(host: Host, port: number): Promise<number> {
-  const { stdout } = await host.exec(['ss', '-Hltnp', `sport = :${port}`])
-  const pid = Number(/pid=(\d+)/.exec(stdout)?.[1])
-  // Return HAProxy's master process, whose children are the workers.
-  const parent = Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1])
-  const nameOf = (each: number): string => readFileSync(`/proc/${each}/comm`, 'utf8')
-  return nameOf(parent) === nameOf(pid) ? parent : pid
-}
-
-function cpuSeconds(pid: number): number {
-  return processTree(pid).reduce((sum, each) => sum + ticksOf(each).own, 0) / TICKS_PER_SECOND
 }
 
 /**

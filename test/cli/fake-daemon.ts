@@ -10,6 +10,7 @@ import {
   type ExplainPathResponse,
   type Network,
   type Node,
+  type ReadAccessLogRequest,
   type Service,
   type ServiceSpec,
   type Task,
@@ -55,6 +56,11 @@ export class FakeDaemon {
   explained: InitOf<typeof v1.Explanation> | undefined
   traced: ExplainPathResponse | undefined
   traffic: InitOf<typeof v1.GetRouteTrafficResponse> = {}
+  /** The messages of an access log stream, and whether it then fails with Unavailable. */
+  accessLog: (request: ReadAccessLogRequest) => {
+    readonly messages: readonly InitOf<typeof v1.AccessLogMessage>[]
+    readonly isBroken?: boolean
+  } = () => ({ messages: [] })
   /** The chunks of a backup. */
   backup: readonly Uint8Array[] = []
   /**
@@ -180,6 +186,12 @@ export class FakeDaemon {
       explainName: this.#answer('explainName', () => this.named ?? {}),
       explainPath: this.#answer('explainPath', () => this.traced ?? {}),
       getRouteTraffic: this.#answer('getRouteTraffic', () => this.traffic),
+      readAccessLog: call => {
+        const { messages, isBroken } = this.accessLog(call.request)
+        for (const message of messages) call.write(message)
+        if (isBroken) call.emit('error', { code: grpc.status.UNAVAILABLE, details: 'no leader' })
+        else call.end()
+      },
       listNetworks: this.#answer('listNetworks', () => ({ networks: this.networks })),
       listSecrets: this.#answer('listSecrets', () => ({ secrets: [] })),
       listConfigs: this.#answer('listConfigs', () => ({ configs: this.configs })),

@@ -104,6 +104,31 @@ t.test('reverts a healthy canary that responds with status 500', async t => {
   t.match(stdout, /^skein_\w+\{.*route="shop\.test".*5xx.*\} [1-9]/m)
 })
 
+t.test("route logs shows the canary's failed requests, and then all requests", async t => {
+  const failed = await skein(`route logs --status 500 --tail 1 ${SITE}`)
+  t.match(failed, /^\S+Z [\d.]+ [A-Z]+ \/\S* 500 \d+B \d+ms [\w.]+$/)
+  const [rootPem, url] = [publicRoot, `https://${PUBLIC_SITE}/index.html?token=secret`]
+  const recorded = async (): Promise<readonly { Time: string; Node: string }[]> =>
+    (await skein(`route logs --format json --status 2xx ${PUBLIC_SITE}`))
+      .split('\n')
+      .flatMap(line => (line === '' ? [] : [JSON.parse(line) as { Time: string; Node: string }]))
+  t.strictSame(await recorded(), [])
+  await skein('proxy update --access-log all')
+  const requests = await until(
+    async () => {
+      for (const node of lab.hosts) await statusOf(lab, { url, node, rootPem })
+      const found = await recorded()
+      return new Set(found.map(({ Node }) => Node)).size === 3 && found
+    },
+    30_000,
+    () => skein('route logs --tail 10'),
+  )
+  const times = requests.map(({ Time }) => Time)
+  t.strictSame(times, times.toSorted())
+  t.has(requests[0], { Client: lab.client.address, Path: '/index.html', Route: PUBLIC_SITE })
+  t.match(requests[0], { Task: /^site_web\./ })
+})
+
 t.test('routes containers by their Traefik labels and VIRTUAL_HOST', async t => {
   const rootPem = await skein('certificate authority')
   const run = async (...flags: string[]): Promise<void> => {

@@ -4,6 +4,7 @@ import type {
   ComposeDeployRequest,
   ContainerLaunch,
   PastRevision,
+  RecentRequests,
   ConsoleErrorResponse,
   ServiceActivity,
   StackFiles,
@@ -31,6 +32,7 @@ interface Responses {
   readonly '/api/oidc': { readonly login: string }
   readonly '/api/session': WhoAmIResponse & { readonly pass?: string }
   readonly [object: `/api/history/${string}`]: readonly PastRevision[]
+  readonly [query: `/api/requests?${string}`]: RecentRequests
   readonly [stack: `/api/stack/${string}`]: StackFiles
 }
 

@@ -7,6 +7,7 @@ import { control } from '../live/call.ts'
 import { usePoll } from '../live/poll.ts'
 import { routePauseMs } from '../model/routes.ts'
 import { Alert } from './alert.tsx'
+import { Allowed } from './allowed.tsx'
 import { amountColumn } from './amount-column.ts'
 import { Loading } from './loading.tsx'
 import { Name } from './name.tsx'
@@ -36,6 +37,19 @@ const essential = (column: Column<RouteTraffic>): Column<RouteTraffic> => ({
   isExtra: false,
 })
 
+function RequestsLink({ routeId }: RouteTraffic) {
+  return (
+    <Allowed right="logs" stacks="any">
+      <a
+        href={`#/domains/requests?route=${encodeURIComponent(routeId)}`}
+        title={`Show the requests for ${routeId}`}
+      >
+        Requests
+      </a>
+    </Allowed>
+  )
+}
+
 const COLUMNS: readonly Column<RouteTraffic>[] = [
   { head: 'Route', cell: ({ routeId }) => <Name>{routeId}</Name>, sort: ({ routeId }) => routeId },
   essential(amountColumn('Requests/s', row => row.requestsPerMinute, perSecond)),
@@ -44,6 +58,7 @@ const COLUMNS: readonly Column<RouteTraffic>[] = [
   essential(timeColumn('Mean time', 'meanResponseMs')),
   timeColumn('Longest', 'maxResponseMs'),
   { head: 'Responses', cell: responsesText, className: 'words' },
+  { head: 'Log', cell: row => <RequestsLink {...row} /> },
 ]
 
 /** Shows the traffic of the given workloads' routes, or of all routes if none are given. */

@@ -3,12 +3,14 @@ import { join } from 'node:path'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
+import type { RequestLog } from '../request-log.ts'
 import { SpacedAttempts } from './attempts.ts'
 import type { RejectedCertificate } from './certificates.ts'
 import { RouteLedger } from './counters.ts'
 import { HaproxyDirectory } from './directory.ts'
 import { type HaproxyLayout, hasSameConfig } from './layout.ts'
 import { fallbackOf } from './plan/certificates.ts'
+import { RequestRecorder } from './recorder.ts'
 import { awaitWorker, findWorker, reloadWorker } from './socket/master.ts'
 import type { HaproxySockets } from './socket/sockets.ts'
 import { CONFIG_FILE, type HaproxyHost, type HaproxyPlan, type HaproxyProcess } from './types.ts'
@@ -26,6 +28,7 @@ export interface HaproxyProxyDeps extends LoopContext {
   readonly process: HaproxyProcess
   readonly fs: Fs
   readonly sockets: HaproxySockets
+  readonly requests: RequestLog
   /** Called whenever appliedRevision() or condition() changes. */
   changed(): void
 }
@@ -46,6 +49,7 @@ export type HaproxyStatus =
 
 export class HaproxyInstance {
   readonly ledger: RouteLedger
+  readonly recorder: RequestRecorder
   readonly #deps: HaproxyProxyDeps
   readonly #host: HaproxyHost
   readonly #directory: HaproxyDirectory
@@ -65,6 +69,7 @@ export class HaproxyInstance {
     this.#starts = new SpacedAttempts(deps)
     this.#reloads = new SpacedAttempts(deps)
     this.ledger = new RouteLedger(deps.clock)
+    this.recorder = new RequestRecorder(deps, host.dir)
   }
 
   /** Reads the files that a previous agent has left, if any. */
@@ -158,6 +163,8 @@ export class HaproxyInstance {
   }
 
   async #update(wanted: HaproxyLayout): Promise<HaproxyStatus> {
+    // A replaced worker exits with its unread requests, unless it is already being read.
+    this.#record(wanted)
     const isBroken = !this.#layout || this.#failedChanges >= FAILURES_BEFORE_RELOAD
     const isOutdated =
       !this.#layout ||
@@ -172,10 +179,15 @@ export class HaproxyInstance {
       : undefined
     if (!this.#layout || !this.#worker)
       throw new StatusError('Unavailable', reloadFailure ?? 'HAProxy has an unknown configuration')
+    if (isReloadDue) this.#record(wanted)
     const plan = await this.#apply(this.#worker, this.#layout, wanted.plan)
     const rejected = [...this.#worker.rejectedCertificates.values()]
     const isReloadPending = isOutdated && !isReloadDue
     return { kind: 'applied', plan, rejected, isReloadPending, reloadFailure }
+  }
+
+  #record({ plan }: HaproxyLayout): void {
+    if (this.#worker) this.recorder.update(this.#worker.id, plan)
   }
 
   async #apply(

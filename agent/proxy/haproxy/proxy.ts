@@ -88,8 +88,9 @@ export class HaproxyProxy implements NodeProxy {
     }
   }
 
-  stop(): Promise<void> {
-    return this.#loop.stop()
+  async stop(): Promise<void> {
+    await this.#loop.stop()
+    await this.#instance?.recorder.stop()
   }
 
   async #pass(): Promise<void> {
@@ -101,6 +102,7 @@ export class HaproxyProxy implements NodeProxy {
 
   async #shutDown(state: ProxyState): Promise<void> {
     await this.#deps.process.stop()
+    await this.#instance?.recorder.stop()
     this.#instance = this.#wanted = this.#inForce = undefined
     this.#mayExist = this.#state !== state
     this.#publish(state.revision, null)

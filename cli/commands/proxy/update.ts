@@ -1,8 +1,9 @@
 import { Command } from 'commander'
 import type { ProxySettings } from '../../../proto/index.ts'
 import { normalizeCidr } from '../../../services/routes/normalize.ts'
+import { ACCESS_LOG_MODES } from '../../../services/routes/settings.ts'
 import type { CommandContext } from '../../context.ts'
-import { noSettings } from '../../failure.ts'
+import { noSettings, usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import type { MutableMessage } from '../../spec/draft.ts'
 import { Flags, flagOf } from '../../spec/flags.ts'
@@ -32,6 +33,7 @@ export function command(context: CommandContext): Command {
     )
     .option('--proxy-protocol-rm <cidr>', 'remove a PROXY protocol source (repeatable)', collect)
     .option('--idle-timeout <duration>', 'close connections that are idle this long (default: 10m)')
+    .option('--access-log <mode>', 'requests to record: all, errors or off (default: errors)')
     .option(
       '--read-labels [on]',
       'derive routes from Traefik labels and VIRTUAL_HOST (true or false)',
@@ -68,9 +70,16 @@ function edit(settings: MutableMessage<ProxySettings>, flags: Flags): void {
   settings.httpPort = flags.number('httpPort', 1, MAX_PORT) ?? settings.httpPort
   settings.httpsPort = flags.number('httpsPort', 1, MAX_PORT) ?? settings.httpsPort
   settings.idleTimeoutMs = flags.durationMs('idleTimeout') ?? settings.idleTimeoutMs
+  settings.accessLog = accessLogOf(flags) ?? settings.accessLog
   settings.readLabels = flags.toggle('readLabels') ?? settings.readLabels
   settings.floatingAddress = flags.text('floatingAddress') ?? settings.floatingAddress
   settings.consoleHost = flags.text('consoleHost') ?? settings.consoleHost
+}
+
+function accessLogOf(flags: Flags): string | undefined {
+  const mode = flags.text('accessLog')?.trim().toLowerCase()
+  if (mode === undefined || ACCESS_LOG_MODES.some(known => known === mode)) return mode
+  throw usage(`invalid --access-log ${JSON.stringify(mode)}: expected all, errors or off`)
 }
 
 function editedList(

@@ -35,6 +35,7 @@ import { listHistory } from './history.ts'
 import { logFile, showLogs } from './logs.ts'
 import { checkNetworks } from './network-check.ts'
 import { assetOf, pageOf, pagesDirectory } from './pages.ts'
+import { recentRequests } from './requests.ts'
 import { openShell } from './shell.ts'
 import { ConsoleSocketServer } from './sockets.ts'
 import { deployText } from './stack.ts'
@@ -147,6 +148,7 @@ export function routesOf({
       headers: { 'Content-Disposition': 'attachment; filename="skein.log"' },
       stream: logFile(calls, query, signal, caller),
     }),
+    'GET /api/requests': json((call, caller) => recentRequests(calls, call, caller)),
     'GET /api/day': json((_call, caller) => days.activityFor(caller)),
     'GET /api/history/{kind}/{name}': json((call, caller) =>
       listHistory(context(call, caller), call.params),

@@ -154,6 +154,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.connectContainer': rule(OPERATORS, ['deploy', 'container and network']),
   'Control.disconnectContainer': rule(OPERATORS, ['deploy', 'container and network']),
   'Control.getUsage': rule(OPERATORS, ['view', 'tasks and service']),
+  'Control.readAccessLog': rule(OPERATORS, ['logs', 'contents']),
   'Control.getRouteTraffic': rule(OPERATORS, ['view', 'contents']),
   'Control.listEvents': rule(OPERATORS, ['view', 'contents']),
   'Control.watch': rule(OPERATORS, ['view', 'watched service']),

@@ -32,7 +32,10 @@ export function admitProxySettings(
   const before = cluster.spec?.proxy ?? null
   if (!requested || equal(requested, before)) return before
   if (requested.proxyProtocolSources.length > 0) requireFeature(tx, 'proxyProtocol')
-  const settings = normalizeProxySettings(requested)
+  if (requested.accessLog !== '') requireFeature(tx, 'accessLogs')
+  // A client of an earlier release must not turn access logs back on by omitting the field.
+  const accessLog = requested.accessLog || (before?.accessLog ?? '')
+  const settings = normalizeProxySettings({ ...requested, accessLog })
   validateProxySettings(settings, fail)
   const current = Object.values(proxyPorts(cluster))
   for (const port of [settings.httpPort || HTTP_PORT, settings.httpsPort || HTTPS_PORT])

@@ -41,6 +41,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       id,
       ownerId: workload.id,
       ownerName: workload.name,
+      stack: workload.owner,
       peerIds: peers.map(peer => peer.id).sort(),
       ...withAuthOwner({ ...route, certificate: [] }, workload, authStack),
     }

@@ -48,6 +48,7 @@ function frameOf(tx: ReadTx, hasRoutes: boolean): ProxyFrame {
     ...proxyPorts(cluster),
     trustedProxies: trustedProxies ?? [],
     proxyProtocolSources: cluster?.spec?.proxy?.proxyProtocolSources ?? [],
+    accessLog: cluster?.spec?.proxy?.accessLog ?? '',
     idleTimeoutMs: idleTimeoutMs || IDLE_TIMEOUT_MS,
     challenges: cluster ? [clusterProbe(cluster.id), ...challenges] : challenges,
     floatingAddress: cluster?.floating?.address ?? '',

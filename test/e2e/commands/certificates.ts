@@ -6,7 +6,7 @@ const ACME = '--email ops@example.test --directory https://127.0.0.1:14000/dir'
 
 export const CERTIFICATES: readonly CommandScenario[] = [
   scenario('proxy update', async c => {
-    await c.ok(`--console-host ${HOST} --idle-timeout 2m`, /^Proxy updated/)
+    await c.ok(`--console-host ${HOST} --idle-timeout 2m --access-log errors`, /^Proxy updated/)
     await c.fails('--http-port 443', /must be different/)
     await c.misused('', /no settings/)
   }),

@@ -1,6 +1,13 @@
 import { type CommandScenario, scenario } from './scenario.ts'
 
 export const ROUTES: readonly CommandScenario[] = [
+  scenario('route logs', async c => {
+    await c.ok(
+      '--status 5xx --since 1h other.localhost',
+      /no route currently matches other.localhost/,
+    )
+    await c.misused('--status bad', /such as 5xx/)
+  }),
   scenario('route ls', async c => {
     await c.ok('', /^ROUTE +TARGET +STATE +READY +NODES +DNS +CERTIFICATE\n/)
     await c.failsWithoutDaemon()

@@ -56,6 +56,7 @@ export const CONSOLE_DRILLS: readonly Drill[] = [
   page('GET /assets/{file}', { rest: ({ fixtures }) => fixtures.asset.replace('assets/', '') }),
   page('POST /api/call/{method+}', { rest: 'Control/listServices', body: {} }),
   page('GET /api/logs', { rest: `?of=${BASE}&tail=2` }),
+  page('GET /api/requests'),
   page('GET /api/day'),
   page('GET /api/history/{kind}/{name}', { rest: `service/${BASE}` }),
   page('GET /api/networks/check'),

@@ -115,6 +115,7 @@ export const RPC_CALLS: readonly Drill[] = [
     targets: [BASE],
     query: { follow: true, stdout: true, tail: -1 },
   }),
+  stream('Control.readAccessLog', 'positions', { follow: true, tail: 1 }),
   stream('Local.backup', 'data', {}, local),
   stream(
     'Engines.call',

@@ -1,6 +1,7 @@
 // The rules that apply a route's record (see routes.ts). They run in the route's backend, so that
 // the responses which they generate are counted for the route.
 import { HTTPS_PORT } from '../../../../services/routes/settings.ts'
+import type { AccessLogRules } from './access-log.ts'
 import { HOST } from './frontend-rules.ts'
 import { LAST_RESORTS_MAP, ROUTES_MAP } from './names.ts'
 import { pageReply } from './pages.ts'
@@ -8,7 +9,7 @@ import { pageReply } from './pages.ts'
 /** `use-server` is not allowed in a defaults section, so every backend repeats this rule. */
 export const STICKY_RULE = 'use-server %[var(txn.server)] if { var(txn.server) -m found }'
 
-export function backendRules(dir: string, httpsPort: number): string {
+export function backendRules(dir: string, httpsPort: number, log: AccessLogRules): string {
   const field = (index: number): string => `var(txn.route),field(${index},:)`
   const port = httpsPort === HTTPS_PORT ? '' : `:${httpsPort}`
   const redirect = 'http-request redirect code 308 location'
@@ -25,7 +26,7 @@ export function backendRules(dir: string, httpsPort: number): string {
 
   http-request return ${pageReply(dir, 'closed')} if { ${field(3)} -m str closed }
   http-request return ${pageReply(dir, 'no-certificate')} if is_plain { ${field(2)} -m str pending }
-  ${redirect} https://%[${field(5)}]${port}%[pathq] if is_plain is_redirect { ${field(2)} -m str upgrade }
+${log.success(`is_plain { ${field(2)} -m str upgrade }`)}  ${redirect} https://%[${field(5)}]${port}%[pathq] if is_plain is_redirect { ${field(2)} -m str upgrade }
   ${redirect} https://%[${HOST}]${port}%[pathq] if is_plain { ${field(2)} -m str upgrade }
 
   http-request set-var(req.client_hex) req.hdr_ip(x-real-ip),hex if has_policy
@@ -36,7 +37,7 @@ export function backendRules(dir: string, httpsPort: number): string {
   http-request return ${pageReply(dir, 'too-large')} if { var(txn.verdict) -m str too-large }
   http-request use-service lua.reply if { var(txn.verdict) -m str reply }
   http-request return ${pageReply(dir, 'closed')} if has_policy !{ var(txn.verdict) -m str pass }
-  ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%[req.fhdr(host),regsub('^[^:]*',)]%[pathq]" if is_redirect
+${log.success('is_redirect')}  ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%[req.fhdr(host),regsub('^[^:]*',)]%[pathq]" if is_redirect
 
   http-request lua.wait_for_server if has_no_server
   http-request set-var(txn.server) be_name,map(${dir}/${LAST_RESORTS_MAP}) if has_no_server

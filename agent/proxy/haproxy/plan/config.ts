@@ -1,9 +1,15 @@
-// Writes HAProxy's configuration, which depends only on the host, the ports, the idle timeout and
-// the number of backends.
+// Writes HAProxy's configuration, which depends only on the host, the ports, the idle timeout,
+// the access log's mode and the number of backends.
 import type { ProxyFrame } from '../../../../proto/index.ts'
 import { isPort } from '../../../../services/model/port.ts'
-import { HTTP_PORT, HTTPS_PORT, IDLE_TIMEOUT_MS } from '../../../../services/routes/settings.ts'
+import {
+  accessLogMode,
+  HTTP_PORT,
+  HTTPS_PORT,
+  IDLE_TIMEOUT_MS,
+} from '../../../../services/routes/settings.ts'
 import { CERTIFICATE_LIST_FILE, type HaproxyHost, RUNTIME_SOCKET } from '../types.ts'
+import { accessLogRules, RING_SECTION } from './access-log.ts'
 import { backendRules, STICKY_RULE } from './backend-rules.ts'
 import { frontendRules } from './frontend-rules.ts'
 import { luaScript } from './lua/script.ts'
@@ -30,6 +36,7 @@ export function configOf(
     frame.idleTimeoutMs > 0 ? frame.idleTimeoutMs : IDLE_TIMEOUT_MS,
     MAX_TIMEOUT_MS,
   )
+  const log = accessLogRules(accessLogMode(frame), host.dir)
   let backends = ''
   for (let index = 0; index < backendCount; index++)
     backends += `backend ${backendName(index)} from routes\n  ${STICKY_RULE}\n`
@@ -37,6 +44,7 @@ export function configOf(
 # Directory: ${host.dir}
 # Static files: ${digestOf([luaScript(), ...PAGE_FILES.values()].join(''))}
 ${globalSection(host)}
+${RING_SECTION}
 defaults common
 ${commonDefaults(host.dir, idleMs)}
 frontend web from common
@@ -48,7 +56,7 @@ ${binds(host, ports, hasFallback)}
   clitcpka-idle 60s
   clitcpka-intvl 15s
   clitcpka-cnt 8
-${frontendRules(host.dir)}
+${frontendRules(host.dir, log)}
 ${successors(host.dir)}
 ${authRelay(host)}
 defaults routes
@@ -59,7 +67,7 @@ ${commonDefaults(host.dir, idleMs)}
   retries 3
   option redispatch 1
   retry-on conn-failure empty-response
-${backendRules(host.dir, ports.https)}
+${log.backend}${backendRules(host.dir, ports.https, log)}
 ${backends}`
 }
 

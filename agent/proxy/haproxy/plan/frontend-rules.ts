@@ -1,5 +1,6 @@
 // The rules that run for every request: they identify the client and select the route.
 import { HEALTH_PATH } from '../../../../services/routes/settings.ts'
+import type { AccessLogRules } from './access-log.ts'
 import {
   CHALLENGES_MAP,
   CONDITIONS_ACL,
@@ -23,12 +24,12 @@ export const HOST = 'req.fhdr(host),field(1,:),rtrim(.),lower'
  * Sets these variables for the backend: txn.scheme, txn.key (the lookup key that matched) and
  * txn.route (the record). X-Real-Ip always has the client's address afterwards.
  */
-export function frontendRules(dir: string): string {
+export function frontendRules(dir: string, log: AccessLogRules): string {
   return `  tcp-request connection expect-proxy layer4 if { src -m ip -f ${dir}/${PROXY_PROTOCOL_ACL} }
-  # A replaced worker leaves the request unchanged for its successor.
+${log.frontend}  # A replaced worker leaves the request unchanged for its successor.
   http-request set-var(txn.handover) so_name if { stopping }
   http-request allow if { var(txn.handover) -m found }
-${ownResponses(dir)}
+${ownResponses(dir, log)}
 ${directHeaders(dir)}
 ${exactHostSelection(dir)}
   # Most requests need no further rules, and each rule that is evaluated costs time.
@@ -40,13 +41,14 @@ ${remainingSelection(dir)}
 `
 }
 
-function ownResponses(dir: string): string {
+function ownResponses(dir: string, log: AccessLogRules): string {
   const text = 'content-type text/plain hdr cache-control no-store'
   const keyAuthorization = `path,bytes(${CHALLENGE_PATH.length}),map_str(${dir}/${CHALLENGES_MAP})`
+  const isChallenge = `{ path_beg ${CHALLENGE_PATH} } { ${keyAuthorization} -m found }`
   return `  acl is_health path ${HEALTH_PATH}
   http-request return status 503 ${text} string "draining\\n" if is_health { str(draining) -m str -f ${dir}/${CONDITIONS_ACL} }
   http-request return status 200 ${text} string "ok\\n" if is_health
-  http-request return status 200 ${text} lf-string %[${keyAuthorization}] if { path_beg ${CHALLENGE_PATH} } { ${keyAuthorization} -m found }`
+${log.success(isChallenge)}  http-request return status 200 ${text} lf-string %[${keyAuthorization}] if ${isChallenge}`
 }
 
 function trustedProxies(dir: string): string {
@@ -83,6 +85,7 @@ function proxiedHeaders(dir: string): string {
     (_, index) => `%[req.fhdr(x-forwarded-for,${index - hops.length}),concat(', ')]`,
   )
   return `${hops.join('\n')}
+  http-request set-var(txn.client) req.hdr_ip(x-real-ip) if is_proxied
   http-request set-var(txn.scheme) str(https) if is_proxied { req.hdr(x-forwarded-proto,1) -i https wss }
   http-request set-header x-forwarded-for "${chain.join('')}%[src]" if is_proxied
   http-request add-header x-forwarded-proto %[so_name] unless { req.fhdr(x-forwarded-proto) -m found }

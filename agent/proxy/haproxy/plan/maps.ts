@@ -2,6 +2,7 @@
 import { type EndpointEntry, EndpointState, type ProxyFrame } from '../../../../proto/index.ts'
 import { isPort } from '../../../../services/model/port.ts'
 import type { HaproxyMap, HaproxyPlan } from '../types.ts'
+import { originOf } from './access-log.ts'
 import { addressRange } from './addresses.ts'
 import {
   AUTH_SERVERS_MAP,
@@ -9,6 +10,7 @@ import {
   CHALLENGES_MAP,
   CONDITIONS_ACL,
   LAST_RESORTS_MAP,
+  ORIGINS_MAP,
   POLICIES_MAP,
   PROXY_PROTOCOL_ACL,
   ROUTES_MAP,
@@ -53,9 +55,20 @@ export function planMaps(
     file(LAST_RESORTS_MAP, 'map', lastResortsOf(backends)),
     file(AWAITED_MAP, 'map', new Map([...awaitedBackends(backends, endpoints), ...auth.awaited])),
     file(POLICIES_MAP, 'map', new Map(routes.flatMap(({ policy }) => policy.chunks))),
+    file(ORIGINS_MAP, 'map', originEntries(routes, backends)),
     file(ROUTES_MAP, 'map', routing),
   ])
   return reuseMap(maps, previous)
+}
+
+function originEntries(routes: MapSources['routes'], backends: MapSources['backends']): Entries {
+  const origins = new Map(routes.map(({ entry }) => [entry.id, originOf(entry)]))
+  const entries = new Map<string, string>()
+  for (const [name, { routeId }] of backends) {
+    const origin = origins.get(routeId)
+    if (origin !== undefined) entries.set(name, origin)
+  }
+  return entries
 }
 
 function cidrEntries(cidrs: readonly string[]): Entries {

@@ -63,6 +63,24 @@ export async function reloadWorker(
   })
 }
 
+/** Returns the pids of the replaced workers that are still finishing their connections. */
+export async function listOldWorkers(
+  deps: HaproxyConnectionDeps,
+  dir: string,
+): Promise<readonly string[]> {
+  const [, section = ''] =
+    /^# old workers\n([^#]*)/m.exec(await askMaster(deps, dir, 'show proc')) ?? []
+  return section.match(/^\d+/gm) ?? []
+}
+
+/** Runs a command in any worker. Only the current one has a socket of its own. */
+export const askWorker = (
+  deps: HaproxyConnectionDeps,
+  dir: string,
+  pid: string,
+  text: string,
+): Promise<string> => askMaster(deps, dir, `@!${pid} ${text}`)
+
 const askMaster = (deps: HaproxyConnectionDeps, dir: string, text: string): Promise<string> =>
   HaproxyConnection.use(deps, join(dir, MASTER_SOCKET), connection => connection.finish(text))
 

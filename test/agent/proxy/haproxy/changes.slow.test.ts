@@ -183,7 +183,7 @@ for (const version of HAPROXY_VERSIONS) {
     await timed('add a route', { routes, endpoints: [...endpoints, endpoint] })
     t.strictSame(
       proxy.written.map(path => basename(path)),
-      ['haproxy.cfg', 'routes.map', 'layout.json'],
+      ['haproxy.cfg', 'origins.map', 'routes.map', 'layout.json'],
     )
     t.equal(await post(proxy, 'new.test'), '200 new')
     t.equal(await post(proxy, 's999.test'), '200 new')

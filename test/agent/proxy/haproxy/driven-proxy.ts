@@ -3,8 +3,10 @@ import { randomInt } from 'node:crypto'
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import type { Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
+import { LogArchive } from '../../../../agent/logs/archive.ts'
 import { CHECK_INTERVAL_MS, HaproxyProxy } from '../../../../agent/proxy/haproxy/proxy.ts'
 import { DELETE_AFTER_MS } from '../../../../agent/proxy/haproxy/retired.ts'
 import { systemHaproxySockets } from '../../../../agent/proxy/haproxy/socket/sockets.ts'
@@ -13,12 +15,14 @@ import {
   MASTER_SOCKET,
   RUNTIME_SOCKET,
 } from '../../../../agent/proxy/haproxy/types.ts'
+import { RequestLog } from '../../../../agent/proxy/request-log.ts'
 import { hostCommands } from '../../../../agent/tools/commands.ts'
 import { HostHaproxy, proxyDir } from '../../../../daemon/proxy/process.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type ProxyAnswer, v1 } from '../../../../proto/index.ts'
 import { type Clock, sleep, systemClock } from '../../../../runtime/clock.ts'
 import { systemFs } from '../../../../runtime/fs.ts'
+import { systemLargeFiles } from '../../../../runtime/large-files.ts'
 import { MemoryLog } from '../../../../runtime/log.ts'
 import { systemPrivateFiles } from '../../../../runtime/private-files.ts'
 import { systemRandom } from '../../../../runtime/random.ts'
@@ -71,6 +75,9 @@ export class DrivenProxy {
   binaryStamp = 'original'
   inspections = 0
   proxy: HaproxyProxy
+  archive!: LogArchive
+  readonly #sockets = new Set<Duplex>()
+  readonly #archives: LogArchive[] = []
   #revision = 0
 
   constructor(t: Test, program: string) {
@@ -96,6 +103,7 @@ export class DrivenProxy {
     this.proxy = this.startAgent()
     t.teardown(async () => {
       await this.proxy.stop()
+      for (const archive of this.#archives) await archive.stop()
       await host.stop()
       rmSync(root, { recursive: true })
     })
@@ -111,16 +119,40 @@ export class DrivenProxy {
       this.written.push(path)
       return systemFs.write(path, data, mode)
     }
+    const context = { clock: this.clock, random: systemRandom, log: this.log }
+    this.archive = new LogArchive({
+      ...context,
+      fs: systemFs,
+      largeFiles: systemLargeFiles,
+      directory: join(this.dir, '../logs'),
+      retentionMs: 3_600_000,
+      maxBytes: 2 ** 26,
+      isUnderPressure: () => false,
+    })
+    this.#archives.push(this.archive)
+    const connect = (path: string): Duplex => {
+      const socket = systemHaproxySockets.connect(path)
+      this.#sockets.add(socket.on('close', () => this.#sockets.delete(socket)))
+      return socket
+    }
     this.proxy = new HaproxyProxy({
-      clock: this.clock,
-      random: systemRandom,
-      log: this.log,
+      ...context,
+      requests: new RequestLog(this.archive, this.clock),
       process: this.process,
       fs: { ...systemFs, write },
-      sockets: systemHaproxySockets,
+      sockets: { ...systemHaproxySockets, connect },
       changed: () => undefined,
     })
     return this.proxy
+  }
+
+  /** Makes the open connections return no data until the returned function is called. */
+  stallReaders(): () => void {
+    const stalled = [...this.#sockets].map(socket => ({ socket, read: socket.read.bind(socket) }))
+    for (const { socket } of stalled) socket.read = () => null
+    return () => {
+      for (const { socket, read } of stalled) Object.assign(socket, { read }).emit('readable')
+    }
   }
 
   /** Sends a state, and returns its revision. */

@@ -54,7 +54,7 @@ export const METHOD_ACCESS = byEntry({
     Control.listStacks, Control.listStackRevisions, Control.getStackSource, Control.listVolumes
     Control.getContainer, Control.listContainers, Control.listEvents, Control.watch`,
   exec: 'Control.createOneOff, Control.startOneOff, Control.waitOneOff',
-  logs: 'Logs.subscribe',
+  logs: 'Logs.subscribe, Control.readAccessLog',
   deploy: `
     Control.createService, Control.updateService, Control.removeService, Control.runJob
     Control.decideRollout, Control.pauseUpdate, Control.pinRevision
@@ -150,7 +150,7 @@ export const CONSOLE_ACCESS = byEntry({
   view: `
     GET /api/stream, GET /api/day, GET /api/history/{kind}/{name}, GET /api/stack/{name}
     GET /api/docker/{path+}`,
-  logs: 'GET /api/logs, WS /api/logs',
+  logs: 'GET /api/logs, WS /api/logs, GET /api/requests',
   deploy: 'POST /api/stack, POST /api/containers',
   exec: 'WS /api/shell',
   images: 'POST /api/docker/{path+}, DELETE /api/docker/{path+}',

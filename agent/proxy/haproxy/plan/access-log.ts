@@ -1,0 +1,105 @@
+// Makes HAProxy log requests to a ring buffer in the worker's memory, and parses those lines.
+import type { RouteEntry } from '../../../../proto/index.ts'
+import { memoized } from '../../../../runtime/collections.ts'
+import type { LoggedRequest } from '../../../../services/routes/requests.ts'
+import { type AccessLogMode, HEALTH_PATH } from '../../../../services/routes/settings.ts'
+import type { RequestOrigin } from '../../request-log.ts'
+import { hexOf, ORIGINS_MAP } from './names.ts'
+
+export const RING_NAME = 'requests'
+/** Holds about 20,000 requests while the agent is not reading. */
+export const RING_BYTES = 4 * 1024 * 1024
+/** Fits the longest origin, host and path. HAProxy keeps 1,024 bytes of the request line. */
+export const MAX_LINE_BYTES = 12_288
+
+/** The fields of a line, separated by tabs. HAProxy escapes the bytes that the client chose. */
+const FIELDS = [
+  '%[date(0,us)]',
+  '%[var(txn.origin)]',
+  '%s',
+  '%ST',
+  '%B',
+  '%Ta',
+  '%[var(txn.client)]',
+  '%ci',
+  '%HM',
+  '%[capture.req.hdr(0),json(ascii)]',
+  '%HPO',
+]
+
+/** Returns "STACK:ROUTE" in hexadecimal, which is logged because backends are reused. */
+export const originOf = memoized(({ stack, id }: RouteEntry) => `${hexOf(stack)}:${hexOf(id)}`)
+
+export function parseOrigin(origin: string): RequestOrigin {
+  const [stack = '', routeId = ''] = origin
+    .split(':')
+    .map(hex => Buffer.from(hex, 'hex').toString())
+  return { stack, routeId }
+}
+
+export interface RingRequest extends Omit<LoggedRequest, 'taskId' | 'routeId'> {
+  /** When the response ended, in microseconds. */
+  readonly timeUs: number
+  readonly origin: string
+  readonly server: string
+}
+
+/** Returns undefined for HAProxy's other messages, such as failed TLS handshakes. */
+export function parseRingLine(line: string): RingRequest | undefined {
+  const fields = line.split('\t')
+  const timeUs = Number(fields[0])
+  if (fields.length !== FIELDS.length || !(timeUs > 0)) return undefined
+  const text = (at: number): string =>
+    fields[at] === '-' || fields[at] === '<BADREQ>' ? '' : (fields[at] ?? '')
+  const count = (at: number): number => Math.max(0, Number(fields[at]) || 0)
+  return {
+    timeUs,
+    origin: text(1),
+    server: text(2),
+    status: count(3),
+    bytes: count(4),
+    durationMs: count(5),
+    client: text(6) || text(7),
+    method: text(8),
+    host: text(9)
+      .replace(/\.?(:\d*)?$/, '')
+      .toLowerCase(),
+    // HAProxy writes an escaped byte as #XX.
+    path: text(10).replaceAll('#', '%'),
+  }
+}
+
+/** The ring exists in every mode, so that the agent can read it from any worker. */
+export const RING_SECTION = `ring ${RING_NAME}
+  format raw
+  maxlen ${MAX_LINE_BYTES}
+  size ${RING_BYTES}
+`
+
+/** The parts of the configuration that depend on the mode. Each is empty or ends with a newline. */
+export interface AccessLogRules {
+  readonly frontend: string
+  readonly backend: string
+  /** Returns a rule that omits the proxy's own successful responses, unless all are logged. */
+  success(condition: string): string
+}
+
+export function accessLogRules(mode: AccessLogMode, dir: string): AccessLogRules {
+  const origin = `be_name,map(${dir}/${ORIGINS_MAP})`
+  // HAProxy loads only the maps that its configuration refers to. An unused ACL costs nothing.
+  if (mode === 'off')
+    return { frontend: '', backend: `  acl has_origin ${origin} -m found\n`, success: () => '' }
+  const onlyErrors = (rule: string): string => (mode === 'errors' ? `  ${rule}\n` : '')
+  return {
+    frontend: `  log ring@${RING_NAME} len ${MAX_LINE_BYTES} format raw local0
+  log-format "${FIELDS.join(String.raw`\t`)}"
+  option dontlognull
+  capture request header host len 255
+  # The successor logs the requests that are handed over to it.
+  http-request set-log-level silent if { stopping } || { path ${HEALTH_PATH} }
+${onlyErrors('http-response set-log-level silent if { status lt 400 }')}`,
+    backend: `  http-request set-var(txn.origin) ${origin}\n`,
+    // Before HAProxy 2.8, no rule can change the log level after the proxy itself has responded.
+    success: condition => onlyErrors(`http-request set-log-level silent if ${condition}`),
+  }
+}

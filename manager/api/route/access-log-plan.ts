@@ -1,0 +1,70 @@
+// Decides which nodes are asked for their requests, and what the reader is told about the rest.
+import { type Node, NodeState, type ReadAccessLogRequest } from '../../../proto/index.ts'
+import { supports } from '../../../proto/log-format.ts'
+import type { Caller } from '../../../proto/service.ts'
+import { isConnected } from '../../../services/model/node.ts'
+import { ALL_STACKS } from '../../../services/model/permissions.ts'
+import { accessLogMode } from '../../../services/routes/settings.ts'
+import { userOf } from '../../access/principal.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { nodeStatuses } from './nodes.ts'
+import { visibleRoutes } from './select.ts'
+
+const MODE_NOTICES = {
+  all: [],
+  errors: [
+    'successful requests are not being recorded; to record them, run: skein proxy update --access-log all',
+  ],
+  off: [
+    'requests are not being recorded; to record failed ones, run: skein proxy update --access-log errors',
+  ],
+} as const
+
+export interface AccessLogPlan {
+  readonly nodes: readonly { readonly nodeId: string; readonly name: string }[]
+  /** The patterns of the stacks whose requests the caller may read. */
+  readonly owners: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+/** @param isHistory whether to include the nodes that do not serve routes, but may have done so */
+export function planAccessLog(
+  tx: ReadTx,
+  caller: Caller,
+  nowMs: number,
+  isHistory: boolean,
+): AccessLogPlan {
+  const grants = userOf(tx, caller, nowMs)?.rights.grants
+  const owners = grants?.flatMap(({ rights, stacks }) => (rights.includes('logs') ? stacks : []))
+  const nodes: AccessLogPlan['nodes'][number][] = []
+  const warnings: string[] = []
+  for (const { nodeId, name, state } of nodeStatuses(tx)) {
+    const reason = unavailableReason(tx.get('node', nodeId))
+    if (state === 'excluded' && (reason || !isHistory)) continue
+    if (reason) warnings.push(`the requests of node ${name} are unavailable because it ${reason}`)
+    else nodes.push({ nodeId, name })
+  }
+  return { nodes, owners: owners ?? [ALL_STACKS], warnings }
+}
+
+function unavailableReason(node: Node | undefined): string | undefined {
+  if (!node || !isConnected(node))
+    return node?.status?.state === NodeState.DOWN ? 'is down' : 'is not connected'
+  return supports(node.description, 'accessLogs')
+    ? undefined
+    : 'runs an earlier release, which records none'
+}
+
+export function accessLogNotices(
+  tx: ReadTx,
+  { address }: ReadAccessLogRequest,
+  caller: Caller,
+  nowMs: number,
+): readonly string[] {
+  const isUnrouted =
+    address !== '' && visibleRoutes(tx, { address, ownerIds: [] }, caller, nowMs).length === 0
+  return [
+    ...(isUnrouted ? [`no route currently matches ${address.trim()}`] : []),
+    ...MODE_NOTICES[accessLogMode(tx.cluster().spec?.proxy)],
+  ]
+}
