@@ -18,7 +18,7 @@ export interface History {
   readonly found: readonly string[]
   readonly lines: AsyncIterable<LogEntry>
   /** Describes the lines that are not retained. */
-  gaps(): Promise<Pick<LogsReport, 'oldestMs' | 'notices'>>
+  readonly gaps: () => Promise<Pick<LogsReport, 'oldestMs' | 'notices'>>
 }
 
 function selects({ serviceId, stack, name, owners }: LogSelector, label: SegmentLabel): boolean {

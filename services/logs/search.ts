@@ -7,7 +7,7 @@ export interface LineSearch {
   /** The text to find, in lower case. */
   readonly needle: string
   /** Decodes bytes to lower-case text in which to look for the needle. Keeps every newline. */
-  fold(data: Uint8Array): string
+  readonly fold: (data: Uint8Array) => string
   matches(data: Uint8Array): boolean
 }
 

@@ -40,6 +40,14 @@ A stack can run 20 [one-off commands](../workloads/run.md) at a time, and keeps 
 Concurrent large requests are read one at a time, because each uses several times its size in a manager's memory. A request that has to wait
 for more than 5 seconds is rejected with \`Unavailable\`. The rejected request has no effect, so it is safe to retry.
 
+## Log archive
+| quantity | limit |
+|---|---|
+| text of \`skein logs --grep\` | 1,000 characters |
+| [archived logs](../operations/logs.md#how-long-logs-are-kept) of one service on a node; older ones are deleted | 1,000 tasks |
+| files in a node's log archive; older ones are deleted | 10,000 |
+| time that the removal of a container waits for the copy of its log | 60 s |
+
 ## Compose files
 Unless a limit mentions a single file, it applies to all files of a deploy combined.
 

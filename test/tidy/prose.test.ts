@@ -16,6 +16,7 @@ const SOURCES = ['agent', 'cli', 'daemon', 'manager', 'proto', 'runtime', 'servi
  */
 const EXCEPTIONS = {
   'the previous release': ['services/model/released-messages.ts'],
+  "users' programs": ['services/logs/crash-output.ts'],
   'the engine or a registry': [
     'agent/disk/engine-storage.ts',
     'agent/disk/mentions.ts',

@@ -40,7 +40,10 @@ t.test('a role reads the archives of its own stack only, even if a name is reuse
   const create = (text: string): string[] => [
     ...'service create --name shop_web --stop-signal SIGKILL --update-monitor 200ms'.split(' '),
     ...(text.includes('bank') ? ['--label', 'com.docker.stack.namespace=bank'] : []),
-    ...[IMAGE, 'sh', '-c', `echo ${text}; echo other; exec sleep 1000`],
+    IMAGE,
+    'sh',
+    '-c',
+    `echo ${text}; echo other; exec sleep 1000`,
   ]
   const remove = async (): Promise<void> => {
     await skein('service', 'rm', 'shop_web')
