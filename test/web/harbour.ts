@@ -30,6 +30,7 @@ import { World, aDescription } from '../manager/world.ts'
 import { documentContext, documents } from '../support/documents.ts'
 import {
   EMPTY_INTERNET,
+  requestsResponse,
   RUNNING_PROXY,
   storeFailingCertificate,
   trafficResponse,
@@ -167,14 +168,12 @@ export class Harbour {
       random,
       log: this.log,
       nodeId: () => 'h1',
-      openStream: async (nodeId, request) =>
-        request.kind === 'proxy'
-          ? trafficResponse(request)
-          : usageResponse(
-              nodeId,
-              request,
-              store.view(tx => tx.list('task')),
-            ),
+      openStream: async (nodeId, request) => {
+        if (request.kind === 'proxy') return trafficResponse(request)
+        if (request.kind === 'accessLog') return requestsResponse(request)
+        const tasks = store.view(tx => tx.list('task'))
+        return usageResponse(nodeId, request, tasks)
+      },
       internet: EMPTY_INTERNET,
       alerts: { send: async () => 'HTTP 200 ok', consoleAddress: '' },
       explain: (tx, task) => explain(task, tx, clock.now()),

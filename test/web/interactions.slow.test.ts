@@ -40,6 +40,8 @@ t.test('routes show their target, certificate problems and traffic', async t => 
   await traffic.getByRole('cell', { name: '14 ms' }).first().waitFor()
   await traffic.getByRole('link', { name: 'Requests' }).first().click()
   await page.getByText('Successful requests are not being recorded').waitFor()
+  await page.getByText('/<img/src=x>').first().waitFor()
+  t.equal(await page.locator('img').count(), 0)
   await page.goBack()
   await routes.getByRole('link', { name: 'site_front:8080' }).first().click()
   await page.getByRole('heading', { name: 'site_front', exact: true }).waitFor()

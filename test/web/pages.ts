@@ -39,6 +39,7 @@ export function pagesOf(harbour: Harbour): readonly ConsolePage[] {
     ['/stacks/shop', 'Volumes and backups'],
     ['/stacks/shop/edit', 'This file is hidden'],
     ['/domains', 'are not included'],
+    ['/domains/requests', 'POST shop.example.com/cart'],
     ['/services/site_front', 'renewal failing'],
     ['/logs', 'Logs'],
     ['/logs/shop_web+shop_api', 'GET /cart'],

@@ -34,6 +34,21 @@ export function trafficResponse({ id }: StreamRequest): Duplex<StreamFrame, Stre
   return manager
 }
 
+/** Builds a node's recorded requests, one of which has markup in its path. */
+export function requestsResponse({ id }: StreamRequest): Duplex<StreamFrame, StreamFrame> {
+  const [manager, agent] = duplexPair<StreamFrame, StreamFrame>()
+  const lines = [
+    '203.0.113.7 POST /cart 502 512 14 x0e8lwjyy4uw shop.example.com shop.example.com',
+    `198.51.100.4 GET /<img/src=x>${'/long'.repeat(20)} 404 1890 3 - shop.example.com shop.example.com`,
+  ]
+  for (const [at, line] of lines.entries()) {
+    const log = { timeMs: STARTED_MS + at * 1_000, data: Buffer.from(line) }
+    agent.send(make(v1.StreamFrame, { streamId: id, log }))
+  }
+  agent.send(make(v1.StreamFrame, { streamId: id, end: true }))
+  return manager
+}
+
 /** Stores a certificate for shop.example.com whose renewal failed with `error`. */
 export function storeFailingCertificate(tx: Tx, error: string): void {
   const certificate = make(v1.SiteCertificate, {
