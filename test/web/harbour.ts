@@ -22,6 +22,7 @@ import {
   TaskState,
   v1,
 } from '../../proto/index.ts'
+import { LOG_FORMAT } from '../../proto/log-format.ts'
 import type { Caller, ResponseStream } from '../../proto/service.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { MemoryLog } from '../../runtime/log.ts'
@@ -386,7 +387,12 @@ export function asMember(node: Node, at: number): Node {
       annotations: { labels },
       role: isManager ? NodeRole.MANAGER : NodeRole.WORKER,
     }),
-    description: make(v1.NodeDescription, { ...aDescription(node.id), proxy: RUNNING_PROXY }),
+    description: make(v1.NodeDescription, {
+      ...aDescription(node.id),
+      proxy: RUNNING_PROXY,
+      // The other nodes run the previous release, which records no requests.
+      ...(at === 4 && { logFormat: LOG_FORMAT }),
+    }),
     role: isManager ? NodeRole.MANAGER : NodeRole.WORKER,
     manager: isManager
       ? make(v1.ManagerStatus, {

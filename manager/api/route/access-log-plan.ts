@@ -2,6 +2,8 @@
 import { type Node, NodeState, type ReadAccessLogRequest } from '../../../proto/index.ts'
 import { supports } from '../../../proto/log-format.ts'
 import type { Caller } from '../../../proto/service.ts'
+import { addTo } from '../../../runtime/collections.ts'
+import { namesText } from '../../../services/format/counted.ts'
 import { isConnected } from '../../../services/model/node.ts'
 import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { accessLogMode } from '../../../services/routes/settings.ts'
@@ -37,22 +39,25 @@ export function planAccessLog(
   const grants = userOf(tx, caller, nowMs)?.rights.grants
   const owners = grants?.flatMap(({ rights, stacks }) => (rights.includes('logs') ? stacks : []))
   const nodes: AccessLogPlan['nodes'][number][] = []
-  const warnings: string[] = []
+  const missing = new Map<string, string[]>()
   for (const { nodeId, name, state } of nodeStatuses(tx)) {
     const reason = unavailableReason(tx.get('node', nodeId))
     if (state === 'excluded' && (reason || !isHistory)) continue
-    if (reason) warnings.push(`the requests of node ${name} are unavailable because it ${reason}`)
+    if (reason) addTo(missing, reason, name)
     else nodes.push({ nodeId, name })
   }
+  const warnings = [...missing].map(
+    ([reason, names]) => `requests to ${namesText(names)} are not included: ${reason}`,
+  )
   return { nodes, owners: owners ?? [ALL_STACKS], warnings }
 }
 
 function unavailableReason(node: Node | undefined): string | undefined {
   if (!node || !isConnected(node))
-    return node?.status?.state === NodeState.DOWN ? 'is down' : 'is not connected'
+    return node?.status?.state === NodeState.DOWN ? 'the node is down' : 'the node is not connected'
   return supports(node.description, 'accessLogs')
     ? undefined
-    : 'runs an earlier release, which records none'
+    : 'the node runs an earlier release, which records none'
 }
 
 export function accessLogNotices(

@@ -152,7 +152,7 @@ class AccessLogReader {
     } catch (error) {
       // FailedPrecondition means that this manager is no longer the leader.
       if (signal.aborted || hasCode(error, 'FailedPrecondition')) throw error
-      this.#warn(`the requests of node ${name} are unavailable: ${messageOf(error)}`)
+      this.#warn(`requests to ${name} may be missing: ${messageOf(error)}`)
     }
   }
 

@@ -135,10 +135,7 @@ t.test("a limited role reads only the requests that its stacks' routes received"
   await w.store.update(tx => {
     const annotations = { name: 'blogger' }
     const role = (id: string, rights: string[], stacks: string[]): void =>
-      void tx.create(
-        'role',
-        make(v1.Role, { id, spec: { annotations: { name: id }, rights, stacks } }),
-      )
+      tx.create('role', make(v1.Role, { id, spec: { annotations: { name: id }, rights, stacks } }))
     role('reader', ['logs'], ['bl*'])
     role('watcher', ['view'], ['*'])
     const spec = { annotations, roles: ['reader', 'watcher'] }
@@ -159,10 +156,10 @@ t.test('reports a node that is down or runs an earlier release', async t => {
   await setNode('n2', NodeState.DOWN)
   t.match(await read({}), {
     paths: ['/1'],
-    notes: { 1: /node n2 are unavailable because it is down/ },
+    notes: { 1: /to n2 are not included: the node is down/ },
   })
   await setNode('n2', NodeState.NODE_READY, LOG_FORMAT - 1)
-  t.match((await read({})).notes[1], /node n2 .* runs an earlier release/)
+  t.match((await read({})).notes[1], /to n2 .* runs an earlier release/)
 })
 
 t.test('a follower gets each request once, also after resuming', async t => {
