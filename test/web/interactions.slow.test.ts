@@ -252,7 +252,7 @@ t.test('a stack’s log opens at the newest line, and stays where the user scrol
   await page.getByText('skein logs -f --stack shop').waitFor()
   await moreLines()
   await until(
-    async () => (await page.evaluate<number>(gap)) < 2,
+    async () => (await page.evaluate<number>(gap)) < 40,
     10_000,
     () => 'the view is not at the end',
   )

@@ -25,20 +25,29 @@ export class LogView {
   #stop: HTMLElement | null = null
   /** Whether the view stays at the newest line. Only scrolling up ends this. */
   #isFollowing = true
+  #isTouched = false
   #scrollTop = 0
+  #scrollHeight = 0
   #frame = 0
 
   constructor(list: HTMLElement, nameOf: (taskId: string) => string) {
     this.#list = list
     this.#nameOf = nameOf
-    list.onscroll = () => {
-      const { scrollHeight, scrollTop, clientHeight } = list
-      if (scrollHeight - scrollTop - clientHeight < NEAR_PX) this.#isFollowing = true
-      else if (scrollTop < this.#scrollTop) this.#isFollowing = false
-      this.#scrollTop = scrollTop
-      // The browser's adjustment for dropped rows would look like scrolling up.
-      list.style.overflowAnchor = this.#isFollowing ? 'none' : 'auto'
-    }
+    list.style.overflowAnchor = 'none'
+    list.onscroll = () => this.#scrolled()
+    list.onwheel = list.onpointerdown = list.onkeydown = () => void (this.#isTouched = true)
+  }
+
+  #scrolled(): void {
+    const { scrollHeight, scrollTop, clientHeight, style } = this.#list
+    // The browser also scrolls up, when rows turn out to be shorter than estimated.
+    const isByUser = this.#isTouched || scrollHeight === this.#scrollHeight
+    if (scrollHeight - scrollTop - clientHeight < NEAR_PX) this.#isFollowing = true
+    else if (scrollTop < this.#scrollTop && isByUser) this.#isFollowing = false
+    this.#scrollTop = scrollTop
+    this.#scrollHeight = scrollHeight
+    // The browser's adjustment for dropped rows would look like scrolling up.
+    style.overflowAnchor = this.#isFollowing ? 'none' : 'auto'
   }
 
   clear(): void {
