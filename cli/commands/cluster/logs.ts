@@ -7,7 +7,7 @@ import { addLogOptions, type LogFlags, showLogs } from '../logs.ts'
 export function command(context: CommandContext): Command {
   return addLogOptions(new Command('logs'))
     .description('Show the logs of services, tasks and stacks in time order')
-    .argument('[name...]', 'services, tasks or stacks, including removed ones, e.g. web or web.2')
+    .argument('[name...]', 'service, task or stack, which may be a removed one, e.g. web or web.2')
     .option('--stack <name>', 'show the logs of a whole stack')
     .action((targets: readonly string[], flags: LogFlags) => {
       if (targets.length === 0 && flags.stack === undefined)
