@@ -53,6 +53,35 @@ const HANDLERS: {
     return (await team.deploy(episode, team.live, 'laptop')) && isDeployed
   },
 
+  async 'run-command'({ team, app, oracle }) {
+    const file = { web: 'records', postgres: 'PG_VERSION' }[app.program]
+    const hasData = app.storage !== 'none' && app.storage !== 'image'
+    const script = `echo $GREETING; ${hasData ? `wc -c < $DATA/${file}` : 'echo 1'}; exit 3`
+    // Without APP, the oracle does not take the container for a replica.
+    const { code, stdout } = await team.skein(`run -e APP= ${serviceOf(app)} sh -c '${script}'`)
+    if (code !== 3) return false
+    const [greeting, bytes] = stdout.split('\n')
+    const evidence = `skein run printed: ${stdout}`
+    if (greeting !== greetingOf(app)) oracle.report({ check: 'wrong-version', app, evidence })
+    if (!(Number(bytes) > 0)) oracle.report({ check: 'command-without-data', app, evidence })
+    return true
+  },
+
+  async 'search-logs'(context) {
+    const { team, app, oracle } = context
+    await perform({ do: 'restart', app: app.id, via: 'cli' }, context)
+    const started = oracle.containers.all.filter(
+      ({ name, healthy }) => name.startsWith(`${serviceOf(app)}.`) && healthy.length > 0,
+    )
+    const { code, stdout } = await team.skein(`logs --grep 'starting on' --stack ${team.stack}`)
+    for (const { name, hostname } of started) {
+      const evidence = `skein logs lacks the first line of ${name}`
+      if (code === 0 && !stdout.includes(`starting on ${hostname}`))
+        oracle.report({ check: 'logs-lost', app, evidence })
+    }
+    return code === 0
+  },
+
   async 'ship-bad-version'(context, { flaw, unnoticedSeconds }) {
     const { team, episode, app, oracle } = context
     const good = team.revisions.at(-1)

@@ -23,6 +23,8 @@ export interface DrawOptions {
 type Choose = <const T>(...choices: readonly T[]) => T
 
 const ORIGINS: readonly Origin[] = ['laptop', 'laptop', 'teammate', 'node']
+/** Long enough for an outage that must cause an alert. */
+const LONG_SECONDS = 130
 const hasVolume = ({ storage }: App): boolean => storage === 'volume' || storage === 'relative'
 
 /** Draws the parameters of each action, or returns false if it does not suit the application. */
@@ -39,10 +41,12 @@ const PARAMETERS: {
   }),
   'edit-in-console': () => ({}),
   'run-locally': () => ({}),
+  'run-command': () => ({}),
+  'search-logs': () => ({}),
   'ship-bad-version': (app, choose) =>
     app.program === 'web' && {
       flaw: choose('crash', 'wrong-port', hasProjectFiles(app) ? 'bad-settings' : 'crash'),
-      unnoticedSeconds: choose(0, 35),
+      unnoticedSeconds: choose(0, 35, 0, 35, LONG_SECONDS),
     },
   'roll-back': () => ({}),
   restart: (_, choose) => ({ via: choose('cli', 'console') }),
@@ -147,7 +151,10 @@ function drawFault(kind: FaultName, app: App, choose: Choose): Step {
   const fault = { do: kind, app: app.id }
   if (kind === 'container-crash') return { ...fault, seconds: 0 }
   if (kind === 'power-cut' && app.protection === 'failover') return { ...fault, seconds: 90 }
-  const seconds = kind === 'network-pause' ? choose(1, 3, 5, 8, 20, 60) : choose(2, 8, 20, 20, 40)
+  const seconds =
+    kind === 'network-pause'
+      ? choose(1, 3, 5, 8, 20, 60)
+      : choose(2, 8, 20, 20, 40, 2, 8, 20, 40, LONG_SECONDS)
   const action = drawAction(choose('restart', 'edit', 'move'), app, choose)
   return { ...fault, seconds, ...(action && choose(true, false, false) && { meanwhile: action }) }
 }

@@ -34,6 +34,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   edit: { from, part: ['code', 'settings', 'environment'] },
   'edit-in-console': {},
   'run-locally': {},
+  'run-command': {},
+  'search-logs': {},
   'ship-bad-version': { flaw: ['crash', 'wrong-port', 'bad-settings'], unnoticedSeconds: 'number' },
   'roll-back': {},
   restart: { via: ['cli', 'console'] },

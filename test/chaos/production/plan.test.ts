@@ -48,6 +48,7 @@ t.test('a run fails if too little happened', async t => {
     requests: plan.apps.flatMap(({ id }) => Array(50).fill({ ...request, app: id })),
     verified: new Map(plan.apps.map(({ id }) => [id, 50])),
     connections: 4,
+    alerts: [],
   }
   const reasons = (change: Partial<Activity>) => shortfallsOf(plan, { ...busy, ...change }).join()
   t.equal(reasons({}), '')

@@ -43,6 +43,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'edit'; readonly from: Origin; readonly part: Part }
   | { readonly do: 'edit-in-console' }
   | { readonly do: 'run-locally' }
+  | { readonly do: 'run-command' }
+  | { readonly do: 'search-logs' }
   | { readonly do: 'ship-bad-version'; readonly flaw: Flaw; readonly unnoticedSeconds: number }
   | { readonly do: 'roll-back' }
   | { readonly do: 'restart'; readonly via: 'cli' | 'console' }

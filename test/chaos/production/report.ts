@@ -2,6 +2,7 @@
 import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Alert } from './oracle/alerts.ts'
 import { CHECKS, type Container, type Request, timeOf, type Violation } from './oracle/episode.ts'
 import { isFault, type Plan, serviceOf, type Step } from './plan.ts'
 import type { Site } from './site.ts'
@@ -11,6 +12,7 @@ export interface Activity {
   readonly requests: readonly Request[]
   readonly verified: ReadonlyMap<string, number>
   readonly connections: number
+  readonly alerts: readonly Alert[]
 }
 
 export interface ProductionReport extends Activity {
@@ -43,16 +45,18 @@ export function shortfallsOf({ apps, steps }: Plan, activity: Activity): readonl
 
 export function describeFinding(step: number, violation: Violation): string {
   const { check, app, evidence } = violation
-  const title = `"${CHECKS[check]}" is broken for ${serviceOf(app)} in step ${step}`
+  const subject = app ? serviceOf(app) : 'the cluster'
+  const title = `"${CHECKS[check]}" is broken for ${subject} in step ${step}`
   return `${title} (${check})\n${evidence.replaceAll(/^/gm, '  ')}`
 }
 
 export function describeProduction(report: ProductionReport): string {
-  const { outcomes, requests, verified, failures, evidenceDir } = report
+  const { outcomes, requests, verified, alerts, failures, evidenceDir } = report
   const served = requests.filter(({ error }) => error === '').length
   const records = [...verified.values()].reduce((sum, count) => sum + count, 0)
   const rejected = outcomes.filter(({ isDone }) => !isDone).length
-  const summary = `${outcomes.length} steps, ${rejected} rejected; ${served} of ${requests.length} requests served; ${records} records read back`
+  const fired = alerts.filter(({ state }) => state !== 'resolved').length
+  const summary = `${outcomes.length} steps, ${rejected} rejected; ${served} of ${requests.length} requests served; ${records} records read back; ${fired} alerts`
   if (failures.length === 0) return summary
   return [
     ...report.journal,
@@ -67,7 +71,7 @@ export function describeProduction(report: ProductionReport): string {
 /** @returns the directory that contains the evidence */
 export async function saveEvidence(
   plan: Plan,
-  { played, requests, containers }: ProductionReport,
+  { played, requests, containers, alerts }: ProductionReport,
   site: Site,
 ): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), 'skein-production-'))
@@ -78,6 +82,7 @@ export async function saveEvidence(
   save('transcript.txt', site.transcript.join('\n'))
   save('failed-requests.jsonl', lines(requests.filter(({ error }) => error !== '')))
   save('containers.jsonl', lines(containers))
+  save('alerts.jsonl', lines(alerts))
   save('events.jsonl', lines((await site.query('events --no-follow')) ?? []))
   for (const node of site.nodes)
     copyFileSync(site.cluster.logFile(node), join(dir, `${node.name}.log`))

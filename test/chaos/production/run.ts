@@ -1,10 +1,12 @@
 // The production scenario: two teams use a cluster while faults occur, and an oracle checks the
 // five promises. @see docs/contributing/production-scenario.md
+import { type Receiver, startReceiver } from '../../lab/alerts/receiver.ts'
 import { testedEngines } from '../../lab/engine-build.ts'
 import { Lab } from '../../lab/lab.ts'
 import { postgresPath } from '../postgres.ts'
 import { perform } from './actions.ts'
 import { inject } from './faults.ts'
+import type { Alert } from './oracle/alerts.ts'
 import { Episode } from './oracle/episode.ts'
 import { Oracle } from './oracle/oracle.ts'
 import { type App, isFault, NODES, type Plan, STACKS, type Step } from './plan.ts'
@@ -21,6 +23,8 @@ const PRODUCTION_PACKAGES = [
   'restic',
   'rsync',
 ] as const
+
+const ALERTS_PATH = '/alerts'
 
 export interface ProductionOptions {
   readonly lab: string
@@ -41,24 +45,34 @@ export async function runProduction(
   const machines = { hosts: NODES.length + 1, engine: testedEngines(), engineDiskMiB: 4096 }
   const lab = await Lab.up({ ...machines, name, images: false, ...(subnet && { subnet }) })
   let isKept = false
+  let receiver: Receiver | undefined
   try {
     const site = await Site.up(lab, bin)
-    const report = await play(plan, site, options)
+    receiver = await startReceiver(lab.client)
+    await site.sendAlertsTo(receiver.url + ALERTS_PATH)
+    const report = await play(plan, site, receiver, options)
     if (report.failures.length === 0) return report
     isKept = options.keep === true
     return { ...report, evidenceDir: await saveEvidence(plan, report, site) }
   } finally {
+    await receiver?.stop()
     if (!isKept) await lab.down()
   }
 }
 
-async function play(plan: Plan, site: Site, { log }: ProductionOptions): Promise<ProductionReport> {
+async function play(
+  plan: Plan,
+  site: Site,
+  receiver: Receiver,
+  { log }: ProductionOptions,
+): Promise<ProductionReport> {
   const teams = STACKS.filter(stack => plan.apps.some(app => app.stack === stack)).map(
     stack => new Team(site, stack, plan.stacks[stack].isGit),
   )
   const apps = (): readonly App[] => teams.flatMap(team => team.live)
   const clients = { outside: site.cluster.lab.client, nodes: site.nodes, apps }
-  const oracle = new Oracle(clients, command => site.query(command))
+  const alerts = (): readonly Alert[] => receiver.alerts(ALERTS_PATH)
+  const oracle = new Oracle(clients, command => site.query(command), alerts)
   const failures: string[] = []
   const outcomes: { step: Step; isDone: boolean }[] = []
   let played = 0
@@ -79,6 +93,8 @@ async function play(plan: Plan, site: Site, { log }: ProductionOptions): Promise
       const failed = oracle.clients.requests.filter(r => r.error && r.toMs >= episode.fromMs).length
       const outcome = outcomes.at(-1)?.isDone === false ? 'rejected' : 'done'
       log(`  ${seconds} s, ${outcome}; ${failed} requests failed, including permitted failures`)
+      for (const { atMs, state, name, message } of alerts())
+        if (atMs >= episode.fromMs) log(`  alert ${state}: ${name} ${message}`)
       if (outcome === 'rejected') log(site.journal.slice(journalStart).join('\n'))
       failures.push(...violations.map(violation => describeFinding(number, violation)))
       if (failures.length > 0) break
@@ -89,7 +105,8 @@ async function play(plan: Plan, site: Site, { log }: ProductionOptions): Promise
     await oracle.stop()
   }
   const { verified, connections } = oracle
-  const activity = { outcomes, requests: oracle.clients.requests, verified, connections }
+  const { requests } = oracle.clients
+  const activity = { outcomes, requests, verified, connections, alerts: alerts() }
   if (failures.length === 0) failures.push(...shortfallsOf(plan, activity))
   const containers = oracle.containers.all
   return { ...activity, containers, played, failures, journal: site.journal }

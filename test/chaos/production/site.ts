@@ -83,6 +83,11 @@ export class Site {
     return code !== 0 && lines.length === 0 ? undefined : lines.map(line => JSON.parse(line) as T)
   }
 
+  async sendAlertsTo(url: string): Promise<void> {
+    const create = 'skein alert channel create ops --type webhook --allow-http --url-stdin'
+    await this.run(this.manager, `echo ${url} | ${create}`)
+  }
+
   note(text: string): void {
     this.journal.push(text.replaceAll(/^/gm, '# '))
     this.transcript.push(`${new Date().toISOString()} # ${text}`)

@@ -77,6 +77,8 @@ export const CHECKS = {
   'backup-lost': 'data is kept',
   'schedule-lost': 'data is kept',
   'restore-failed': 'data is kept',
+  'logs-lost': 'data is kept',
+  'command-without-data': 'data is kept',
   'container-stopped': 'healthy work is left alone',
   'request-failed': 'requests are served',
   'peer-unreachable': 'requests are served',
@@ -85,13 +87,16 @@ export const CHECKS = {
   'no-revision': 'status is true',
   'false-replicas': 'status is true',
   'unreported-failure': 'status is true',
+  'outage-without-alert': 'status is true',
+  'alert-without-cause': 'status is true',
   'undeclared-connection': 'stacks are isolated',
 } as const
 export type PromiseName = (typeof CHECKS)[keyof typeof CHECKS]
 
 export interface Violation {
   readonly check: keyof typeof CHECKS
-  readonly app: App
+  /** Undefined if the violation concerns the whole cluster. */
+  readonly app?: App
   readonly evidence: string
 }
 

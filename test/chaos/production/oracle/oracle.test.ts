@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import t from 'tap'
 import type { App, FaultName } from '../plan.ts'
+import { type Alert, checkCauses, checkOutages } from './alerts.ts'
 import { checkRecords, checkWriters } from './data.ts'
 import { type Container, Episode, type Request, type Violation } from './episode.ts'
 import { checkHealthyWork } from './healthy-work.ts'
@@ -149,4 +150,45 @@ t.test('the oracle imports nothing from the product, directly or indirectly', as
     paths.filter(path => !path.startsWith('test/')),
     [],
   )
+})
+
+function alert(at: number, rest: Partial<Alert> = {}): Alert {
+  const about = { code: 'node-down', kind: 'node', id: 'n3', name: 'h3', stack: '', message: '' }
+  return { atMs: at * 1_000, state: 'firing', ...about, ...rest }
+}
+const CRASH = { code: 'crash-loop', kind: 'service', id: 's1', name: 'shop_db', stack: 'shop' }
+
+t.test('every long outage causes an alert', async t => {
+  const missed = (seconds: number, ...alerts: Alert[]) => {
+    const requests = Array.from({ length: seconds }, (_, at) => failure(100 + at))
+    return checksOf(checkOutages(DB, requests, alerts))
+  }
+  const MISSED = ['outage-without-alert']
+  t.strictSame(missed(110), [])
+  t.strictSame(missed(130), MISSED)
+  t.strictSame(missed(130, alert(140)), [])
+  t.strictSame(missed(130, alert(140, CRASH)), [])
+  t.strictSame(missed(130, alert(140, { ...CRASH, stack: 'blog' })), MISSED, 'another stack')
+  t.strictSame(missed(130, alert(225)), MISSED, 'too late')
+  t.strictSame(missed(130, alert(20)), [], 'still open')
+  t.strictSame(missed(130, alert(20), alert(110, { state: 'resolved' })), MISSED, 'resolved')
+})
+
+t.test('every alert has a cause', async t => {
+  const unexplained = (received: Alert, ...episodes: Episode[]) =>
+    checksOf(checkCauses([received], episodes, [])).length
+  t.equal(unexplained(alert(140), episode()), 1)
+  t.equal(unexplained(alert(140, { state: 'resolved' }), episode()), 0)
+  t.equal(unexplained(alert(140), episode('power-cut')), 0)
+  t.equal(unexplained(alert(140, { name: 'h1' }), episode('power-cut')), 1, 'another node')
+  t.equal(unexplained(alert(140), episode('network-pause', 108)), 1, 'a short pause')
+  const next = new Episode(undefined, [], 170_000)
+  t.equal(unexplained(alert(200), episode('power-cut'), next), 0)
+  t.equal(unexplained(alert(260), episode('power-cut'), next), 1, 'long after the repair')
+
+  const step = { do: 'ship-bad-version', app: 'db', flaw: 'crash', unnoticedSeconds: 35 } as const
+  const bad = new Episode(step, [DB], 100_000)
+  t.equal(unexplained(alert(140, CRASH), bad), 0)
+  t.equal(unexplained(alert(140, { ...CRASH, stack: 'blog' }), bad), 1)
+  t.equal(unexplained(alert(140, CRASH), new Episode({ do: 'drain', app: 'db' }, [DB], 0)), 1)
 })

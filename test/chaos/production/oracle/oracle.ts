@@ -2,6 +2,7 @@
 // what the users asked for, and sees what clients, engines and the status commands show.
 import { waitFor } from '../../../lab/wait.ts'
 import { type App, NODES } from '../plan.ts'
+import { type Alert, checkCauses, checkOutages } from './alerts.ts'
 import { type ClientOptions, Clients, entrancesOf } from './clients.ts'
 import { Containers, isHealthy } from './containers.ts'
 import { checkRecords, checkWriters } from './data.ts'
@@ -31,8 +32,13 @@ export class Oracle {
   readonly #query: Query
   readonly #backups = new Map<string, readonly Backup[]>()
   readonly #violations: Violation[] = []
+  readonly #episodes: Episode[] = []
+  readonly #alerts: () => readonly Alert[]
+  #judgedAlerts = 0
 
-  constructor(options: ClientOptions, query: Query) {
+  /** @param alerts returns the alerts that have arrived since the start of the run */
+  constructor(options: ClientOptions, query: Query, alerts: () => readonly Alert[]) {
+    this.#alerts = alerts
     this.containers = new Containers(options.nodes)
     this.clients = new Clients(options)
     this.#apps = options.apps
@@ -90,6 +96,11 @@ export class Oracle {
     ])
     this.connections += isolation.allowed
     this.report(...isolation.violations)
+    this.#episodes.push(episode)
+    const alerts = this.#alerts()
+    const fresh = alerts.slice(this.#judgedAlerts)
+    this.#judgedAlerts = alerts.length
+    this.report(...checkCauses(fresh, this.#episodes, this.containers.all))
     for (const app of this.#apps()) {
       const containers = this.containers.all.filter(each => each.app === app.id)
       if (containers.some(({ alive }) => alive.fromMs >= episode.fromMs))
@@ -101,6 +112,7 @@ export class Oracle {
         ...checkWriters(app, episode, containers, Date.now()),
         ...checkHealthyWork(app, episode, containers),
         ...checkRequests(app, episode, requests, containers),
+        ...checkOutages(app, requests, alerts),
       )
       const evidence = `the deploy changed ${app.name}, but skein stack history shows no new revision`
       if (episode.unrecorded.has(app.id)) this.report({ check: 'no-revision', app, evidence })
