@@ -10,9 +10,11 @@ import {
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { pluralize } from '../format/counted.ts'
+import { errorExcerpt } from '../logs/crash-output.ts'
 import { backupsOf } from '../model/backup-destinations.ts'
 import { hasCrashed, LOOP_FROM, STABLE_RUN_MS } from '../model/crash.ts'
 import { joinedService } from '../model/joined.ts'
+import { awaitsPorts } from '../model/listening.ts'
 import { acceptsTasks } from '../model/node.ts'
 import { displayName } from '../model/object-names.ts'
 import { abandonedTask } from '../model/restart.ts'
@@ -30,12 +32,13 @@ import {
 import { isPaused, isPausedManually, isRollback, pauseText } from '../model/update.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
-import { errorExcerpt } from '../logs/crash-output.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
 /** The shortest run that ends a crash loop. */
 const RECOVERY_MS = 60_000
+/** How long a replacement may take to start while its service has no running task. */
+const OUTAGE_MS = 45_000
 
 /** The tasks of one slot, or of one node for a global service, oldest first. */
 type Slot = readonly Task[]
@@ -86,9 +89,27 @@ export function serviceFinding(
   // Tasks on an unreachable node are part of that node's problem, unless no other task is running.
   const missing =
     running === 0 && unknown > 0 ? desired : missingTasks(service, slots, nodes, nowMs)
-  if (missing <= 0) return undefined
+  if (missing <= 0) {
+    const outage = running === 0 && outageFinding(slots, remedy, nowMs)
+    return outage ? { ...outage, tasks: desired, ...counts } : undefined
+  }
   const message = `is missing ${pluralize(missing, 'task')}${unknown > 0 ? ' and has tasks on an unreachable node' : ''}`
   return { code: 'replicas-missing', severity, message, remedy, tasks: missing, ...counts }
+}
+
+/** Reports a service that used to run, and whose replacement tasks are slow to start. */
+function outageFinding(slots: readonly Slot[], remedy: string, nowMs: number): Finding | undefined {
+  for (const slot of slots) {
+    const [task, previous] = [slot.at(-1), slot.at(-2)]
+    if (!task || !previous?.status?.runningAtMs || previous.leaving?.suspended) continue
+    if (!isStarting(task) || observedState(task) !== TaskState.STARTING) continue
+    if (nowMs - appliedAtMs(task) < OUTAGE_MS) continue
+    const cause = (awaitsPorts(task) && task.status?.error) || 'its new task is not ready yet'
+    const message = `has no running task: ${cause}`
+    const sinceMs = appliedAtMs(previous)
+    return { code: 'replicas-missing', severity: 'critical', message, remedy, sinceMs }
+  }
+  return undefined
 }
 
 function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Finding | undefined {

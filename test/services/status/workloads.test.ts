@@ -121,6 +121,21 @@ t.test('a crash loop is one problem until a task keeps running', async t => {
   t.same(await during(w, 10_000), [''], 'moving the task does not bring the problem back')
 })
 
+for (const [replicas, seen] of [
+  [1, ['', 'replicas-missing web']],
+  [2, ['']],
+] as const)
+  t.test(`a slow start in an update of ${replicas} replicas is a problem if none runs`, async t => {
+    const w = await aWorld(t, ['n1'])
+    const update = { parallelism: 1, order: UpdateOrder.STOP_FIRST }
+    const web = await w.create(aService('web', { ...replicated(replicas), update }))
+    await w.until(() => w.running(web.id).length === replicas, 5_000)
+    w.agent('n1').outcome = () => TaskState.STARTING
+    await w.update(web.id, () => ({ task: make(v1.TaskSpec, { container: { image: 'web:2' } }) }))
+    t.same(await during(w, 40_000), [''])
+    t.same(await during(w, 20_000), seen)
+  })
+
 for (const mode of [replicated(1), { global: {} }])
   t.test(`a task that is not restarted is missing (${Object.keys(mode).join()})`, async t => {
     const w = await aWorld(t, ['n1'])
