@@ -38,7 +38,7 @@ const firing = (): readonly string[] =>
 const pushed = async (topic: string): Promise<string> =>
   (await ntfy.messages(topic)).map(({ message }) => message).join('\n')
 const eventually = (isDone: () => Promise<boolean>): Promise<boolean> =>
-  until(isDone, 90_000, async () => {
+  until(isDone, 60_000, async () => {
     const { stdout } = await cluster.skein(h1, 'alert', 'ls')
     return `received: ${firing().join(', ')}\n${stdout}`
   })
@@ -70,15 +70,15 @@ t.test('each kind of failure sends one alert', { timeout: 0 }, async t => {
   await skein(...create, '--name', 'crash', IMAGE, 'sh', '-c', 'echo private; sleep 1; exit 1')
   const job = ['--name', 'report', '--schedule', '* * * * *', '--restart-condition', 'none']
   await skein('service', 'create', '-d', ...job, IMAGE, 'sh', '-c', 'echo private; exit 1')
+  // ntfy is not a certificate authority.
+  const authority = ['--directory', `https://${lab.client.address}/directory`]
+  await skein('certificate', 'enable', '--email', 'ops@lab.test', '--accept-terms', ...authority)
   const mount = ['--mount', 'source=data,target=/data', '--route', 'app.example.com:80']
   await skein(...create, '--name', 'app', ...mount, IMAGE, 'httpd', '-f', '-p', '80')
   await eventually(async () => (await cluster.running(h1, 'app')).length === 1)
   // A directory cannot be created below a file.
   h1.disk.write('/srv/file', '')
   t.not((await cluster.skein(h1, 'volume', 'backup', 'data', '--to', '/srv/file/to')).code, 0)
-  // The receiver is not a certificate authority.
-  const authority = ['--directory', `https://${lab.client.address}/directory`]
-  await skein('certificate', 'enable', '--email', 'ops@lab.test', '--accept-terms', ...authority)
   const fill = `fallocate -l $(($(df --output=avail ${smallDisk} | tail -1) - 8192))K ${smallDisk}/x`
   await h3.exec(['sh', '-ec', fill])
 
