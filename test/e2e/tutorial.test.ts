@@ -1,12 +1,13 @@
 // Goal: docs/start/tutorial.md works as typed, from fresh hosts to a site that survives the loss of
 // the host that has its database.
 // Method: three fresh Debian systems install the package. Pebble replaces Let's Encrypt and the
-// name servers, and locally built images replace the public ones. The laptop is the lab's
-// client host, whose curl verifies the site's certificate.
-import { appendFileSync } from 'node:fs'
+// name servers, and the lab's ntfy and locally built images replace the public ones. The laptop is
+// the lab's client host, whose curl verifies the site's certificate.
+import { appendFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
+import { startNtfy } from '../lab/alerts/ntfy.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import { startPebble } from '../lab/pebble.ts'
 import { standIns } from '../lab/stand-ins.ts'
@@ -15,10 +16,12 @@ import { DebianHost } from '../support/debian-host.ts'
 import { labFor, subnetOf } from '../support/e2e.ts'
 import { builtPackages } from '../support/packages.ts'
 import { followPage } from '../support/walkthrough/follow.ts'
+import { missingLines } from '../support/walkthrough/output.ts'
 import { replying } from '../support/walkthrough/replies.ts'
 import { Terminal } from '../support/walkthrough/terminal.ts'
 import { curl } from './examples/project.ts'
 
+const PAGE = 'docs/start/tutorial.md'
 const SITE = 'blog.example.com'
 const MANAGERS = 'managers.example.com'
 const OLD_IMAGE = 'wordpress:6-php8.2-apache'
@@ -41,6 +44,8 @@ const packages = await builtPackages()
 const lab = await labFor(t, 'tutorial', 3, { archive: (await standIns(log)).archive })
 const pebble = await startPebble({ version: '2.6', host: lab.client, dnsPort: 53 })
 t.teardown(() => pebble.stop())
+const ntfy = await startNtfy(lab.client)
+t.teardown(() => ntfy.stop())
 
 const addresses = lab.hosts.map(host => host.address)
 await pebble.addAddresses(SITE, addresses)
@@ -82,7 +87,8 @@ function adapt(text: string): string {
     return replying(text, { 'password:': PASSWORD, 'confirm password:': PASSWORD })
   if (text.startsWith('skein login'))
     return replying(text, { '[y/N]': 'y', 'Username:': 'bob', 'Password:': PASSWORD })
-  return text.replace(EXAMPLE_VALUES, '…')
+  if (text.startsWith('skein alert channel create')) return `${text} --allow-http`
+  return text.replace(EXAMPLE_VALUES, '…').replace('https://ntfy.sh', ntfy.url)
 }
 
 const browse = (path: string, fields: Readonly<Record<string, string>> = {}): Promise<string> => {
@@ -106,6 +112,7 @@ t.test('the tutorial works as typed', { timeout: 0 }, async t => {
     t.strictSame(images, [image])
   }
   let lostAddress = ''
+  let topic = ''
   const events = {
     async 'install WordPress'() {
       const installer = '/wp-admin/install.php'
@@ -145,10 +152,23 @@ t.test('the tutorial works as typed', { timeout: 0 }, async t => {
       t.match(output, /permission denied/)
     },
     async 'power off the host of the database'() {
+      topic = (await terminals.h1.type('basename $(cat alerts.url)')).output.trim()
       const [{ system: lost } = { system: h1 }] = await running('blog_db')
       await lost.host.kill()
       if (lost === h1) terminals.h1 = terminals.h2
       lostAddress = lost.host.address
+    },
+    async 'the alert arrives'() {
+      const page = readFileSync(join(import.meta.dirname, '../..', PAGE), 'utf8')
+      const [, shown = ''] = /the alert arrives -->\n```text\n([^`]+)/.exec(page) ?? []
+      const { message } = await until(
+        async () => (await ntfy.messages(topic)).find(each => each.message.includes(' is down')),
+        60_000,
+        async () => (await terminals.h1.type('skein alert ls')).output,
+      )
+      t.comment(message)
+      t.match(shown, 'CRITICAL')
+      t.strictSame(missingLines(shown.split('\n'), message), [])
     },
     'wait for the failover': () =>
       until(
@@ -160,7 +180,7 @@ t.test('the tutorial works as typed', { timeout: 0 }, async t => {
         async () => (await terminals.h1.type('skein why blog_db')).output,
       ),
   }
-  await followPage(t, 'docs/start/tutorial.md', {
+  await followPage(t, PAGE, {
     subnet: subnetOf('tutorial'),
     terminals,
     events,
