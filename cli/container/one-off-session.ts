@@ -7,7 +7,7 @@ import type { OneOffFollower } from '../../services/one-off/follower.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import type { ContainerClient } from './client.ts'
-import { type ExecSessionOptions, relayStreams } from './exec-session.ts'
+import { type ExecSessionOptions, type RelayEnd, relayStreams } from './exec-session.ts'
 
 const REATTACH_MS = 250
 /** How long to wait for the remaining output of a command that was stopped or lost. */
@@ -28,9 +28,9 @@ export async function attachAndRun(session: OneOffSession): Promise<OneOffStatus
   const ready = await follower.reached(OneOffStage.ONE_OFF_READY)
   if (ready.stage > OneOffStage.ONE_OFF_RUNNING) return ready
   const path = `/containers/${ready.containerId}`
-  const socket = await follower.retrying(() => attach(session, path, interactive))
+  const socket = await attach(session, path, interactive)
   await follower.start()
-  const end = await Promise.race([relayUntilExit(session, path, socket), failure(session)])
+  const end = await relayUntilEnded(session, path, socket)
   if (end === 'detached') return undefined
   const status = await follower.ended()
   const isWatched = tty || (context.stdio.stdout.isTTY === true && !interactive)
@@ -41,43 +41,57 @@ export async function attachAndRun(session: OneOffSession): Promise<OneOffStatus
   )
 }
 
-/** Resolves only if the command fails, because the stream from a lost node may never end. */
-async function failure({ context, follower }: OneOffSession): Promise<'failed'> {
-  const { stage } = await follower.ended()
-  if (stage !== OneOffStage.ONE_OFF_FAILED) return new Promise(() => undefined)
-  await context.scope.run(signal => sleep(context.clock, LAST_OUTPUT_MS, signal))
-  return 'failed'
-}
-
 function attach({ client }: OneOffSession, path: string, hasInput: boolean): Promise<Duplex> {
   return client.upgrade(`${path}/attach?stream=1&stdout=1&stderr=1&stdin=${Number(hasInput)}`)
 }
 
 /** Attaches again whenever the connection breaks, for example because the leader has changed. */
-async function relayUntilExit(
+async function relayUntilEnded(
   session: OneOffSession,
   path: string,
-  first: Duplex,
+  socket: Duplex,
 ): Promise<'complete' | 'interrupted' | 'detached'> {
-  const { context, client, follower, tty } = session
-  const isRunning = async (): Promise<boolean> => {
-    const { State: state } = await follower.retrying(() => client.json('GET', `${path}/json`))
-    const { Status: status, Error: error } = asObject(state)
-    return status === 'created' ? !error : status === 'running' || status === 'paused'
-  }
-  for (let socket = first; ; ) {
-    // Without a terminal, the engine closes the command's input together with the first connection.
-    const interactive = session.interactive && (tty || socket === first)
-    const end = await relayStreams(context, client, socket, { interactive, tty, path }).catch(
-      () => undefined,
-    )
-    if (end?.hasDetached) return 'detached'
-    const isComplete = socket === first && (tty || end?.hasEndFrame === true)
-    if (!(await isRunning())) return isComplete ? 'complete' : 'interrupted'
-    await context.scope.run(signal => sleep(context.clock, REATTACH_MS, signal))
-    socket = await follower.retrying(() => attach(session, path, session.interactive && tty))
-    // The engine would keep this connection open for the container's next start.
-    if (!(await isRunning())) return 'interrupted'
+  const { context, client, follower, interactive, tty } = session
+  const first = await relay(session, path, socket, { interactive, isFirst: true })
+  if (first?.hasDetached) return 'detached'
+  let isComplete = first?.hasEndFrame === true
+  const unlessEnded = <T>(work: Promise<T>): Promise<T | 'ended'> =>
+    Promise.race([follower.ended().then(() => 'ended' as const), work])
+  // Without a terminal, the engine closes the command's input together with the first connection.
+  const hasInput = interactive && tty
+  while ((await unlessEnded(pause(context, REATTACH_MS))) !== 'ended') {
+    const inspected = await unlessEnded(client.json('GET', `${path}/json`).catch(() => undefined))
+    if (inspected === 'ended') break
+    const { Running: isRunning, Error: error } = asObject(inspected?.['State'])
+    if (isRunning !== false || error) isComplete = false
+    if (isRunning !== true) continue
+    const next = await unlessEnded(attach(session, path, hasInput).catch(() => undefined))
+    if (!next || next === 'ended') continue
     context.stderr.write('Warning: reconnected to the command; some output may be missing\n')
+    const end = await relay(session, path, next, { interactive: hasInput, isFirst: false })
+    if (end?.hasDetached) return 'detached'
   }
+  return isComplete ? 'complete' : 'interrupted'
+}
+
+/** Returns undefined if the connection fails. */
+async function relay(
+  { context, client, follower, tty }: OneOffSession,
+  path: string,
+  socket: Duplex,
+  { interactive, isFirst }: { readonly interactive: boolean; readonly isFirst: boolean },
+): Promise<RelayEnd | undefined> {
+  // The stream never ends if its node is lost, or if it was opened after the container had exited.
+  const closeIfStuck = async (): Promise<void> => {
+    const { stage } = await follower.ended()
+    if (isFirst && stage === OneOffStage.ONE_OFF_EXITED) return
+    await pause(context, LAST_OUTPUT_MS)
+    socket.destroy()
+  }
+  closeIfStuck().catch(() => socket.destroy())
+  return relayStreams(context, client, socket, { interactive, tty, path }).catch(() => undefined)
+}
+
+function pause({ scope, clock }: CommandContext, ms: number): Promise<void> {
+  return scope.run(signal => sleep(clock, ms, signal))
 }

@@ -54,11 +54,11 @@ export class OneOffFollower {
   }
 
   async start(): Promise<void> {
-    await this.retrying(() => this.#deps.control.startOneOff({ id: this.#id }))
+    await this.#retrying(() => this.#deps.control.startOneOff({ id: this.#id }))
   }
 
   /** Repeats an idempotent request while the cluster is temporarily unavailable. */
-  async retrying<T>(request: () => Promise<T>): Promise<T> {
+  async #retrying<T>(request: () => Promise<T>): Promise<T> {
     const { clock, signal } = this.#deps
     const untilMs = clock.monotonic() + OUTAGE_LIMIT_MS
     for (;;) {
@@ -77,7 +77,7 @@ export class OneOffFollower {
   async #follow(): Promise<never> {
     for (;;) {
       const request = { id: this.#id, seen: this.#status }
-      const { status } = await this.retrying(() => this.#deps.control.waitOneOff(request)).catch(
+      const { status } = await this.#retrying(() => this.#deps.control.waitOneOff(request)).catch(
         (cause: unknown) => {
           if (!hasCode(cause, 'NotFound')) throw cause
           throw new StatusError('FailedPrecondition', "the command's job was removed", { cause })

@@ -1,7 +1,7 @@
 // Goal: `skein run` works for services that do not run, on the node that has their data; it passes
 // data and exit codes through unchanged; and it runs at most once and leaves nothing behind.
 // Method: three managers with real engines. The subtests build on each other.
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Host } from '../lab/lab.ts'
@@ -98,18 +98,27 @@ t.test('a detached command keeps its output and exit code', async t => {
   await skein('service', 'rm', '--detach', name)
 })
 
-t.test('a command fails with its node, and outlives the leader', async t => {
-  const home = /h[23]/.exec(await skein('volume', 'ls'))?.[0] ?? ''
+t.test('a command is stopped at its timeout', async t => {
+  const result = await run(['--timeout', '1s', 'shop_web', 'sleep', '1000'])
+  t.match(result, { exit: 125, stderr: 'stopped after 1s' })
+})
+
+t.test('a command outlives the leader, and fails with its node', async t => {
+  const home = /\bh[23]\b/.exec(await skein('volume', 'ls'))?.[0] ?? ''
   const [lost, other] = [home, home === 'h2' ? 'h3' : 'h2'].map(name => cluster.lab.host(name))
   if (!lost || !other) throw new Error('the volume has no node')
-  const running = run(sh('shop_app', 'echo ran >> /data/runs; sleep 1000'), {}, other)
-  await untilShown(/-run-.*Running/, 'stack', 'ps', 'shop')
-  t.equal(await cluster.leader(), h1)
-  await cluster.stopDaemon(h1)
-  await cluster.startDaemon(h1)
-  await untilShown(/h1.*Ready[^]*h2.*Ready[^]*h3.*Ready/, 'node', 'ls')
-  t.match(await lost.docker('ps'), /-run-/, 'the command is still running')
+  const output = join(h1.dir, 'output')
+  const script = 'while :; do echo tick; sleep 0.2; done'
+  const argv = ['sh', '-c', '"$@" > "$0" 2>&1', output, ...cluster.command('run')]
+  writeFileSync(output, '')
+  const running = runProcess(other, [...argv, ...sh('shop_app', script)], {})
+  const read = (): string => readFileSync(output, 'utf8')
+  await until(async () => read().includes('tick'), WAIT_MS, read)
+  // Restarting all managers but the client's includes the leader or removes its quorum.
+  for (const host of [h1, lost]) await cluster.stopDaemon(host)
+  await Promise.all([h1, lost].map(host => cluster.startDaemon(host)))
+  await until(async () => /reconnected.*\ntick/.test(read()), WAIT_MS, read)
   await lost.kill()
-  t.match(await running, { exit: 125, stderr: `node ${home} is down, so the result` })
-  t.strictSame(await jobs(), [])
+  t.equal((await running).exit, 125)
+  t.match(read(), `node ${home} is down, so the result of the command is unknown`)
 })

@@ -9,7 +9,7 @@ import { type OneOffSession, attachAndRun } from '../../container/one-off-sessio
 import { type ProcessOptions, addProcessOptions, readProcess } from '../../container/process.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure, RemoteExit, failureText, toFailure, usage } from '../../failure.ts'
-import { durationParser } from '../../flags/values.ts'
+import { durationParser, durationMs } from '../../flags/values.ts'
 import { didYouMean } from '../../suggest.ts'
 import { OBJECT_NAMES } from '../get.ts'
 
@@ -32,7 +32,7 @@ const REJECTED_FLAGS: Readonly<Record<string, string>> = {
 
 interface Options extends ProcessOptions {
   readonly entrypoint?: string
-  readonly timeout?: number
+  readonly timeout?: string
 }
 
 /** `run SERVICE COMMAND…` works like `docker compose run --rm --no-deps`. */
@@ -77,7 +77,8 @@ async function runCommand(
   const { detach, interactive, tty, env } = readProcess(context, options)
   const api = await context.connect()
   const [, id = '', slot = ''] = /^([^.]*)\.?(.*)$/s.exec(target.trim()) ?? []
-  const { entrypoint, user, workdir: dir, timeout: timeoutMs } = options
+  const { entrypoint, user, workdir: dir, timeout } = options
+  const timeoutMs = timeout === undefined ? 0 : durationMs('--timeout', timeout)
   const request = { command: argv, entrypoint, env, user, dir, tty, interactive, detach, timeoutMs }
   const interrupt = new Promise<void>(resolve => scope.trapInterrupt(resolve))
   const job = await api.control.createOneOff({ id, slot, ...request }).catch(async error => {

@@ -20,8 +20,10 @@ export function oneOffStatus({ runs }: Service, task: Task | undefined): OneOffS
   const state = task ? observedState(task) : TaskState.NEW
   const run = runs?.ended.at(-1)
   if (!run) {
-    if (state >= TaskState.RUNNING) return status(OneOffStage.ONE_OFF_RUNNING)
-    if (state >= TaskState.READY) return status(OneOffStage.ONE_OFF_READY)
+    // A task can have ended, even without a container, before its run's result is recorded.
+    if (task?.status?.runningAtMs) return status(OneOffStage.ONE_OFF_RUNNING)
+    if (state === TaskState.READY || state === TaskState.STARTING)
+      return status(OneOffStage.ONE_OFF_READY)
     const activity =
       state === TaskState.PREPARING ? 'pulling the image and preparing the container' : ''
     return status(OneOffStage.ONE_OFF_PREPARING, task?.explanation?.summary || error || activity)
