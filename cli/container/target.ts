@@ -79,7 +79,7 @@ function select(
   const task = preferredTask(tasks.filter(({ nodeId }) => !nodes.isLost(nodeId)))
   if (task && (state === 'any' || hasStartedContainer(task)))
     return { id: containerIdOf(task), name: taskName(task) }
-  const run = `to run a command in a new container: skein run -it ${tasks[0]?.serviceName ?? reference} sh`
+  const run = `to run a command in a new container: skein run -i -t ${tasks[0]?.serviceName ?? reference} sh`
   throw new Failure(`${reference} has no running container`, {
     next: [`skein why ${reference}`, ...(tasks.some(isStandalone) ? [] : [run])],
   })

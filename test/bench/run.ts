@@ -1,4 +1,4 @@
-// Compares the time that `skein run` takes for a short command with `docker run` on the same engine.
+// Compares the duration of a short `skein run` with that of `docker run` on the same engine.
 import type { Host } from '../lab/lab.ts'
 import { Cluster } from '../support/cluster.ts'
 import type { Benchmark } from './report.ts'

@@ -1,5 +1,5 @@
-// Goal: `skein run` loses no output in 100 runs, passes 100 MB through unchanged, and leaves nothing
-// behind when its client is killed.
+// Goal: `skein run` loses no output in 100 runs, passes 100 MB through unchanged, and leaves
+// nothing behind when its client is killed.
 // Method: the commands run on a worker, so their streams are relayed by the manager.
 import { join } from 'node:path'
 import t from 'tap'

@@ -17,7 +17,8 @@ import { OBJECT_NAMES } from '../get.ts'
 const QUIET_MS = 2_000
 /** How long a command has to react to Ctrl-C before it is stopped like any other task. */
 const INTERRUPT_GRACE_MS = 2_000
-const DOCKER_RUN = 'to run an image: eval "$(skein env)" && docker run IMAGE'
+const DOCKER_RUN =
+  'to run an image, use docker run; to point it at the cluster: skein context docker'
 
 /** Flags of `docker run` and `docker compose run`, with the reason why they do not apply. */
 const REJECTED_FLAGS: Readonly<Record<string, string>> = {
@@ -53,7 +54,7 @@ export function command(context: CommandContext): Command {
   for (const [flags, reason] of Object.entries(REJECTED_FLAGS)) {
     const option = new Option(flags).hideHelp()
     run.addOption(option).on(`option:${option.name()}`, () => {
-      throw usage(`skein run does not support ${option.long}: ${reason}`, DOCKER_RUN)
+      throw usage(`${option.long} is not supported: ${reason}`, DOCKER_RUN)
     })
   }
   return run.action(async (target: string, words: readonly string[], options: Options) => {
@@ -86,7 +87,7 @@ async function runCommand(
   })
   for (const warning of job.warnings) stderr.write(`Warning: ${warning}\n`)
   if (!interactive && !detach && /^(?:\S*\/)?(?:ba|a|z)?sh$/.test(argv.join(' ')))
-    stderr.write(`Warning: the shell has no input; run: skein run -it ${target} ${argv[0]}\n`)
+    stderr.write(`Warning: the shell has no input; run: skein run -i -t ${target} ${argv[0]}\n`)
   const follower = new OneOffFollower({ ...api, clock, signal: scope.open().signal }, job.id)
   clock.after(QUIET_MS, () => {
     const { stage, message } = follower.status ?? {}
@@ -130,7 +131,9 @@ function exitCodeOf(
   { exitCode, message }: OneOffStatus,
   [program]: readonly string[],
 ): number {
-  const next = program?.startsWith('-') ? ['put the flags of skein run before the service'] : []
+  const next = program?.startsWith('-')
+    ? ['put flags such as -it before the name of the service']
+    : []
   if (message !== '') stderr.write(failureText(new Failure(message, { next })))
   return exitCode
 }

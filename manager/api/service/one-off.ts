@@ -42,8 +42,8 @@ export async function createOneOff(
     throw new StatusError('InvalidArgument', 'the timeout must not be negative')
   const id = newId(deps.random)
   return deps.store.update(tx => {
-    requireFeature(tx, 'oneOffCommands')
     const service = tx.resolve('service', request.id)
+    requireFeature(tx, 'oneOffCommands')
     // A service whose first rollout is waiting or has failed has only its new spec.
     const spec = effectiveService(service).spec ?? service.spec
     const parent = tx.get('service', service.rollout?.hookOf ?? '')

@@ -1,4 +1,4 @@
-// Scenarios for exec, run, cp and port-forward. The task runs on a worker, so every stream is relayed.
+// Scenarios for exec, run, cp and port-forward. The task is on a worker, so streams are relayed.
 import { mkdirSync, readFileSync, readlinkSync, symlinkSync } from 'node:fs'
 import type { Exit } from '../../../cli/failure.ts'
 import { runProcess } from './process.ts'
@@ -32,7 +32,7 @@ export const CONTAINERS: readonly CommandScenario[] = [
     await c.ok([...flags, script], /^\{\{b\}\} 7 \/bin piped$/m, { input: 'piped' })
     await c.fails('db nope', /executable file not found/, { exit: 127 as Exit })
     await c.misused('nginx:1 true', /service nginx:1 not found[^]*docker run/)
-    await c.misused('-p 80 db true', /does not support --publish/)
+    await c.misused('-p 80 db true', /--publish is not supported/)
   }),
   scenario('cp', async c => {
     mkdirSync(c.path('site'))
