@@ -45,7 +45,7 @@ const TRIED: Readonly<Record<string, string>> = {
   run: 'test/e2e/commands/containers.ts',
   'service promote': 'test/e2e/commands/services.ts',
   'service revert': 'test/e2e/commands/services.ts',
-  'service scale': 'test/e2e/run.test.ts',
+  'service scale': 'test/e2e/commands/services.ts',
   'stack rm': 'test/cli/advice.test.ts',
   'stack rollback': 'test/e2e/commands/stacks.ts',
   'stack start': 'test/e2e/commands/stacks.ts',
