@@ -69,8 +69,10 @@ export class AlertLoop implements LeaderLoop {
       this.#sightings = new Map()
       return undefined
     }
+    // A proxy that does not respond slows each evaluation, which must not add up to a late alert.
+    const startMs = clock.monotonic()
     const current = await this.#loop.untilStopped(this.#problems())
-    const facts = store.view(tx => this.#observe(tx, current))
+    const facts = store.view(tx => this.#observe(tx, current, startMs))
     const batches = new Map<string, number>()
     for (const channel of store.view(receivers)) {
       if (!decide(channel, facts, '')) continue
@@ -96,11 +98,10 @@ export class AlertLoop implements LeaderLoop {
     return clock.now() + Math.max(DEBOUNCE_MS, Math.ceil(nextMs - clock.monotonic()))
   }
 
-  #observe(tx: ReadTx, current: CurrentProblems): AlertFacts {
+  #observe(tx: ReadTx, current: CurrentProblems, monotonicMs: number): AlertFacts {
     const { store, clock } = this.#deps
     const channels = receivers(tx)
     const conditions = this.conditions(tx, current)
-    const monotonicMs = clock.monotonic()
     const watched = channels
       .flatMap(({ open }) => open.filter(isOpen).map(({ key }) => key))
       .filter(key => !isUnknown(tx, key))

@@ -1,5 +1,5 @@
 // Tracks how long each condition has been present or absent. This is kept in memory, so a new
-// leader starts every delay again: it may be late, but is never early.
+// leader starts every delay again: an alert may be late, but is not lost.
 import type { ProblemCode } from '../../services/status/problem.ts'
 import { type Condition, isCritical } from './conditions.ts'
 

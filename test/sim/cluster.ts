@@ -50,6 +50,7 @@ export interface WorldOptions {
   readonly trace?: (line: string) => void
   /** Number of log entries between snapshots. The default is derived from the seed. */
   readonly snapshotEntries?: number
+  readonly sendAlert?: HostDeps['sendAlert']
 }
 
 export class World {
@@ -141,6 +142,7 @@ export class World {
         this.secondRuns.stops(taskId, timeline.monotonic())
       },
       disks: this.disks,
+      sendAlert: options.sendAlert,
       fail,
     }
     for (let number = 1; number <= HOSTS; number++) this.addHost(number)

@@ -8,7 +8,8 @@ import { Manager, type ManagerHandlers } from '../../manager/manager.ts'
 import type { ManagerDisk } from '../../manager/api/cluster/self-report.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { make } from '../../proto/codec.ts'
-import { v1 } from '../../proto/index.ts'
+import { type ManagerFacts, v1 } from '../../proto/index.ts'
+import type { SendNotification } from '../../services/alerts/notification.ts'
 import type { Caller } from '../../proto/service.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
@@ -59,6 +60,8 @@ export interface HostDeps {
   /** Called just before a container is asked to stop. */
   stops(host: Host, taskId: string): void
   readonly disks: Disks
+  /** Receives the managers' alerts. By default, they send none. */
+  readonly sendAlert?: SendNotification | undefined
   fail(what: string): void
 }
 
@@ -146,7 +149,7 @@ export class Host {
    * if the daemon is killed first.
    */
   async start(bootstrap = false): Promise<Daemon> {
-    const { timeline, network, log } = this.#deps
+    const { timeline, network, log, sendAlert } = this.#deps
     const life = new Life(timeline)
     this.life = life
     const even = life.clock(() => this.#skewMs + this.clockJumpMs)
@@ -180,8 +183,10 @@ export class Host {
               snapshotEntries: this.#deps.raft.snapshotEntries,
               segmentBytes: SEGMENT_BYTES,
               disk: async () => NO_DISK,
-              ask: async address => {
-                throw new StatusError('Unimplemented', `${address} is not asked in a simulation`)
+              ask: address => life.guard(this.#factsOf(address)),
+              alerts: sendAlert && {
+                send: (...call) => life.guard(sendAlert(...call)),
+                consoleAddress: `10.0.0.${this.number}:2443`,
               },
               // A host's name determines its address. For example, host n7 has the address
               // 10.0.0.7.
@@ -287,6 +292,15 @@ export class Host {
     await new Promise<void>(resolve => this.#deps.timeline.after(1_000, resolve))
     this.cutPower()
     this.isShuttingDown = false
+  }
+
+  async #factsOf(address: string): Promise<ManagerFacts> {
+    const peer = this.#deps.hosts().find(host => host.address === address)
+    const isReached = peer && (await this.#deps.network.answers(this.id, peer.id))
+    const control = isReached && peer.daemon?.handlers?.Control
+    if (!control) throw new StatusError('Unavailable', `${address} does not respond`)
+    const caller = { nodeId: this.id, role: 'manager', address: this.address } as const
+    return (await control.getManagerStatus({ all: false }, caller)).facts as ManagerFacts
   }
 
   #agentFs(life: Life): Fs {

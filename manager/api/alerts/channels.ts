@@ -35,7 +35,9 @@ export async function createAlertChannel(
   request: CreateAlertChannelRequest,
 ): Promise<CreateAlertChannelResponse> {
   const given = validated(request.spec ?? make(v1.AlertChannelSpec, {}))
-  const [newChannelId, newSecret] = [newId(random), newId(random) + newId(random)]
+  const newChannelId = newId(random)
+  // This is the form of secret that the libraries of Standard Webhooks expect.
+  const newSecret = `whsec_${Buffer.from(random.bytes(32)).toString('base64')}`
   const { id, signingSecret } = await store.update(tx => {
     requireFeature(tx, 'alerts')
     const [stored] = request.replace ? tx.byName('channel', specName(given)) : []

@@ -1,4 +1,5 @@
 import { ACCESS } from './access.ts'
+import { ALERTS } from './alerts.ts'
 import { BACKUP_TARGETS } from './backup-targets.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { DISSOLVING, FORMING, OPERATING } from './cluster.ts'
@@ -34,6 +35,7 @@ export const SCENARIOS: readonly CommandScenario[] = [
   ...VOLUMES,
   ...BACKUP_TARGETS,
   ...CERTIFICATES,
+  ...ALERTS,
   ...IMAGES,
   ...NODES,
   ...OPERATING,

@@ -48,7 +48,7 @@ export class Stage {
     const task = { ...init.task, container }
     const spec = make(v1.ServiceSpec, { ...init, annotations: { name }, task })
     const id = serviceOf(this.world, name)?.id
-    await this.#call((control, caller) =>
+    await this.call((control, caller) =>
       id === undefined
         ? control.createService({ spec }, caller)
         : control.updateService({ id, specVersion: 0, spec, rollback: false }, caller),
@@ -57,13 +57,13 @@ export class Stage {
 
   async remove(name: string): Promise<void> {
     const request = make(v1.RemoveServiceRequest, { id: name })
-    await this.#call((control, caller) => control.removeService(request, caller))
+    await this.call((control, caller) => control.removeService(request, caller))
   }
 
   /** Creates an overlay network. @returns the part of a task's spec that attaches the task to it */
   async network(name: string): Promise<TaskSpecInit> {
     const spec = make(v1.NetworkSpec, { annotations: { name }, driver: 'overlay' })
-    const { network } = await this.#call((control, caller) =>
+    const { network } = await this.call((control, caller) =>
       control.createNetwork({ spec }, caller),
     )
     return { networks: [{ target: network?.id ?? '' }] }
@@ -71,7 +71,7 @@ export class Stage {
 
   async drain({ id }: Host, { moveData = false } = {}): Promise<void> {
     const request = { id, moveData, cancel: false }
-    await this.#call((control, caller) => control.drainNode(request, caller))
+    await this.call((control, caller) => control.drainNode(request, caller))
   }
 
   /** Returns the first task of the service whose desired state is running. */
@@ -98,7 +98,8 @@ export class Stage {
       throw new Error(`scenario: timed out waiting until ${what}`)
   }
 
-  async #call<T>(work: Request<T>): Promise<T> {
+  /** Calls the leader, and runs the cluster until it has responded. */
+  async call<T>(work: Request<T>): Promise<T> {
     const outcome = await this.world.finished(this.#client.call(work))
     if (outcome.is !== 'done') throw new Error(`scenario: a request failed: ${outcome.why}`)
     return outcome.value
