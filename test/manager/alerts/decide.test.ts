@@ -55,6 +55,10 @@ class Timeline {
     return lines
   }
 
+  skip(forMs: number): void {
+    this.#nowMs += forMs
+  }
+
   #evaluate(problems: readonly Problem[], nowMs: number): AlertChannel | undefined {
     const startOf = (key: string): number =>
       Math.min(nowMs, this.#sightings.get(key)?.presentMs ?? nowMs)
@@ -85,7 +89,8 @@ t.test('an alert fires after 30 s, repeats daily and is resolved after 60 s', as
   const [time, failed] = [await timeline(), problem('job-failed', 'job')]
   t.same([...time.run(30_000, failed), ...time.run(5_000), ...time.run(30_000, failed)], [])
   t.same(time.run(5_000, failed), ['firing job-failed job'])
-  t.same(time.run(24 * 60 * MINUTE - 5_000, failed), [])
+  time.skip(24 * 60 * MINUTE - 10_000)
+  t.same(time.run(5_000, failed), [])
   t.same(time.run(5_000, failed), ['firing job-failed job'])
   t.same(time.run(MINUTE), [])
   t.same(time.run(5_000), ['resolved job-failed job'])

@@ -173,6 +173,16 @@ scenario('lost quorum is reported once, and stops the heartbeat', async (t, rig)
   t.equal(rig.take('beat').length, 2)
 })
 
+scenario('a full disk is reported although nothing can be stored', async (t, rig) => {
+  const { world } = rig
+  for (const host of world.hosts) host.freeBytes = 1_000_000
+  await world.run(5 * MINUTE)
+  t.same(rig.lines('ops'), ['firing leader-disk-full The cluster'])
+  for (const host of world.hosts) host.freeBytes = 2 ** 40
+  await world.run(2 * MINUTE)
+  t.same(rig.lines('ops'), ['resolved leader-disk-full The cluster'])
+})
+
 scenario('a rollback survives a receiver outage and a leader change', async (t, rig) => {
   const { world, stage } = rig
   await rig.channel('shop', { stacks: ['shop'] })
