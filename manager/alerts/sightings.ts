@@ -15,6 +15,8 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
   'backup-unprotected': 600_000,
   'replicas-on-one-node': 3_600_000,
 } satisfies Partial<Record<ProblemCode, number>>
+/** A condition that a failed node explains is due with the node, once it has lasted this long. */
+const EFFECT_DELAY_MS = 15_000
 /** How long a condition that began as a warning must be critical to be sent as critical. */
 const ESCALATION_MS = 10_000
 
@@ -60,6 +62,10 @@ export function dueAt(sightings: Sightings, { key, item, cause }: Condition): nu
   if (!sighting) return Infinity
   const { presentMs, unexplainedMs, criticalMs } = sighting
   const delayMs = DELAYS_MS[cause?.item.code ?? item.code] ?? DELAY_MS
-  const dueMs = (cause ? presentMs : unexplainedMs) + delayMs
+  const causeMs = cause && (sightings.get(cause.key)?.presentMs ?? presentMs)
+  const dueMs =
+    causeMs === undefined
+      ? unexplainedMs + delayMs
+      : Math.max(causeMs + delayMs, presentMs + EFFECT_DELAY_MS)
   return criticalMs === Infinity ? dueMs : Math.max(dueMs, criticalMs + ESCALATION_MS)
 }

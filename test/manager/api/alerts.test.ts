@@ -28,7 +28,7 @@ t.test('the URL and the signing secret are stored, but never listed', async t =>
   t.match(signingSecret, /^whsec_.{44}$/)
   t.match(stored(), [{ url: new RegExp(`^${URL}$`), signingSecret }])
   const listed = await cluster.control.listAlertChannels({}, caller)
-  t.equal(listed.channels[0]?.destination, 'https://hooks.test')
+  t.equal(listed.channels?.[0]?.destination, 'https://hooks.test')
   t.notMatch(JSON.stringify([channel, listed, cluster.store.events]), /url-token|whsec_/)
 
   await t.rejects(create(cluster), { code: 'AlreadyExists' })
@@ -44,7 +44,7 @@ t.test('a channel that is given other stacks loses its queue', async t => {
   const id = (await create(cluster)).channel?.id ?? ''
   const queue = [make(v1.AlertMessage, { id: 'm1' })]
   await cluster.store.update(tx => tx.update('channel', { ...tx.resolve('channel', id), queue }))
-  const queued = async () => (await cluster.control.listAlertChannels({}, caller)).queued[id]
+  const queued = async () => (await cluster.control.listAlertChannels({}, caller)).queued?.[id]
   await create(cluster, { url: `${URL}-2` }, true)
   t.equal(await queued(), 1)
   await create(cluster, { stacks: ['shop'] }, true)
@@ -85,7 +85,7 @@ t.test('silences are replaced, cancelled and expire', async t => {
   const { control, clock } = await upgraded()
   const silence = (name: string, durationMs: number) =>
     control.createAlertSilence({ name, durationMs }, caller)
-  const names = async () => (await control.listAlerts({}, caller)).silences.map(({ name }) => name)
+  const names = async () => (await control.listAlerts({}, caller)).silences?.map(({ name }) => name)
   t.match(await silence('host-*', 9_000), { matches: true })
   t.match(await silence('typo', 9_000), { matches: false })
   await silence('host-*', 1_000)

@@ -1,6 +1,6 @@
 // A simulated cluster whose alert channels record what they receive.
 import { make } from '../../../proto/codec.ts'
-import { type AlertChannelSpecInit, type Alert, v1 } from '../../../proto/index.ts'
+import { type AlertChannelSpecInit, v1 } from '../../../proto/index.ts'
 import { DeliveryError, type Notification } from '../../../services/alerts/notification.ts'
 import { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
@@ -62,7 +62,7 @@ export class Rig {
     )
   }
 
-  async alerts(): Promise<readonly Alert[]> {
+  async alerts(): Promise<unknown> {
     return (await this.stage.call((control, caller) => control.listAlerts({}, caller))).alerts
   }
 
