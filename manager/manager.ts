@@ -38,7 +38,8 @@ import { raftStatusOf, type ManagerDisk, managerFacts } from './api/cluster/self
 import { FsyncWindow } from './state/raft/fsync-window.ts'
 import type { EtcdPlacement } from './state/etcd/member.ts'
 import type { ManagerGroupMember, MemberStatus } from './state/group.ts'
-import { RaftMember, type RaftMemberOptions } from './state/raft/member.ts'
+import { openMember } from './open-member.ts'
+import type { RaftMemberOptions } from './state/raft/member.ts'
 import type { Store, Tx } from './state/store/types.ts'
 import { type LeaderTerm, leaderTerm } from './leader-term.ts'
 import { convertState, needsConversion } from './upgrade/convert.ts'
@@ -387,14 +388,6 @@ export class Manager {
       fetchFacts: this.#options.ask,
     }
   }
-}
-
-/** Opens the Raft or etcd member. The etcd client is only loaded if the state is stored in etcd. */
-async function openMember(options: ManagerOptions): Promise<ManagerGroupMember> {
-  const { etcd } = options
-  if (etcd === undefined) return RaftMember.open(options)
-  const { EtcdMember } = await import('./state/etcd/member.ts')
-  return EtcdMember.open({ ...options, etcd })
 }
 
 /** Disk state as last reported by Raft. */

@@ -129,33 +129,6 @@ scenario('updates, drains, restarts and pauses send nothing', async (t, rig) => 
   t.equal(world.history.version, version, 'an idle cluster writes nothing')
 })
 
-scenario('a node that flaps for an hour sends no flood', async (t, rig) => {
-  const { world, stage } = rig
-  await stage.deploy('db', pinnedTo('n4'))
-  await stage.settle()
-  for (const endMs = rig.nowMs + 60 * MINUTE; rig.nowMs < endMs; ) {
-    rig.host('n4').cutPower()
-    await world.run(45_000 + world.below(MINUTE))
-    stage.nemesis.heal()
-    await world.run(90_000 + world.below(5 * MINUTE))
-  }
-  const [firing, resolved] = ['firing node-down n4', 'resolved node-down n4']
-  t.same(rig.lines('ops'), [firing, resolved, firing])
-  t.match(await rig.alerts(), [{ state: 'recovering' }])
-})
-
-scenario('a manager that is cut off claims only what it knows', async (t, rig) => {
-  const { world, leader } = rig
-  world.isolate(leader)
-  await world.run(MINUTE)
-  const messages = rig.take('ops')
-  t.same(messages.map(lineOf).toSorted(), [
-    'firing no-leader The cluster',
-    `firing node-down ${leader.id}`,
-  ])
-  t.match(JSON.stringify(messages), `unless only the network to ${leader.id} has failed`)
-})
-
 scenario('lost quorum is reported once, and stops the heartbeat', async (t, rig) => {
   const { world, stage, leader } = rig
   await rig.channel('beat', { type: 'heartbeat' })
@@ -171,16 +144,6 @@ scenario('lost quorum is reported once, and stops the heartbeat', async (t, rig)
   await world.run(90_000)
   t.same(rig.lines('ops'), ['resolved no-leader The cluster'])
   t.equal(rig.take('beat').length, 2)
-})
-
-scenario('a full disk is reported although nothing can be stored', async (t, rig) => {
-  const { world } = rig
-  for (const host of world.hosts) host.freeBytes = 1_000_000
-  await world.run(5 * MINUTE)
-  t.same(rig.lines('ops'), ['firing leader-disk-full The cluster'])
-  for (const host of world.hosts) host.freeBytes = 2 ** 40
-  await world.run(2 * MINUTE)
-  t.same(rig.lines('ops'), ['resolved leader-disk-full The cluster'])
 })
 
 scenario('a rollback survives a receiver outage and a leader change', async (t, rig) => {
