@@ -15,7 +15,7 @@ const PAUSE_MS = 5
 /** A search that finds nothing sends empty frames, which show the leader that it is running. */
 const KEEP_ALIVE_MS = 5_000
 /** Requests reach the archive within this time, so a follower does not pass them by. */
-const SETTLE_MS = 1_000
+const SETTLE_MS = 1_500
 
 export function serveRequests(
   streamRequest: StreamRequest,

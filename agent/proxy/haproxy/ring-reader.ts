@@ -20,7 +20,7 @@ import { askWorker } from './socket/master.ts'
 import { RUNTIME_SOCKET } from './types.ts'
 
 /** After a small read, the reader waits, so that HAProxy sends many lines with each system call. */
-const BATCH_MS = 250
+const BATCH_MS = 500
 const SMALL_READ_BYTES = 8_192
 /** HAProxy closes an idle connection after this long. The reader then connects again. */
 const IDLE_SECONDS = 86_400
