@@ -250,11 +250,11 @@ export class Manager {
   #controlDeps(
     store: Store,
   ): ControlDeps & Required<Pick<ControlDeps, 'openStream' | 'current'>> & { registry: Registry } {
-    const { clock, random, registry, nodeId, signers, listSaved, rateLimits } = this.#options
-    const { internet, alerts, observer } = this.#options
+    const { clock, nodeId, observer } = this.#options
     return {
-      ...{ store, clock, random, log: this.#log, registry, signers },
-      ...{ listSaved, rateLimits, internet, alerts },
+      ...this.#options,
+      store,
+      log: this.#log,
       nodeId: () => nodeId,
       raft: this.#asked(),
       current: () => this.#member.readIndex(),

@@ -62,7 +62,14 @@ export function changesAfter(
     const { version, kind, objectId: id, name, owner, atMs: sinceMs } = event
     const { code, severity, message, command } = wording
     const item: AlertItem = {
-      ...{ state: 'changed', severity, code, kind, id, name, sinceMs, affected: [] },
+      state: 'changed',
+      severity,
+      code,
+      kind,
+      id,
+      name,
+      sinceMs,
+      affected: [],
       stack: kind !== 'stack' && owner === name ? '' : owner,
       message: sanitizeLine(message),
       remedy: `skein ${command} ${shellQuote(name)}`,

@@ -23,8 +23,16 @@ const CHANGES_MAX = 100
 
 const OVERFLOW_KEY = 'cluster//more-problems'
 const OVERFLOW: AlertItem = {
-  ...{ state: 'firing', severity: 'critical', code: 'more-problems', kind: 'cluster', id: '' },
-  ...{ name: CLUSTER_NAME, stack: '', sinceMs: 0, affected: [], remedy: 'skein status' },
+  state: 'firing',
+  severity: 'critical',
+  code: 'more-problems',
+  kind: 'cluster',
+  id: '',
+  name: CLUSTER_NAME,
+  stack: '',
+  sinceMs: 0,
+  affected: [],
+  remedy: 'skein status',
   message: `has more than ${OPEN_MAX} problems; the others are sent as these are resolved`,
 }
 

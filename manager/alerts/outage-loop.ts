@@ -154,10 +154,12 @@ export class OutageLoop {
     const { fs, dir, log } = this.#deps
     try {
       const file = await fs.open(`${dir}/${FILE}`, 'create')
-      await file
-        .write(SAVED.encode({ channels }), 0)
-        .then(() => file.sync())
-        .finally(() => file.close())
+      try {
+        await file.write(SAVED.encode({ channels }), 0)
+        await file.sync()
+      } finally {
+        await file.close()
+      }
       await fs.syncDir(dir)
     } catch (error) {
       log.warn('failed to record an alert on disk', { error: messageOf(error) })

@@ -99,8 +99,6 @@ export class Host {
   diskFactor = 1
   /** While true, attempts to program the kernel's network rules are blocked. */
   isKernelStuck = false
-  /** The free space on the disk of the Raft log. */
-  freeBytes = Number.MAX_SAFE_INTEGER
   powerCuts = 0
   /** True while a user is powering the host off. */
   isShuttingDown = false
@@ -135,7 +133,6 @@ export class Host {
     this.balancer = new Balancer(places => deps.sends(this, places))
     this.proxy = new SimProxy(addresses => deps.proxies(this, addresses))
     this.raftDisk = new RaftDisk({
-      freeBytes: () => this.freeBytes,
       before: operation => {
         if (operation !== 'write' && operation !== 'sync') return
         const delayMs = random.next() * raft.maxDiskMs * this.diskFactor

@@ -91,7 +91,7 @@ t.test('silences are replaced, cancelled and expire', async t => {
   await silence('host-*', 1_000)
   t.same(await names(), ['typo', 'host-*'])
   t.same((await control.getCluster({}, caller)).cluster?.alertSilences, [])
-  await clock.advance(1_000)
+  clock.advance(1_000)
   t.same(await names(), ['typo'])
   await control.removeAlertSilence({ name: 'typo' }, caller)
   t.same(await names(), [])

@@ -129,6 +129,18 @@ scenario('updates, drains, restarts and pauses send nothing', async (t, rig) => 
   t.equal(world.history.version, version, 'an idle cluster writes nothing')
 })
 
+scenario('a manager that is cut off claims only what it knows', async (t, rig) => {
+  const { world, leader } = rig
+  world.isolate(leader)
+  await world.run(MINUTE)
+  const messages = rig.take('ops')
+  t.same(messages.map(lineOf).toSorted(), [
+    'firing no-leader The cluster',
+    `firing node-down ${leader.id}`,
+  ])
+  t.match(JSON.stringify(messages), `unless only the network to ${leader.id} has failed`)
+})
+
 scenario('lost quorum is reported once, and stops the heartbeat', async (t, rig) => {
   const { world, stage, leader } = rig
   await rig.channel('beat', { type: 'heartbeat' })
