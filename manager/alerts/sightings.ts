@@ -17,6 +17,8 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
 } satisfies Partial<Record<ProblemCode, number>>
 /** A condition that a failed node explains is due with the node, once it has lasted this long. */
 const EFFECT_DELAY_MS = 15_000
+/** The delay after its node has returned. An unstable node accepts no tasks for another minute. */
+const RETURN_DELAY_MS = 90_000
 /** How long a condition that began as a warning must be critical to be sent as critical. */
 const ESCALATION_MS = 10_000
 
@@ -63,9 +65,10 @@ export function dueAt(sightings: Sightings, { key, item, cause }: Condition): nu
   const { presentMs, unexplainedMs, criticalMs } = sighting
   const delayMs = DELAYS_MS[cause?.item.code ?? item.code] ?? DELAY_MS
   const causeMs = cause && (sightings.get(cause.key)?.presentMs ?? presentMs)
+  const ownDelayMs = unexplainedMs > presentMs ? Math.max(delayMs, RETURN_DELAY_MS) : delayMs
   const dueMs =
     causeMs === undefined
-      ? unexplainedMs + delayMs
+      ? unexplainedMs + ownDelayMs
       : Math.max(causeMs + delayMs, presentMs + EFFECT_DELAY_MS)
   return criticalMs === Infinity ? dueMs : Math.max(dueMs, criticalMs + ESCALATION_MS)
 }

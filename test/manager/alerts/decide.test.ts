@@ -109,7 +109,7 @@ t.test('a lost node explains its services until it returns', async t => {
   const effects = [db, problem('crash-loop', 'web'), problem('replicas-on-one-node', 'api')]
   t.same(time.run(5 * MINUTE, NODE_DOWN, ...effects), ['firing node-down n2 db web'])
   t.same(time.run(MINUTE, NODE_DOWN, db, problem('crash-loop', 'cart')), ['firing crash-loop cart'])
-  t.same(time.run(25_000, db), [])
+  t.same(time.run(85_000, db), ['resolved node-down n2', 'resolved crash-loop cart'])
   t.same(time.run(10_000, db), ['firing replicas-missing db'])
 })
 

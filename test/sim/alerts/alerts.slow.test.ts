@@ -129,6 +129,21 @@ scenario('updates, drains, restarts and pauses send nothing', async (t, rig) => 
   t.equal(world.history.version, version, 'an idle cluster writes nothing')
 })
 
+scenario('a node that flaps for an hour sends no flood', async (t, rig) => {
+  const { world, stage } = rig
+  await stage.deploy('db', pinnedTo('n4'))
+  await stage.settle()
+  for (const endMs = rig.nowMs + 60 * MINUTE; rig.nowMs < endMs; ) {
+    rig.host('n4').cutPower()
+    await world.run(45_000 + world.below(MINUTE))
+    stage.nemesis.heal()
+    await world.run(90_000 + world.below(5 * MINUTE))
+  }
+  const [firing, resolved] = ['firing node-down n4', 'resolved node-down n4']
+  t.same(rig.lines('ops'), [firing, resolved, firing])
+  t.match(await rig.alerts(), [{ state: 'recovering' }])
+})
+
 scenario('a manager that is cut off claims only what it knows', async (t, rig) => {
   const { world, leader } = rig
   world.isolate(leader)
