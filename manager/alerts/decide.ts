@@ -46,7 +46,7 @@ export interface AlertFacts {
   readonly monotonicMs: number
 }
 
-/** Returns the channel with a new message in its queue, or undefined if there is nothing to store. */
+/** Returns the channel with a new message queued, or undefined if there is nothing to store. */
 export function decide(
   channel: AlertChannel,
   facts: AlertFacts,
