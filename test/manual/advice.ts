@@ -70,11 +70,11 @@ export function commandLineError(
   commands: readonly BuiltCommand[],
 ): string | undefined {
   const [, ...words] = wordsOf(text)
-  const path = [words.slice(0, 2).join(' '), words[0] ?? '']
+  const path = [words.slice(0, 2).join(' '), words[0] ?? '', words.slice(0, 3).join(' ')]
   const built = commands.find(({ spellings }) => spellings.some(each => path.includes(each)))
   if (!built) return `there is no command ${path[0]}`
   const { options, registeredArguments } = built.command
-  const left = words.slice(built.path.includes(' ') ? 2 : 1)
+  const left = words.slice(built.path.split(' ').length)
   let given = 0
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
     if (word.startsWith('-')) {

@@ -2,9 +2,9 @@ import type { BuiltCommand } from '../support/built-commands.ts'
 
 /** Reports unknown commands and flags in a line such as `skein service scale web=5   # comment`. */
 export function unknownNames(line: string, commands: readonly BuiltCommand[]): readonly string[] {
-  const [, first = '', second = ''] = line.split(/\s+/)
+  const [, first = '', second = '', third = ''] = line.split(/\s+/)
   const built = commands.find(({ spellings }) =>
-    spellings.some(path => path === first || path === `${first} ${second}`),
+    spellings.some(path => `${first} ${second} ${third} `.startsWith(`${path} `)),
   )
   if (!built) return [`no command ${first} ${second}`]
   const known = built.command.options.flatMap(({ long, short }) => [long, short])
