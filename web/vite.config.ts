@@ -17,9 +17,17 @@ export default defineConfig({
     // The limit is raised because the editor and terminal chunks are large. Both are loaded on
     // demand.
     chunkSizeWarningLimit: 1_000,
-    // Keep the first page's modules in one chunk, because many small chunks compress poorly.
+    // Many small chunks compress poorly, so the first page's modules are kept in one chunk, and so
+    // are the other pages' icons.
     rolldownOptions: {
-      output: { codeSplitting: { groups: [{ name: 'first', tags: ['$initial'] }] } },
+      output: {
+        codeSplitting: {
+          groups: [
+            { name: 'first', tags: ['$initial'] },
+            { name: 'icons', test: /lucide-preact/ },
+          ],
+        },
+      },
     },
   },
   worker: { format: 'es' },
