@@ -62,6 +62,26 @@ t.test('Ctrl-C reaches the command', async t => {
   t.strictSame(await jobs(), [])
 })
 
+t.test('input needs -i or -T, and is not dropped silently', async t => {
+  const piped = (flags: string) =>
+    h2.exec([
+      'bash',
+      '-c',
+      `echo data | "$@" ${flags} shop_web cat`,
+      '-',
+      ...cluster.command('run'),
+    ])
+  t.match(await piped('--rm -T'), { code: 0, stdout: /^data\n$/ })
+  t.match(await piped(''), { code: 0, stdout: /^$/, stderr: /add -i/ })
+})
+
+t.test("an attached command does not make its stack's logs incomplete", async t => {
+  const running = run(['--timeout', '4s', ...sh('shop_web', 'trap exit TERM; sleep 100 & wait')])
+  await untilShown(/-run-\S+ .*Running/, 'stack', 'ps', 'shop')
+  t.match(await cluster.skein(h1, 'logs', '--strict', 'shop'), { code: 0 })
+  t.match(await running, { exit: 125, stderr: /stopped after 4s/ })
+})
+
 t.test('a crash-looping service, and one without replicas', async t => {
   const script = 'echo $MODE $(cat /run/secrets/key) $(head -n 1 /data/log); echo oh >&2; exit 42'
   const expected = { exit: 42, stdout: 'live sesame crashed\n', stderr: 'oh\n' }

@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs'
 import { Command, Option } from 'commander'
 import { type CreateOneOffResponse, OneOffStage, type OneOffStatus } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
@@ -34,6 +35,8 @@ const REJECTED_FLAGS: Readonly<Record<string, string>> = {
 interface Options extends ProcessOptions {
   readonly entrypoint?: string
   readonly timeout?: string
+  /** False with `-T`. */
+  readonly TTY: boolean
 }
 
 /** `run SERVICE COMMAND…` works like `docker compose run --rm --no-deps`. */
@@ -75,7 +78,11 @@ async function runCommand(
   options: Options,
 ): Promise<number> {
   const { clock, stderr, scope } = context
-  const { detach, interactive, tty, env } = readProcess(context, options)
+  if (/[:/]/.test(target)) throw usage(`${target} is not the name of a service`, DOCKER_RUN)
+  // Compose always passes the input on, and scripts that rely on that use -T.
+  const hasInput = options.interactive === true || (!options.TTY && !options.detach)
+  const settings = readProcess(context, { ...options, interactive: hasInput })
+  const { detach, interactive, tty, env } = settings
   const api = await context.connect()
   const [, id = '', slot = ''] = /^([^.]*)\.?(.*)$/s.exec(target.trim()) ?? []
   const { entrypoint, user, workdir: dir, timeout } = options
@@ -88,6 +95,8 @@ async function runCommand(
   for (const warning of job.warnings) stderr.write(`Warning: ${warning}\n`)
   if (!interactive && !detach && /^(?:\S*\/)?(?:ba|a|z)?sh$/.test(argv.join(' ')))
     stderr.write(`Warning: the shell has no input; run: skein run -i -t ${target} ${argv[0]}\n`)
+  else if (!interactive && isRedirected(context))
+    stderr.write('Warning: the command does not receive your input; to pass it on, add -i\n')
   const follower = new OneOffFollower({ ...api, clock, signal: scope.open().signal }, job.id)
   clock.after(QUIET_MS, () => {
     const { stage, message } = follower.status ?? {}
@@ -110,6 +119,12 @@ async function runCommand(
     if (interactive) context.stdio.stdin.destroy()
     if (!isKept) await remove(context, api, job)
   }
+}
+
+function isRedirected({ stdio }: CommandContext): boolean {
+  const { fd } = stdio.stdin as { readonly fd?: number }
+  const stats = fd === undefined ? undefined : fstatSync(fd)
+  return stats !== undefined && (stats.isFile() || stats.isFIFO())
 }
 
 /** Returns the result of the command if it ends in response to the signal. */

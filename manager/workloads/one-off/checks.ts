@@ -1,7 +1,14 @@
 // Rejects one-off commands that would endanger a service's data or could never start.
-import type { CreateOneOffRequest, Service, ServiceSpec, Task } from '../../../proto/index.ts'
+import type {
+  ContainerSpec,
+  CreateOneOffRequest,
+  Service,
+  ServiceSpec,
+  Task,
+} from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { isAnonymousMount, isScratchTarget } from '../../../services/model/kept-volumes.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
@@ -49,7 +56,7 @@ function releaseAdvice(tx: ReadTx, task: Task): string {
 }
 
 /**
- * Without a command, the job would start a second server on the same files, and the lock files of
+ * Rejects a job that would start a second server on the service's files, because the lock files of
  * databases do not work across containers.
  * @throws StatusError FailedPrecondition
  */
@@ -57,19 +64,39 @@ export function requireOwnCommand(
   tx: ReadTx,
   service: Service,
   job: Service,
-  { command, entrypoint }: CreateOneOffRequest,
+  request: CreateOneOffRequest,
 ): void {
-  if (command.length > 0 || entrypoint !== undefined) return
+  const name = nameOf(service)
+  const advice = secondServerAdvice(name, service.spec?.task?.container, request)
   const [data] = [
     ...writtenVolumes({ spec: job.spec?.task ?? null }),
     ...Object.keys(job.oneOff?.anonymousVolumes ?? {}),
   ]
-  if (data === undefined || !tx.tasksOfService(service.id).some(mayRun)) return
-  const name = nameOf(service)
+  if (!advice || data === undefined || !tx.tasksOfService(service.id).some(mayRun)) return
   throw new StatusError(
     'FailedPrecondition',
-    `a second instance of service ${name} would write to ${data} too; specify a command: skein run ${name} COMMAND`,
+    `a second instance of service ${name} would write to ${data} too; stop the service first, or ${advice}`,
   )
+}
+
+/** Returns what to type instead if the request would run the service's own program. */
+function secondServerAdvice(
+  name: string,
+  container: ContainerSpec | null | undefined,
+  { command, entrypoint }: CreateOneOffRequest,
+): string | undefined {
+  if (entrypoint !== undefined) return undefined
+  const { command: own = [], args = [] } = container ?? {}
+  const [, flag = '', script = ''] = own
+  const ignoresArguments = /^-\w*c$/.test(flag) && !/\$\{?[@*\d]/.test(script)
+  if (ignoresArguments)
+    return `replace its entrypoint, which ignores the command: skein run --entrypoint PROGRAM ${name}`
+  // The entrypoints of database images pass a leading flag to the server.
+  if (command[0]?.startsWith('-'))
+    return `put flags such as -i before the service, and name the program: skein run ${name} COMMAND`
+  if (command.length === 0 || equal(command, args))
+    return `specify another command: skein run ${name} COMMAND`
+  return undefined
 }
 
 /** Names the volumes that belong to a single task, so that the command cannot share them. */

@@ -66,8 +66,6 @@ function commandContainer(container: ContainerSpec, request: CreateOneOffRequest
     dir: request.dir || container.dir,
     tty: request.tty,
     openStdin: request.interactive,
-    // Other containers resolve a task's host name, so it would attract the service's traffic.
-    hostname: '',
     postStart: [],
     preStop: [],
     // On another node, the command would get an empty volume, which would replace the slot's copy.

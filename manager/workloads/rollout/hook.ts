@@ -82,6 +82,8 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
       container: container && {
         ...container,
         args: hook.command,
+        // Other containers resolve a task's host name, so it would attract the service's traffic.
+        hostname: '',
         labels: labelsOf(container.labels),
         healthcheck: make(v1.Healthcheck, { test: ['NONE'] }),
       },

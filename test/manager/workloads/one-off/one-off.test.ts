@@ -159,6 +159,22 @@ t.test('the service starts where a command has created its data', async t => {
   await t.rejects(shop.create({ command: [] }), /a second instance of service shop_db would write/)
 })
 
+t.test('rejects the commands that would start a second server on a volume', async t => {
+  const shop = await aShop(t, db(1, {}))
+  await t.rejects(shop.create({ command: ['serve'] }), /specify another command/)
+  await t.rejects(shop.create({ command: ['-i'] }), /put flags such as -i before the service/)
+  const withScript = (script: string): ServiceSpec => {
+    const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
+    const container = { image: 'db:1', command: ['sh', '-ec', script], mounts }
+    return db(1, {}, { task: { container } })
+  }
+  await shop.deploy(withScript('exec serve'))
+  await t.rejects(shop.create(), /--entrypoint PROGRAM/)
+  await t.resolves(shop.create({ entrypoint: '' }))
+  await shop.deploy(withScript('exec "$@"'))
+  await t.resolves(shop.create())
+})
+
 t.test('a command of a global service uses the data of one node', async t => {
   const { task } = db(0, {})
   const shop = await aShop(t, {
