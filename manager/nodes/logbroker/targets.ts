@@ -145,11 +145,14 @@ export function planLogs(
 }
 
 export function tasksOf(tx: ReadTx, { serviceIds, taskIds, stacks }: LogTargets): readonly Task[] {
-  const ofStacks = workloadsOf(tx, stacks).flatMap(({ kind, id }) =>
-    kind === 'service'
-      ? tx.tasksOfService(id)
-      : (tx.get('task', tx.get('container', id)?.taskId ?? '') ?? []),
-  )
+  const ofStacks = workloadsOf(tx, stacks)
+    .flatMap(({ kind, id }) =>
+      kind === 'service'
+        ? tx.tasksOfService(id)
+        : (tx.get('task', tx.get('container', id)?.taskId ?? '') ?? []),
+    )
+    // A stack's logs are complete without the tasks that keep none, such as attached commands.
+    .filter(({ spec }) => spec?.logDriver?.name !== 'none')
   const ofServices = [...serviceIds].flatMap(id => tx.tasksOfService(id))
   const single = [...taskIds].flatMap(id => tx.get('task', id) ?? [])
   return [...new Map([...ofServices, ...ofStacks, ...single].map(task => [task.id, task])).values()]

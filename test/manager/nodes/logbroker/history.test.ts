@@ -37,8 +37,8 @@ async function setup(t: Test) {
     const [near, far] = duplexPair<P.StreamFrame, P.StreamFrame>()
     const logArchive = archives[nodeId as 'w1']?.archive
     const query = {
-      ...(request.logs as P.LogsQuery),
-      ...(!logArchive && { grep: '', history: false }),
+      ...(request as { logs: P.LogsQuery }).logs,
+      ...(logArchive ? {} : { grep: '', history: false }),
     }
     const task = (id: string) => store.view(tx => tx.get('task', id))
     const deps = {
