@@ -7,6 +7,8 @@ import { DeliveryError, type SendNotification } from '../../services/alerts/noti
 import { channelRequest } from '../../services/alerts/requests.ts'
 import { acceptResponse, withoutSecrets } from '../../services/alerts/responses.ts'
 
+const NO_TLS = 'the receiver does not use TLS on this port; check the scheme and port of the URL'
+
 export interface SenderDeps {
   readonly clock: Clock
   readonly internet: Pick<InternetClient, 'request'>
@@ -32,6 +34,7 @@ export function notificationSender({ clock, internet, rootPem }: SenderDeps): Se
       return withoutSecrets(await deliver(), destination, signingSecret)
     } catch (error) {
       if (signal.aborted) throw new DeliveryError('the receiver did not respond in time')
+      if (/wrong version number/i.test(messageOf(error))) throw new DeliveryError(NO_TLS)
       const reason = withoutSecrets(messageOf(error), destination, signingSecret)
       throw new DeliveryError(reason, error instanceof DeliveryError ? error : {})
     }

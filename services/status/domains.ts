@@ -62,6 +62,10 @@ export function certificateFinding(
   if (status === 'expired')
     return { code: 'certificate-invalid', message: 'has an expired certificate', ...details }
   if (status !== 'renewal failed' && !isExpiring(listing, nowMs)) return undefined
+  if (status === 'renewal failed' && listing.certificate?.issuer !== listing.wantedIssuer) {
+    const message = 'could not get a certificate from its new issuer, and still uses the old one'
+    return { code: 'certificate-expiring', message, expiresAtMs, ...details }
+  }
   const failure = status === 'renewal failed' ? ' and could not be renewed' : ''
   const message = `has a certificate that expires ${dueText(expiresAtMs, nowMs)}${failure}`
   return { code: 'certificate-expiring', message, expiresAtMs, ...details }

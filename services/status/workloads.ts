@@ -119,8 +119,11 @@ function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Find
     // A task that was moved passes on its count, however long ago it last failed.
     if (previous && !hasCrashed(previous) && !hasCrashed(task)) continue
     if (hasRecovered(task, previous, nowMs)) continue
-    const { container, error = '' } = previous?.status ?? {}
-    const exit = exitText(container?.exitCode || undefined, container?.oomKilled)
+    const { container, error = '', reason } = previous?.status ?? {}
+    const exit =
+      reason === 'unhealthy'
+        ? ' (its health check failed)'
+        : exitText(container?.exitCode || undefined, container?.oomKilled)
     return {
       code: 'crash-loop',
       message: `has failed ${task.crashCount} times in a row${exit}`,

@@ -1,8 +1,11 @@
 import { Command, Option } from 'commander'
 import { CHANNEL_TYPES } from '../../../services/alerts/destination.ts'
+import { matches } from '../../../services/model/permissions.ts'
+import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
+import { OBJECT_NAMES } from '../get.ts'
 
 interface CreateFlags {
   readonly type: string
@@ -36,7 +39,7 @@ export function command(context: CommandContext): Command {
         'critical',
       ]),
     )
-    .option('--deploys', 'also send completed deploys and updates')
+    .option('--deploys', 'also send new services and completed updates')
     .option('--allow-http', 'allow a connection without TLS')
     .option(
       '--signing-secret-file <path>',
@@ -60,13 +63,22 @@ async function create(context: CommandContext, name: string, flags: CreateFlags)
   const signingSecret = secretFile === undefined ? '' : await readText(context, secretFile)
   if (secretFile !== undefined && signingSecret === '') throw usage(`${secretFile} is empty`)
   const settings = { type, url, signingSecret, stacks: [...stack], severity, deploys, allowHttp }
-  const { control } = await context.connect()
+  const api = await context.connect()
   const spec = { annotations: { name }, ...settings }
-  const created = await control.createAlertChannel({ spec, replace })
+  const created = await api.control.createAlertChannel({ spec, replace })
   context.stdout.write(`${name}\n`)
   if (created.signingSecret !== '')
     context.stderr.write(`Signing secret, which is shown only once: ${created.signingSecret}\n`)
+  const owners = stack.length === 0 ? [] : await ownersOf(api)
+  for (const pattern of stack)
+    if (!owners.some(owner => matches(pattern, owner)))
+      context.stderr.write(`Warning: no stack matches ${pattern} yet; see: skein stack ls\n`)
   context.stderr.write(`To check that it works, run: skein alert channel test ${name}\n`)
+}
+
+/** A service that is in no stack is matched by its own name. */
+async function ownersOf(api: Api): Promise<readonly string[]> {
+  return (await Promise.all([OBJECT_NAMES.stack(api), OBJECT_NAMES.service(api)])).flat()
 }
 
 /** Removes a byte order mark and surrounding white space. Windows PowerShell writes UTF-16. */

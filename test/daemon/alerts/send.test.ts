@@ -166,3 +166,8 @@ t.test('cancelling closes the connection to a mail server that never greets', as
   await t.rejects(send(spec('smtp'), { signal: cancel.signal }), /did not respond in time/)
   await closed
 })
+
+t.test('names the cause if an https URL leads to a plain HTTP port', async t => {
+  const address = await serve(t, (_, response) => response.end())
+  await t.rejects(send({ type: 'ntfy', url: `https://${address}/ops` }), /does not use TLS/)
+})

@@ -159,7 +159,11 @@ t.test('a certificate is a problem if it fails, or expires without a renewal', a
   t.equal(of({ notAfterMs: 115 * DAY_MS }), undefined)
   t.equal(of({ chainPem: '' }), undefined, 'pending')
   t.equal(of({ chainPem: '', error: 'no DNS record' }), 'has no certificate')
-  t.match(of({ error: 'rate limit' }), /could not be renewed$/)
+  t.match(
+    of({ error: 'rate limit', issuer: CertificateIssuer.ISSUER_ACME }),
+    /could not be renewed$/,
+  )
+  t.match(of({ error: 'no DNS' }, CertificateIssuer.ISSUER_SECRET), /from its new issuer/)
   t.equal(of({ notAfterMs: 1 }), 'has an expired certificate')
   t.equal(of({ notAfterMs: 1 }, CertificateIssuer.ISSUER_NONE), undefined, 'unused')
 })

@@ -69,7 +69,11 @@ function Delivery({
   readonly queued: number
 }) {
   const { failingSinceMs, deliveredAtMs, error } = channel
-  if (failingSinceMs === 0) return deliveredAtMs > 0 ? <Ago atMs={deliveredAtMs} /> : <>none yet</>
+  if (failingSinceMs === 0) {
+    if (deliveredAtMs === 0) return <>none yet</>
+    // Routine heartbeats are not recorded.
+    return channel.spec?.type === 'heartbeat' ? <>every minute</> : <Ago atMs={deliveredAtMs} />
+  }
   return (
     <>
       <span class="badge bad">failing</span> {error}
