@@ -9,7 +9,7 @@ import {
   entriesAlong,
   findEntry,
   type LeafCommand,
-  type TreeEntry,
+  type CommandEntry,
 } from './tree/entry.ts'
 import { groupedOptionsHelp } from './tree/option-groups.ts'
 import { COMMAND_SECTIONS, TREE } from './tree.ts'
@@ -31,7 +31,7 @@ export async function programFor(
   const program = rootCommand(context)
   let called: Command | undefined
   const along = entriesAlong(TREE, words)
-  const build = async (entry: TreeEntry): Promise<Command> => {
+  const build = async (entry: CommandEntry): Promise<Command> => {
     if ('children' in entry) {
       const group = groupCommand(entry, context)
       for (const child of entry.children) group.addCommand(await build(child))
@@ -50,7 +50,7 @@ export async function programFor(
   }
 }
 
-function headingOf(entry: TreeEntry): string {
+function headingOf(entry: CommandEntry): string {
   const section = Object.entries(COMMAND_SECTIONS).find(([, entries]) => entries.includes(entry))
   return `${section?.[0]}:`
 }
@@ -190,7 +190,7 @@ export function requireKnownCommand(words: readonly string[]): void {
 function unknownCommandError(
   path: readonly string[],
   word: string,
-  known: readonly TreeEntry[],
+  known: readonly CommandEntry[],
 ): Failure {
   const near = nearest(
     word,

@@ -16,10 +16,10 @@ export interface CommandGroup {
   readonly name: string
   readonly summary: string
   readonly aliases?: readonly string[]
-  readonly children: readonly TreeEntry[]
+  readonly children: readonly CommandEntry[]
 }
 
-export type TreeEntry = LeafCommand | CommandGroup
+export type CommandEntry = LeafCommand | CommandGroup
 
 /** Loads a module that implements several commands, such as `secret ls` and `config ls`. */
 export function shared<const Variant>(
@@ -42,9 +42,9 @@ export function findEntry<T extends LeafCommand | CommandGroup>(
 
 /** Returns the entries that the leading words name, outermost first. */
 export function entriesAlong(
-  entries: readonly TreeEntry[],
+  entries: readonly CommandEntry[],
   [word = '', ...rest]: readonly string[],
-): readonly TreeEntry[] {
+): readonly CommandEntry[] {
   const entry = findEntry(entries, word)
   if (entry === undefined) return []
   return 'children' in entry ? [entry, ...entriesAlong(entry.children, rest)] : [entry]

@@ -33,14 +33,14 @@ export interface Sighting {
 
 export type Sightings = ReadonlyMap<string, Sighting>
 
-export interface Observation {
+export interface ConditionSample {
   readonly conditions: readonly Condition[]
   /** The keys of reported conditions that are known to be gone unless they are listed. */
   readonly watched: readonly string[]
   readonly monotonicMs: number
 }
 
-export function observe(before: Sightings, now: Observation): Sightings {
+export function observe(before: Sightings, now: ConditionSample): Sightings {
   const sightingOf = (key: string, condition?: Condition): [string, Sighting] => {
     const since = (field: keyof Sighting, isTrue: boolean): number =>
       isTrue ? Math.min(before.get(key)?.[field] ?? Infinity, now.monotonicMs) : Infinity

@@ -9,11 +9,11 @@ export function unknownNames(line: string, commands: readonly BuiltCommand[]): r
   if (!built) return [`no command ${first} ${second}`]
   const known = built.command.options.flatMap(({ long, short }) => [long, short])
   const words = line.replace(/\s#\s.*$|\$\(.*?\)/g, '').split(/\s+/)
-  // The words after the target of `exec` belong to the container's command.
+  // The words after the target of `exec` or `run` belong to the container's command.
   const takesValue = (flag = ''): boolean =>
     built.command.options.some(each => each.required && [each.long, each.short].includes(flag))
   const isTarget = (word: string, at: number): boolean =>
-    first === 'exec' && at > 1 && !word.startsWith('-') && !takesValue(words[at - 1])
+    ['exec', 'run'].includes(first) && at > 1 && !word.startsWith('-') && !takesValue(words[at - 1])
   return words
     .slice(0, words.some(isTarget) ? words.findIndex(isTarget) : undefined)
     .flatMap(word => (word === '-it' ? ['-i', '-t'] : word))

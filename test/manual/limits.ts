@@ -57,7 +57,7 @@ ${table(['quantity', 'limit'], compose)}
 
 ## Open connections, streams and queues
 Each daemon reports these resources as \`skein_resource_in_use{resource}\` and \`skein_resource_limit{resource}\`. If a limit applies to each
-listener, agent or network separately, the gauge shows the highest usage. The [alert](../operations/monitoring.md#alerts) \`SkeinResourceNearLimit\` fires when
+listener, agent or network separately, the gauge shows the highest usage. The [alert](../operations/monitoring.md#alerting-rules) \`SkeinResourceNearLimit\` fires when
 usage stays above 80% of a limit for 10 minutes, except for the backup, copy and container start queues, which are full in normal use. Usage
 that keeps growing on an idle cluster indicates a leak. For resources that reject or drop work when they are full, you can change the limit with the daemon option [\`resource-limits\`](configuration.md).
 

@@ -4,7 +4,7 @@ import type { CommandContext } from '../../cli/context.ts'
 import { paint } from '../../cli/output/color.ts'
 import { sanitizingSink } from '../../cli/output/sink.ts'
 import { Scope } from '../../cli/scope.ts'
-import type { LeafCommand, TreeEntry } from '../../cli/tree/entry.ts'
+import type { LeafCommand, CommandEntry } from '../../cli/tree/entry.ts'
 import { TREE } from '../../cli/tree.ts'
 import { daemonCommand } from '../../daemon/config.ts'
 import { doctorCommand } from '../../daemon/doctor/command.ts'
@@ -44,7 +44,7 @@ export async function builtCommands(): Promise<readonly BuiltCommand[]> {
 }
 
 /** @param above the spellings of the entry's group */
-function leavesOf(entry: TreeEntry, above: readonly string[]): Omit<BuiltCommand, 'command'>[] {
+function leavesOf(entry: CommandEntry, above: readonly string[]): Omit<BuiltCommand, 'command'>[] {
   const names = [entry.name, ...(entry.aliases ?? [])]
   const spellings =
     above.length === 0 ? names : above.flatMap(group => names.map(name => `${group} ${name}`))

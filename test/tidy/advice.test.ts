@@ -20,7 +20,7 @@ t.test('commands in messages exist, with their flags and arguments', async t => 
 
 /** Read-only commands. For these, it is enough to check that they exist. */
 const READS =
-  /\b(backups|history|inspect|ls|ps|why|status|logs|info|version|doctor|completion|join-token|unlock-key|daemon)$/
+  /\b(backups|events|history|inspect|ls|ps|why|status|logs|info|version|doctor|completion|join-token|unlock-key|daemon)$/
 
 /**
  * Maps each remaining suggested command to the test that runs it exactly as printed, or to the
