@@ -1,5 +1,6 @@
 // Collects a continuous log, such as a route's requests, into segments. An open segment is small
 // and is rewritten as a whole, so its file is always complete.
+import { memoized } from '../../runtime/collections.ts'
 import { newId, type Random } from '../../runtime/random.ts'
 import { sourceKey } from './eviction.ts'
 import { type ArchivedLine, type LogSource, MemberBuilder, type SegmentInfo } from './segment.ts'
@@ -7,6 +8,8 @@ import { type ArchivedLine, type LogSource, MemberBuilder, type SegmentInfo } fr
 /** A segment is closed when it reaches this compressed size or this age. */
 const SEGMENT_BYTES = 256 * 1024
 const SEGMENT_MS = 3_600_000
+
+const keyOf = memoized((source: LogSource) => source.id + sourceKey(source))
 
 interface OpenSegment {
   readonly id: string
@@ -28,7 +31,7 @@ export class RollingSegments {
   }
 
   add(source: LogSource, line: ArchivedLine): void {
-    const key = source.id + sourceKey(source)
+    const key = keyOf(source)
     let segment = this.#open.get(key)
     if (!segment) {
       segment = { id: newId(this.#random), source, builder: new MemberBuilder(), members: [] }

@@ -1,5 +1,6 @@
 // Stores the proxy's requests in the node's log archive, with one source for each route and stack.
 import type { Clock } from '../../runtime/clock.ts'
+import { memoized } from '../../runtime/collections.ts'
 import { type LoggedRequest, requestLine, timeUsOf } from '../../services/routes/requests.ts'
 import type { LogArchive } from '../logs/archive.ts'
 import type { LogSource, Segment } from '../logs/segment.ts'
@@ -13,12 +14,14 @@ export interface RequestOrigin {
 /** Each line is a number of requests that were not recorded, or 0 if the number is unknown. */
 export const LOSSES: LogSource = { kind: 'requests', id: 'losses', name: '(lost)', owner: '' }
 
-const sourceOf = ({ stack, routeId }: RequestOrigin): LogSource => ({
-  kind: 'requests',
-  id: '',
-  name: routeId,
-  owner: stack,
-})
+const sourceOf = memoized(
+  ({ stack, routeId }: RequestOrigin): LogSource => ({
+    kind: 'requests',
+    id: '',
+    name: routeId,
+    owner: stack,
+  }),
+)
 
 export class RequestLog {
   readonly #archive: LogArchive
@@ -46,6 +49,11 @@ export class RequestLog {
     const total = count + this.#refused
     const isStored = this.#append(LOSSES, this.#clock.now() * 1_000, String(total))
     this.#refused = isStored ? 0 : Math.max(total, 1)
+  }
+
+  /** Writes the appended requests to the disk. */
+  async flush(): Promise<void> {
+    await this.#archive.segments('requests')
   }
 
   /** Whether a previous agent may have stored a request of this time. */

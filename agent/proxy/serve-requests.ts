@@ -81,8 +81,9 @@ async function lossWarnings(
   }
   if (lastMs === 0) return []
   const amount = isCounted && count > 0 ? count : 'some'
+  const verb = count > 0 ? 'were not' : 'may not have been'
   return [
-    `${amount} requests before ${timeText(lastMs)} were not recorded, because the daemon was stopped or could not keep up`,
+    `${amount} requests before ${timeText(lastMs)} ${verb} recorded, because the daemon or the proxy was stopped, or the daemon could not keep up`,
   ]
 }
 

@@ -32,7 +32,8 @@ export function requestLine(request: LoggedRequest): string {
 }
 
 function word(text: string): string {
-  return text === '' ? NONE : text.replace(/[^!-~]/g, percentEncoded)
+  // The test is several times faster than a replacement that finds nothing.
+  return /^[!-~]+$/.test(text) ? text : text.replace(/[^!-~]/g, percentEncoded) || NONE
 }
 
 const percentEncoded = (character: string): string =>

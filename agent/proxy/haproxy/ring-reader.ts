@@ -22,6 +22,8 @@ import { RUNTIME_SOCKET } from './types.ts'
 /** After a small read, the reader waits, so that HAProxy sends many lines with each system call. */
 const BATCH_MS = 500
 const SMALL_READ_BYTES = 8_192
+/** HAProxy sends each line separately until the socket is full, so nothing drains it meanwhile. */
+const READ_AHEAD_BYTES = 1
 /** HAProxy closes an idle connection after this long. The reader then connects again. */
 const IDLE_SECONDS = 86_400
 /** HAProxy's threads read the clock separately, so lines can be out of order by up to this much. */
@@ -55,6 +57,9 @@ export class RingReader {
   #socket: Duplex | undefined
   #following: Promise<void> | undefined
   #copiedUs = 0
+  #isFinishing = false
+  /** Whether the ring was read to its end after the worker's last request. */
+  isComplete = false
 
   constructor(deps: RingReaderDeps, pid: string) {
     this.#deps = deps
@@ -69,9 +74,10 @@ export class RingReader {
   follow(): void {
     if (this.#socket) return
     const { sockets, dir, log } = this.#deps
-    const socket = (this.#socket = sockets.connect(join(dir, RUNTIME_SOCKET)))
+    const socket = (this.#socket = sockets.connect(join(dir, RUNTIME_SOCKET), READ_AHEAD_BYTES))
     socket.write(`set timeout cli ${IDLE_SECONDS}; show info; ${SHOW_EVENTS} -w\n`)
     this.#following = this.#copy(this.#batches(socket))
+      .then(() => void (this.isComplete = this.#isFinishing))
       .catch((error: unknown) => log.debug('stopped reading requests', { error: messageOf(error) }))
       .finally(() => {
         socket.destroy()
@@ -87,6 +93,7 @@ export class RingReader {
 
   /** Makes HAProxy send the remaining lines and disconnect. */
   finish(): void {
+    this.#isFinishing = this.isFollowing
     this.#socket?.end()
   }
 
@@ -96,9 +103,12 @@ export class RingReader {
   }
 
   async *#batches(socket: Duplex): AsyncGenerator<string> {
+    let waits = false
     for await (const block of wholeLines(socket)) {
       yield block.toString('latin1')
-      if (block.length < SMALL_READ_BYTES) await sleep(this.#deps.clock, BATCH_MS)
+      // The first block after a wait was read ahead, and says nothing about what has arrived since.
+      waits = !waits && block.length < SMALL_READ_BYTES
+      if (waits) await sleep(this.#deps.clock, BATCH_MS)
     }
   }
 
@@ -119,8 +129,8 @@ export class RingReader {
         const request = parseRingLine(line)
         if (request) {
           const timeUs = (pass.lastUs = nextTime(pass.lastUs, request.timeUs))
-          const origin = origins.get(request.origin) ?? parseOrigin(request.origin)
-          origins.set(request.origin, origin)
+          let origin = origins.get(request.origin)
+          if (!origin) origins.set(request.origin, (origin = parseOrigin(request.origin)))
           const isCopied =
             timeUs <= pass.skipsUntilUs ||
             (requests.mayHave(timeUs) && (await requests.has(origin, timeUs)))

@@ -44,28 +44,28 @@ export interface RingRequest extends Omit<LoggedRequest, 'taskId' | 'routeId'> {
   readonly server: string
 }
 
+const text = (field = ''): string => (field === '-' || field === '<BADREQ>' ? '' : field)
+const count = (field = ''): number => Math.max(0, Number(field) || 0)
+
 /** Returns undefined for HAProxy's other messages, such as failed TLS handshakes. */
 export function parseRingLine(line: string): RingRequest | undefined {
   const fields = line.split('\t')
   const timeUs = Number(fields[0])
   if (fields.length !== FIELDS.length || !(timeUs > 0)) return undefined
-  const text = (at: number): string =>
-    fields[at] === '-' || fields[at] === '<BADREQ>' ? '' : (fields[at] ?? '')
-  const count = (at: number): number => Math.max(0, Number(fields[at]) || 0)
   return {
     timeUs,
-    origin: text(1),
-    server: text(2),
-    status: count(3),
-    bytes: count(4),
-    durationMs: count(5),
-    client: text(6) || text(7),
-    method: text(8),
-    host: text(9)
-      .replace(/\.?(:\d*)?$/, '')
+    origin: text(fields[1]),
+    server: text(fields[2]),
+    status: count(fields[3]),
+    bytes: count(fields[4]),
+    durationMs: count(fields[5]),
+    client: text(fields[6]) || text(fields[7]),
+    method: text(fields[8]),
+    host: text(fields[9])
+      .replace(/\.?:\d*$|\.$/, '')
       .toLowerCase(),
     // HAProxy writes an escaped byte as #XX.
-    path: text(10).replaceAll('#', '%'),
+    path: text(fields[10]).replaceAll('#', '%'),
   }
 }
 

@@ -4,13 +4,16 @@ import type { Duplex } from 'node:stream'
 /** The sockets that are needed to manage HAProxy. */
 export interface HaproxySockets {
   /** Connects to a Unix socket. A failure is reported as an `error` event. */
-  connect(path: string): Duplex
+  connect(path: string, readAheadBytes?: number): Duplex
   /** Whether another socket listens on a TCP port. The address defaults to all addresses. */
   isPortInUse(port: number, address: string | undefined): Promise<boolean>
 }
 
 export const systemHaproxySockets: HaproxySockets = {
-  connect: path => connect(path),
+  connect: (path, readableHighWaterMark) => {
+    const options = { path, readableHighWaterMark }
+    return connect(options)
+  },
 
   isPortInUse: (port, host) =>
     new Promise(resolve => {

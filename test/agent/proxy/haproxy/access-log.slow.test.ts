@@ -1,9 +1,11 @@
 // Goal: every request is recorded exactly once, with its route and task, across reloads and agent
 // restarts. A reader that is absent or stalled fails no request, and the loss is recorded.
 // Method: real HAProxy 2.6 and 3.0 on loopback, and a log archive in a temporary directory.
+import { readFile } from 'node:fs/promises'
 import { Agent } from 'node:http'
 import t, { type Test } from 'tap'
 import { RELOAD_INTERVAL_MS } from '../../../../agent/proxy/haproxy/instance.ts'
+import { workersFile } from '../../../../agent/proxy/haproxy/recorder.ts'
 import { MASTER_SOCKET } from '../../../../agent/proxy/haproxy/types.ts'
 import { LOSSES } from '../../../../agent/proxy/request-log.ts'
 import { HEALTH_PATH } from '../../../../services/routes/settings.ts'
@@ -11,20 +13,20 @@ import { parseRequestLine } from '../../../../services/routes/requests.ts'
 import { certificateEntry, type ProxyStateParts, routeEntry } from '../states.ts'
 import { DrivenProxy } from './driven-proxy.ts'
 import { testEachVersion } from './plan/fixture.ts'
-import { openWebSocket, post, startTask } from './traffic.ts'
+import { openWebSocket, post, startTask, type TestTask } from './traffic.ts'
 
 t.setTimeout(300_000)
 const WEB = { ...routeEntry('web', { host: 'web.test', allowHttp: true }), stack: 'shop' }
 const certificates = [await certificateEntry('secure.test')]
 
-async function stored(proxy: DrivenProxy, isLoss = false) {
+async function stored(proxy: DrivenProxy, isLoss = false, grep = '') {
   const { archive } = proxy
   const all = await archive.segments('requests')
   const segments = all.filter(({ source }) => (source.id === LOSSES.id) === isLoss)
   const { signal } = new AbortController()
   const query = { sinceMs: 0, untilMs: 0, tail: -1, signal, warn: (text: string) => t.fail(text) }
   const lines = []
-  for await (const { data, segment } of archive.read(segments, query)) {
+  for await (const { data, segment } of archive.read(segments, { ...query, grep })) {
     const text = Buffer.from(data).toString()
     lines.push({ ...parseRequestLine(text), stack: segment.source.owner, text })
   }
@@ -34,7 +36,8 @@ async function stored(proxy: DrivenProxy, isLoss = false) {
 /** Sends a last request, and returns the stored ones once it is among them. */
 async function storedUpTo(proxy: DrivenProxy, path: string) {
   await post(proxy, 'unknown.test', { path })
-  await proxy.afterChecks(path, async () => (await stored(proxy)).some(it => it.path === path))
+  // Parsing every line in each check would starve the reader, which shares this thread.
+  await proxy.afterChecks(path, async () => (await stored(proxy, false, ` ${path} `)).length > 0)
   return (await stored(proxy)).filter(({ host }) => host !== 'unknown.test')
 }
 
@@ -47,7 +50,7 @@ async function send(t: Test, proxy: DrivenProxy, count: number, path: string, ex
     while (sent++ < count)
       if ((await post(proxy, 'web.test', { agent, path })) !== expected) failed++
   }
-  await Promise.all(Array.from({ length: 8 }, client))
+  await Promise.all(Array.from({ length: 64 }, client))
   agent.destroy()
   return failed
 }
@@ -98,7 +101,7 @@ testEachVersion(t, 'by default, only failed requests are recorded', async (t, ve
 testEachVersion(t, 'every request is recorded once', async (t, version) => {
   const proxy = await DrivenProxy.create(t, version)
   const task = await startTask(t, 'web', 'one')
-  const state: ProxyStateParts = {
+  let state: ProxyStateParts = {
     routes: [WEB],
     endpoints: [task.endpoint],
     frame: { accessLog: 'all' },
@@ -120,22 +123,54 @@ testEachVersion(t, 'every request is recorded once', async (t, version) => {
       'the old worker to exit',
       async () => !/# old workers\n\d/.test(await proxy.command('show proc', MASTER_SOCKET)),
     )
+  const untilOldWorkersArchived = async (): Promise<void> => {
+    const pid = String(await proxy.workerPid())
+    const listed = (): Promise<string> => readFile(workersFile(proxy.dir), 'utf8').catch(() => '')
+    await proxy.afterChecks('the old workers', async () => (await listed()) === pid)
+  }
+  const untilLosses = (count: number): Promise<void> =>
+    proxy.afterChecks(`${count} losses`, async () => (await stored(proxy, true)).length === count)
   await proxy.apply(state)
-  const load = send(t, proxy, 9_000, '/', '200 one')
+  let load = send(t, proxy, 6_000, '/', '200 one')
   await reload('second')
+  t.equal(await load, 0)
+  await untilOldWorkersArchived()
+  load = send(t, proxy, 3_000, '/', '200 one')
   await restart(async () => undefined)
   t.equal(await load, 0)
   await restart(async () => t.equal(await send(t, proxy, 1_000, '/', '200 one'), 0))
-  const lines = await storedUpTo(proxy, '/end')
-  t.equal(lines.length, 10_000)
-  t.strictSame([...new Set(lines.map(it => `${it.status} ${it.taskId}`))], ['200 one'])
-  t.strictSame(await stored(proxy, true), [])
 
   await openWebSocket(t, proxy, 'web.test')
   await reload('third')
   await task.exit()
-  await untilOneWorker()
-  t.match((await storedUpTo(proxy, '/after')).slice(10_000), { length: 1, 0: { status: 101 } })
+  await untilOldWorkersArchived()
+  const lines = await storedUpTo(proxy, '/end')
+  t.equal(lines.length, 10_001)
+  t.strictSame([...new Set(lines.map(it => `${it.status} ${it.taskId}`))], ['200 one', '101 one'])
+  t.strictSame(await stored(proxy, true), [])
+
+  const replaceBusyWorker = async (name: string): Promise<TestTask> => {
+    const busy = await startTask(t, 'web', name)
+    state = { ...state, endpoints: [busy.endpoint] }
+    await proxy.apply(state)
+    await openWebSocket(t, proxy, 'web.test')
+    await reload(name)
+    return busy
+  }
+  // A replaced worker that exits while the agent is stopped takes its last requests with it.
+  const two = await replaceBusyWorker('two')
+  await restart(() => two.exit().then(untilOneWorker))
+  await untilLosses(1)
+  await untilOldWorkersArchived()
+  // So does one that outlives the agent. This is reported at the restart, and again at its exit.
+  const three = await replaceBusyWorker('three')
+  await restart(async () => undefined)
+  await untilLosses(2)
+  await proxy.afterChecks('both workers', async () =>
+    (await readFile(workersFile(proxy.dir), 'utf8')).startsWith(`${await proxy.workerPid()},`),
+  )
+  await three.exit()
+  await untilLosses(3)
   t.strictSame(proxy.warnings(), [])
 })
 

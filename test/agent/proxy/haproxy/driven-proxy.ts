@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import { LogArchive } from '../../../../agent/logs/archive.ts'
 import { CHECK_INTERVAL_MS, HaproxyProxy } from '../../../../agent/proxy/haproxy/proxy.ts'
+import { workersFile } from '../../../../agent/proxy/haproxy/recorder.ts'
 import { DELETE_AFTER_MS } from '../../../../agent/proxy/haproxy/retired.ts'
 import { systemHaproxySockets } from '../../../../agent/proxy/haproxy/socket/sockets.ts'
 import {
@@ -70,7 +71,7 @@ export class DrivenProxy {
   readonly log = new MemoryLog()
   readonly dir: string
   readonly process: HaproxyProcess
-  /** The paths of all files that were written, in order. */
+  /** The paths of HAProxy's files that were written, in order. */
   readonly written: string[] = []
   binaryStamp = 'original'
   inspections = 0
@@ -116,7 +117,7 @@ export class DrivenProxy {
   /** Creates a HaproxyProxy that shares nothing with the previous one. */
   startAgent(): HaproxyProxy {
     const write: typeof systemFs.write = (path, data, mode) => {
-      this.written.push(path)
+      if (path !== workersFile(this.dir)) this.written.push(path)
       return systemFs.write(path, data, mode)
     }
     const context = { clock: this.clock, random: systemRandom, log: this.log }
@@ -130,8 +131,8 @@ export class DrivenProxy {
       isUnderPressure: () => false,
     })
     this.#archives.push(this.archive)
-    const connect = (path: string): Duplex => {
-      const socket = systemHaproxySockets.connect(path)
+    const connect = (path: string, readAheadBytes?: number): Duplex => {
+      const socket = systemHaproxySockets.connect(path, readAheadBytes)
       this.#sockets.add(socket.on('close', () => this.#sockets.delete(socket)))
       return socket
     }
