@@ -4,7 +4,7 @@ import { groupBy } from '../../runtime/collections.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { mergeByTime } from '../../services/logs/merge.ts'
 import { matches } from '../../services/model/permissions.ts'
-import { isStandalone, taskName } from '../../services/model/task.ts'
+import { isStandalone, keepsLog, taskName } from '../../services/model/task.ts'
 import { sourceKey } from './eviction.ts'
 import type { Segment, SegmentLabel } from './segment.ts'
 import { type LogRead, archivedLines, labelOfTask, taskLines } from './task-lines.ts'
@@ -46,6 +46,7 @@ export async function readHistory(read: LogRead): Promise<History> {
   // The managers may already have deleted a task whose log is not in the archive yet.
   const unlisted = deps
     .allTasks()
+    .filter(keepsLog)
     .filter(task => !tasks.has(task.id) && !isStandalone(task) && isSelected(labelOfTask(task)))
   for (const task of unlisted) tasks.set(task.id, task)
   const stored = await deps.logArchive?.segments('task').catch((error: unknown) => {

@@ -52,11 +52,13 @@ export async function* taskLines(
   const find = async (): Promise<Segment | undefined> => deps.logArchive?.segment(id)
   let segment = await find().catch(() => undefined)
   if (task && (!segment || segment.loss)) {
-    const { grep, tail } = query
-    const lines = deps.executor.logs(task, grep === '' ? query : { ...query, tail: -1 }, signal)
+    const { grep, tail, untilMs } = query
+    // The engine takes the tail before it applies the end of the time range.
+    const isFiltered = grep !== '' || untilMs > 0
+    const lines = deps.executor.logs(task, isFiltered ? { ...query, tail: -1 } : query, signal)
     let hasLines = false
     try {
-      for await (const line of grep === '' ? lines : lastMatches(lines, grep, tail)) {
+      for await (const line of isFiltered ? lastMatches(lines, grep, tail) : lines) {
         hasLines = true
         yield line
       }

@@ -186,3 +186,8 @@ export function isSameSlot(
 ): boolean {
   return a.slot === b.slot && (a.slot !== 0 || a.nodeId === b.nodeId)
 }
+
+/** False for a task whose output is discarded, such as an attached one-off command. */
+export function keepsLog({ spec }: Task): boolean {
+  return spec?.logDriver?.name !== 'none'
+}

@@ -119,7 +119,7 @@ t.test('a detached command keeps its output and exit code', async t => {
 })
 
 t.test('a command is stopped at its timeout', async t => {
-  const result = await run(['--timeout', '1s', 'shop_web', 'sleep', '1000'])
+  const result = await run(['--timeout', '1s', 'shop_web', 'sleep', '999'])
   t.match(result, { exit: 125, stderr: 'stopped after 1s' })
 })
 

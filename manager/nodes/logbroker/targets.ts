@@ -3,7 +3,7 @@ import { addTo } from '../../../runtime/collections.ts'
 import { NodeState, TaskState, type Node, type Task } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
-import { isDesired, observedState, taskName } from '../../../services/model/task.ts'
+import { isDesired, keepsLog, observedState, taskName } from '../../../services/model/task.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -151,8 +151,7 @@ export function tasksOf(tx: ReadTx, { serviceIds, taskIds, stacks }: LogTargets)
         ? tx.tasksOfService(id)
         : (tx.get('task', tx.get('container', id)?.taskId ?? '') ?? []),
     )
-    // A stack's logs are complete without the tasks that keep none, such as attached commands.
-    .filter(({ spec }) => spec?.logDriver?.name !== 'none')
+    .filter(keepsLog)
   const ofServices = [...serviceIds].flatMap(id => tx.tasksOfService(id))
   const single = [...taskIds].flatMap(id => tx.get('task', id) ?? [])
   return [...new Map([...ofServices, ...ofStacks, ...single].map(task => [task.id, task])).values()]

@@ -27,11 +27,12 @@ async function setup(t: Test) {
   const { store, control } = await bench()
   const archives = { w1: archiveFor(t), w2: archiveFor(t) }
   const containers = new Map<string, ArchivedLine[]>()
-  const logs: Executor['logs'] = async function* ({ id }, { sinceMs, tail }) {
+  const logs: Executor['logs'] = async function* ({ id }, { sinceMs, untilMs, tail }) {
     const lines = containers.get(id)?.filter(({ timeMs }) => timeMs >= sinceMs)
     if (!lines) throw new StatusError('Unimplemented', 'the log driver does not support reading')
     for (const line of tail < 0 ? lines : lines.slice(Math.max(0, lines.length - tail)))
-      yield { ...make(v1.LogEntry, { taskId: id }), ...line }
+      if (untilMs === 0 || line.timeMs <= untilMs)
+        yield { ...make(v1.LogEntry, { taskId: id }), ...line }
   }
   const openStream = async (nodeId: string, request: P.StreamRequest) => {
     const [near, far] = duplexPair<P.StreamFrame, P.StreamFrame>()
@@ -161,4 +162,11 @@ t.test('follows after the history, and filters both', async t => {
   await untilLines(6)
   t.strictSame(seen.lines.slice(0, 3), ['hit 2', 'hit 3', 'hit 4'])
   t.strictSame(seen.lines.slice(3).toSorted(), ['hit 10', 'hit 8', 'hit 9'])
+})
+
+t.test('the tail ends at the end of the time range', async t => {
+  const { addTask, read } = await setup(t)
+  await addTask('t1', 'w1', [aLine(10, 'one'), aLine(20, 'two'), aLine(30, 'three')])
+  const { lines } = await read({ targets: ['web'], query: { untilMs: START_MS + 25, tail: 1 } })
+  t.strictSame(lines, ['two'])
 })
