@@ -11,7 +11,7 @@ import type { ManagerGroupMember } from '../state/group.ts'
 import { conditionsOf } from './conditions.ts'
 import { type AlertFacts, decide, isOpen } from './decide.ts'
 import { receivers } from './loop.ts'
-import { leaderlessOutage, type Outage } from './outage.ts'
+import { leaderlessOutage, type Outage, withoutRefuted } from './outage.ts'
 import { type AlertTransport, retryDelayMs, sendMessage } from './send.ts'
 import { observe, type Sightings } from './sightings.ts'
 
@@ -20,6 +20,7 @@ const FILE = 'outage-alerts'
 const SAVED = codec(v1.OutageAlerts)
 
 export interface OutageDeps extends LoopContext {
+  readonly nodeId: string
   readonly member: ManagerGroupMember
   readonly alerts: AlertTransport
   readonly fs: RaftFs
@@ -63,7 +64,8 @@ export class OutageLoop {
     }
     this.#told ??= await this.#load()
     const told = this.#told
-    const facts = this.#observe(await this.#outage(), told)
+    const outage = await this.#outage()
+    const facts = this.#observe(outage, told)
     if (this.#stopping.signal.aborted) return
     const retries = this.#retries
     this.#retries = new Map()
@@ -71,8 +73,9 @@ export class OutageLoop {
       store.view(receivers).map(async stored => {
         const { open = [], queue = [] } = told.find(({ id }) => id === stored.id) ?? {}
         const before = { ...stored, open, queue }
-        const decided = decide(before, facts, this.#messageId(before))
-        const after = await this.#deliver(decided ?? before, retries)
+        const valid = outage ? before : withoutRefuted(before, store.events, this.#deps.nodeId)
+        const decided = decide(valid, facts, this.#messageId(valid))
+        const after = await this.#deliver(decided ?? valid, retries)
         return { after, isChanged: after !== before }
       }),
     )

@@ -1,8 +1,11 @@
 // Decides what a manager reports when it cannot confirm that the cluster has a leader.
-import type { GetManagerStatusResponse } from '../../proto/index.ts'
+import type { AlertChannel, Event, GetManagerStatusResponse } from '../../proto/index.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { noLeaderFinding } from '../../services/status/leader.ts'
 import type { Finding } from '../../services/status/problem.ts'
+
+/** A leader marks a cut-off node as down within this time before the node's own alert. */
+const REPORTED_MS = 60_000
 
 export interface Outage {
   readonly finding: Finding
@@ -36,4 +39,23 @@ export function leaderlessOutage({
     finding: { ...noLeaderFinding(oneSuffices), message },
     isSender: peers.every(each => each.raftId > raftId),
   }
+}
+
+/**
+ * Discards an undelivered alert about a missing leader if a leader marked this manager's node as
+ * down in the meantime. Only this manager was cut off then, which that leader has reported.
+ */
+export function withoutRefuted(
+  channel: AlertChannel,
+  events: readonly Event[],
+  nodeId: string,
+): AlertChannel {
+  const [unsent] = channel.queue
+  if (!unsent?.items.some(({ code, state }) => code === 'no-leader' && state === 'firing'))
+    return channel
+  const isRefuted = events.some(
+    ({ objectId, action, atMs }) =>
+      objectId === nodeId && action === 'down' && Math.abs(unsent.timeMs - atMs) < REPORTED_MS,
+  )
+  return isRefuted ? { ...channel, open: [], queue: [] } : channel
 }

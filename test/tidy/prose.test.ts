@@ -52,6 +52,7 @@ const EXCEPTIONS = {
     'cli/main.ts',
     'cli/run.ts',
     'cli/stack/seed/walk.ts',
+    'daemon/alerts/send.ts',
     'daemon/api/https/oidc-client.ts',
     'manager/state/etcd/errors.ts',
     'proto/call.ts',

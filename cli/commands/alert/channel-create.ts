@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander'
 import { CHANNEL_TYPES } from '../../../services/alerts/destination.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { matches } from '../../../services/model/permissions.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
@@ -45,12 +46,15 @@ export function command(context: CommandContext): Command {
       '--signing-secret-file <path>',
       "file with the key that signs a webhook's requests (default: generate one)",
     )
-    .option('--replace', 'if the channel exists, replace all of its settings and keep its queue')
+    .option(
+      '--replace',
+      'change an existing channel, keeping its queue and the filters that you omit',
+    )
     .action((name: string, flags: CreateFlags) => create(context, name, flags))
 }
 
 async function create(context: CommandContext, name: string, flags: CreateFlags): Promise<void> {
-  const { type, stack = [], severity = '', deploys = false, allowHttp = false } = flags
+  const { type, stack = [], allowHttp = false } = flags
   const { urlStdin, signingSecretFile: secretFile, replace = false } = flags
   if (urlStdin && secretFile === '-')
     throw usage('standard input cannot supply both the URL and the signing secret')
@@ -62,9 +66,16 @@ async function create(context: CommandContext, name: string, flags: CreateFlags)
     )
   const signingSecret = secretFile === undefined ? '' : await readText(context, secretFile)
   if (secretFile !== undefined && signingSecret === '') throw usage(`${secretFile} is empty`)
-  const settings = { type, url, signingSecret, stacks: [...stack], severity, deploys, allowHttp }
   const api = await context.connect()
-  const spec = { annotations: { name }, ...settings }
+  // A new URL alone must not make a team's channel receive the alerts of other stacks.
+  const { channels } = replace ? await api.control.listAlertChannels({}) : { channels: [] }
+  const stored = channels.find(each => nameOf(each).toLowerCase() === name.toLowerCase())?.spec
+  const filters = {
+    stacks: flags.stack ?? stored?.stacks ?? [],
+    severity: flags.severity ?? stored?.severity ?? '',
+    deploys: flags.deploys ?? stored?.deploys ?? false,
+  }
+  const spec = { annotations: { name }, type, url, signingSecret, allowHttp, ...filters }
   const created = await api.control.createAlertChannel({ spec, replace })
   context.stdout.write(`${name}\n`)
   if (created.signingSecret !== '')

@@ -24,6 +24,12 @@ export const ALERTS: readonly CommandScenario[] = [
         input: `${receiver.url}/hook-token`,
       })
       await c.ok('ops', /20\d/)
+      const input = `${receiver.url}/team`
+      const team = `${WEBHOOK.replace('ops', 'team')} --allow-http`
+      await create.ok(`${team} --stack shpo`, /no stack matches shpo/, { input })
+      await create.ok(`${team} --replace`, /^team\n/, { input })
+      await new Calls(c.t, c.cluster, 'alert channel ls').ok('', /team .*shpo/)
+      await new Calls(c.t, c.cluster, 'alert channel rm').ok('team', /team/)
     } finally {
       await receiver.stop()
     }

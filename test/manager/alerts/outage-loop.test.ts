@@ -33,6 +33,7 @@ t.test('a full disk is sent once and resolved once', async t => {
     clock,
     random: seededRandom(1),
     log: silentLog,
+    nodeId: 'n1',
     member: member as unknown as ManagerGroupMember,
     alerts: { send, consoleAddress: '' },
     fs: new MemoryFs(),

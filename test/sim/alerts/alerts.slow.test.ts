@@ -156,6 +156,18 @@ scenario('a manager that is cut off claims only what it knows', async (t, rig) =
   t.match(JSON.stringify(messages), `unless only the network to ${leader.id} has failed`)
 })
 
+scenario('a manager that was cut off from everything sends nothing later', async (t, rig) => {
+  const { world, stage, leader } = rig
+  rig.down.add('ops')
+  world.isolate(leader)
+  await world.run(MINUTE)
+  stage.nemesis.heal()
+  await world.run(10_000)
+  rig.down.clear()
+  await world.run(2 * MINUTE)
+  t.same(rig.lines('ops'), [`firing node-down ${leader.id}`, `resolved node-down ${leader.id}`])
+})
+
 scenario('lost quorum is reported once, and stops the heartbeat', async (t, rig) => {
   const { world, stage, leader } = rig
   await rig.channel('beat', { type: 'heartbeat' })
