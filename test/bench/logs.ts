@@ -11,6 +11,7 @@ import { systemLargeFiles } from '../../runtime/large-files.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { seededRandom } from '../../runtime/random.ts'
 import type { Lab } from '../lab/lab.ts'
+import { until } from '../support/cluster.ts'
 import type { Benchmark, Row } from './report.ts'
 import { skein } from './skein.ts'
 import { onLab } from './system.ts'
@@ -32,7 +33,12 @@ async function measure(lab: Lab, rounds: number, log: (line: string) => void): P
   await cluster.stopDaemon(leader)
   const matches = await fillArchive(directory)
   await cluster.startDaemon(leader)
-  await cluster.run(leader, 'logs', '--tail', '1', 'shop_web')
+  const lastLine = () => cluster.skein(leader, 'logs', '--tail', '1', 'shop_web')
+  await until(
+    async () => (await lastLine()).code === 0,
+    60_000,
+    async () => (await lastLine()).stderr,
+  )
   const files = readdirSync(directory).map(name => join(directory, name))
   const search = async (argv: readonly string[]): Promise<number> => {
     const startMs = performance.now()

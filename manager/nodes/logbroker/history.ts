@@ -36,6 +36,8 @@ export class LogHistory {
   readonly #query: LogsQuery
   readonly #reader: HistoryReader
   readonly #unknown: Set<string>
+  /** Why some archives were not searched. */
+  readonly #gaps: string[] = []
   #oldestMs = Infinity
 
   constructor(deps: HistoryDeps, targets: HistoryTargets, query: LogsQuery, reader: HistoryReader) {
@@ -62,10 +64,12 @@ export class LogHistory {
   }
 
   #requireFound(): void {
-    for (const name of this.#unknown)
-      throw this.#targets.names.includes(name)
-        ? notFound(name)
-        : new StatusError('NotFound', `stack ${name} not found; list stacks with "skein stack ls"`)
+    const [name] = this.#unknown
+    if (name === undefined) return
+    const message = this.#targets.names.includes(name)
+      ? notFound(name).message
+      : `stack ${name} not found; list stacks with "skein stack ls"`
+    throw new StatusError('NotFound', [message, ...this.#gaps.slice(0, 1)].join('; '))
   }
 
   #inputs(): readonly AsyncIterable<LogEntry>[] {
@@ -122,6 +126,7 @@ export class LogHistory {
 
   /** A node that runs no task of an existing service does not make `--strict` fail. */
   #mayBeMissing(message: string): void {
+    this.#gaps.push(message)
     if (this.#targets.stacks.length + this.#targets.names.length > 0) this.#reader.warn(message)
     else this.#reader.notice(message)
   }

@@ -140,6 +140,7 @@ t.test('reports unreadable logs, nodes that are down, and the oldest line', asyn
     warnings: ['node w1: web.1: the log driver does not support reading; lines may be missing'],
     notices: [down],
   })
+  await t.rejects(read({ targets: ['gone'] }), new RegExp(`not found; .*${down}`))
   const early = await read({ stacks: ['shop'], query: { sinceMs: START_MS } })
   t.equal(early.warnings[0], down)
   t.match(early.notices, [`oldest retained line is from ${new Date(START_MS + 10).toISOString()}`])
