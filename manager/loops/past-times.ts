@@ -29,6 +29,9 @@ const PAST_TIMES: ReadonlySet<string> = new Set([
 /** Fields that are skipped because they are large and contain no event timestamps. */
 const SKIPPED: ReadonlySet<string> = new Set(['spec', 'previousSpec', 'meta', 'description'])
 
+/** The lists whose entries have timers. Other lists are history, or have no timestamps. */
+const TIMED_LISTS: ReadonlySet<string> = new Set(['leftovers'])
+
 /**
  * Returns a copy of the object in which future timestamps of past events are set to `nowMs`.
  * Timestamps within the clock skew tolerance are left unchanged. Returns the same object if there
@@ -41,13 +44,19 @@ export function clampFutureTimes<T extends object>(object: T, nowMs: number): T 
     let now: unknown = value
     if (typeof value === 'number') {
       if (value > nowMs + CLOCK_TOLERANCE_MS && PAST_TIMES.has(key)) now = nowMs
-    } else if (typeof value === 'object' && value !== null && !isList(value) && !SKIPPED.has(key))
+    } else if (TIMED_LISTS.has(key)) now = clampEach(value as readonly object[], nowMs)
+    else if (typeof value === 'object' && value !== null && !isList(value) && !SKIPPED.has(key))
       now = clampFutureTimes(value, nowMs)
     if (now === value) continue
     corrected ??= { ...object } as Record<string, unknown>
     corrected[key] = now
   }
   return (corrected as T | undefined) ?? object
+}
+
+function clampEach(list: readonly object[], nowMs: number): readonly object[] {
+  const corrected = list.map(each => clampFutureTimes(each, nowMs))
+  return corrected.every((each, at) => each === list[at]) ? list : corrected
 }
 
 function isList(value: object): boolean {

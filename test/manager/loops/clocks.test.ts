@@ -31,6 +31,13 @@ t.test(
   },
 )
 
+t.test('corrects the times from which the old data of a moved volume is kept', async t => {
+  const leftovers = [{ sinceMs: SECOND }, { sinceMs: 2 * YEAR_MS }]
+  const corrected = clampFutureTimes({ leftovers }, YEAR_MS)
+  t.strictSame(corrected, { leftovers: [{ sinceMs: SECOND }, { sinceMs: YEAR_MS }] })
+  t.equal(clampFutureTimes(corrected, YEAR_MS), corrected, 'nothing is left to correct')
+})
+
 t.test('a stopping task is not delayed when the clock is set back by a year', async t => {
   const w = await aWorld(t, ['n1', 'n2', 'n3'])
   const network = aNetwork('net')
