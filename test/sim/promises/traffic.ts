@@ -162,7 +162,12 @@ export class Traffic {
   #isLastResort(host: Host, task: Task, place: string): boolean {
     if (!this.#unreplaced.has(task.id)) return false
     const unreplaced = new Set([...this.#unreplaced.values()].flat())
-    return [...host.balancer.read().values()].some(
+    const [networkId = ''] = place.split('/')
+    const routes = [...(host.proxy.state?.table.routes.keys() ?? [])].map(id =>
+      host.proxy.servers(id).map(address => placeOf(networkId, address)),
+    )
+    const isIngress = this.#deps.networks.get(networkId)?.spec?.ingress === true
+    return [...host.balancer.read().values(), ...(isIngress ? routes : [])].some(
       places => places.includes(place) && places.every(each => unreplaced.has(each)),
     )
   }
