@@ -25,6 +25,8 @@ const SEPARATOR = '-- next --'
 const ROTATING = /^(manager\/raft\/(wal|snap)\/[^/]+\.(wal|spare|snap)|audit\/audit\.1\.jsonl)$/
 /** The backups of a removed volume, and their cache, are kept for about a week. */
 const HELD_BACKUP = /^(held-backups\/[^.]|agent\/backup-cache(?!.*\/staging))/
+/** The log archive grows until it reaches its own limits. Its temporary files must not remain. */
+const ARCHIVED_LOG = /^agent\/logs(\/(\w+\.gz|evictions\.json))?$/
 
 /**
  * The agent creates these directories on first use and never removes them. Only their contents are
@@ -56,7 +58,7 @@ export async function hostObjects(daemon: Daemon): Promise<Inventory> {
     'engine images': images.map(({ Id, RepoTags }) => `${Id} ${RepoTags?.join() ?? ''}`),
     'temporary files': [...filesIn(daemon.tempDir), ...filesIn(`/proc/${pid}/root/run/skein`)],
     'data files': filesIn(daemon.dataDir).filter(
-      file => !ROTATING.test(file) && !HELD_BACKUP.test(file),
+      file => ![ROTATING, HELD_BACKUP, ARCHIVED_LOG].some(pattern => pattern.test(file)),
     ),
   }
 }
