@@ -30,8 +30,8 @@ export const CONTAINERS: readonly CommandScenario[] = [
     const script = 'echo $A $(id -u) $PWD $(cat) $(pidof nc)'
     const flags = '--rm -i -e A={{b}} -u 7 -w /bin --entrypoint sh db -c'.split(' ')
     await c.ok([...flags, script], /^\{\{b\}\} 7 \/bin piped$/m, { input: 'piped' })
-    await c.fails('db nope', /executable file not found/, { exit: 127 as Exit })
-    await c.misused('nginx:1 true', /service nginx:1 not found[^]*docker run/)
+    await c.fails('db nope', /nope failed: No such file/, { exit: 127 as Exit })
+    await c.misused('nginx:1 true', /nginx:1 is not the name of a service[^]*docker run/)
     await c.misused('-p 80 db true', /--publish is not supported/)
   }),
   scenario('cp', async c => {
