@@ -95,7 +95,10 @@ export class TestCluster extends World {
 
   override async stop(): Promise<void> {
     this.#close()
-    await super.stop()
+    // A pass that is waiting for a timer needs the clock to finish.
+    const stopped = super.stop().then(() => true)
+    for (let attempt = 0; attempt < 10; attempt++) if (await this.#wait(stopped)) return
+    throw new Error('the control loops did not stop')
   }
 
   /**
