@@ -1,6 +1,9 @@
 import { join } from 'node:path'
 import { defineConfig } from 'vite'
 
+const isSmallModule = (id: string): boolean =>
+  !id.includes('node_modules') || id.includes('lucide-preact')
+
 // Builds the console. Managers serve it and set the URLs and headers (see daemon/api/console).
 export default defineConfig({
   root: import.meta.dirname,
@@ -18,13 +21,13 @@ export default defineConfig({
     // demand.
     chunkSizeWarningLimit: 1_000,
     // Many small chunks compress poorly, so the first page's modules are kept in one chunk, and so
-    // are the other pages' icons.
+    // are the modules that other pages share.
     rolldownOptions: {
       output: {
         codeSplitting: {
           groups: [
             { name: 'first', tags: ['$initial'] },
-            { name: 'icons', test: /lucide-preact/ },
+            { name: 'shared', test: isSmallModule, minShareCount: 2 },
           ],
         },
       },
