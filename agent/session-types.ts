@@ -3,6 +3,7 @@ import type {
   AgentMessage,
   Assignments,
   KnownTables,
+  LoadReport,
   Node,
   NodeDescription,
   RootCertificates,
@@ -32,6 +33,8 @@ export interface AgentSessionDeps extends DetourDeps {
    * leader.
    */
   isUrgent(): boolean
+  /** Returns the node's load if the leader needs a new report. */
+  load?(): LoadReport | undefined
   /** Called when the session has opened. `send` can be used until the session closes. */
   opened(send: (message: AgentMessage) => void): void
   /**

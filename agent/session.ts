@@ -7,7 +7,12 @@ import { RoutePieces } from './proxy/pieces.ts'
 import type { AgentSessionDeps, AgentSessionResult, SessionAttempt } from './session-types.ts'
 
 /** Asks the leader to prove that it has a quorum. Periodic heartbeats are numbered from 1. */
-export const QUORUM_HEARTBEAT = { sequence: 0, needsNoAck: false, needsQuorum: true } as const
+export const QUORUM_HEARTBEAT = {
+  sequence: 0,
+  needsNoAck: false,
+  needsQuorum: true,
+  load: null,
+} as const
 
 /** Base timeout for a manager's response to the hello message. */
 const WELCOME_MS = 5_000
@@ -307,7 +312,8 @@ export class AgentSession {
     this.#isAcknowledged = false
     this.#neededNoAck = needsNoAck
     if (!needsNoAck) this.#detours.start(HEARTBEAT_DETOUR * this.#heartbeatMs, this.#sessionId)
-    this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck } })
+    const load = this.#deps.load?.() ?? null
+    this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck, load } })
   }
 
   #acknowledged({ sequence, heartbeatMs, tablesVersion, returnWithinMs }: HeartbeatAck): void {

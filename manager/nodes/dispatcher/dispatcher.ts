@@ -107,6 +107,7 @@ export class Dispatcher implements LeaderLoop {
     this.#cancelGauges?.()
     const error = new StatusError('Unavailable', 'this manager is no longer the leader')
     this.#roster.clear(error)
+    this.#deps.store.view(tx => tx.loads?.clear())
     this.#rendezvous.fail(error)
     await Promise.all([term.health.stop(), term.assigner.stop(), term.queue.stop()])
   }
@@ -217,6 +218,7 @@ export class Dispatcher implements LeaderLoop {
     const term = this.#term
     if (!term) return
     term.assigner.notice(tx, change)
+    if (change.before && !change.after) tx.loads?.forget(change.kind, change.before.id)
     if (change.kind === 'node') this.#noticeNode(term, change.before, change.after)
     if (change.kind === 'cluster') this.#noticeRoots(change.before, change.after)
   }

@@ -6,6 +6,7 @@ import { RateLimit } from '../../../runtime/rate-limit.ts'
 import type {
   AgentMessage,
   Heartbeat,
+  LoadReport,
   ManagerMessage,
   Node,
   NodeDescription,
@@ -179,6 +180,7 @@ export class SessionHandler {
     this.#roster.recordMessage(session.nodeId, isHeartbeat)
     switch (message.message) {
       case 'heartbeat':
+        if (message.heartbeat.load) this.#recordLoad(session, message.heartbeat.load)
         if (message.heartbeat.needsQuorum) this.#answerWithQuorum(term, session, message.heartbeat)
         else this.#answer(term, session, message.heartbeat)
         break
@@ -217,6 +219,10 @@ export class SessionHandler {
       case undefined:
         break
     }
+  }
+
+  #recordLoad({ nodeId }: DispatcherSession, report: LoadReport): void {
+    this.#deps.store.view(tx => tx.loads?.record(tx, nodeId, report))
   }
 
   /** A leader that is cut off keeps acknowledging ordinary heartbeats until it steps down. */
@@ -275,6 +281,7 @@ export class SessionHandler {
 
   #ended(session: DispatcherSession, error: StatusError | undefined): void {
     if (!this.#roster.unregister(session, error)) return
+    this.#deps.store.view(tx => tx.loads?.disconnected(session.nodeId))
     this.#rendezvous.fail(
       new StatusError('Unavailable', `the connection to node ${session.nodeId} was lost`),
       session.nodeId,

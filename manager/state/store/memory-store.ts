@@ -3,6 +3,7 @@ import { sleep } from '../../../runtime/clock.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Event } from '../../../proto/index.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
+import { LoadReports } from '../load-reports.ts'
 import { EventRing } from './events/ring.ts'
 import { applyWrites, writesOf } from './apply.ts'
 import { inTransactions } from './batch.ts'
@@ -64,6 +65,7 @@ export interface TransactionOutcome {
 export class MemoryStore implements Store {
   readonly #options: MemoryStoreOptions
   readonly #ring: ChangeRing
+  readonly #loads: LoadReports
   readonly #lanes = new KeyedQueue()
   #listeners: readonly ((batch: ChangeBatch) => void)[] = []
   #tables = new TableSet()
@@ -72,6 +74,7 @@ export class MemoryStore implements Store {
 
   constructor(options: MemoryStoreOptions) {
     this.#options = options
+    this.#loads = new LoadReports(options.clock)
     this.#ring = new ChangeRing(options.limits?.historyChanges ?? HISTORY_CHANGES)
   }
 
@@ -99,17 +102,18 @@ export class MemoryStore implements Store {
 
   view<T>(read: (tx: ReadTx) => Synchronous<T>): T {
     const { clock, observer } = this.#options
-    if (observer?.viewed === undefined) return read(new View(this.#tables, this.#version))
+    const view = new View(this.#tables, this.#version, this.#loads)
+    if (observer?.viewed === undefined) return read(view)
     const startMs = clock.monotonic()
     try {
-      return read(new View(this.#tables, this.#version))
+      return read(view)
     } finally {
       observer.viewed((clock.monotonic() - startMs) / 1000)
     }
   }
 
   draft(): Transaction {
-    return new Transaction(this.#tables, this.#version, this.#options.clock.now())
+    return new Transaction(this.#tables, this.#version, this.#options.clock.now(), this.#loads)
   }
 
   async update<T>(change: (tx: Tx) => Synchronous<T>, options: UpdateOptions = {}): Promise<T> {

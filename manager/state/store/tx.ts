@@ -3,6 +3,7 @@ import { KINDS } from '../../../services/kinds/descriptors.ts'
 import { copyOfTask } from '../../../services/model/task-fields.ts'
 import { LIMITS } from '../../../services/spec/limits.ts'
 import { ActionKind, type Meta, type StoreAction, type Task } from '../../../proto/index.ts'
+import type { LoadReports } from '../load-reports.ts'
 import { SPEC_CHANGED, actionOf, describe, hasUniqueNames, metaOf, nameOf } from './kinds.ts'
 import { TaskShortener } from './short-task.ts'
 import { TableSet } from './tables.ts'
@@ -41,8 +42,8 @@ export class Transaction extends View implements Tx {
    */
   readonly #required = new Map<string, { readonly kind: Kind; readonly object: StoreObject }>()
 
-  constructor(tables: TableSet, version: number, nowMs: number) {
-    super(tables, version)
+  constructor(tables: TableSet, version: number, nowMs: number, loads?: LoadReports) {
+    super(tables, version, loads)
     this.#nowMs = nowMs
   }
 

@@ -1,5 +1,6 @@
 import type { Cluster, Event, StoreAction, Task } from '../../../proto/index.ts'
 import type { ObjectKind, StoreObject, StoreTables } from '../../../services/kinds/tables.ts'
+import type { LoadReports } from '../load-reports.ts'
 
 export type { ObjectKind as Kind, StoreObject, StoreTables as Tables }
 
@@ -10,6 +11,8 @@ export type { ObjectKind as Kind, StoreObject, StoreTables as Tables }
 export interface ReadTx {
   /** Index of the last transaction included in the view. */
   readonly version: number
+  /** The usage that the nodes have reported. It is not replicated, so only the leader has any. */
+  readonly loads?: LoadReports | undefined
   get<K extends ObjectKind>(kind: K, id: string): StoreTables[K] | undefined
   /** Lists all objects of a kind, in order of creation. */
   list<K extends ObjectKind>(kind: K): readonly StoreTables[K][]

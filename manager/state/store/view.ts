@@ -1,5 +1,6 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Cluster, Task } from '../../../proto/index.ts'
+import type { LoadReports } from '../load-reports.ts'
 import { resolve, taskByName } from './lookup.ts'
 import type { TableSet } from './tables.ts'
 import type { Kind, ReadTx, Tables } from './types.ts'
@@ -7,9 +8,11 @@ import type { Kind, ReadTx, Tables } from './types.ts'
 /** Provides read access to the committed tables. */
 export class View implements ReadTx {
   readonly version: number
+  readonly loads: LoadReports | undefined
   protected readonly tables: TableSet
 
-  constructor(tables: TableSet, version: number) {
+  constructor(tables: TableSet, version: number, loads?: LoadReports) {
+    this.loads = loads
     this.tables = tables
     this.version = version
   }
