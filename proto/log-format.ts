@@ -15,6 +15,7 @@ export const PREVIOUS_RELEASE = { version: '0.3.0', logFormat: 5 } as const
 export const NEW_FEATURES = {
   accessLogs: 'access logs',
   alerts: 'alert channels and silences',
+  autoscaling: 'autoscaling settings',
   backupDestinations: 'several backup destinations',
   backupSecrets: 'records of the secrets of earlier cluster backups',
   boundNames: 'records of who owns the services that a workload refers to',

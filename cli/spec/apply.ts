@@ -15,6 +15,7 @@ import { listed, mapped, replaceBy, without } from './lists.ts'
 import { applyEndpoint, applyNetworks } from './network.ts'
 import type { References } from './references.ts'
 import { applyRoutes } from './routes.ts'
+import { autoscaleOf } from '../flags/autoscale.ts'
 
 export const RESTART_CONDITIONS = ['any', 'on-failure', 'none'] as const
 export const FAILURE_ACTIONS = ['pause', 'continue', 'rollback'] as const
@@ -66,6 +67,7 @@ function applyMotion(spec: SpecDraft, flags: Flags): void {
 function applyReplicas(spec: SpecDraft, flags: Flags): void {
   const replicas = flags.number('replicas')
   if (replicas !== undefined) setReplicas(spec, replicas)
+  spec.autoscale = autoscaleOf(spec.autoscale ?? null, flags)
   const concurrent = flags.text('maxConcurrent')
   if (concurrent === undefined) return
   if (spec.mode !== 'replicatedJob') {
@@ -75,10 +77,11 @@ function applyReplicas(spec: SpecDraft, flags: Flags): void {
 }
 
 /**
- * Sets a service's replica count, or a job's total completions.
+ * Sets a service's replica count, which suspends autoscaling, or a job's total completions.
  * @throws Failure if the service is in a global mode
  */
 export function setReplicas(spec: SpecDraft, replicas: number): void {
+  if (spec.autoscale) spec.autoscale.suspended = true
   if (spec.mode === 'replicated') spec.replicated.replicas = replicas
   else if (spec.mode === 'replicatedJob') {
     if (replicas === 0)

@@ -187,6 +187,11 @@ export function addServiceOptions(command: Command, kind: 'create' | 'update'): 
       'static IP addresses on a network, one per replica (repeatable)',
       collect,
     )
+    .option(
+      '--autoscale <settings>',
+      'scale by load: min=,max= and a target per task, cpus= (in use) or requests= (in flight); "resume" ends a suspension',
+    )
+    .option('--no-autoscale', 'turn autoscaling off and keep the current number of tasks')
     .option('--cap-add <capability>', 'add a Linux capability (repeatable)', collect)
     .option('--cap-drop <capability>', 'drop a Linux capability (repeatable)', collect)
     .option('--log-opt <k=v>', 'logging driver option (repeatable)', collect)

@@ -14,7 +14,7 @@ const DEFAULT_HEADING = 'Options'
 const WAIT_FLAGS = 'detach quiet timeout'
 
 const SERVICE: FlagGroups = {
-  [DEFAULT_HEADING]: `name image args replicas mode publish env env-file mount network secret config label force rollback message ${WAIT_FLAGS}`,
+  [DEFAULT_HEADING]: `name image args replicas autoscale mode publish env env-file mount network secret config label force rollback message ${WAIT_FLAGS}`,
   'Container options':
     'entrypoint workdir user group hostname domainname init tty container-label stop-* log-* runtime ipc pid sysctl',
   'Image options': 'pull platform resolve-image with-registry-auth',

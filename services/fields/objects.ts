@@ -117,7 +117,7 @@ const ONE_OFF_SOURCE = message<P.OneOffSource>({
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
-  ...status('stopped'),
+  ...status('stopped scaling'),
   oneOff: message<P.OneOff>({
     ...status('slot nodeId anonymousVolumes detached released timeoutMs'),
     source: ONE_OFF_SOURCE,

@@ -106,6 +106,7 @@ const SERVICE_FIELDS = message<P.ServiceSpec>({
   globalJob: message<P.GlobalJobMode>({}),
   ...each('update rollback', operational(UPDATE)),
   rebalance: operational(message<P.RebalanceConfig>(plain('auto maxMoves'))),
+  autoscale: operational(message<P.Autoscale>(plain('min max cpus requests suspended'))),
   schedule: operational(message<P.Schedule>(plain('cron timeZone overlap catchUp deadlineMs'))),
   drainWaitMs: operational(),
   ...each('networksBesideTask explicitZeroWindow', operational<boolean>()),

@@ -1,4 +1,4 @@
-import type { Service, ServiceSpec } from '../../proto/index.ts'
+import type { Autoscale, Scaling, Service, ServiceSpec } from '../../proto/index.ts'
 
 /** The four service modes, as spelled in the CLI and the Docker API. */
 export type ModeName = 'replicated' | 'global' | 'replicated-job' | 'global-job'
@@ -21,15 +21,28 @@ export function isGlobal(spec: ServiceSpec): boolean {
   return spec.mode === 'global' || spec.mode === 'globalJob'
 }
 
+/** Returns the spec's autoscaling settings, unless autoscaling is off or suspended. */
+export function activeAutoscale(spec: ServiceSpec | null | undefined): Autoscale | undefined {
+  return spec?.autoscale && !spec.autoscale.suspended ? spec.autoscale : undefined
+}
+
 /**
- * Returns the number of tasks that the user requested: the replica count, or the total completions
- * of a replicated job. Returns undefined for global services and global jobs, whose task count
- * depends on the number of nodes.
+ * Returns the number of tasks that should run: the replica count, or the total completions of a
+ * replicated job. Returns undefined for global services and global jobs, whose task count depends
+ * on the number of nodes.
+ * @param scaling the service's autoscaling state. Without it, the result is the initial count.
  */
-export function desiredReplicas(spec: ServiceSpec): number | undefined {
+export function desiredReplicas(spec: ServiceSpec, scaling?: Scaling | null): number | undefined {
   if (isGlobal(spec)) return undefined
   if (spec.mode === 'replicatedJob') return spec.replicatedJob.totalCompletions
-  return spec.mode === 'replicated' ? spec.replicated.replicas : 1
+  const declared = spec.mode === 'replicated' ? spec.replicated.replicas : 1
+  const range = activeAutoscale(spec)
+  return range ? Math.max(range.min, Math.min(range.max, scaling?.replicas ?? declared)) : declared
+}
+
+/** Like desiredReplicas(), but returns the largest count that the spec allows. */
+export function maxReplicas(spec: ServiceSpec): number | undefined {
+  return activeAutoscale(spec)?.max ?? desiredReplicas(spec)
 }
 
 /**

@@ -37,6 +37,7 @@ import { validateRollout } from './validate-rollout.ts'
 import { validateTask } from './validate-task.ts'
 import { validateEnums } from './validate-enums.ts'
 import { validateServiceRoutes } from '../routes/workload.ts'
+import { validateAutoscale } from './validate-autoscale.ts'
 
 // Validation that needs no cluster state. Every error is a StatusError InvalidArgument that
 // identifies the object and the field, e.g. `service web: task.container.mounts[1].target: must be
@@ -56,6 +57,7 @@ export function validateService(spec: ServiceSpec): void {
   const rejected = new ErrorCollector()
   rejected.run(() => validateTask(task, 'task', desiredReplicas(spec) ?? 0, fail))
   rejected.run(() => validateMode(spec, fail))
+  rejected.run(() => validateAutoscale(spec, fail))
   rejected.run(() => validateSchedule(spec, fail))
   rejected.run(() => validateUpdates(spec, fail))
   rejected.run(() => endpoint && validateEndpoint(endpoint, 'endpoint', fail))

@@ -262,6 +262,13 @@ export const SINGLES: readonly (readonly [
     ['--rebalance', 'default'],
     undefined,
   ],
+  [
+    ['--autoscale', 'min=2,max=10,cpus=0.5'],
+    s => s.autoscale?.max,
+    10,
+    ['--autoscale', 'max=4'],
+    4,
+  ],
   [['--canary', '2'], s => s.rollout?.canary?.tasks, 2, ['--canary', '0'], undefined],
   [['--bake', 'manual'], s => s.rollout?.canary?.manual, true, ['--bake', '1m'], false],
   [

@@ -6,6 +6,7 @@ import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { WriteContext } from '../write/context.ts'
 import { addresses } from './addresses.ts'
+import { autoscale } from './autoscale.ts'
 import { canary } from './canary.ts'
 import { bundles, directories, writableConfigs } from './carried-files.ts'
 import { drainWait } from './drain-wait.ts'
@@ -22,6 +23,7 @@ import { waitLimit } from './wait-limit.ts'
 export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   addresses,
   after,
+  autoscale,
   before,
   bundles,
   canary,

@@ -48,6 +48,7 @@ function readSpec(fields: JsonFieldReader, before: ServiceSpec | null): ServiceS
     rollback: fields.object('RollbackConfig', readUpdate),
     drainWaitMs: fields.milliseconds('DrainWait') ?? before?.drainWaitMs,
     rebalance: fields.object('Rebalance', readRebalance) ?? before?.rebalance,
+    autoscale: fields.object('Autoscale', readAutoscale) ?? before?.autoscale,
     rollout: withLabelledOrder(
       fields.object('Rollout', readRolloutConfig) ?? before?.rollout,
       labels,
@@ -64,6 +65,16 @@ function readSpec(fields: JsonFieldReader, before: ServiceSpec | null): ServiceS
     // The mode is assembled by spreading two objects, so the compiler cannot verify that exactly
     // one mode is set.
   } as ServiceSpecInit
+}
+
+function readAutoscale(given: JsonFieldReader): ServiceSpecInit['autoscale'] {
+  return {
+    min: given.count('Min'),
+    max: given.count('Max'),
+    cpus: given.optionalNumber('CPUs') ?? 0,
+    requests: given.count('Requests'),
+    suspended: given.flag('Suspended'),
+  }
 }
 
 function readRebalance(given: JsonFieldReader): ServiceSpecInit['rebalance'] {

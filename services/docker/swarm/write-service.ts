@@ -1,4 +1,5 @@
 import type {
+  Autoscale,
   Endpoint,
   Schedule,
   Service,
@@ -92,6 +93,7 @@ export function serviceSpecObject(spec: ServiceSpec | null): Json {
     }),
     ...(spec.drainWaitMs === undefined ? {} : { DrainWait: nanoseconds(spec.drainWaitMs) }),
     ...(rebalance && { Rebalance: { Auto: rebalance.auto, MaxMoves: rebalance.maxMoves } }),
+    ...(spec.autoscale && { Autoscale: autoscaleObject(spec.autoscale) }),
     ...(spec.rollout === null ? {} : { Rollout: rolloutConfigObject(spec.rollout) }),
     ...(spec.schedule === null ? {} : { Schedule: scheduleObject(spec.schedule) }),
     ...omitEmpty({ Routes: spec.routes.map(routeObject) }),
@@ -100,6 +102,11 @@ export function serviceSpecObject(spec: ServiceSpec | null): Json {
       ...omitEmpty({ Ports: spec.endpoint?.ports.map(portObject) }),
     },
   }
+}
+
+/** `Autoscale` is a Skein extension. */
+function autoscaleObject({ min, max, cpus, requests, suspended }: Autoscale): Json {
+  return { Min: min, Max: max, CPUs: cpus, Requests: requests, Suspended: suspended }
 }
 
 /** `Schedule` is a Skein extension. */

@@ -87,6 +87,11 @@ services:
     networks: [fixed]
     deploy: { replicas: 2 }
     x-skein: { addresses: { fixed: [10.9.0.5, 10.9.0.6] }, rebalance: { auto: true, max_moves: 2 } }
+  scaled:
+    image: app:1
+    x-skein:
+      autoscale: { min: 2, max: 10, cpus: 0.5, requests: 20, suspended: true }
+      routes: [scaled.example.com:80]
   zeros:
     image: app:1
     init: false

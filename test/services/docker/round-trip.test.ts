@@ -229,6 +229,9 @@ const spec: fc.Arbitrary<ServiceSpec> = fc
     mode,
     drainWaitMs: maybe(ms),
     rebalance: maybe(fc.record({ auto: fc.boolean(), maxMoves: small })),
+    autoscale: maybe(
+      fc.record({ min: small, max: small, cpus: small, requests: small, suspended: fc.boolean() }),
+    ),
     rollout: maybe(rollout),
     routes: fc.array(route, { maxLength: 2 }),
     endpoint: fc.record({
