@@ -13,6 +13,7 @@ import { type LeaderDeps, type LeaderLoop, loopDeps } from './loops/loop.ts'
 import { leaderLoops } from './leader-loops.ts'
 import { RoleLoop, type RaftGroup } from './nodes/role/loop.ts'
 import type { ManagerGroupMember } from './state/group.ts'
+import { HostLossAdvisor } from './workloads/host-loss/advisor.ts'
 import type { OneOffCleaner } from './workloads/one-off/loop.ts'
 
 export interface LeaderTerm {
@@ -22,6 +23,7 @@ export interface LeaderTerm {
   readonly oneOffs: OneOffCleaner
   readonly role: RoleLoop
   readonly alerts: AlertLoop
+  readonly hostLoss: HostLossAdvisor
   readonly loops: readonly LeaderLoop[]
 }
 
@@ -68,6 +70,7 @@ export function leaderTerm(
     addresses,
     role,
     alerts: alertLoop,
+    hostLoss: new HostLossAdvisor({ ...deps, addresses, onlyCopies: () => content.onlyCopies() }),
     loops: [...loops, role, content, ...optional.filter(loop => loop !== undefined)],
   }
 }

@@ -261,6 +261,7 @@ export class Manager {
       explain: (tx, task) => explain(task, tx, clock.now()),
       openStream: (target, request) => this.#leadingTerm().dispatcher.openStream(target, request),
       conditions: (tx, problems) => this.#leadingTerm().alerts.conditions(tx, problems),
+      hostLoss: () => this.#term?.hostLoss.assess(),
       watchDropped: () => observer?.watchDropped?.(),
       addresses: () => this.#leadingTerm().addresses,
       renewOneOff: (id: string) => this.#term?.oneOffs.renew(id),

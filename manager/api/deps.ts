@@ -1,5 +1,6 @@
 import type {
   Explanation,
+  HostLoss,
   ManagerFacts,
   RaftPeerStatus,
   Task,
@@ -80,6 +81,8 @@ export interface ControlDeps {
   readonly alerts?: AlertTransport | undefined
   /** Groups problems as the leader's alert loop does. Undefined without control loops. */
   readonly conditions?: AlertLoop['conditions']
+  /** Predicts the effect of losing each node. Only the leader has a result. */
+  readonly hostLoss?: () => Promise<HostLoss> | undefined
   /** Lists the cluster state backups. Undefined if this manager cannot run restic. */
   readonly listSaved?: ListSavedStates | undefined
   /** The registries that limit this node's requests. Undefined if limits are not tracked. */

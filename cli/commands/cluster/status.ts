@@ -3,6 +3,7 @@ import type { Problem } from '../../../proto/index.ts'
 import { namesText, pluralize } from '../../../services/format/counted.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure } from '../../failure.ts'
+import { hostLossReport, hostLossText } from '../../output/host-loss.ts'
 import { renderObject } from '../../output/object.ts'
 import { formatOption, type ReportFlags, timeReport } from '../../output/report.ts'
 import { table } from '../../output/table.ts'
@@ -14,9 +15,14 @@ export function command(context: CommandContext): Command {
     .addOption(formatOption())
     .action(async ({ format }: ReportFlags) => {
       const api = await context.connect()
-      const { problems, volumesWithoutBackup: bare } = await api.control.listProblems({})
+      const response = await api.control.listProblems({ hostLoss: true })
+      const { problems, volumesWithoutBackup: bare, hostLoss } = response
       if (format !== undefined) {
-        const report = { Problems: problems.map(problemReport), VolumesWithoutBackup: bare }
+        const report = {
+          Problems: problems.map(problemReport),
+          VolumesWithoutBackup: bare,
+          HostLoss: hostLossReport(hostLoss),
+        }
         context.stdout.write(renderObject(report, format))
       } else {
         const rows = [['SEVERITY', 'OBJECT', 'PROBLEM'], ...problems.flatMap(problemRows)]
@@ -25,6 +31,7 @@ export function command(context: CommandContext): Command {
           context.stdout.write(
             `\nVolumes without backups: ${namesText(bare)}; see: skein volume backup --help\n`,
           )
+        context.stdout.write(hostLossText(hostLoss))
       }
       if (problems.length > 0)
         throw new Failure(`found ${pluralize(problems.length, 'problem')}`, { exit: Exit.PROBLEMS })

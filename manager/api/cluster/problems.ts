@@ -1,4 +1,9 @@
-import type { ListProblemsResponse, ManagerFacts } from '../../../proto/index.ts'
+import type {
+  HostLoss,
+  ListProblemsRequest,
+  ListProblemsResponse,
+  ManagerFacts,
+} from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { displayName } from '../../../services/model/object-names.ts'
@@ -26,16 +31,17 @@ const SELF: Caller = { nodeId: '', role: 'local', address: '' }
  */
 export async function listProblems(
   deps: ControlDeps,
-  _request: object,
+  request: ListProblemsRequest,
   caller: Caller,
 ): Promise<ListProblemsResponse> {
   try {
     await deps.current?.()
   } catch {
-    return { problems: [noLeaderProblem(deps)], volumesWithoutBackup: [] }
+    return { problems: [noLeaderProblem(deps)], volumesWithoutBackup: [], hostLoss: null }
   }
   const ofLeader = await leaderProblems(deps)
   const { problems } = await currentProblems(deps, caller)
+  const hostLoss = (request.hostLoss && (await deps.hostLoss?.())) || null
   return deps.store.view(tx => {
     const user = userOf(tx, caller, deps.clock.now())
     return {
@@ -45,6 +51,7 @@ export async function listProblems(
         .filter(each => !each.backup && needsBackups(each))
         .filter(each => !user || mayView(tx, user, 'volume', each))
         .map(displayName),
+      hostLoss: hostLoss && user ? visibleRisks(tx, user, hostLoss) : hostLoss,
     }
   })
 }
@@ -109,6 +116,14 @@ async function leaderFacts({ raft }: ControlDeps): Promise<ManagerFacts | undefi
   if (leader === raftId) return raft.facts()
   const peer = peers.find(each => each.raftId === leader)
   return peer && raft.fetchFacts(peer.address).catch(() => undefined)
+}
+
+function visibleRisks(tx: ReadTx, user: Principal, hostLoss: HostLoss): HostLoss {
+  const risks = hostLoss.risks.filter(({ serviceId }) => {
+    const service = tx.get('service', serviceId)
+    return service !== undefined && mayView(tx, user, 'service', service)
+  })
+  return { ...hostLoss, risks }
 }
 
 /** A user who is limited to some stacks sees only the problems of those stacks. */

@@ -67,6 +67,11 @@ export class ContentCopies {
     return `only node ${store.view(tx => nodeNameOf(tx, holder.nodeId))} has ${label}: ${cause}`
   }
 
+  /** The ID of the node that had the only copy at the last check, if there was just one. */
+  get onlyHolder(): string | undefined {
+    return this.#holders?.length === 1 ? this.#holders[0]?.nodeId : undefined
+  }
+
   /** Whether the first check is not due yet. */
   get isWaiting(): boolean {
     return !this.#holders && this.#dueMs > this.#deps.clock.monotonic()

@@ -53,6 +53,18 @@ export class ContentKeeper implements LeaderLoop {
     return this.#runner.stop()
   }
 
+  /** Returns the label of each service's content that has only one copy, by node and service ID. */
+  onlyCopies(): ReadonlyMap<string, ReadonlyMap<string, string>> {
+    const byNode = new Map<string, Map<string, string>>()
+    for (const { content, serviceIds, copies } of this.#needs.values()) {
+      if (copies.onlyHolder === undefined) continue
+      const labels = byNode.get(copies.onlyHolder) ?? new Map<string, string>()
+      for (const id of serviceIds) labels.set(id, content.label)
+      byNode.set(copies.onlyHolder, labels)
+    }
+    return byNode
+  }
+
   #notice(change: StoreChange): boolean {
     if (change.kind === 'task') {
       const { spec, status } = change.after ?? {}

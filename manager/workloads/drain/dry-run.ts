@@ -10,15 +10,18 @@ export interface DrainAccess {
   allows(permission: 'view' | 'deploy' | 'host', kind: Kind, object: StoreObject): boolean
 }
 
-/** The working state of a drain plan. Planning changes only `view` and `followers`. */
-export interface DrainDryRun {
+/** The working state while a node's tasks are replaced. Only `view` and `followers` change. */
+export interface ReplacementRun {
   readonly tx: ReadTx
   readonly node: Node
   readonly nowMs: number
   readonly addresses: Addresses | undefined
-  readonly access: DrainAccess
   /** A private copy of the scheduler's view. */
   readonly view: ClusterView
   /** The tasks that move with their volumes, as they will be on their new nodes, by task ID. */
   readonly followers: Map<string, Task>
+}
+
+export interface DrainDryRun extends ReplacementRun {
+  readonly access: DrainAccess
 }

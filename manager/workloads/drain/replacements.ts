@@ -1,4 +1,4 @@
-// Runs the orchestrator and the scheduler on a copy of the cluster in which the node is drained.
+// Runs the orchestrator and the scheduler on a copy of the cluster that has lost or drained a node.
 import { type Node, type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
@@ -10,7 +10,7 @@ import { hasOwnRequirements } from '../scheduler/filters/capacity-filters.ts'
 import { placeAll } from '../scheduler/place-all.ts'
 import { toAssignedTask } from '../scheduler/place.ts'
 import { isPending } from '../scheduler/waiting.ts'
-import type { DrainDryRun } from './dry-run.ts'
+import type { ReplacementRun } from './dry-run.ts'
 
 /** The orchestrator's decision for a task on the drained node. */
 export interface Displacement {
@@ -21,7 +21,7 @@ export interface Displacement {
 }
 
 /** Returns the orchestrator's decisions for service tasks, in the order in which it makes them. */
-export function displace(run: DrainDryRun, tasks: readonly Task[]): readonly Displacement[] {
+export function displace(run: ReplacementRun, tasks: readonly Task[]): readonly Displacement[] {
   const nodes = new Map([...run.view.nodes].map(([id, { node }]) => [id, node]))
   const serviceIds = new Set(run.tx.tasksOnNode(run.node.id).map(task => task.serviceId))
   const byService = groupBy(tasks, task => task.serviceId)
@@ -49,7 +49,7 @@ export function displace(run: DrainDryRun, tasks: readonly Task[]): readonly Dis
  * @returns the node ID of each replacement that has a node, by its task ID
  */
 export function placeReplacements(
-  run: DrainDryRun,
+  run: ReplacementRun,
   displaced: readonly Displacement[],
 ): ReadonlyMap<string, string> {
   const { tx, view, nowMs, addresses } = run
@@ -84,7 +84,7 @@ export function placeReplacements(
 }
 
 function reconcileDrained(
-  { tx, nowMs, followers }: DrainDryRun,
+  { tx, nowMs, followers }: ReplacementRun,
   service: Service,
   tasks: readonly Task[],
   nodes: ReadonlyMap<string, Node>,
@@ -111,7 +111,7 @@ function reconcileDrained(
 }
 
 /** Returns the task as the allocator would pass it on, reusing its predecessor's addresses. */
-function allocated(run: DrainDryRun, task: Task, predecessor: Task, service: Service): Task {
+function allocated(run: ReplacementRun, task: Task, predecessor: Task, service: Service): Task {
   return {
     ...task,
     networks: predecessor.networks,

@@ -81,7 +81,7 @@ export function destinationWarnings(
 }
 
 /** The managers carry out the failover, so they must keep their quorum without the node. */
-function quorumProblem(tx: ReadTx, homeId: string, oneSuffices: boolean): string {
+export function quorumProblem(tx: ReadTx, homeId: string, oneSuffices: boolean): string {
   const home = tx.get('node', homeId)
   if (!home?.manager) return ''
   const voters = tx.list('node').filter(({ manager }) => manager && !manager.learner)
@@ -93,15 +93,15 @@ function quorumProblem(tx: ReadTx, homeId: string, oneSuffices: boolean): string
 }
 
 /** Calls `plan` while the planner and the given transaction show the node as down and fenced. */
-function assumingLost<T>(
+export function assumingLost<T>(
   { tx, view }: DestinationPlanner,
   nodeId: string,
-  nowMs: number,
+  lostAtMs: number,
   plan: (lost: ReadTx) => T,
 ): T {
   const node = tx.get('node', nodeId)
   if (!node?.status) return plan(tx)
-  const sinceMs = isOutOfService(node) ? node.status.sinceMs : nowMs
+  const sinceMs = isOutOfService(node) ? node.status.sinceMs : lostAtMs
   const lost = { ...node, status: { ...node.status, state: NodeState.DOWN, fenced: true, sinceMs } }
   view.apply({ kind: 'node', before: node, after: lost })
   const result = plan(withNode(tx, lost))

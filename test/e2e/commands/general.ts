@@ -38,6 +38,8 @@ export const GENERAL: readonly CommandScenario[] = [
     await c.fails('', /has all of its 2 replicas on h1\n +next: skein rebalance pair/, found)
     await c.skein('rebalance pair')
     await c.ok('', /^No problems$/m)
+    await c.skein('service update --constraint-add node.hostname==h2 --replicas 1 pair')
+    await c.ok('', /^No problems\n[^]*^pair +h2 +0\/1 +no other node matches its constraints$/m)
     await c.skein('service rm pair')
     await c.ok('--format json', /"Problems": ?\[\]/)
   }),

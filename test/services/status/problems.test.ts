@@ -192,7 +192,7 @@ t.test('a limited role sees only the problems and volumes of its own stacks', as
   })
   const person = { credentialId: 'k', name: 'blogger', via: 'cli' } as const
   const deps = { ...world.deps, nodeId: () => 'n2' }
-  const own = await listProblems(deps, {}, { ...caller, role: 'person', person })
+  const own = await listProblems(deps, { hostLoss: false }, { ...caller, role: 'person', person })
   t.same(
     own.problems.map(({ kind, stack }) => `${kind} ${stack}`),
     ['service blog', 'route blog', 'certificate blog'],

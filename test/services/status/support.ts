@@ -14,7 +14,8 @@ export async function problemsIn(
   more: Partial<ControlDeps> = {},
   by = caller,
 ): Promise<readonly Problem[]> {
-  return (await listProblems({ ...deps, nodeId: () => 'n1', ...more }, {}, by)).problems
+  return (await listProblems({ ...deps, nodeId: () => 'n1', ...more }, { hostLoss: false }, by))
+    .problems
 }
 
 /** Returns a cluster without control loops, whose objects were stored a minute ago. */

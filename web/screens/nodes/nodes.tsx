@@ -19,6 +19,7 @@ import { NodeBar, useNodeUsage } from '../../parts/node-bars.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
+import { HostLossAdvice } from './host-loss.tsx'
 import './nodes.css'
 
 const tasksOn = ({ id }: Node) => (tasksByNode.value.get(id) ?? []).filter(isWanted)
@@ -93,6 +94,7 @@ export function Nodes() {
       }
     >
       <Table label="Nodes" columns={columns} rows={nodes.value} />
+      <HostLossAdvice />
     </Page>
   )
 }

@@ -47,9 +47,10 @@ export class DestinationPlanner {
   readonly #nowMs: number
   readonly #addresses: Addresses | undefined
 
-  constructor(tx: ReadTx, nowMs: number, addresses?: Addresses) {
+  /** @param view an earlier planner's view, to continue its work in another transaction */
+  constructor(tx: ReadTx, nowMs: number, addresses?: Addresses, view = ClusterView.of(tx)) {
     this.tx = tx
-    this.view = ClusterView.of(tx)
+    this.view = view
     this.unassigned = unassignedTasks(tx)
     this.#nowMs = nowMs
     this.#addresses = addresses

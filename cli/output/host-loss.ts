@@ -1,0 +1,43 @@
+// The part of `skein status` that says what would stay down if one node were lost.
+import type { HostLoss, HostLossRisk } from '../../proto/index.ts'
+import { table } from './table.ts'
+
+const ROWS_MAX = 20
+
+export function hostLossText(hostLoss: HostLoss | null): string {
+  if (!hostLoss || hostLoss.nodes === 0) return ''
+  const { risks, nodes, checkedNodes } = hostLoss
+  const scope =
+    checkedNodes < nodes ? `Checked the ${checkedNodes} of ${nodes} nodes most at risk.\n` : ''
+  if (risks.length === 0)
+    return `\nIf one node is lost, its replicas can run on the others.\n${scope}`
+  const rows = [
+    ['SERVICE', 'LOST NODE', 'REPLICAS LEFT', 'REASON'],
+    ...risks.slice(0, ROWS_MAX).map(rowOf),
+  ]
+  const more = risks.length - ROWS_MAX
+  const rest = more > 0 ? `and ${more} more; see: skein status --format json\n` : ''
+  return `\nIf one node is lost, these replicas cannot run on the others:\n${table(rows)}${rest}${scope}`
+}
+
+function rowOf({ service, node, replicas, lostReplicas, reason }: HostLossRisk): string[] {
+  return [service, node, `${Math.max(0, replicas - lostReplicas)}/${replicas}`, reason]
+}
+
+export function hostLossReport(hostLoss: HostLoss | null): object | null {
+  if (!hostLoss) return null
+  return {
+    Nodes: hostLoss.nodes,
+    CheckedNodes: hostLoss.checkedNodes,
+    Risks: hostLoss.risks.map(risk => ({
+      ServiceID: risk.serviceId,
+      Service: risk.service,
+      NodeID: risk.nodeId,
+      Node: risk.node,
+      Replicas: risk.replicas,
+      LostReplicas: risk.lostReplicas,
+      Cause: risk.cause,
+      Reason: risk.reason,
+    })),
+  }
+}
