@@ -35,6 +35,7 @@ export const NEW_FEATURES = {
   oneOffCommands: 'one-off commands',
   logArchive: 'logs of removed tasks',
   optionalTimeZone: 'time zone mounts that are omitted if the file is missing',
+  priorities: 'priorities',
   proxyProtocol: 'PROXY protocol sources',
   retentionByAge: 'retention rules by age',
   routeOptions: 'backend_tls, cors and forward auth cookies',

@@ -73,6 +73,7 @@ export function prettyService(service: Service, networkName: (id: string) => str
         ['Max Replicas Per Node', spec.task?.placement?.maxReplicasPerNode || undefined],
       ],
     ],
+    ['Priority', spec.priority],
     ['Drain wait', formatDuration(specDrainWaitMs(spec))],
     ['Rebalance', spec.rebalance === null ? undefined : spec.rebalance.auto ? 'auto' : 'off'],
     ['UpdateConfig', updateEntries(spec.update)],

@@ -16,6 +16,7 @@ import { applyEndpoint, applyNetworks } from './network.ts'
 import type { References } from './references.ts'
 import { applyRoutes } from './routes.ts'
 import { autoscaleOf } from '../flags/autoscale.ts'
+import { PRIORITY_MAX } from '../../services/model/priority.ts'
 
 export const RESTART_CONDITIONS = ['any', 'on-failure', 'none'] as const
 export const FAILURE_ACTIONS = ['pause', 'continue', 'rollback'] as const
@@ -51,6 +52,7 @@ export function applyFlags(
   applyUpdate(spec, flags, 'update')
   applyUpdate(spec, flags, 'rollback')
   applyMotion(spec, flags)
+  applyPriority(spec, flags)
   applyRollout(spec, flags)
   spec.schedule = scheduleOf(spec.schedule ?? null, flags)
 }
@@ -62,6 +64,12 @@ function applyMotion(spec: SpecDraft, flags: Flags): void {
   else if (wait !== undefined) spec.drainWaitMs = durationMs('--drain-wait', wait) ?? 0
   const isDefault = flags.text('rebalance') === 'default'
   spec.rebalance = isDefault ? null : rebalanceConfig(spec.rebalance ?? null, flags)
+}
+
+function applyPriority(spec: SpecDraft, flags: Flags): void {
+  const priority = flags.number('priority', -PRIORITY_MAX, PRIORITY_MAX)
+  if (priority === 0) delete spec.priority
+  else if (priority !== undefined) spec.priority = priority
 }
 
 function applyReplicas(spec: SpecDraft, flags: Flags): void {

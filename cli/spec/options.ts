@@ -82,6 +82,10 @@ const SINGLES: readonly FlagDeclaration[] = [
     '--drain-wait <duration>',
     'how long a stopping task keeps running after nodes stop routing traffic to it (default: 2s if the service has a network, port or route)',
   ],
+  [
+    '--priority <n>',
+    'when capacity is short, tasks evict tasks of lower priority; may be negative (default: 0)',
+  ],
   ['--endpoint-mode <mode>', 'service discovery mode: vip or dnsrr'],
   [
     '--gpus <gpus>',

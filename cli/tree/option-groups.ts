@@ -18,7 +18,7 @@ const SERVICE: FlagGroups = {
   'Container options':
     'entrypoint workdir user group hostname domainname init tty container-label stop-* log-* runtime ipc pid sysctl',
   'Image options': 'pull platform resolve-image with-registry-auth',
-  'Placement options': 'constraint placement-* replicas-max-per-node rebalance*',
+  'Placement options': 'constraint placement-* replicas-max-per-node priority rebalance*',
   'Resource options':
     'limit-* reserve-* memory-* gpus generic-resource device* shm-size ulimit oom-score-adj cgroup-parent',
   'Network options': 'endpoint-mode address dns* host drain-wait',

@@ -129,7 +129,8 @@ export const TASK = message<P.Task>({
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),
-  ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage portWait'),
+  ...status('joinedTaskId monitorMs refreshedAtMs newPaths routePorts storage portWait claim'),
+  eviction: message<P.Eviction>({ forTaskId: secret('') }),
   spec: TASK_SPEC,
   volumes: list(VOLUME_SPEC),
   oneOffSource: ONE_OFF_SOURCE,
@@ -217,7 +218,10 @@ export const USER = message<P.User>({
 
 export const ROLE = message<P.Role>({
   ...status('id meta'),
-  spec: message<P.RoleSpec>({ annotations: ANNOTATIONS, ...plain('rights stacks domains') }),
+  spec: message<P.RoleSpec>({
+    annotations: ANNOTATIONS,
+    ...plain('rights stacks domains maxPriority'),
+  }),
 })
 
 export const CREDENTIAL = message<P.Credential>({

@@ -109,6 +109,7 @@ const SERVICE_FIELDS = message<P.ServiceSpec>({
   autoscale: operational(message<P.Autoscale>(plain('min max cpus requests suspended'))),
   schedule: operational(message<P.Schedule>(plain('cron timeZone overlap catchUp deadlineMs'))),
   drainWaitMs: operational(),
+  priority: operational(),
   ...each('networksBesideTask explicitZeroWindow', operational<boolean>()),
 })
 

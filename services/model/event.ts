@@ -17,6 +17,7 @@ export function eventMessage(kind: string, action: string, fields: EventFields):
   if (kind === 'task' && action === 'stop')
     return `desired state is ${to}${detail && `; stopping before its replacement starts: ${detail}`}`
   if (kind === 'task' && action === 'move') return `to ${to}`
+  if (action === 'evict') return `${pluralize(Number(to), 'task')} of lower priority`
   if (action === 'withdraw') return `${detail} did not acknowledge in time`
   if (action === 'set-aside') return `previous data of ${from} on ${to}`
   if (to !== '') return `${from || 'backup'} → ${to}${detail && `: ${detail}`}`
@@ -63,6 +64,7 @@ const CAUSES: Readonly<Record<CauseCode, (cause: EventCause) => string>> = {
   [CauseCode.CAUSE_NODE_DRAINED]: ({ name }) => `node ${name} is drained`,
   [CauseCode.CAUSE_STACK_STOPPED]: () => 'its stack was stopped',
   [CauseCode.CAUSE_STACK_STARTED]: () => 'its stack was started',
+  [CauseCode.CAUSE_EVICTED]: ({ name }) => `a task of higher priority needed room on node ${name}`,
 }
 
 function ending(state: TaskState): string {
@@ -96,6 +98,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   shutdown: 'stopped',
   move: 'moves',
   stay: 'stays',
+  evict: 'evicts',
   promote: 'promoted',
   demote: 'demoted',
   lead: 'became the leader',

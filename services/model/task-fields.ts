@@ -36,6 +36,8 @@ export const TASK_FIELDS = {
   storage: 220,
   portWait: 221,
   oneOffSource: 520,
+  claim: 560,
+  eviction: 561,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
 
 export const STATUS_FIELDS = {
@@ -123,6 +125,8 @@ export function copyOfTask(task: Task): Mutable<Task> {
     storage: task.storage,
     portWait: task.portWait,
     oneOffSource: task.oneOffSource,
+    claim: task.claim,
+    eviction: task.eviction,
   }
 }
 

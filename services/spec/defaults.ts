@@ -35,10 +35,12 @@ export const FILE_MODE = 0o444
 export function withDefaults(init: ServiceSpecInit | ServiceSpec): ServiceSpec {
   const given = init as ServiceSpecInit
   const spec = make(v1.ServiceSpec, given)
-  const { replicated, global, replicatedJob, globalJob, mode: _mode, ...rest } = spec
+  const { replicated, global, replicatedJob, globalJob, mode: _mode, priority, ...rest } = spec
   const isJob = replicatedJob !== undefined || globalJob !== undefined
   const completed = {
     ...rest,
+    // The default is left unset, so that stating it does not change the spec.
+    ...(priority ? { priority } : {}),
     annotations: spec.annotations ?? { name: '', labels: {} },
     task: taskWithDefaults(given.task ?? {}, spec.schedule !== null),
     routes: spec.routes.map(normalizeRoute),

@@ -38,6 +38,7 @@ import { validateTask } from './validate-task.ts'
 import { validateEnums } from './validate-enums.ts'
 import { validateServiceRoutes } from '../routes/workload.ts'
 import { validateAutoscale } from './validate-autoscale.ts'
+import { PRIORITY_MAX } from '../model/priority.ts'
 
 // Validation that needs no cluster state. Every error is a StatusError InvalidArgument that
 // identifies the object and the field, e.g. `service web: task.container.mounts[1].target: must be
@@ -79,6 +80,8 @@ function validateMotion(spec: ServiceSpec, fail: FailValidation): void {
   const waitMs = spec.drainWaitMs ?? 0
   if (!(waitMs >= 0 && waitMs <= DRAIN_WAIT_MAX_MS))
     fail('drainWaitMs', `must be between 0 and ${DRAIN_WAIT_MAX_MS}, got ${waitMs}`)
+  if (Math.abs(spec.priority ?? 0) > PRIORITY_MAX)
+    fail('priority', `must be between ${-PRIORITY_MAX} and ${PRIORITY_MAX}, got ${spec.priority}`)
   if (spec.rebalance?.auto !== true) return
   if (spec.mode !== 'replicated')
     fail('rebalance.auto', 'is only supported for replicated services')

@@ -279,6 +279,7 @@ export const SINGLES: readonly (readonly [
     undefined,
   ],
   [['--after', 'warm'], s => s.rollout?.after?.command.length, 1, ['--after', ''], undefined],
+  [['--priority', '-5'], s => s.priority, -5, ['--priority', '0'], undefined],
   [['--drain-wait', '0s'], s => s.drainWaitMs, 0, ['--drain-wait', 'default'], undefined],
   [
     ['--stop-grace-period', '0s'],

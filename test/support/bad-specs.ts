@@ -55,6 +55,7 @@ export const BAD_SPECS: readonly BadSpecCase[] = [
     'rebalance.auto: cannot be combined with the binpack placement strategy, because',
   ],
   s({ drainWaitMs: 3_600_001 }, 'drainWaitMs: must be between 0 and 3600000, got 3600001'),
+  s({ priority: -1_000_001 }, 'priority: must be between -1000000 and 1000000, got -1000001'),
   // Image and process settings.
   c({ image: '' }, 'image: image reference must be provided'),
   c({ image: 'Nginx' }, 'image: "Nginx" is not a valid repository/tag'),

@@ -166,6 +166,7 @@ export function newService(id: string, spec: ServiceSpec, nowMs: number, message
 function checkFeatures(tx: ReadTx, spec: ServiceSpec): void {
   if (bundlesOf(spec.task?.container).length > 0) requireFeature(tx, 'bundles')
   if (spec.autoscale) requireFeature(tx, 'autoscaling')
+  if (spec.priority) requireFeature(tx, 'priorities')
 }
 
 /**

@@ -21,7 +21,7 @@ import {
   UpdateState,
 } from '../../../proto/index.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import type { ReconcilePlan, ReconcileInput } from './draft.ts'
+import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { createdOrder } from '../../state/task-order.ts'
 import { violators } from './enforcer.ts'
 import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'

@@ -1,5 +1,6 @@
 import { isGlobal, isJob } from '../../../services/model/service.ts'
-import { PlanDraft, type ReconcilePlan, type ReconcileInput } from './draft.ts'
+import { PlanDraft } from './draft.ts'
+import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { reconcileGlobal, isServiceable } from './global.ts'
 import { runJob } from './job.ts'
 import { moveSlot } from './move.ts'

@@ -11,9 +11,9 @@ import {
   onDrainedNode,
   onLostNode,
   onUnableNode,
-  type RestartCause,
   type NewTask,
 } from './draft.ts'
+import type { RestartCause } from './plan.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
 import { awaitsReturn, isAbsent } from './takeover.ts'
 

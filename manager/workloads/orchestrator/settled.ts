@@ -7,7 +7,7 @@ import {
 } from '../../../proto/index.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
-import type { ReconcilePlan, ReconcileInput } from './draft.ts'
+import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { isStopped } from './slots.ts'
 import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 

@@ -14,6 +14,7 @@ import type { ComposeExtension } from './extension.ts'
 import { after, before } from './hooks.ts'
 import { maxConcurrent } from './max-concurrent.ts'
 import { placementStrategy } from './placement-strategy.ts'
+import { priority } from './priority.ts'
 import { rebalance } from './rebalance.ts'
 import { routes } from './routes.ts'
 import { schedule } from './schedule.ts'
@@ -31,6 +32,7 @@ export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   drain_wait: drainWait,
   max_concurrent: maxConcurrent,
   placement_strategy: placementStrategy,
+  priority,
   rebalance,
   routes,
   schedule,

@@ -47,6 +47,7 @@ function readSpec(fields: JsonFieldReader, before: ServiceSpec | null): ServiceS
     update: fields.object('UpdateConfig', readUpdate),
     rollback: fields.object('RollbackConfig', readUpdate),
     drainWaitMs: fields.milliseconds('DrainWait') ?? before?.drainWaitMs,
+    priority: fields.optionalInteger('Priority') ?? before?.priority,
     rebalance: fields.object('Rebalance', readRebalance) ?? before?.rebalance,
     autoscale: fields.object('Autoscale', readAutoscale) ?? before?.autoscale,
     rollout: withLabelledOrder(

@@ -92,6 +92,7 @@ export function serviceSpecObject(spec: ServiceSpec | null): Json {
       RollbackConfig: updateObject(spec.rollback),
     }),
     ...(spec.drainWaitMs === undefined ? {} : { DrainWait: nanoseconds(spec.drainWaitMs) }),
+    ...(spec.priority === undefined ? {} : { Priority: spec.priority }),
     ...(rebalance && { Rebalance: { Auto: rebalance.auto, MaxMoves: rebalance.maxMoves } }),
     ...(spec.autoscale && { Autoscale: autoscaleObject(spec.autoscale) }),
     ...(spec.rollout === null ? {} : { Rollout: rolloutConfigObject(spec.rollout) }),

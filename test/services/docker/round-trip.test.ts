@@ -228,6 +228,7 @@ const spec: fc.Arbitrary<ServiceSpec> = fc
     ),
     mode,
     drainWaitMs: maybe(ms),
+    priority: maybe(fc.constantFrom(-7, 1, 1_000)),
     rebalance: maybe(fc.record({ auto: fc.boolean(), maxMoves: small })),
     autoscale: maybe(
       fc.record({ min: small, max: small, cpus: small, requests: small, suspended: fc.boolean() }),

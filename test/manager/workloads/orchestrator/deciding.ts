@@ -9,7 +9,7 @@ import {
 import type {
   ReconcilePlan,
   ReconcileInput,
-} from '../../../../manager/workloads/orchestrator/draft.ts'
+} from '../../../../manager/workloads/orchestrator/plan.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { aNode } from '../../world.ts'
 

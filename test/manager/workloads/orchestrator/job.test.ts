@@ -13,7 +13,7 @@ import {
   type Task,
   TaskState,
 } from '../../../../proto/index.ts'
-import type { ReconcilePlan } from '../../../../manager/workloads/orchestrator/draft.ts'
+import type { ReconcilePlan } from '../../../../manager/workloads/orchestrator/plan.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'

@@ -18,7 +18,7 @@ import {
   UpdateState,
   v1,
 } from '../../../../proto/index.ts'
-import type { ReconcilePlan } from '../../../../manager/workloads/orchestrator/draft.ts'
+import type { ReconcilePlan } from '../../../../manager/workloads/orchestrator/plan.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { aNode, aService, aTask, aTaskSpec, type SpecInit } from '../../world.ts'
 import { situationOf } from './deciding.ts'
