@@ -258,7 +258,7 @@ export class Manager {
       nodeId: () => nodeId,
       raft: this.#asked(),
       current: () => this.#member.readIndex(),
-      explain: (tx, task) => explain(task, tx, clock.now()),
+      explain: (tx, task, mayView) => explain(task, tx, clock.now(), mayView),
       openStream: (target, request) => this.#leadingTerm().dispatcher.openStream(target, request),
       conditions: (tx, problems) => this.#leadingTerm().alerts.conditions(tx, problems),
       hostLoss: () => this.#term?.hostLoss.assess(),

@@ -40,6 +40,7 @@ import {
   joinedContainerAccess,
   joinedServiceAccess,
 } from './joined-network.ts'
+import { requireAllowedPriority } from './priority.ts'
 
 /**
  * A write to the store. `stored` is undefined when an object is created, and `requested` is
@@ -198,6 +199,10 @@ function authorizeOwned(tx: ReadTx, user: Principal, write: AdmissionRequest, wh
       what,
       owner,
     })
+  if (kind === 'service') {
+    const before = owner === previous ? (stored as Service) : undefined
+    requireAllowedPriority(user, before, requested as Service, { what, owner })
+  }
   if (kind === 'container')
     requireHostAccess(
       user,

@@ -9,6 +9,7 @@ import {
   PERMISSIONS,
 } from '../../services/model/permissions.ts'
 import { hostNameProblem } from '../../services/routes/hosts.ts'
+import { PRIORITY_MAX } from '../../services/model/priority.ts'
 
 /** Cluster-wide permissions. Only a role that covers all stacks can have them. */
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(['images', 'nodes', 'join', 'cluster', 'people'])
@@ -27,8 +28,11 @@ export const BUILT_IN_ROLES: readonly Role[] = Object.entries(BUILT_IN).map(([na
   make(v1.Role, { spec: { annotations: { name }, rights: [...rights], stacks: [ALL_STACKS] } }),
 )
 
-/** @throws StatusError InvalidArgument if the role's permissions, stacks or domains are invalid */
-export function checkGrant(name: string, { rights, stacks, domains }: Grant): void {
+/** @throws StatusError InvalidArgument if the role's permissions, stacks or limits are invalid */
+export function checkGrant(
+  name: string,
+  { rights, stacks, domains, maxPriority = 0 }: Grant,
+): void {
   const fail = (problem: string): never => {
     throw new StatusError('InvalidArgument', `role ${name}: ${problem}`)
   }
@@ -48,6 +52,8 @@ export function checkGrant(name: string, { rights, stacks, domains }: Grant): vo
     fail(
       `the "${clusterWide}" permission is cluster-wide, so the role must apply to all stacks (*)`,
     )
+  if (maxPriority < 0 || maxPriority > PRIORITY_MAX)
+    fail(`the maximum priority must be between 0 and ${PRIORITY_MAX}, got ${maxPriority}`)
   if (domains.length > 0 && !rights.includes('deploy'))
     fail('domains limit the routes that a role can deploy, so they require the "deploy" permission')
   if (domains.length > MAX_PATTERNS)

@@ -12,6 +12,7 @@ import { permissionDenied } from './require.ts'
 import { isInDomain } from '../../services/routes/hosts.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Grant } from '../../proto/index.ts'
+import { requireGrantablePriority } from './priority.ts'
 
 export interface AccessDeps {
   readonly store: Store
@@ -47,7 +48,10 @@ export function requireGrantable(
       if (stack !== undefined)
         throw permissionDenied(grantor, permission, `granting or changing ${what}`, stack)
     }
-  for (const grant of permissions.grants) requireGrantableDomains(grantor, grant, what)
+  for (const grant of permissions.grants) {
+    requireGrantableDomains(grantor, grant, what)
+    requireGrantablePriority(grantor, grant, what)
+  }
 }
 
 /**

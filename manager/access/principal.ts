@@ -64,7 +64,9 @@ export function permissionsOf(tx: ReadTx, roles: readonly string[]): PermissionS
 export function grantOf(tx: ReadTx, role: string): Grant | undefined {
   const builtIn = BUILT_IN_ROLES.find(each => each.spec?.annotations?.name === role)
   const { spec } = builtIn ?? tx.byName('role', role)[0] ?? {}
-  return spec ? { rights: spec.rights, stacks: spec.stacks, domains: spec.domains } : undefined
+  if (!spec) return undefined
+  const { annotations: _, ...grant } = spec
+  return grant
 }
 
 function unauthenticated(why: string): StatusError {

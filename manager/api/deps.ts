@@ -111,5 +111,5 @@ export interface ControlDeps {
   /** Called for each watch that is closed because its client is too slow. */
   readonly watchDropped?: (() => void) | undefined
   /** Runs the scheduler in explain mode for a task against the given state. */
-  readonly explain?: (tx: ReadTx, task: Task) => Explanation
+  readonly explain?: (tx: ReadTx, task: Task, mayView: (other: Task) => boolean) => Explanation
 }

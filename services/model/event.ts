@@ -17,7 +17,7 @@ export function eventMessage(kind: string, action: string, fields: EventFields):
   if (kind === 'task' && action === 'stop')
     return `desired state is ${to}${detail && `; stopping before its replacement starts: ${detail}`}`
   if (kind === 'task' && action === 'move') return `to ${to}`
-  if (action === 'evict') return `${pluralize(Number(to), 'task')} of lower priority`
+  if (action === 'evict') return `${pluralize(Number(to), 'task')} of lower priority from ${from}`
   if (action === 'withdraw') return `${detail} did not acknowledge in time`
   if (action === 'set-aside') return `previous data of ${from} on ${to}`
   if (to !== '') return `${from || 'backup'} → ${to}${detail && `: ${detail}`}`

@@ -59,12 +59,22 @@ export class PermissionSet {
     return this.#deploying(stack).flatMap(({ domains }) => domains)
   }
 
+  /** The highest priority that the stack's services may be given. */
+  priorityLimit(stack: string): number {
+    return Math.max(0, ...this.#deploying(stack).map(priorityLimitOf))
+  }
+
   #deploying(stack: string): readonly Grant[] {
     return this.grants.filter(
       ({ rights, stacks }) =>
         rights.includes('deploy') && stacks.some(each => matches(each, stack)),
     )
   }
+}
+
+/** A role for all stacks has no limit by default, because it can remove any service anyway. */
+export function priorityLimitOf({ maxPriority, stacks }: Grant): number {
+  return maxPriority ?? (stacks.includes(ALL_STACKS) ? Infinity : 0)
 }
 
 /**

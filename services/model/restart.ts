@@ -35,7 +35,7 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
   const windowMs = policy?.windowMs ?? 0
   const restarts = siblings
     .filter(other => other.specVersion === task.specVersion && !lackedData(other))
-    .filter(other => !other.leaving?.suspended)
+    .filter(other => !other.leaving?.suspended && !other.eviction)
     .toSorted(byAge)
     .slice(1)
     .filter(other => windowMs === 0 || createdAtMs(other) > failedAtMs - windowMs)

@@ -1,5 +1,5 @@
 import type { Resources } from '../../proto/index.ts'
-import { addGeneric, genericFits, subtractGeneric } from './generic.ts'
+import { addGeneric, genericAmount, genericFits, subtractGeneric } from './generic.ts'
 
 // Arithmetic on node resources and task reservations. Missing resources are treated as zero.
 
@@ -25,6 +25,26 @@ export function subtractResources(a: Resources | null, b: Resources | null): Res
     nanoCpus: x.nanoCpus - y.nanoCpus,
     memoryBytes: x.memoryBytes - y.memoryBytes,
     generic: subtractGeneric(x.generic, y.generic),
+  }
+}
+
+export function isNothing({ nanoCpus, memoryBytes, generic }: Resources): boolean {
+  return nanoCpus === 0 && memoryBytes === 0 && generic.length === 0
+}
+
+/** Returns the part of `need` that `limit` covers. */
+export function commonResources(need: Resources, limit: Resources): Resources {
+  const generic = need.generic.flatMap(wanted => {
+    const there = limit.generic.find(({ kind }) => kind === wanted.kind)
+    if (!there) return []
+    const names = wanted.names.filter(name => there.names.includes(name))
+    const count = Math.min(wanted.count, genericAmount(there))
+    return count + names.length > 0 ? [{ kind: wanted.kind, count, names }] : []
+  })
+  return {
+    nanoCpus: Math.max(0, Math.min(need.nanoCpus, limit.nanoCpus)),
+    memoryBytes: Math.max(0, Math.min(need.memoryBytes, limit.memoryBytes)),
+    generic,
   }
 }
 

@@ -8,6 +8,8 @@ export interface RoleDraft {
   readonly rights: readonly string[]
   readonly stacks: string
   readonly domains: string
+  /** Empty for the default. */
+  readonly maxPriority: string
 }
 
 /** Splits a list that is separated by commas or white space. */
@@ -22,26 +24,34 @@ export function stacksText(patterns: readonly string[]): string {
 }
 
 export function draftOfRole({ spec }: Role): RoleDraft {
-  const { rights = [], stacks = [], domains = [] } = spec ?? {}
-  return { rights, stacks: stacks.join(', '), domains: domains.join(', ') }
+  const { rights = [], stacks = [], domains = [], maxPriority = '' } = spec ?? {}
+  return {
+    rights,
+    stacks: stacks.join(', '),
+    domains: domains.join(', '),
+    maxPriority: String(maxPriority),
+  }
 }
 
-export function grantOfDraft({ rights, stacks, domains }: RoleDraft): Grant {
-  // Domains limit only what a role can deploy.
+export function grantOfDraft({ rights, stacks, domains, maxPriority }: RoleDraft): Grant {
+  // Domains and priorities limit only what a role can deploy.
   return {
     rights,
     stacks: listOf(stacks),
     domains: rights.includes('deploy') ? listOf(domains) : [],
+    ...(rights.includes('deploy') &&
+      maxPriority.trim() !== '' && { maxPriority: Number(maxPriority) }),
   }
 }
 
 export function roleCommand(verb: 'create' | 'update', name: string, draft: RoleDraft): string {
-  const { rights, stacks, domains } = grantOfDraft(draft)
+  const { rights, stacks, domains, maxPriority } = grantOfDraft(draft)
   const flags = [
     repeatedFlag('--permission', rights),
     repeatedFlag('--stack', stacks),
     // An update keeps the current domains unless they are cleared.
     repeatedFlag('--domain', verb === 'update' && domains.length === 0 ? [''] : domains),
+    maxPriority === undefined ? '' : ` --max-priority ${maxPriority}`,
   ]
   return `skein role ${verb}${flags.join('')} ${shellQuote(name)}`
 }

@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { collect } from '../../filters.ts'
+import { maxPriorityOf, maxPriorityOption } from './max-priority.ts'
 
 interface CreateFlags {
   readonly permission?: readonly string[]
@@ -8,6 +9,7 @@ interface CreateFlags {
   readonly right?: readonly string[]
   readonly stack?: readonly string[]
   readonly domain?: readonly string[]
+  readonly maxPriority?: string
 }
 
 export function command(context: CommandContext): Command {
@@ -30,6 +32,7 @@ export function command(context: CommandContext): Command {
       'domain that the role may route, with its subdomains, e.g. example.com (repeatable; default: no limit)',
       collect,
     )
+    .addOption(maxPriorityOption())
     .action(async (name: string, flags: CreateFlags) => {
       const { permission = [], right = [], stack = ['*'], domain = [] } = flags
       const api = await context.connect()
@@ -38,6 +41,7 @@ export function command(context: CommandContext): Command {
         rights: [...permission, ...right],
         stacks: [...stack],
         domains: [...domain],
+        ...maxPriorityOf(flags.maxPriority),
       }
       await api.access.createRole({ spec })
       context.stdout.write(`${name}\n`)

@@ -10,6 +10,11 @@ const FIELDS: readonly ListField<Role>[] = [
   { name: 'Rights', header: 'PERMISSIONS', value: ({ spec }) => spec?.rights.join(', ') ?? '' },
   { name: 'Stacks', value: ({ spec }) => spec?.stacks.join(', ') ?? '' },
   { name: 'Domains', value: ({ spec }) => spec?.domains.join(', ') ?? '' },
+  {
+    name: 'MaxPriority',
+    header: 'MAX PRIORITY',
+    value: ({ spec }) => String(spec?.maxPriority ?? ''),
+  },
 ]
 
 export function command(context: CommandContext): Command {

@@ -9,6 +9,8 @@ import { missingDataNotes } from '../../data/marks/notes.ts'
 import { lostHomeNotes } from '../../data/volumes/restore/lost-home.ts'
 import type { ControlDeps } from '../deps.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
+import { ownerOf } from '../../state/owner.ts'
+import { evictionNotes } from '../../workloads/priority/notes.ts'
 
 export async function getTask(
   deps: ControlDeps,
@@ -47,11 +49,14 @@ export async function explainTask(
     const task = resolveTask(tx, request.id)
     const loop = crashLoopText(task, tx.tasksOfService(task.serviceId), deps.clock.now())
     if (loop !== undefined) return { explanation: make(v1.Explanation, { summary: loop }) }
-    const explanation = deps.explain?.(tx, task) ?? storedExplanation(tx, task)
+    const mayView = (other: Task): boolean =>
+      deps.permits?.('view', ownerOf(tx, 'task', other)) ?? true
+    const explanation = deps.explain?.(tx, task, mayView) ?? storedExplanation(tx, task)
     const notes = isDesired(task)
       ? [...lostHomeNotes(tx, task, deps.clock.now()), ...missingDataNotes(tx, task)]
       : []
-    return { explanation: { ...explanation, notes } }
+    const all = [...evictionNotes(tx, task, mayView), ...explanation.notes, ...notes]
+    return { explanation: { ...explanation, notes: all } }
   })
 }
 

@@ -30,7 +30,12 @@ export function oneOffJob(
 ): Service & { readonly spec: ServiceSpec } {
   const name = derivedName(service, `run-${id.slice(0, NAME_ID_LENGTH)}`)
   const hook = make(v1.RolloutHook, {})
-  const job = hookJob({ ...service, spec }, name, hook, undefined, { nowMs, newId: () => id })
+  // A command is no reason to evict services of the default priority.
+  const priority = Math.min(0, spec.priority ?? 0)
+  const job = hookJob({ ...service, spec: { ...spec, priority } }, name, hook, undefined, {
+    nowMs,
+    newId: () => id,
+  })
   const [task, original] = [job.spec?.task, spec.task?.container]
   if (!job.spec || !task?.container || !original)
     throw new StatusError('FailedPrecondition', `service ${nameOf(service)} has no container`)

@@ -42,6 +42,7 @@ import { missingDataNotes } from '../../data/marks/notes.ts'
 import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
+import { priorityOf } from '../../../services/model/priority.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -124,7 +125,10 @@ export function orchestrator(
     // again.
     const ids = [...dirty]
     dirty.clear()
-    return ids
+    // New tasks are placed as they are created, so higher priorities must come first.
+    return store.view(tx =>
+      ids.sort((a, b) => priorityOf(tx.get('service', b)) - priorityOf(tx.get('service', a))),
+    )
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {

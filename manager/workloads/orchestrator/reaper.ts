@@ -20,6 +20,7 @@ import type { StoreChange, Tx } from '../../state/store/types.ts'
 import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { isStopped } from './slots.ts'
+import { awaitsNode, lastStopped, needsCapacity } from '../priority/place.ts'
 
 /**
  * The tasks of one service to clean up. Tasks in `remove` are given the desired state REMOVE, and
@@ -79,6 +80,7 @@ function isGone(task: Task, nodes: ReadonlyMap<string, Node>): boolean {
  * the task history
  * - the last task of a slot that has no live task, because it shows that the slot is done
  * - during an update, the slot's first updated task, because it is used to count update failures
+ * - the task that last ran in a slot that waits for a node, because the slot holds its place
  * - the completed tasks of a job's current run, because they mark their slots as done
  */
 function surplus(service: Service, tasks: readonly Task[], historyLimit: number): readonly Task[] {
@@ -94,7 +96,10 @@ function surplus(service: Service, tasks: readonly Task[], historyLimit: number)
     const alive = slot.length > ended.length
     const keep = Math.max(limit, alive ? 0 : 1)
     const ours = updating ? slot.find(task => task.specVersion === version) : undefined
-    surplus.push(...ended.slice(0, ended.length - keep).filter(task => task !== ours))
+    const last = slot.some(awaitsNode) ? lastStopped(slot) : undefined
+    const isNeeded = (task: Task): boolean =>
+      task === ours || (task === last && needsCapacity(task))
+    surplus.push(...ended.slice(0, ended.length - keep).filter(task => !isNeeded(task)))
   }
   return surplus
 }
@@ -130,7 +135,7 @@ export function reaper(deps: LoopDeps): LeaderLoop {
       dirty.add(change.before.id)
       lastSpecs.set(change.before.id, change.before.spec)
     } else if (change.kind === 'node' && !change.after) loop.reset()
-    else if (change.kind === 'task' && change.after && mayBeReaped(change.after))
+    else if (change.kind === 'task' && change.after && mayBeReaped(change.before, change.after))
       dirty.add(change.after.serviceId)
     else if (change.kind === 'cluster') loop.reset()
     else return false
@@ -164,8 +169,9 @@ export function reaper(deps: LoopDeps): LeaderLoop {
   return loop
 }
 
-function mayBeReaped(task: Task): boolean {
-  return !isDesired(task) || isStopped(task)
+function mayBeReaped(before: Task | undefined, task: Task): boolean {
+  const endsHold = before && awaitsNode(before) && !awaitsNode(task) && needsCapacity(task)
+  return !isDesired(task) || isStopped(task) || endsHold === true
 }
 
 interface Reaped {

@@ -64,7 +64,8 @@ function isStuck(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
 function revive(draft: PlanDraft, slot: TaskSlot, cause: RestartCause): void {
   const last = newest(slot)
   if (!last || !willBeReplaced(last, slot.tasks)) return
-  replace(draft, slot, last, { desired: TaskState.READY, startAfterMs: 0, cause })
+  const how = { desired: TaskState.READY, startAfterMs: 0 }
+  replace(draft, slot, last, { ...how, cause: last.eviction ? 'eviction' : cause })
 }
 
 function retireDead(draft: PlanDraft, slot: TaskSlot, task: Task, healthy: readonly Task[]): void {

@@ -115,7 +115,10 @@ function progressOf(
   const version = draft.service.meta?.specVersion ?? 0
   const live = wanted(slot)
   const overdue = live.filter(task => isRefreshOverdue(draft, task))
-  const made = slot.tasks.filter(task => task.specVersion === version && !overdue.includes(task))
+  // A task that was evicted before it ran reveals nothing about the new version.
+  const made = slot.tasks
+    .filter(task => task.specVersion === version && !overdue.includes(task))
+    .filter(task => !task.eviction || task.status?.runningAtMs)
   const refreshable = live.filter(
     task => !isStopped(task) && !draft.isDirty(task) && hasOldFiles(task, draft.serviceOf(task)),
   )

@@ -77,6 +77,7 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
   })
   return {
     ...job,
+    ...(spec.priority ? { priority: spec.priority } : {}),
     task: task && {
       ...task,
       container: container && {

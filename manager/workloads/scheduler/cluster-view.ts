@@ -22,6 +22,7 @@ import { ServiceLists } from './service-lists.ts'
 import { Rankings } from './rankings.ts'
 import { Capacities } from './capacities.ts'
 import { isBoundTo } from '../../state/name-binding.ts'
+import { HeldPlaces } from '../priority/held-places.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -36,6 +37,9 @@ export class ClusterView {
   readonly exclusiveVolumes = new ExclusiveVolumes()
   readonly links = new DataLinks(path => this.paths.connects(path))
   readonly claims = new GroupClaims()
+  readonly places = new HeldPlaces(this)
+  /** The priorities that are not 0, by service ID. */
+  readonly priorities = new Map<string, number>()
   /** The services that have kept anonymous volumes, by ID. */
   readonly volumeKeepers = new Map<string, Service>()
   readonly #log = new NodeLog(this.nodes)
@@ -72,6 +76,7 @@ export class ClusterView {
     this.links.clear()
     this.volumeKeepers.clear()
     this.claims.clear()
+    this.priorities.clear()
     this.#addresses.clear()
     this.#tasks.clear()
     for (const node of tx.list('node'))
@@ -81,10 +86,12 @@ export class ClusterView {
     for (const volume of tx.list('volume')) this.volumes.putVolume(volume.id, volume)
     for (const service of tx.list('service')) this.#putService(service.id, undefined, service)
     for (const task of tx.list('task')) this.putTask(task)
+    this.places.reset(tx)
   }
 
   apply(change: StoreChange): void {
     const id = (change.after ?? change.before)?.id ?? ''
+    this.places.notice(change)
     if (change.kind === 'task') {
       if (change.after) this.putTask(change.after)
       else this.removeTask(id)
@@ -113,6 +120,8 @@ export class ClusterView {
     this.links.putService(before, after)
     if (after?.keptVolumes?.slots.length) this.volumeKeepers.set(id, after)
     else this.volumeKeepers.delete(id)
+    if (after?.spec?.priority) this.priorities.set(id, after.spec.priority)
+    else this.priorities.delete(id)
     if (before?.meta?.specVersion !== after?.meta?.specVersion) this.claims.remove(id)
     const name = nameOf(after ?? before)
     if (after) this.#servicesByName.set(name, after)
@@ -184,9 +193,18 @@ export class ClusterView {
    * @returns whether the placement was discarded
    */
   withdraw(taskId: string): boolean {
-    if (this.#tasks.get(taskId)?.placement === undefined) return false
+    if (!this.isPlaced(taskId)) return false
     this.removeTask(taskId)
     return true
+  }
+
+  /** Whether the task has a placement that has not been committed. */
+  isPlaced(taskId: string): boolean {
+    return this.#tasks.get(taskId)?.placement !== undefined
+  }
+
+  priorityOf({ serviceId }: Task): number {
+    return this.priorities.get(serviceId) ?? 0
   }
 
   removeTask(taskId: string): void {

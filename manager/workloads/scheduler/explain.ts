@@ -14,6 +14,7 @@ import { remedies } from './remedies.ts'
 import { scoresOf } from './score.ts'
 import { suggestions } from './suggestions.ts'
 import { isPending } from './waiting.ts'
+import { capacityNotes, type TaskVisibility } from '../priority/notes.ts'
 
 /** Maximum number of nodes listed in the message that explains why a task cannot be placed. */
 const NAMES_MAX = 3
@@ -24,7 +25,12 @@ const NAMES_MAX = 3
  * number of tasks that each suggested change would make schedulable. For a placed task, the result
  * explains why its node was chosen.
  */
-export function explain(task: Task, state: ReadTx, nowMs: number): Explanation {
+export function explain(
+  task: Task,
+  state: ReadTx,
+  nowMs: number,
+  mayView: TaskVisibility = () => true,
+): Explanation {
   const view = ClusterView.of(state)
   view.removeTask(task.id)
   const stateNow = observedState(task)
@@ -34,7 +40,11 @@ export function explain(task: Task, state: ReadTx, nowMs: number): Explanation {
   const home = view.nodes.get(task.nodeId)
   if (home && stateNow >= TaskState.ASSIGNED) return explainPlacement(task, home, view, nowMs)
   const waiting = state.tasksOfService(task.serviceId).filter(isPending)
-  return { ...explainOn(task, view, { waiting }), remedies: remedies(task, view, state) }
+  return view.places.lend([task], () => ({
+    ...explainOn(task, view, { waiting }),
+    notes: capacityNotes(task, view, mayView),
+    remedies: remedies(task, view, state),
+  }))
 }
 
 /**

@@ -50,8 +50,10 @@ export class Explanations {
       waiting.isOutdated = false
       this.#renewedMs = clock.monotonic()
     }
+    const keyOf = (task: Task): string | undefined =>
+      view.places.of(task) ? undefined : shapeKey(task, view.networks)
     const changed = this.#updates(
-      isRenewal ? waiting.lots() : grouped(parked, shapeKey, view.networks),
+      isRenewal ? waiting.lots() : grouped(parked, keyOf, view.networks),
     )
     await writer.all(changed, EXPLAINING)
     if (!waiting.isOutdated || waiting.parked === 0) return undefined
@@ -66,7 +68,9 @@ export class Explanations {
       const [model] = lot
       if (!model) continue
       const explanation = withoutSteps(
-        explainOn(model, view, { addresses, nodesMax: STORED_NODES_MAX }),
+        view.places.lend([model], () =>
+          explainOn(model, view, { addresses, nodesMax: STORED_NODES_MAX }),
+        ),
       )
       // Many tasks share the same explanation object, so compare each object only once.
       const known = new Map<Explanation | null, boolean>()

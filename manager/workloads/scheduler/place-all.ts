@@ -6,12 +6,50 @@ import { Placeholders } from './data-groups/placeholders.ts'
 import type { TaskPlacement } from './node-info.ts'
 import { confirm, type PlacementResult, placeGroup, placeOne, type PlaceOptions } from './place.ts'
 import { grouped, groupKey, shapeKey } from './shape.ts'
+import { groupBy } from '../../../runtime/collections.ts'
+import { byAge } from '../../../services/model/task.ts'
 
-/**
- * Places all pending tasks. Capacity that is reserved for data groups is only given to other tasks
- * if they cannot run anywhere else.
- */
+export interface PlaceAllOptions extends PlaceOptions {
+  /** Tasks that are known not to fit. They are only passed to `makeRoom`. */
+  readonly parked?: readonly Task[]
+  /** Called with the tasks of one priority that do not fit, before lower priorities are served. */
+  makeRoom?(tasks: readonly Task[]): void
+}
+
+/** Places all pending tasks, from the highest priority to the lowest. */
 export function placeAll(
+  tasks: readonly Task[],
+  view: ClusterView,
+  options: PlaceAllOptions,
+): PlacementResult {
+  const { parked = [] } = options
+  if (view.priorities.size === 0 && view.places.isEmpty && parked.length === 0)
+    return placeAroundGroups(tasks, view, options)
+  const results: PlacementResult[] = []
+  const isParked = new Set(parked)
+  const tiers = groupBy([...parked, ...tasks], task => view.priorityOf(task))
+  for (const [, tier] of [...tiers].sort(([a], [b]) => b - a)) {
+    const open = tier.filter(task => !isParked.has(task))
+    const holders = open.filter(task => view.places.of(task))
+    const others = open.filter(task => !view.places.of(task))
+    const own = [
+      ...grouped(holders, groupKey, view.networks).map(group =>
+        view.places.lend(group, () => placeAroundGroups(group, view, options)),
+      ),
+      placeAroundGroups(others, view, options),
+    ]
+    const left = [...tier.filter(task => isParked.has(task)), ...own.flatMap(each => each.unplaced)]
+    options.makeRoom?.(left.sort(byAge))
+    for (const result of own) results.push(result)
+  }
+  return {
+    assigned: results.flatMap(({ assigned }) => assigned),
+    unplaced: results.flatMap(({ unplaced }) => unplaced),
+  }
+}
+
+/** Gives capacity that is reserved for data groups only to tasks that cannot run anywhere else. */
+function placeAroundGroups(
   tasks: readonly Task[],
   view: ClusterView,
   options: PlaceOptions,

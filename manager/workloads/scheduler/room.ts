@@ -20,9 +20,10 @@ export function capacityOutlook(
   const view = ClusterView.of(state)
   view.removeTask(task.id)
   for (const other of state.list('task')) if (!isDesired(other)) view.removeTask(other.id)
-  if (fitsIn(view, task)) return 'soon'
+  const fitsNow = (): boolean => view.places.lend([task], () => fitsIn(view, task))
+  if (fitsNow()) return 'soon'
   for (const { id } of predecessors) view.removeTask(id)
-  return fitsIn(view, task) ? 'instead' : 'none'
+  return fitsNow() ? 'instead' : 'none'
 }
 
 /**

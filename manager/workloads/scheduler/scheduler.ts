@@ -26,12 +26,22 @@ import { isPending, PendingQueue } from './waiting.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { timeZonePaths } from '../../data/paths/task-paths.ts'
+import {
+  type EvictionDecision,
+  lowestPriority,
+  makeRoom,
+  writeEviction,
+} from '../priority/evictions.ts'
 
 /**
  * Backoff delay after the store rejects placements in two consecutive scheduling passes, since the
  * store may keep rejecting them for a long time.
  */
 const REJECTION_BACKOFF_MS = 100
+
+interface PassResult extends PlacementResult {
+  readonly evictions: readonly EvictionDecision[]
+}
 
 /**
  * Assigns PENDING tasks to nodes. Decisions are made on an in-memory view and validated again in
@@ -54,7 +64,8 @@ export function scheduler(
     view,
     waiting,
     addresses,
-    isCurrent: () => !stale,
+    // A task that is placed when it is created could take a place that is about to be held.
+    isCurrent: () => !stale && view.places.isEmpty,
     dropped: nodeId => {
       if (waiting.parked > 0 && waiting.freed(nodeId)) loop.trigger()
     },
@@ -65,7 +76,7 @@ export function scheduler(
     // that pass.
     if (stale) return true
     view.apply(change)
-    return waiting.notice(change)
+    return waiting.notice(change) || view.places.needsRefresh
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
@@ -76,9 +87,11 @@ export function scheduler(
       stale = false
     }
     const begunMs = clock.monotonic()
+    for (const nodeId of store.view(tx => view.places.refresh(tx)))
+      if (waiting.parked > 0) waiting.freed(nodeId)
     const arrivals = store.view(tx => deferIncompleteStacks(waiting.take(), view, tx, clock.now()))
     for (const { id } of arrivals.deferred) waiting.wake(id)
-    const { assigned, unplaced } = decide(arrivals.ready)
+    const { assigned, unplaced, evictions } = decide(arrivals.ready)
     waiting.park(unplaced)
     const tookS = (clock.monotonic() - begunMs) / 1_000
     duration(registry, 'skein_scheduler_pass_duration_seconds', FAST).observe(tookS)
@@ -88,6 +101,7 @@ export function scheduler(
       let isRejected = false
       for await (const done of writer.write(assigned, placing()))
         isRejected = !committed(done) || isRejected
+      if (!(await evict(evictions, writer))) isRejected = true
       rejections = isRejected ? rejections + 1 : 0
       const result = { result: 'unplaceable' }
       if (unplaced.length > 0)
@@ -107,17 +121,44 @@ export function scheduler(
     }
   }
 
-  const decide = (tasks: readonly Task[]): PlacementResult => {
+  const decide = (tasks: readonly Task[]): PassResult => {
     const rejections = new Map<string, number>()
+    const evictions: EvictionDecision[] = []
+    const lowest = lowestPriority(view)
+    // A task with a claim has to give it up if priorities have changed.
+    const contends = (task: Task): boolean => view.priorityOf(task) > lowest || task.claim !== null
+    const hasContenders = view.priorities.size > 0 || !view.places.isEmpty
     const result = placeAll(tasks, view, {
       nowMs: clock.now(),
       addresses,
+      parked: hasContenders ? waiting.parkedWhere(contends) : [],
+      makeRoom: left => {
+        const contenders = left.filter(contends)
+        evictions.push(...store.view(tx => makeRoom(contenders, { view, tx, addresses })))
+      },
       refused: (filter, nodes) => rejections.set(filter, (rejections.get(filter) ?? 0) + nodes),
       feasible: nodes => duration(registry, 'skein_scheduler_feasible_nodes', SIZE).observe(nodes),
     })
     for (const [filter, nodes] of rejections)
       incrementCounter(registry, 'skein_scheduler_filter_rejections_total', { filter }, nodes)
-    return result
+    return { ...result, evictions }
+  }
+
+  /** @returns whether all decisions were written. If not, the view has to be rebuilt. */
+  const evict = async (
+    decisions: readonly EvictionDecision[],
+    writer: LoopWriter,
+  ): Promise<boolean> => {
+    if (decisions.length === 0) return true
+    let written = 0
+    const work: WriteWork<EvictionDecision, boolean> = {
+      subject: ({ task }) => ({ kind: 'task', id: task.id }),
+      change: (tx, decision) => writeEviction(tx, decision, clock.now()),
+    }
+    for await (const done of writer.write(decisions, work))
+      written += done.filter(({ value }) => value).length
+    if (written < decisions.length) stale = true
+    return written === decisions.length
   }
 
   /** @returns whether all placements were written */

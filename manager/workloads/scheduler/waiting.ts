@@ -86,6 +86,11 @@ export class PendingQueue {
       for (const task of this.#tasks(ids)) yield [task]
   }
 
+  /** Returns the unschedulable tasks that meet a condition. */
+  parkedWhere(isWanted: (task: Task) => boolean): readonly Task[] {
+    return this.#tasks(this.#lotOf.keys()).filter(isWanted)
+  }
+
   /** Rebuilds the queue from the tasks in the view. */
   reset(): void {
     this.#awake.clear()
@@ -133,6 +138,8 @@ export class PendingQueue {
   notice(change: StoreChange): boolean {
     if (change.kind === 'task') return this.#task(change.before, change.after)
     if (this.parked === 0) return false
+    if (change.kind === 'service')
+      return change.before?.spec?.priority !== change.after?.spec?.priority
     if (change.kind === 'node') return this.freed(change.before?.id ?? change.after?.id ?? '')
     if (change.kind !== 'network' && change.kind !== 'volume' && change.kind !== 'path')
       return false
@@ -175,6 +182,8 @@ export class PendingQueue {
     const own = this.#byNode.get(nodeId)
     if (own) this.#wakeLot(own)
     this.#wakeLot(this.#alone)
+    for (const { task } of this.#view.places.on(nodeId))
+      if (this.#lotOf.has(task.id)) this.wake(task.id)
     const info = this.#view.nodes.get(nodeId)
     if (info)
       for (const lot of this.#shapes.values()) if (canRunGroup(info, lot)) this.#wakeLot(lot)
@@ -216,6 +225,8 @@ export class PendingQueue {
   }
 
   #lotFor(task: Task): ParkedGroup {
+    // The filters of a group would count the task's own place against it.
+    if (task.nodeId === '' && this.#view.places.of(task)) return this.#alone
     const lots = task.nodeId === '' ? this.#shapes : this.#byNode
     const key = task.nodeId === '' ? shapeKey(task, this.#view.networks) : task.nodeId
     if (key === undefined) return this.#alone

@@ -21,7 +21,7 @@ import { Badges, Choices, type RoleDialogProps } from './fields.tsx'
 
 type Done = Pick<RoleDialogProps, 'done'>
 
-const NEW_ROLE: RoleDraft = { rights: ['view', 'logs'], stacks: '*', domains: '' }
+const NEW_ROLE: RoleDraft = { rights: ['view', 'logs'], stacks: '*', domains: '', maxPriority: '' }
 
 export function Roles({ roles, done }: RoleDialogProps) {
   return (
@@ -120,11 +120,19 @@ function GrantFields({ fields }: Pick<Draft<RoleDraft>, 'fields'>) {
       />
       <Choices legend="Permissions" options={Object.entries(PERMISSIONS)} {...fields.rights} />
       {fields.rights.value.includes('deploy') && (
-        <TextField
-          label="Domains"
-          hint="Optional. The role can route only these domains and their subdomains."
-          {...fields.domains}
-        />
+        <>
+          <TextField
+            label="Domains"
+            hint="Optional. The role can route only these domains and their subdomains."
+            {...fields.domains}
+          />
+          <TextField
+            label="Maximum priority"
+            hint="Optional. The default is 0, or no limit for all stacks."
+            type="number"
+            {...fields.maxPriority}
+          />
+        </>
       )}
     </>
   )

@@ -45,6 +45,7 @@ function Settings({ service }: { readonly service: ConsoleServiceRow }) {
         ['Secrets', container.secrets.map(({ secretName }) => secretName).join(', ')],
         ['Configs', container.configs.map(({ configName }) => configName).join(', ')],
         ['Placement', (task.placement?.constraints ?? []).join(', ')],
+        ['Priority', spec.priority ? String(spec.priority) : ''],
         ['Reserved', amounts(task.resources?.reservations)],
         ['Limits', amounts(task.resources?.limits)],
         ['Labels', lines(labels.map(([key, value]) => `${key}=${value}`))],

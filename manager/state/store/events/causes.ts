@@ -10,7 +10,7 @@ import {
   type EventCause,
 } from '../../../../proto/index.ts'
 import { isMoving } from '../../../../services/model/task-shutdown.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
+import { nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { isCanarySlot } from '../../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../../services/model/service.ts'
 import {
@@ -55,6 +55,7 @@ export function whyCreated(task: Task, facts: EventContext): Cause {
     return ofService(code, task, wanted)
   }
   if (before.leaving?.suspended) return ofService(CauseCode.CAUSE_STACK_STARTED, task)
+  if (before.eviction) return whyEvicted(before, facts)
   const name = before.id.slice(0, SHORT_ID)
   const state = observedState(before)
   if (isTerminal(state) && state !== TaskState.SHUTDOWN) {
@@ -74,6 +75,7 @@ export function whyStopped(task: Task, facts: EventContext): Cause {
   if (isStandalone(task)) return whyContainerStopped(task, facts)
   const service = facts.get('service', task.serviceId)
   if (!service) return ofService(CauseCode.CAUSE_SERVICE_REMOVED, task)
+  if (task.eviction) return whyEvicted(task, facts)
   if (service.stopped) return ofService(CauseCode.CAUSE_STACK_STOPPED, task)
   const wanted = service.spec ? desiredReplicas(service.spec) : undefined
   if (wanted !== undefined && task.slot > wanted)
@@ -86,6 +88,11 @@ export function whyStopped(task: Task, facts: EventContext): Cause {
     moved(task) ??
     ofService(isScaledDown ? CauseCode.CAUSE_SCALED : CauseCode.CAUSE_SLOT_TAKEN, task, wanted)
   )
+}
+
+/** The cause does not refer to the other task, which may belong to another stack. */
+function whyEvicted({ id, nodeId }: Task, facts: EventContext): Cause {
+  return because(CauseCode.CAUSE_EVICTED, id, nodeNameOf(facts, nodeId))
 }
 
 /** Returns why a task is being moved. */

@@ -107,7 +107,10 @@ function emitTaskEvents(
   const { move } = after
   const isMoved = move !== null && move.sinceMs !== before?.move?.sinceMs
   const staysAfterAll = before?.move?.givenUp === '' ? (move?.givenUp ?? '') : ''
-  const isQuiet = unresponsive === '' && staysAfterAll === '' && !isMoved
+  const { claim } = after
+  const evictedBefore = before?.claim?.nodeId === claim?.nodeId ? (before?.claim?.evicted ?? 0) : 0
+  const evicts = (claim?.evicted ?? 0) - evictedBefore
+  const isQuiet = unresponsive === '' && staysAfterAll === '' && !isMoved && evicts === 0
   if (!isMade && !isStopped && !isAssigned && !isSeen && isQuiet) return
   const subject = {
     kind: 'task',
@@ -126,6 +129,8 @@ function emitTaskEvents(
   if (isMoved) to.tell(subject, 'move', { to: nodeNameOf(facts, move.nodeId) }, whyMoved(after))
   if (staysAfterAll !== '') to.tell(subject, 'stay', { detail: staysAfterAll })
   if (unresponsive !== '') to.tell(subject, 'withdraw', { detail: unresponsive })
+  if (claim && evicts > 0)
+    to.tell(subject, 'evict', { from: nodeNameOf(facts, claim.nodeId), to: String(evicts) })
   if (isAssigned) to.tell(subject, 'assign')
   if (isSeen)
     to.tell(subject, stateName(is), {

@@ -117,9 +117,10 @@ function hostPorts(task: Task): Filter | undefined {
   return {
     name: 'host-port',
     check(info) {
+      // The reason is stored in the task, so it must not name a service of another stack.
       for (const key of wanted)
         for (const service of info.holdersOfPort(key)?.values() ?? [])
-          return `port ${key} is already in use by a task of ${service}`
+          return `port ${key} is already in use by a task of ${service === task.serviceName ? service : 'another service'}`
       return boundPortProblem(task, info.node)
     },
     explain: count => `host-mode port already in use on ${pluralize(count, 'node')}`,

@@ -1,0 +1,96 @@
+// Makes room for the tasks that a scheduling pass could not place, and stores the decisions.
+import { type Task, TaskState } from '../../../proto/index.ts'
+import { acceptsTasks } from '../../../services/model/node.ts'
+import { priorityOf } from '../../../services/model/priority.ts'
+import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
+import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
+import { isActive } from '../../../services/model/task.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { shapeKey } from '../scheduler/shape.ts'
+import { awaitsNode, claimOf } from './place.ts'
+import { awaitsOwnNode, type EvictionContext, type EvictionPlan, planEviction } from './plan.ts'
+import { canComeBack } from './victims.ts'
+import type { ClusterView } from '../scheduler/cluster-view.ts'
+
+/** Each plan examines every node, so a pass leaves further tasks to the next one. */
+const PLANS_MAX = 32
+
+/** Clients see this text, so it must not name the other task. */
+const EVICTED = 'it was evicted to make room for a task of higher priority'
+
+export interface EvictionDecision {
+  readonly task: Task
+  /** Undefined if the task gives up its claim, because it can no longer run on that node. */
+  readonly plan: EvictionPlan | undefined
+}
+
+/** Tasks of this priority have nothing to evict. */
+export function lowestPriority(view: ClusterView): number {
+  return [...view.priorities.values()].reduce((lowest, each) => Math.min(lowest, each), 0)
+}
+
+/**
+ * Plans evictions for pending tasks of one priority. Each plan is applied to the view immediately,
+ * so that later decisions take it into account.
+ */
+export function makeRoom(
+  tasks: readonly Task[],
+  context: EvictionContext,
+  plansMax = PLANS_MAX,
+): readonly EvictionDecision[] {
+  const { view } = context
+  const lowest = lowestPriority(view)
+  const decisions: EvictionDecision[] = []
+  /** The requirements for which no eviction helps. See shapeKey(). */
+  const hopeless = new Set<string>()
+  for (const task of tasks) {
+    if (decisions.length >= plansMax) break
+    const shape = view.places.of(task) ? undefined : shapeKey(task, view.networks)
+    if (awaitsOwnNode(task, view)) continue
+    const mayPlan = view.priorityOf(task) > lowest && !(shape !== undefined && hopeless.has(shape))
+    const plan = mayPlan ? planEviction(task, context) : undefined
+    if (!plan && shape !== undefined) hopeless.add(shape)
+    if (plan?.nodeId === task.claim?.nodeId && !plan?.victims.length) continue
+    decisions.push({ task, plan })
+    if (!plan) continue
+    for (const victim of plan.victims) view.putTask(evicted(context.tx, victim, task, 0))
+    view.places.claim(claimOf(task, plan.nodeId, view.priorityOf(task)))
+  }
+  return decisions
+}
+
+/** Stores the claim and stops its victims together. Returns false if the decision is outdated. */
+export function writeEviction(tx: Tx, decision: EvictionDecision, nowMs: number): boolean {
+  const { plan } = decision
+  const task = tx.get('task', decision.task.id)
+  if (!task || !awaitsNode(task)) return false
+  if (!plan) {
+    tx.update('task', { ...task, claim: null })
+    return true
+  }
+  const priority = priorityOf(tx.get('service', task.serviceId))
+  const victims = plan.victims.flatMap(({ id }) => tx.get('task', id) ?? [])
+  const mayEvict = (victim: Task): boolean => {
+    const service = tx.get('service', victim.serviceId)
+    return isActive(victim) && priorityOf(service) < priority && canComeBack(victim, service)
+  }
+  const { nodeId } = plan
+  if (victims.length < plan.victims.length || !victims.every(mayEvict)) return false
+  if (!acceptsTasks(tx.get('node', nodeId))) return false
+  for (const id of new Set([task, ...victims].map(each => each.serviceId)))
+    if (tx.get('service', id)) tx.require('service', id)
+  const earlier = task.claim?.nodeId === nodeId ? task.claim.evicted : 0
+  tx.update('task', { ...task, claim: { nodeId, evicted: earlier + victims.length } })
+  for (const victim of victims) tx.update('task', evicted(tx, victim, task, nowMs))
+  return true
+}
+
+/** The orchestrator replaces such a task whatever its restart policy is. See willBeReplaced(). */
+function evicted(tx: ReadTx, victim: Task, evictor: Task, nowMs: number): Task {
+  const waitMs = drainWaitMs(victim, tx.get('service', victim.serviceId)?.spec ?? null)
+  const how = { nowMs, waitMs, isLost: false, stopFirst: EVICTED, isFallback: true }
+  return {
+    ...beginWithdrawal(victim, TaskState.SHUTDOWN, how),
+    eviction: { forTaskId: evictor.id },
+  }
+}

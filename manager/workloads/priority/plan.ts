@@ -1,0 +1,150 @@
+// Chooses the node on which a pending task makes room, and the tasks that it evicts there.
+// @see docs/design/scheduler.md#priorities
+import { NodeState, type Resources, type Task } from '../../../proto/index.ts'
+import { joinedService } from '../../../services/model/joined.ts'
+import { byAge, isDesired } from '../../../services/model/task.ts'
+import { demandOf } from '../../../services/resource/demand.ts'
+import { addResources, fits } from '../../../services/resource/resource.ts'
+import type { Addresses } from '../../allocator/addresses.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import type { ClusterView } from '../scheduler/cluster-view.ts'
+import { filtersFor } from '../scheduler/filters.ts'
+import { passesAll } from '../scheduler/filters/filter.ts'
+import { preferredNodes } from '../scheduler/filters/volumes.ts'
+import { boundPorts } from '../scheduler/host-ports.ts'
+import { type PlacedTask, SchedulerNodeInfo } from '../scheduler/node-info.ts'
+import { needsCapacity, slotKey } from './place.ts'
+import { canComeBack, fewest, isEntangled } from './victims.ts'
+
+/** The filters whose verdict an eviction can change. */
+export const CAPACITY_FILTERS: ReadonlySet<string> = new Set(['resources', 'host-port'])
+
+export interface EvictionContext {
+  readonly view: ClusterView
+  readonly tx: ReadTx
+  readonly addresses?: Addresses | undefined
+}
+
+export interface EvictionPlan {
+  readonly nodeId: string
+  /** Empty if the tasks that are already stopping, and places of lower priority, free enough. */
+  readonly victims: readonly Task[]
+}
+
+/** Returns how to make room for a task that fits on no node, or undefined if nothing would help. */
+export function planEviction(task: Task, context: EvictionContext): EvictionPlan | undefined {
+  const { view, addresses } = context
+  // A move is optional, so it is no reason to stop other work.
+  const isMove = task.nodeId !== '' && task.slot > 0
+  if (isMove || task.serviceId === '' || !needsCapacity(task)) return undefined
+  const filters = filtersFor(task, view, addresses)
+  const capacity = filters.filter(({ name }) => CAPACITY_FILTERS.has(name))
+  const others = filters.filter(({ name }) => !CAPACITY_FILTERS.has(name))
+  const planOn = (info: SchedulerNodeInfo): EvictionPlan | undefined => {
+    const { node } = info
+    // The task's image may not fit on a node that is nearly full.
+    if (node.description?.diskPressure || !['', node.id].includes(task.nodeId)) return undefined
+    if (!passesAll(others, info) || !passesAll(capacity, new SchedulerNodeInfo(node)))
+      return undefined
+    const victims = victimsOn(info, task, context)
+    return victims && { nodeId: node.id, victims }
+  }
+  const claimed = view.nodes.get(task.claim?.nodeId ?? '')
+  const current = claimed && planOn(claimed)
+  if (current?.victims.length === 0) return current
+  const preferred = preferredNodes(task, view)
+  const costsOf = ({ nodeId, victims }: EvictionPlan): readonly number[] => [
+    preferred.includes(nodeId) ? 0 : 1,
+    victims.length,
+    Math.max(...victims.map(victim => view.priorityOf(victim))),
+    view.nodes.get(nodeId)?.activeOf(task.serviceId) ?? 0,
+  ]
+  return [...view.nodes.values()]
+    .flatMap(info => planOn(info) ?? [])
+    .map(plan => ({ plan, costs: costsOf(plan) }))
+    .sort((a, b) => compare(a.costs, b.costs))[0]?.plan
+}
+
+/**
+ * Whether the task has a place on a node that has not reconnected yet, as after a leader change. It
+ * then waits for that node instead of evicting tasks from another one.
+ */
+export function awaitsOwnNode(task: Task, view: ClusterView): boolean {
+  const state = view.nodes.get(view.places.of(task)?.nodeId ?? '')?.node.status?.state
+  return state === NodeState.UNKNOWN || state === NodeState.DISCONNECTED
+}
+
+function compare(a: readonly number[], b: readonly number[]): number {
+  const at = a.findIndex((cost, index) => cost !== b[index])
+  return at < 0 ? 0 : (a[at] ?? 0) - (b[at] ?? 0)
+}
+
+function victimsOn(
+  info: SchedulerNodeInfo,
+  task: Task,
+  context: EvictionContext,
+): readonly Task[] | undefined {
+  const { view } = context
+  const [priority, ports] = [view.priorityOf(task), boundPorts(task)]
+  const usesPort = (other: Task): boolean => boundPorts(other).some(port => ports.includes(port))
+  // The claims that the task cannot take are served from the same capacity.
+  const rivals = view.places
+    .on(info.node.id)
+    .filter(({ kind, key, rank }) => kind === 'claim' && rank >= priority && key !== slotKey(task))
+  if (rivals.some(rival => usesPort(rival.task))) return undefined
+  const need = rivals.reduce(
+    (sum, rival) => addResources(sum, rival.resources),
+    demandOf(task.spec),
+  )
+  let free = info.available
+  const candidates: PlacedTask[] = []
+  for (const occupant of info.occupants) {
+    if (!occupant.holds || !needsCapacity(occupant.task)) continue
+    const fate = fateOf(occupant, task, context)
+    if (fate === 'leaves') free = addResources(free, occupant.held)
+    else if (fate === 'evictable') candidates.push(occupant)
+    else if (usesPort(occupant.task)) return undefined
+  }
+  candidates.sort(
+    (a, b) => view.priorityOf(a.task) - view.priorityOf(b.task) || byAge(b.task, a.task),
+  )
+  const freeing = (chosen: readonly PlacedTask[], from: Resources): Resources =>
+    chosen.reduce((sum, { held }) => addResources(sum, held), from)
+  const required = candidates.filter(each => usesPort(each.task))
+  const base = freeing(required, free)
+  const chosen = fewest(
+    candidates.filter(each => !required.includes(each)),
+    some => fits(need, freeing(some, base)),
+    ({ held }) =>
+      (need.nanoCpus > base.nanoCpus ? held.nanoCpus / (need.nanoCpus || 1) : 0) +
+      (need.memoryBytes > base.memoryBytes ? held.memoryBytes / (need.memoryBytes || 1) : 0),
+  )
+  return chosen && [...required, ...chosen].map(each => each.task)
+}
+
+/** Whether an occupant frees its capacity for the task anyway, may be evicted for it, or stays. */
+function fateOf(
+  { task: other, placement }: PlacedTask,
+  task: Task,
+  { view, tx }: EvictionContext,
+): 'leaves' | 'evictable' | 'stays' {
+  const priority = view.priorityOf(task)
+  const place = view.places.behind(other)
+  if (place) {
+    // victimsOn() counts rival claims in full, including the part that is still in use.
+    const yields = place.kind === 'claim' || place.key === slotKey(task) || place.rank < priority
+    return yields ? 'leaves' : 'stays'
+  }
+  const isLower =
+    view.priorityOf(other) < priority && canComeBack(other, tx.get('service', other.serviceId))
+  if (!isDesired(other)) {
+    const keepsPlace = Boolean(other.leaving?.stopFirst) && !other.eviction
+    return !keepsPlace || isLower || slotKey(other) === slotKey(task) ? 'leaves' : 'stays'
+  }
+  if (!isLower || placement || joinedService(task.spec?.container) === other.serviceName)
+    return 'stays'
+  const neighbours = tx.tasksOnNode(other.nodeId)
+  const siblings = other.slot === 0 ? neighbours : tx.tasksOfSlot(other.serviceId, other.slot)
+  const own = siblings.filter(({ serviceId }) => serviceId === other.serviceId)
+  return isEntangled(other, own, neighbours) ? 'stays' : 'evictable'
+}
