@@ -12,7 +12,13 @@ import {
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import { joinedService, joinedTask } from '../../services/model/joined.ts'
-import { holdsResources, isActive, isTerminal, observedState } from '../../services/model/task.ts'
+import {
+  holdsResources,
+  isActive,
+  isTerminal,
+  observedState,
+  taskName,
+} from '../../services/model/task.ts'
 import { type Cidr, contains, ipToNumber, parseCidr } from '../../services/net/ip.ts'
 import { subnetsOf } from '../../services/net/subnets.ts'
 import { demandOf } from '../../services/resource/demand.ts'
@@ -136,13 +142,23 @@ export class Feasibility {
     const others = [...this.#state.tasks.values()].filter(
       t => t.nodeId === node.id && t.id !== task.id,
     )
-    const holding = others.filter(holdsResources)
+    const holding = [...others.filter(holdsResources), ...this.#mayHoldPlaces(task, node)]
     return (
       this.#addressable(task, node) &&
       this.#hasRoom(task, node, holding) &&
       !portsOf(task).some(port => holding.some(other => portsOf(other).includes(port))) &&
       this.#mayHaveMore(task, others)
     )
+  }
+
+  /** Returns the waiting tasks of other slots that have claimed the node or have run on it. */
+  #mayHoldPlaces(task: Task, node: Node): readonly Task[] {
+    const tasks = [...this.#state.tasks.values()]
+    const stopped = tasks.filter(each => each.nodeId === node.id && isTerminal(observedState(each)))
+    const slots = new Set(stopped.filter(each => !each.eviction).map(taskName))
+    return tasks
+      .filter(each => isActive(each) && !holdsResources(each) && taskName(each) !== taskName(task))
+      .filter(each => each.claim?.nodeId === node.id || slots.has(taskName(each)))
   }
 
   /**

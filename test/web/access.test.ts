@@ -9,7 +9,12 @@ t.test('only the pattern * is described as all stacks', async t => {
 })
 
 t.test('the command of a role quotes patterns, and clears the domains in an update', async t => {
-  const draft = { rights: ['view'], stacks: ' shop,\tshop-* shop,', domains: 'example.com' }
+  const draft = {
+    rights: ['view'],
+    stacks: ' shop,\tshop-* shop,',
+    domains: 'example.com',
+    maxPriority: '',
+  }
   t.equal(
     roleCommand('update', 'crew', draft),
     "skein role update --permission view --stack shop --stack 'shop-*' --domain '' crew",

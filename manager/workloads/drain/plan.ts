@@ -5,6 +5,7 @@ import {
   type Node,
   NodeAvailability,
   type PlanDrainResponse,
+  type Task,
 } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
@@ -51,7 +52,8 @@ function stepsOf(run: DrainDryRun): readonly DrainStep[] {
   const tasks = occupyingTasks(tx.tasksOnNode(node.id))
   const remaining = tasks.filter(({ id }) => !followers.has(id))
   const displaced = displace(run, remaining)
-  const nodeIds = placeReplacements(run, displaced)
+  const evicted = new Map<string, readonly Task[]>()
+  const nodeIds = placeReplacements(run, displaced, evicted)
   const byTask = new Map(displaced.map(each => [each.task.id, each]))
   return tasks
     .filter(task => access.allows('view', 'task', task))
@@ -59,7 +61,8 @@ function stepsOf(run: DrainDryRun): readonly DrainStep[] {
       const [follower, displacement] = [followers.get(task.id), byTask.get(task.id)]
       if (follower) return followerStep(run, task, follower.nodeId)
       if (!displacement) return stepWithoutReplacement(task, undefined) ?? []
-      return displacedStep(run, displacement, nodeIds.get(displacement.replacement?.id ?? ''))
+      const id = displacement.replacement?.id ?? ''
+      return displacedStep(run, displacement, nodeIds.get(id), evicted.get(id)?.length ?? 0)
     })
 }
 

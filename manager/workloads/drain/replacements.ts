@@ -11,6 +11,8 @@ import { placeAll } from '../scheduler/place-all.ts'
 import { toAssignedTask } from '../scheduler/place.ts'
 import { isPending } from '../scheduler/waiting.ts'
 import type { ReplacementRun } from './dry-run.ts'
+import { previewEviction } from '../priority/evictions.ts'
+import type { TaskPlacement } from '../scheduler/node-info.ts'
 
 /** The orchestrator's decision for a task on the drained node. */
 export interface Displacement {
@@ -46,11 +48,14 @@ export function displace(run: ReplacementRun, tasks: readonly Task[]): readonly 
 /**
  * Schedules all replacements together. Tasks that do not fit are retried after the old tasks have
  * stopped and the other replacements have started, as they would be by the scheduler loop.
+ * Those that still do not fit evict tasks of lower priority.
+ * @param evicted receives the tasks that each replacement evicts, by its task ID
  * @returns the node ID of each replacement that has a node, by its task ID
  */
 export function placeReplacements(
   run: ReplacementRun,
   displaced: readonly Displacement[],
+  evicted: Map<string, readonly Task[]> = new Map(),
 ): ReadonlyMap<string, string> {
   const { tx, view, nowMs, addresses } = run
   const replacements = [...new Set(displaced.flatMap(({ replacement }) => replacement ?? []))]
@@ -58,14 +63,23 @@ export function placeReplacements(
     replacements.filter(task => !isPending(task)).map(task => [task.id, task.nodeId]),
   )
   const started: Task[] = []
+  const start = (placement: TaskPlacement): void => {
+    nodeIds.set(placement.task.id, placement.nodeId)
+    const task = toAssignedTask(placement.task, placement, nowMs)
+    started.push({ ...task, status: statusIn(task, TaskState.RUNNING, '', nowMs) })
+  }
   const place = (tasks: readonly Task[]): void => {
     const open = tasks.filter(({ id }) => !nodeIds.has(id))
-    for (const placement of placeAll(open, view, { nowMs, ...(addresses && { addresses }) })
-      .assigned) {
-      nodeIds.set(placement.task.id, placement.nodeId)
-      const task = toAssignedTask(placement.task, placement, nowMs)
-      started.push({ ...task, status: statusIn(task, TaskState.RUNNING, '', nowMs) })
-    }
+    placeAll(open, view, { nowMs, ...(addresses && { addresses }) }).assigned.forEach(start)
+  }
+  const evictForOne = (): void => {
+    const open = replacements.filter(({ id }) => !nodeIds.has(id))
+    const first = previewEviction(open, run)
+    if (!first) return
+    // A replacement that would be evicted is not placed at all.
+    const victims = first.victims.filter(({ id }) => !nodeIds.delete(id))
+    evicted.set(first.placement.task.id, victims)
+    start(first.placement)
   }
   // Tasks that stop first can no longer be joined, but still hold their exclusive resources.
   for (const { task, stopsFirst } of displaced)
@@ -79,6 +93,7 @@ export function placeReplacements(
     for (const { task, stopsFirst, replacement } of displaced)
       if (stopsFirst || nodeIds.has(replacement?.id ?? '')) view.removeTask(task.id)
     place(replacements)
+    if (started.length === 0) evictForOne()
   } while (started.length > 0)
   return nodeIds
 }

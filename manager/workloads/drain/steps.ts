@@ -7,6 +7,7 @@ import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { explainOn } from '../scheduler/explain.ts'
 import type { DrainDryRun } from './dry-run.ts'
 import type { Displacement } from './replacements.ts'
+import { pluralize } from '../../../services/format/counted.ts'
 
 /** Describes a task that moves with its volumes. */
 export function followerStep({ tx }: DrainDryRun, task: Task, toNodeId: string): DrainStep {
@@ -15,11 +16,15 @@ export function followerStep({ tx }: DrainDryRun, task: Task, toNodeId: string):
   return { ...drainStep(task, 'stop-then-move', text), toNodeId, followsVolume: true }
 }
 
-/** @param toNodeId the node of the task's replacement, or undefined if it has none */
+/**
+ * @param toNodeId the node of the task's replacement, or undefined if it has none
+ * @param evicted the number of tasks that the replacement evicts there
+ */
 export function displacedStep(
   run: DrainDryRun,
   { task, stopsFirst, replacement }: Displacement,
   toNodeId: string | undefined,
+  evicted: number,
 ): DrainStep {
   const service = run.tx.get('service', task.serviceId)
   if (!replacement)
@@ -35,7 +40,11 @@ export function displacedStep(
     return { ...step, blocked: true }
   }
   const left = volumesLeft(run, task, toNodeId)
-  const where = nodeNameOf(run.tx, toNodeId) + (left === '' ? '' : ` without the data in ${left}`)
+  const where = [
+    nodeNameOf(run.tx, toNodeId),
+    left === '' ? '' : ` without the data in ${left}`,
+    evicted === 0 ? '' : `, evicting ${pluralize(evicted, 'task')} of lower priority`,
+  ].join('')
   const why = exclusiveReason(service?.spec ?? null) || 'it is not serving traffic'
   const step = stopsFirst
     ? drainStep(task, 'stop-then-move', `stops first, then starts on ${where}: ${why}`)

@@ -12,6 +12,7 @@ export interface LossObstacle {
 
 export const OBSTACLES = {
   capacity: { cause: 'capacity', reason: 'no other node has room for its reservations' },
+  evicted: { cause: 'capacity', reason: 'it would be evicted for a task of higher priority' },
   placement: {
     cause: 'placement',
     reason: 'no other node is available and meets its requirements',

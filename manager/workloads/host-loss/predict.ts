@@ -14,6 +14,7 @@ import { type Displacement, displace, placeReplacements } from '../drain/replace
 import { assumingLost, quorumProblem } from '../failover/readiness.ts'
 import type { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { type LossObstacle, obstacleOf, OBSTACLES } from './obstacles.ts'
+import { placeAll } from '../scheduler/place-all.ts'
 
 export interface HostLossInput extends Pick<ReplacementRun, 'nowMs' | 'addresses'> {
   /** Its view is changed during the prediction, and restored afterwards. */
@@ -42,7 +43,9 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
     const run = { tx, node, nowMs, addresses, view: planner.view, followers: new Map() }
     const displaced = displace(run, tasks)
     const restore = remember(run, displaced)
-    const placed = placeReplacements(run, displaced)
+    const evicted = new Map<string, readonly Task[]>()
+    const placed = placeReplacements(run, displaced, evicted)
+    const victims = [...evicted.values()].flat()
     const failovers = new Failovers(planner, node.id)
     const stranded = displaced.flatMap(({ task, replacement }): StrandedTask[] => {
       if (!replacement) return [{ task, ...OBSTACLES.restartPolicy }]
@@ -53,8 +56,13 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
       if (obstacle) return [{ task, ...obstacle }]
       return copy ? [{ task, cause: 'image', reason: `no other node has ${copy}` }] : []
     })
+    const replicas = victims.filter(task => isReplica(tx, task))
+    const waiting = replicas.map(task => ({ ...task, nodeId: '' }))
+    for (const task of placeAll(waiting, run.view, { nowMs }).unplaced)
+      stranded.push({ task, ...OBSTACLES.evicted })
     failovers.release()
     restore()
+    for (const task of victims) run.view.putTask(task)
     return stranded
   })
 }

@@ -11,6 +11,8 @@ import { awaitsNode, claimOf } from './place.ts'
 import { awaitsOwnNode, type EvictionContext, type EvictionPlan, planEviction } from './plan.ts'
 import { canComeBack } from './victims.ts'
 import type { ClusterView } from '../scheduler/cluster-view.ts'
+import type { TaskPlacement } from '../scheduler/node-info.ts'
+import { assign } from '../scheduler/place.ts'
 
 /** Each plan examines every node, so a pass leaves further tasks to the next one. */
 const PLANS_MAX = 32
@@ -57,6 +59,27 @@ export function makeRoom(
     view.places.claim(claimOf(task, plan.nodeId, view.priorityOf(task)))
   }
   return decisions
+}
+
+/**
+ * For previews: places the task of the highest priority that can make room, and removes its victims
+ * from the view as if they had already stopped.
+ */
+export function previewEviction(
+  tasks: readonly Task[],
+  context: EvictionContext,
+): { readonly placement: TaskPlacement; readonly victims: readonly Task[] } | undefined {
+  const { view } = context
+  const lowest = lowestPriority(view)
+  const contenders = tasks.filter(task => view.priorityOf(task) > lowest)
+  for (const task of contenders.sort((a, b) => view.priorityOf(b) - view.priorityOf(a))) {
+    const plan = planEviction(task, context)
+    const info = plan && view.nodes.get(plan.nodeId)
+    if (!info) continue
+    for (const { id } of plan.victims) view.removeTask(id)
+    return { placement: assign(task, info, view), victims: plan.victims }
+  }
+  return undefined
 }
 
 /** Stores the claim and stops its victims together. Returns false if the decision is outdated. */

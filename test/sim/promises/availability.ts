@@ -61,6 +61,8 @@ export function brokenPromise(changes: readonly TaskChange[], state: State): str
  */
 function abandoned({ before, after }: TaskChange, state: State): string | undefined {
   if (!before || !after || !isServing(before) || after.desiredState !== TaskState.SHUTDOWN) return
+  // healthy-work.ts checks that the other task has a higher priority.
+  if (after.eviction) return
   const service = state.services.get(before.serviceId)
   const node = state.nodes.get(before.nodeId)
   if (service?.spec?.mode !== 'replicated') return

@@ -92,6 +92,8 @@ export class HealthyWorkIsLeftAlone {
     if (task.desiredState === TaskState.REMOVE) return true
     // Migrations and scheduled runs have time limits.
     if (isMigration(task) || service.spec?.schedule) return true
+    const evictor = services.get(tasks.get(task.eviction?.forTaskId ?? '')?.serviceId ?? '')
+    if (evictor && (evictor.spec?.priority ?? 0) > (service.spec?.priority ?? 0)) return true
     if (task.nodeId === '') return false
     const node = nodes.get(task.nodeId)
     if (!node || node.spec?.availability === NodeAvailability.DRAIN) return true
