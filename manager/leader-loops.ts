@@ -34,6 +34,7 @@ import { volumeMover } from './data/volumes/move/mover.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { type OneOffCleaner, oneOffCleaner } from './workloads/one-off/loop.ts'
+import { autoscaler } from './workloads/autoscale/loop.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -68,6 +69,7 @@ export function leaderLoops(given: LeaderDeps): {
       reaper(deps),
       rebalancer(deps),
       rollouts(nodeDeps),
+      autoscaler(nodeDeps),
       oneOffs,
       stackReconciler(deps),
       deployOutcomes(deps, declaredSettings),

@@ -18,6 +18,13 @@ export function replicasText(service: Service, count: ReplicaCount): string {
   return perNode > 0 ? `${base} (max ${perNode} per node)` : base
 }
 
+/** For display after `3/3`: ` (auto 2-10)`. Empty if the service is not autoscaled. */
+export function autoscaleDetail({ spec }: Service): string {
+  if (!spec?.autoscale) return ''
+  const { min, max, suspended } = spec.autoscale
+  return ` (auto ${min}-${max}${suspended ? ', suspended' : ''})`
+}
+
 /**
  * Describes the tasks that are not known to be running, for display after `1/3`: ` running · 1
  * unknown (n2 unresponsive for 40 s) · 1 pending`. Empty if all tasks are running.

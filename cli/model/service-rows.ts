@@ -10,7 +10,7 @@ import { countReplicas } from '../../services/status/replicas.ts'
 import { requireValidValues, matchExact, matchPrefix } from '../filters.ts'
 import type { ListField } from '../output/list.ts'
 import { shortId } from './lookup.ts'
-import { replicaDetail, replicasText } from './replicas.ts'
+import { replicaDetail, replicasText, autoscaleDetail } from './replicas.ts'
 import { nextRunText } from './schedule-text.ts'
 
 const MODES = ['replicated', 'global', 'replicated-job', 'global-job']
@@ -19,7 +19,7 @@ export const SERVICE_FILTERS = ['id', 'label', 'mode', 'name'] as const
 export interface ServiceListRow {
   readonly service: Service
   readonly replicas: string
-  /** Describes the tasks that are not running. Empty if all tasks are running. */
+  /** Describes the autoscaling range, the tasks that are not running, and a job's next run. */
   readonly detail: string
 }
 
@@ -46,7 +46,10 @@ export function serviceRows(
     .map(service => {
       const own = byService.get(service.id) ?? []
       const count = countReplicas(service, own, nodesById)
-      const detail = replicaDetail(count, own, nodesById, nowMs) + nextRunText(service, nowMs)
+      const detail =
+        autoscaleDetail(service) +
+        replicaDetail(count, own, nodesById, nowMs) +
+        nextRunText(service, nowMs)
       return { service, replicas: replicasText(service, count), detail }
     })
 }

@@ -16,6 +16,7 @@ import { timeReport } from '../output/report.ts'
 import { earlyExits } from '../wait/early-exit.ts'
 import { type SlotView, slotsOf } from '../wait/view.ts'
 import { NodeNameLookup } from './lookup.ts'
+import { scalingObject } from '../../services/docker/swarm/scaling.ts'
 
 /** Maximum number of slots to explain. The leader evaluates every node for each of them. */
 const SLOTS_MAX = 100
@@ -81,6 +82,7 @@ export async function whyServiceReport(
       UpdateMessage: pauseText(service) || (service.updateStatus?.message ?? ''),
       Rollout: rolloutText(service, nowMs) || (service.rollout?.message ?? ''),
       BlockedBy: service.blockedBy,
+      ...(service.spec?.autoscale && { Autoscaling: scalingObject(service) }),
       BrokenPaths: pathsToTasks(brokenPaths(nodes), tasks).map(({ from, to, port }) => ({
         From: sortedNodeNames(from),
         To: nodeName(to),

@@ -18,6 +18,7 @@ import { bytesText, type PrettyEntry, mapEntries, pretty } from './pretty.ts'
 import { routeSummary } from '../../services/routes/describe.ts'
 import { routeId } from '../../services/routes/identity.ts'
 import { nextRunMs } from '../../services/schedule/ticks.ts'
+import { autoscaleText, decisionText } from '../../services/model/autoscale-text.ts'
 
 /**
  * Formats the output of `service inspect --pretty`.
@@ -33,7 +34,8 @@ export function prettyService(service: Service, networkName: (id: string) => str
     ['Name', spec.annotations?.name],
     ['Labels', mapEntries(spec.annotations?.labels)],
     ['Service Mode', capitalize(modeName(spec))],
-    ['Replicas', desiredReplicas(spec)],
+    ['Replicas', desiredReplicas(spec, service.scaling)],
+    ['Autoscaling', autoscaleEntries(service)],
     ['Schedule', scheduleEntries(service)],
     ['Blocked by', service.blockedBy],
     ['Missing copies', service.contentProblem ?? undefined],
@@ -122,6 +124,16 @@ function resourceEntries(resources: Resources | null | undefined): readonly Pret
   if (resources?.nanoCpus) entries.push(['CPU', formatNanoCpus(resources.nanoCpus)])
   if (resources?.memoryBytes) entries.push(['Memory', bytesText(resources.memoryBytes)])
   return entries
+}
+
+function autoscaleEntries({ spec, scaling }: Service): readonly PrettyEntry[] {
+  if (!spec?.autoscale) return []
+  const last = scaling?.decisions.at(-1)
+  return [
+    ['Settings', autoscaleText(spec.autoscale)],
+    ['Last decision', last && `${timestamp(last.atMs)}, ${decisionText(last)}`],
+    ['Blocked by', scaling?.blockedBy],
+  ]
 }
 
 function scheduleEntries(service: Service): readonly PrettyEntry[] {

@@ -11,6 +11,7 @@ import { type SlotProgressLine, lineOf, noteOf } from './lines.ts'
 import { type WaitHistory, updateWaitHistory } from './memory.ts'
 import { type WaitGoal, type WaitOutcome, type EvaluatedSnapshot, outcomeOf } from './outcome.ts'
 import { type ServiceSnapshot, isUnplaceable, slotsOf } from './view.ts'
+import { withoutUnplaced } from '../../services/model/autoscale.ts'
 
 /**
  * How long all remaining tasks must stay unschedulable before the scheduling problem is reported.
@@ -51,7 +52,7 @@ export function checkConvergence(
   if ((service.meta?.version ?? 0) < goal.version) {
     return { memory, progress: withoutSlots(displayName(service), { kind: 'waiting' }) }
   }
-  const slots = slotsOf(snapshot)
+  const slots = slotsOf({ ...snapshot, ...withoutUnplaced(service, snapshot.tasks) })
   const missing = slots.filter(slot => !slot.isDone)
   const isSteady = missing.length === 0 && !isUpdating(service) && !isPaused(service)
   // A job starts its tasks gradually, so ignore slots that have no task yet.

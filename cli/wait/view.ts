@@ -3,7 +3,7 @@ import { eligibleNodes } from '../../services/model/global.ts'
 import { specName } from '../../services/model/object-names.ts'
 import { abandonedTask } from '../../services/model/restart.ts'
 import { isCanarySlot } from '../../services/model/rollout.ts'
-import { isBetweenRuns, isGlobal, isJob } from '../../services/model/service.ts'
+import { isBetweenRuns, isGlobal, isJob, desiredReplicas } from '../../services/model/service.ts'
 import { isRunnable, isTerminal, isDesired, observedState } from '../../services/model/task.ts'
 import { isDirty } from '../../services/model/outdated.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
@@ -102,12 +102,7 @@ function desiredSlotKeys(
   const spec = service.spec
   if (spec === null || isBetweenRuns(service) || service.stopped) return []
   if (isGlobal(spec)) return eligibleNodes(service, nodes).map(node => node.id)
-  const wanted =
-    spec.mode === 'replicatedJob'
-      ? spec.replicatedJob.totalCompletions
-      : spec.mode === 'replicated'
-        ? spec.replicated.replicas
-        : 1
+  const wanted = desiredReplicas(spec, service.scaling) ?? 1
   // Prefer slots with running tasks, then slots with stopped tasks. This ensures that a slot whose
   // task will not be restarted is shown instead of an unused slot number.
   const used = new Set<number>()

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import pLimit from 'p-limit'
 import { addTo } from '../../runtime/collections.ts'
 import type { Network, NetworkAttachment, Service, Task, VirtualIp } from '../../proto/index.ts'
-import { desiredReplicas } from '../../services/model/service.ts'
+import { maxReplicas } from '../../services/model/service.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import { subnetsOf } from '../../services/net/subnets.ts'
 import { addressFor, hasStaticAddresses } from '../../services/template/expand.ts'
@@ -363,7 +363,7 @@ function declaredAddresses(service: Service, networkId: string): readonly string
   const found: string[] = []
   for (const attachment of service.spec?.task?.networks ?? []) {
     if (attachment.target !== networkId) continue
-    const slots = service.spec ? (desiredReplicas(service.spec) ?? 0) : 0
+    const slots = service.spec ? (maxReplicas(service.spec) ?? 0) : 0
     for (const addresses of [attachment.addresses, attachment.ipv6Addresses])
       found.push(...fixedAddresses(addresses, slots))
   }

@@ -104,7 +104,9 @@ function leftBehind(tx: ReadTx, what: string, target: string, nodeIds: readonly 
 }
 
 function emptyReplicas(tx: ReadTx, before: Service, after: Service): readonly string[] {
-  const [had = 0, slots = 0] = [before, after].map(({ spec }) => (spec ? desiredReplicas(spec) : 0))
+  const [had = 0, slots = 0] = [before, after].map(({ spec, scaling }) =>
+    spec ? desiredReplicas(spec, scaling) : 0,
+  )
   if (slots <= had) return []
   const warnings = [...new Set(serviceVolumes(after.spec))].flatMap(name => {
     const [volume] = tx.byName('volume', name)

@@ -47,6 +47,21 @@ export const LEADER_METRICS = {
   skein_rebalance_moves_total: counter(
     'Number of task moves started automatically to relieve overloaded nodes',
   ),
+  skein_autoscale_decisions_total: counter(
+    'Number of replica count changes by the autoscaler, by direction (up, down)',
+    ['direction'],
+  ),
+  skein_autoscale_cpus: gauge('CPUs in use by a service with a CPU target', ['service']),
+  skein_autoscale_requests_in_flight: gauge(
+    'Requests in flight to a service with a request target',
+    ['service'],
+  ),
+  skein_autoscale_max_replicas: gauge('Maximum replica count of an autoscaled service', [
+    'service',
+  ]),
+  skein_autoscale_blocked: gauge("1 if an autoscaled service's count cannot follow its load", [
+    'service',
+  ]),
   skein_cluster_backups_total: counter(
     'Number of cluster state backups taken by the managers, by result (created and verified, or failed)',
     ['result'],

@@ -1,6 +1,6 @@
 // Collects request counters from the proxies of many nodes.
 import pLimit from 'p-limit'
-import type { RouteCounters } from '../../proto/index.ts'
+import type { ProxyQuestion, RouteCounters } from '../../proto/index.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { type NodeQueryDeps, queryNode } from './query-node.ts'
@@ -21,22 +21,26 @@ export interface CounterSamples {
   readonly errors: ReadonlyMap<string, string>
 }
 
+interface CounterOptions extends Pick<ProxyQuestion, 'failingOnly' | 'acrossReloads'> {
+  readonly timeoutMs?: number
+}
+
 /** Queries the nodes for the counters of the given workloads' routes. Never rejects. */
 export async function sampleCounters(
   deps: NodeQueryDeps,
   nodeIds: readonly string[],
   ownerIds: readonly string[],
-  failingOnly = false,
+  { timeoutMs = TIMEOUT_MS, ...options }: CounterOptions = {},
 ): Promise<CounterSamples> {
   const { clock } = deps
   const samples = new Map<string, CounterSample>()
   const errors = new Map<string, string>()
-  const deadlineMs = clock.monotonic() + TIMEOUT_MS
+  const deadlineMs = clock.monotonic() + timeoutMs
   const query = async (id: string): Promise<readonly RouteCounters[]> => {
     const leftMs = Math.round(deadlineMs - clock.monotonic())
     if (leftMs <= 0)
       throw new Error('the node was skipped because other nodes responded too slowly')
-    const proxy = { counters: true, ownerIds, failingOnly }
+    const proxy = { counters: true, ownerIds, failingOnly: false, ...options }
     const response = queryNode(deps, id, { kind: 'proxy', proxy })
     return (await withTimeout(clock, leftMs, "the node's request counters", response)).counters
   }

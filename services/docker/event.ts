@@ -76,7 +76,7 @@ function changeOf(event: Event): Readonly<Record<string, string>> {
   const { from, to } = event.fields ?? releasedChange(event)
   const pair = (name: string): Readonly<Record<string, string>> =>
     from === '' ? {} : { [`${name}.old`]: from, [`${name}.new`]: to }
-  if (kind === 'service' && action === 'update') return pair('replicas')
+  if (kind === 'service' && (action === 'update' || action === 'autoscale')) return pair('replicas')
   if (kind === 'service' && UPDATE_STATES[action] !== undefined)
     return { 'updatestate.new': UPDATE_STATES[action] }
   if (kind !== 'node') return {}

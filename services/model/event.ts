@@ -13,6 +13,7 @@ import { stateName } from './task.ts'
 /** Renders the message of an event. Returns '' if the action needs no message. */
 export function eventMessage(kind: string, action: string, fields: EventFields): string {
   const { from, to, detail, summary } = fields
+  if (action === 'autoscale') return `${size(from)} → ${size(to)}: ${detail}`
   if (kind === 'service' && to !== '') return from === '' ? size(to) : `${size(from)} → ${size(to)}`
   if (kind === 'task' && action === 'stop')
     return `desired state is ${to}${detail && `; stopping before its replacement starts: ${detail}`}`
@@ -88,6 +89,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'rollback-begin': 'rollback started',
   'rollback-complete': 'rolled back',
   'rollback-pause': 'rollback paused',
+  autoscale: 'autoscaled',
   'stack-stop': 'stopped with its stack',
   'stack-start': 'started with its stack',
   'volume-lost': 'lost an anonymous volume',

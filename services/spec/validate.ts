@@ -16,7 +16,7 @@ import { ErrorCollector } from '../../runtime/error-collector.ts'
 import { checkBridgeName, checkObjectName, checkPayloadName } from '../model/names.ts'
 import { DRAIN_WAIT_MAX_MS } from '../model/task-shutdown.ts'
 import { specName } from '../model/object-names.ts'
-import { isJob, desiredReplicas } from '../model/service.ts'
+import { isJob, maxReplicas, desiredReplicas } from '../model/service.ts'
 import { contains, formatCidr, ipToNumber, overlaps, parseCidr, tryIpToNumber } from '../net/ip.ts'
 import { isNodeLocal, LOCAL_DRIVERS } from '../net/local.ts'
 import { SUBNETS_MAX } from '../net/subnets.ts'
@@ -56,7 +56,7 @@ export function validateService(spec: ServiceSpec): void {
   validateEnums(spec, fail)
   const { task, endpoint } = spec
   const rejected = new ErrorCollector()
-  rejected.run(() => validateTask(task, 'task', desiredReplicas(spec) ?? 0, fail))
+  rejected.run(() => validateTask(task, 'task', maxReplicas(spec) ?? 0, fail))
   rejected.run(() => validateMode(spec, fail))
   rejected.run(() => validateAutoscale(spec, fail))
   rejected.run(() => validateSchedule(spec, fail))
@@ -121,7 +121,7 @@ function validateAgainstNetworks(spec: ServiceSpec, fail: FailValidation): void 
   const fixed = (spec.task?.networks ?? []).findIndex(hasStaticAddresses)
   if (fixed === -1) return
   const path = `task.networks[${fixed}].addresses`
-  if (desiredReplicas(spec) === undefined)
+  if (maxReplicas(spec) === undefined)
     fail(path, 'static IP addresses are assigned per slot, and a global service has no slots')
   for (const order of ['update', 'rollback'] as const)
     if (spec[order]?.order === UpdateOrder.START_FIRST)

@@ -22,7 +22,7 @@ export interface ReplicaCount {
   readonly completions: number
 }
 
-type CountedService = Pick<Service, 'spec' | 'jobStatus' | 'stopped'>
+type CountedService = Pick<Service, 'spec' | 'jobStatus' | 'stopped' | 'scaling'>
 type CountedTask = Pick<ConsoleTaskRow, 'nodeId' | 'state' | 'desired' | 'iteration' | 'health'>
 export type NodesById = ReadonlyMap<string, Node>
 
@@ -49,7 +49,7 @@ export function countReplicas(
 
 /** Like countReplicas(), for the rows that the console has instead of tasks. */
 export function countReplicaRows(
-  { spec, jobStatus, stopped }: CountedService,
+  { spec, jobStatus, stopped, scaling }: CountedService,
   all: readonly CountedTask[],
   nodes: NodesById,
 ): ReplicaCount {
@@ -63,7 +63,7 @@ export function countReplicaRows(
   const completed = job ? tasks.filter(({ state }) => state === TaskState.COMPLETE).length : 0
   // During an update, a global service may have two tasks on a node.
   const nodeCount = new Set((job ? active : wanted).map(({ nodeId }) => nodeId)).size
-  const requested = spec ? desiredReplicas(spec) : 1
+  const requested = spec ? desiredReplicas(spec, scaling) : 1
   const concurrent = spec?.mode === 'replicatedJob' ? spec.replicatedJob.maxConcurrent : requested
   return {
     running: started.filter(({ health }) => health !== 'unhealthy').length,

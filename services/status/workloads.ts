@@ -19,7 +19,7 @@ import { acceptsTasks } from '../model/node.ts'
 import { displayName } from '../model/object-names.ts'
 import { abandonedTask } from '../model/restart.ts'
 import { effectiveService, WAIT_LIMIT_MS } from '../model/rollout.ts'
-import { isJob } from '../model/service.ts'
+import { isJob, desiredReplicas } from '../model/service.ts'
 import {
   appliedAtMs,
   byAge,
@@ -220,7 +220,7 @@ function missingTasks(
       hasFinished(slot) ||
       slot.some(task => isDesired(task) && !isOverdue(task)),
   )
-  const missing = spec.replicated.replicas - covered.length
+  const missing = (desiredReplicas(spec, service.scaling) ?? 0) - covered.length
   const isJustScaled = nowMs - (meta?.updatedAtMs ?? 0) < SETTLE_MS
   return isJustScaled ? Math.min(missing, slots.length - covered.length) : missing
 }

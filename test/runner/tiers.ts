@@ -25,6 +25,7 @@ export const MAIN_SCENARIOS: readonly string[] = [
  */
 export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/alerts/causes.test.ts',
+  'test/e2e/autoscale/cycle.test.ts',
   'test/e2e/examples/tomcat.test.ts',
   'test/e2e/examples/wordpress-local.test.ts',
   'test/e2e/examples/wordpress.test.ts',

@@ -83,6 +83,8 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'run-repeated': '10.80.178',
   logs: '10.80.244',
   'logs-updates': '10.80.245',
+  autoscale: '10.80.246',
+  'autoscale-cycle': '10.80.247',
   'sick-node': '10.80.231',
 }
 

@@ -15,11 +15,25 @@ async function update(service: Update, edit: (spec: ServiceSpec) => ServiceSpec)
   })
 }
 
+/** Sets the replica count, which suspends autoscaling. */
 export function scale(service: ConsoleServiceRow, replicas: number): Promise<void> {
   return update(
     service,
-    spec => ({ ...spec, mode: 'replicated', replicated: { replicas } }) as ServiceSpec,
+    spec =>
+      ({
+        ...spec,
+        mode: 'replicated',
+        replicated: { replicas },
+        autoscale: spec.autoscale && { ...spec.autoscale, suspended: true },
+      }) as ServiceSpec,
   )
+}
+
+export function resumeAutoscaling(service: ConsoleServiceRow): Promise<void> {
+  return update(service, spec => ({
+    ...spec,
+    autoscale: spec.autoscale && { ...spec.autoscale, suspended: false },
+  }))
 }
 
 /** Replaces the service's routes. The manager normalizes and validates them. */

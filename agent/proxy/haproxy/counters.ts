@@ -113,7 +113,8 @@ export class RouteLedger {
     return this.#routes.get(routeId)?.backend
   }
 
-  countersOf(routeId: string): RouteCounters | undefined {
+  /** @param oldRows the servers of replaced workers, whose requests in flight are added */
+  countersOf(routeId: string, oldRows: readonly HaproxyStatRow[] = []): RouteCounters | undefined {
     const route = this.#routes.get(routeId)
     if (!route) return undefined
     this.#expire(route)
@@ -126,9 +127,13 @@ export class RouteLedger {
     }
     // A backend's response times cannot be reset, and may include those of its previous route.
     const total = summarize(route.counts, [...byTask.values()].flat())
+    // The backend may have had another route in an old worker, but then also other servers.
+    const inFlight = oldRows
+      .filter(({ backend, server }) => backend === route.backend && route.servers.has(server))
+      .reduce((sum, row) => sum + row.inFlight, rows?.get(BACKEND_ROW)?.inFlight ?? 0)
     return {
       routeId,
-      total: { ...total, inFlight: rows?.get(BACKEND_ROW)?.inFlight ?? 0 },
+      total: { ...total, inFlight },
       ...this.#latestOf(route.counts, nowMs),
       tasks: [...route.tasks].map(([taskId, counts]) => ({
         taskId,

@@ -15,6 +15,8 @@ import { awaitWorker, findWorker, reloadWorker } from './socket/master.ts'
 import type { HaproxySockets } from './socket/sockets.ts'
 import { CONFIG_FILE, type HaproxyHost, type HaproxyPlan, type HaproxyProcess } from './types.ts'
 import { HaproxyWorker } from './worker.ts'
+import type { HaproxyStatRow } from './socket/stats.ts'
+import { readOldWorkers } from './old-workers.ts'
 
 /** Each reload leaves a process behind for as long as that process has a WebSocket. */
 export const RELOAD_INTERVAL_MS = 2_000
@@ -90,6 +92,10 @@ export class HaproxyInstance {
 
   async recordCounters(backends?: readonly string[]): Promise<void> {
     await this.#worker?.recordCounters(backends)
+  }
+
+  readOldWorkers(): Promise<readonly HaproxyStatRow[]> {
+    return readOldWorkers(this.#deps, this.#host.dir)
   }
 
   /**

@@ -188,7 +188,8 @@ export class HaproxyProxy implements NodeProxy {
     return this.#wanted
   }
 
-  async #counters({ ownerIds, failingOnly }: ProxyQuestion): Promise<readonly RouteCounters[]> {
+  async #counters(question: ProxyQuestion): Promise<readonly RouteCounters[]> {
+    const { ownerIds, failingOnly, acrossReloads } = question
     const { clock, log } = this.#deps
     const instance = this.#instance
     if (!instance || !this.#inForce) return []
@@ -204,8 +205,9 @@ export class HaproxyProxy implements NodeProxy {
         (error: unknown) => log.debug('using earlier proxy counters', { error: messageOf(error) }),
       )
     }
+    const oldRows = acrossReloads ? await instance.readOldWorkers() : []
     return routeIds
-      .flatMap(id => instance.ledger.countersOf(id) ?? [])
+      .flatMap(id => instance.ledger.countersOf(id, oldRows) ?? [])
       .filter(route => !failingOnly || [route, ...route.tasks].some(each => each.failureStreak))
   }
 

@@ -33,6 +33,7 @@ import { hasExitedEarly } from '../../wait/early-exit.ts'
 import { type SlotView, slotsOf } from '../../wait/view.ts'
 import { taskWhy } from '../../wait/run.ts'
 import { findSubject } from './why-subject.ts'
+import { autoscaleLines } from '../../output/autoscale.ts'
 
 /**
  * Maximum number of tasks per service to explain individually. The remaining tasks usually have the
@@ -98,6 +99,7 @@ async function whyService(
   const waits = rolloutText(service, context.clock.now()) || service.rollout?.message
   if (waits) lines.push(`rollout: ${waits}`)
   if (service.blockedBy !== '') lines.push(`blocked: ${service.blockedBy}`)
+  lines.push(...autoscaleLines(service, context.clock.now()))
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)
   for (const path of pathsToTasks(brokenPaths(nodes), tasks).slice(0, TASKS_MAX))
     lines.push(`broken path: ${brokenPathText(path)}`, `  next: ${brokenPathRemedy(path)}`)

@@ -109,7 +109,7 @@ async function planRestarts(
 
 function announcement(services: readonly Service[], subnet: string): string {
   const lines = services.map(service => {
-    const isSole = service.spec && desiredReplicas(service.spec) === 1
+    const isSole = service.spec && desiredReplicas(service.spec, service.scaling) === 1
     return `${displayName(service)}${isSole ? ' (1 replica, so it may be briefly unavailable)' : ''}`
   })
   return `These services will be restarted one at a time, each with a rolling update:

@@ -8,6 +8,7 @@ import { addWaitOptions } from '../../spec/options.ts'
 import { forEach } from '../each.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 import { changeService } from './change.ts'
+import { suspensionNotice } from '../../../services/model/autoscale-text.ts'
 
 /** `service scale web=5 api=3` sets the replica counts of several services. */
 export function command(context: CommandContext): Command {
@@ -32,6 +33,8 @@ export function command(context: CommandContext): Command {
           return { spec }
         })
         for (const text of dataWarnings) context.stderr.write(`Warning: ${name}: ${text}\n`)
+        if (service.spec?.autoscale)
+          context.stderr.write(`Warning: ${name}: ${suspensionNotice(name)}\n`)
         scaled.push(service)
         return `${name} scaled to ${replicas}`
       }).catch(toFailure)

@@ -49,7 +49,9 @@ async function countersOfFailing(
   const nodeIds = nodes.flatMap(({ state, nodeId }) => (state === 'serving' ? nodeId : []))
   const countersOf = async (ownerIds: readonly string[]): Promise<readonly RouteCounters[]> => {
     const asked = nodeIds.slice(0, NODES_MAX)
-    const { samples } = await sampleCounters(deps, asked, ownerIds, ownerIds.length === 0)
+    const { samples } = await sampleCounters(deps, asked, ownerIds, {
+      failingOnly: ownerIds.length === 0,
+    })
     return [...samples.values()].flatMap(({ counters }) => counters)
   }
   const failing = new Set((await countersOf([])).map(({ routeId }) => routeId))

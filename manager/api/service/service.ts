@@ -36,6 +36,7 @@ import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
 import { mountChangeWarnings } from '../../data/mount-changes.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
+import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -88,7 +89,12 @@ export async function updateService(
   const message = requireValidMessage(request.message)
   const requested = request.rollback
     ? undefined
-    : normalizeServiceSpec(requireSpec(request.spec, `service ${request.id}`))
+    : normalizeServiceSpec(
+        withStoredAutoscale(
+          requireSpec(request.spec, `service ${request.id}`),
+          deps.store.view(tx => tx.resolve('service', request.id).spec),
+        ),
+      )
   const { images, warnings } = requested ? await imagesFor(deps, request, requested) : UNRESOLVED
   if (requested)
     await discoverMountedData(
@@ -97,7 +103,7 @@ export async function updateService(
       deps.store.view(tx => tx.resolve('service', request.id).spec),
     )
   await requireFiles(deps, request, requested)
-  const { id, dataWarnings } = await deps.store.update(tx => {
+  const { id, dataWarnings, notices } = await deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
     checkSequence('service', service, request.specVersion)
     const nowMs = deps.clock.now()
@@ -111,9 +117,14 @@ export async function updateService(
     if (next) saveService(tx, next, authorOf(caller), { spec: true })
     checkBackedUpVolumes(tx, new Map([[service.id, service]]))
     checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
-    return { id: service.id, dataWarnings: mountChangeWarnings(tx, service) }
+    const notices = autoscaleWarnings(service, next)
+    return { id: service.id, dataWarnings: mountChangeWarnings(tx, service), notices }
   })
-  const response = await serviceResponse(deps, id, [...warnings.values(), ...dataWarnings])
+  const response = await serviceResponse(deps, id, [
+    ...warnings.values(),
+    ...dataWarnings,
+    ...notices,
+  ])
   return { ...response, dataWarnings }
 }
 

@@ -11,7 +11,7 @@ import { pluralize } from '../../../services/format/counted.ts'
 import { matchesAll } from '../../../services/constraint/match.ts'
 import { parseConstraint, parseLabelDescriptor } from '../../../services/constraint/parse.ts'
 import { platformCheck, requiredPlatforms } from '../../../services/model/platform.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
+import { maxReplicas } from '../../../services/model/service.ts'
 import { portText } from '../../../services/format/ports.ts'
 import { addressesOf, bindsAllAddresses } from '../../../services/model/port.ts'
 import { directoryAdvice } from '../../data/volumes/directories/advice.ts'
@@ -60,7 +60,7 @@ export function serviceWarnings(tx: ReadTx, service: Service): readonly string[]
         `spread preference "${spread}" is ignored because only node.labels.<key> and engine.labels.<key> are supported; tasks will be spread across nodes`,
       )
   const limit = placement?.maxReplicasPerNode ?? 0
-  const wanted = desiredReplicas(spec) ?? 0
+  const wanted = maxReplicas(spec) ?? 0
   const eligibleCount = limit > 0 ? tx.list('node').filter(isEligible).length : 0
   if (eligibleCount > 0 && wanted > limit * eligibleCount) {
     warnings.push(

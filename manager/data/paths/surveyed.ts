@@ -112,7 +112,8 @@ function stillMounts(tx: ReadTx, user: string, path: string): boolean {
   const isDeclared = pathsOfService(withHostDirectories(tx, service.spec)).some(isThis)
   if (user === name) return isDeclared
   const slot = Number(user.slice(name.length + 1))
-  if (isDeclared && slot <= Math.max(1, desiredReplicas(service.spec) ?? 1)) return true
+  if (isDeclared && slot <= Math.max(1, desiredReplicas(service.spec, service.scaling) ?? 1))
+    return true
   return tx.tasksOfSlot(service.id, slot).some(task => pathsOfTask(task).some(isThis))
 }
 

@@ -3,7 +3,7 @@ import type { Service, ServiceSpec, Volume } from '../../../proto/index.ts'
 import { referenceTo } from '../../../services/model/node.ts'
 import { specName, nodeNameOf } from '../../../services/model/object-names.ts'
 import { PATH_LABEL } from '../../../services/model/project-path.ts'
-import { isGlobal, desiredReplicas } from '../../../services/model/service.ts'
+import { isGlobal, maxReplicas } from '../../../services/model/service.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { homeOf } from './home.ts'
@@ -32,7 +32,7 @@ function adviceOn(
   if (isRemote(volume.spec?.driver ?? '', volume.spec?.options ?? {})) return undefined
   // The deploy plan already shows where a relative path is stored.
   if (PATH_LABEL in (volume.spec?.annotations?.labels ?? {})) return undefined
-  const slots = desiredReplicas(spec) ?? 1
+  const slots = maxReplicas(spec) ?? 1
   const isAlone = tx
     .list('service')
     .every(other => other.id === id || !other.spec || !namesIn(other.spec).includes(source))

@@ -2,7 +2,7 @@ import { SetMap } from '../../../runtime/collections.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1, type Service, type Task, type Volume } from '../../../proto/index.ts'
 import { specName } from '../../../services/model/object-names.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
+import { maxReplicas } from '../../../services/model/service.ts'
 import { copiesAfter, type VolumeHome, homeOf, type VolumeConsumer, ownerOn } from './home.ts'
 import { literalVolumes, type MountedVolume, mountedVolumes } from './mounted.ts'
 
@@ -102,7 +102,7 @@ export class VolumeIndex {
     return {
       owner,
       kind: task.serviceId === '' ? 'container' : task.slot === 0 ? 'node' : 'slot',
-      slots: (spec && desiredReplicas(spec)) ?? 1,
+      slots: (spec && maxReplicas(spec)) ?? 1,
       isAlone: ids === undefined || (ids.size === 1 && ids.has(serviceId)),
     }
   }

@@ -32,6 +32,7 @@ export function withExactNames(tx: ReadTx, container: ContainerSpec): ContainerS
  * @throws StatusError NotFound, InvalidArgument
  */
 export function checkJoined(tx: ReadTx, spec: ServiceSpec): void {
+  if (spec.autoscale) requireNotJoined(tx, specName(spec))
   const container = spec.task?.container
   const name = joinedService(container)
   if (name === undefined) return
@@ -58,6 +59,7 @@ export function checkJoined(tx: ReadTx, spec: ServiceSpec): void {
     reject(
       `cannot join service ${name}: both services must have the same mode (global or replicated)`,
     )
+  if (other.autoscale) reject(`cannot join service ${name}, which is autoscaled`)
   const [replicas = 1, others = 1] = [desiredReplicas(spec), desiredReplicas(other)]
   if (others > 0 && replicas > others)
     reject(
@@ -69,6 +71,20 @@ export function checkJoined(tx: ReadTx, spec: ServiceSpec): void {
     reject(
       `cannot join the IPC namespace of service ${name}; set that service's IPC mode to "shareable"`,
     )
+}
+
+function requireNotJoined(tx: ReadTx, name: string): void {
+  if (
+    !tx
+      .list('service')
+      .some(({ spec, oneOff }) => !oneOff && joinedService(spec?.task?.container) === name)
+  )
+    return
+  throw objectError(
+    'InvalidArgument',
+    `service ${name}`,
+    'autoscale: cannot be used while another service joins the namespaces of this one',
+  )
 }
 
 function isInCycle(tx: ReadTx, own: string, first: string): boolean {

@@ -9,7 +9,7 @@ import type {
 } from '../../../proto/index.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
+import { maxReplicas } from '../../../services/model/service.ts'
 import { containsIpv6, ipv6ToNumber, parseIpv6Cidr } from '../../../services/net/ipv6.ts'
 import { subnetAt, subnetsOf } from '../../../services/net/subnets.ts'
 import { addressFor, ipv6AddressFor } from '../../../services/template/expand.ts'
@@ -35,7 +35,7 @@ export function resolveReferences(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
     ...spec,
     rollout,
     routes: resolveServiceRoutes(tx, spec),
-    task: resolveTaskReferences(tx, task, what, desiredReplicas(spec) ?? 1),
+    task: resolveTaskReferences(tx, task, what, maxReplicas(spec) ?? 1),
   }
 }
 

@@ -29,6 +29,8 @@ import { transition } from '../rollout/machine.ts'
 import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
 import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
+import { checkAutoscale } from './autoscale.ts'
+import { carriedScaling } from '../../../services/model/autoscale.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -64,6 +66,7 @@ export function admitNewService(
   const spec = withImageId(resolved, undefined, images)
   checkPorts(tx, spec, '')
   checkVolumes(tx, spec)
+  checkAutoscale(spec)
   return newService(id, spec, nowMs, message)
 }
 
@@ -116,6 +119,7 @@ export function admitServiceUpdate(
   if (equal(spec, before) && !isStopped)
     return isPaused(service) ? transition(service, { kind: 'amend' }, nowMs) : undefined
   checkVolumes(tx, spec, before)
+  checkAutoscale(spec, service)
   const hasCapacity = checkSize(spec, before)
   const next = {
     ...withRunningImages(service, images),
@@ -123,6 +127,7 @@ export function admitServiceUpdate(
     previousSpec: hasCapacity ? before : null,
     previousSpecVersion: hasCapacity ? (service.meta?.specVersion ?? 0) : 0,
     ...runsWith(service, before, spec, nowMs),
+    scaling: carriedScaling(service, spec),
     blockedBy: '',
     message,
   }

@@ -8,7 +8,7 @@ import {
 import { StatusError } from '../../../runtime/errors.ts'
 import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
 import { specName } from '../../../services/model/object-names.ts'
-import { isGlobal, desiredReplicas } from '../../../services/model/service.ts'
+import { isGlobal, maxReplicas } from '../../../services/model/service.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import { destinationName, findDestination } from '../../../services/model/backup-destinations.ts'
@@ -85,7 +85,7 @@ function dataProblem(tx: ReadTx, volume: Volume): string {
     .filter(spec => serviceVolumes(spec).includes(name))
   for (const spec of users) {
     const service = specName(spec)
-    const slots = desiredReplicas(spec) ?? 1
+    const slots = maxReplicas(spec) ?? 1
     const second = {
       owner: `${service}.2`,
       kind: 'slot',

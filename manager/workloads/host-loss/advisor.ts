@@ -100,7 +100,7 @@ function risksOf(tx: ReadTx, node: Node, stranded: readonly StrandedTask[]): Hos
       service: nameOf(service),
       nodeId: node.id,
       node: nodeName(node),
-      replicas: (service.spec && desiredReplicas(service.spec)) ?? 0,
+      replicas: (service.spec && desiredReplicas(service.spec, service.scaling)) ?? 0,
       lostReplicas: new Set(own.map(({ task }) => task.slot)).size,
       cause: first.cause,
       reason: first.reason,

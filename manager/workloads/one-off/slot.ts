@@ -49,7 +49,7 @@ function slotNumber(
   const slot = /^[1-9]\d{0,8}$/.test(requested) ? Number(requested) : Infinity
   const name = `${nameOf(service)}.${requested}`
   const isKnown =
-    slot <= Math.max(1, desiredReplicas(spec) ?? 1) ||
+    slot <= Math.max(1, desiredReplicas(spec, service.scaling) ?? 1) ||
     [...tasks, ...(service.keptVolumes?.slots ?? [])].some(each => each.slot === slot) ||
     tx.list('volume').some(({ copies }) => copies.some(({ owner }) => owner === name)) ||
     tx.list('path').some(({ copies }) => copies.some(({ users }) => users.includes(name)))

@@ -4,14 +4,15 @@ import { isCanarySlot } from '../../../services/model/rollout.ts'
 import { type PlanDraft, onLostNode } from './draft.ts'
 import { isRunning, type TaskSlot, slotsOf, wanted } from './slots.ts'
 import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
 
 /**
  * Creates or removes slots to match the replica count. A slot that has used up its restart attempts
  * is still counted.
  */
 export function scale(draft: PlanDraft): void {
-  const replicas =
-    draft.service.spec?.mode === 'replicated' ? draft.service.spec.replicated.replicas : 1
+  const { spec, scaling } = draft.service
+  const replicas = (spec && desiredReplicas(spec, scaling)) ?? 1
   const all = slotsOf(draft, false)
   const slots = draft.isHeld ? withCanary(draft, all) : all
   if (slots.length < replicas) fill(draft, slots, replicas - slots.length)

@@ -10,6 +10,7 @@ import { isUpdating } from '../../../services/model/update.ts'
 import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { isStopped } from './slots.ts'
 import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
 
 /** The empty plan, used for a service that needs no changes. */
 export const NO_CHANGES: ReconcilePlan = {
@@ -45,7 +46,7 @@ export function isSettled({ service, tasks, nodes }: ReconcileInput): boolean {
     if (task.nodeId === '' && inheritsVolumes(task)) return false
     filled.add(task.slot)
   }
-  const { replicas } = spec.replicated
+  const replicas = desiredReplicas(spec, service.scaling)
   return filled.size === replicas && slots.size === replicas
 }
 

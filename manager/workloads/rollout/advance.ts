@@ -151,7 +151,9 @@ function watchUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout):
   const live = tasks.filter(isRunnable)
   const there = tasks.filter(task => HAS_ARRIVED.includes(observedState(task)) && !isOld(task))
   const slots = new Set(there.map(task => task.slot || task.nodeId))
-  const wanted = service.spec ? (desiredReplicas(service.spec) ?? Math.max(1, live.length)) : 0
+  const wanted = service.spec
+    ? (desiredReplicas(service.spec, service.scaling) ?? Math.max(1, live.length))
+    : 0
   return slots.size >= wanted && !live.some(isOld) ? PASS : { kind: 'wait' }
 }
 

@@ -10,6 +10,7 @@ import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isPausedManually } from '../../../services/model/update.ts'
 import { transition } from './machine.ts'
 import { hasSamePorts } from '../../../services/routes/servers.ts'
+import { activeAutoscale } from '../../../services/model/service.ts'
 
 /**
  * Returns the service with a newly accepted spec and the resulting rollout state. A spec that
@@ -59,8 +60,12 @@ function hasSameTasks(
   return equal(have, want) && hasSamePorts(a, b)
 }
 
-/** Returns `spec` with the replica count of `other`. */
+/**
+ * Returns `spec` with the replica count of `other`. This never turns autoscaling on, because it may
+ * be unsafe for the tasks of `spec`.
+ */
 function scaledAs(spec: ServiceSpec, other: ServiceSpec | null): ServiceSpec {
   if (spec.mode !== 'replicated' || other?.mode !== 'replicated') return spec
-  return { ...spec, replicated: other.replicated }
+  if (!spec.autoscale && activeAutoscale(other)) return spec
+  return { ...spec, replicated: other.replicated, autoscale: spec.autoscale && other.autoscale }
 }

@@ -25,7 +25,9 @@ const COUNTING_MS = 200
 
 /** Returns the first slot number above all slots that the service uses. */
 function firstFreeSlot({ service, tasks }: ServiceTasks): number {
-  const replicas = service.previousSpec ? (desiredReplicas(service.previousSpec) ?? 0) : 0
+  const replicas = service.previousSpec
+    ? (desiredReplicas(service.previousSpec, service.scaling) ?? 0)
+    : 0
   return Math.max(replicas, ...tasks.map(task => task.slot)) + 1
 }
 
@@ -39,7 +41,9 @@ function firstFreeSlot({ service, tasks }: ServiceTasks): number {
 export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutStep {
   const { service, tasks, connections, nowMs } = input
   const { canary: config, waitLimitMs } = service.spec?.rollout ?? {}
-  const others = service.previousSpec ? (desiredReplicas(service.previousSpec) ?? 0) : 0
+  const others = service.previousSpec
+    ? (desiredReplicas(service.previousSpec, service.scaling) ?? 0)
+    : 0
   // Skip the canary if the service has no other tasks to compare it with.
   if (!config || others === 0) return { kind: 'pass' }
   const { canarySlot, canarySlots } =

@@ -34,7 +34,7 @@ export function unmetCondition(
   if (!found?.service.spec)
     return optional ? undefined : unmet(DependencyObstacle.OBSTACLE_NO_SERVICE)
   const { service, tasks } = found
-  const wanted = desiredReplicas(found.service.spec)
+  const wanted = desiredReplicas(found.service.spec, service.scaling)
   if (wanted === 0) return undefined
   const iteration = service.jobStatus?.iteration ?? 0
   const isOld = (task: Task): boolean =>

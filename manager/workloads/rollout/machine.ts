@@ -15,6 +15,7 @@ import { NO_ROLLOUT, recordOf, rolloutOf } from '../../../services/model/rollout
 import { reasonOf, reasonText } from '../../../services/model/rollout-text.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { beginRun, runsWith } from '../schedules/runs.ts'
+import { carriedScaling } from '../../../services/model/autoscale.ts'
 
 /** The result of checking the current phase. */
 export type RolloutStep =
@@ -69,7 +70,8 @@ export function transition(service: Service, event: RolloutEvent, nowMs: number)
   const next = apply(service, rollout, event, nowMs)
   const record = recordOf(next.rollout)
   if (!next.spec && equal(record.rollout, rollout)) return service
-  return { ...service, ...next, ...record }
+  const scaling = next.spec ? carriedScaling(service, next.spec) : service.scaling
+  return { ...service, ...next, ...record, scaling }
 }
 
 function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: number): Next {

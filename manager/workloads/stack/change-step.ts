@@ -4,14 +4,15 @@ import { specName } from '../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../services/model/rollout.ts'
 import { describeChange, diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
 import { summarizeSpecs } from '../../../services/spec/summary.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
 
 /** Maximum number of changes listed per service. */
 const DETAILS_MAX = 8
 
 /** Returns the plan step for a service that a deploy changes. */
 export function changeStep(
-  { spec: before }: Service,
-  { spec: after }: Service,
+  { spec: before, scaling }: Service,
+  { spec: after, scaling: carried }: Service,
   isRollout: boolean,
   hidesValues: boolean | undefined,
 ): StackStep {
@@ -19,9 +20,12 @@ export function changeStep(
   if (!before || !after) return make(v1.StackStep, step)
   const summary = summarizeSpecs(before, after, hidesValues)
   const more = summary.length - DETAILS_MAX
+  const [had, has] = [desiredReplicas(before, scaling), desiredReplicas(after, carried)]
+  const isRescaled = had !== has && (before.autoscale !== null || after.autoscale !== null)
   return make(v1.StackStep, {
     ...step,
     details: [
+      ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
       ...summary.slice(0, DETAILS_MAX).map(describeChange),
       ...(more > 0 ? [`and ${more} more`] : []),
       ...(isRollout ? phaseTexts(after.rollout) : []),

@@ -58,6 +58,7 @@ import {
 } from './volumes.ts'
 import { checkServiceRoutes } from '../admission/route-checks.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
+import { autoscaleWarnings } from '../admission/autoscale.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -166,6 +167,11 @@ class Deploy {
         ...sourceWarnings,
         ...kept.warnings,
         ...dataWarnings,
+        ...[...this.#before].flatMap(([id, before]) =>
+          autoscaleWarnings(before, this.#tx.get('service', id)).map(
+            text => `service ${nameOf(before)}: ${text}`,
+          ),
+        ),
         ...volumesWithPolicy(this.#tx, name).flatMap(volume => failoverWarnings(this.#tx, volume)),
         ...destinationWarnings(this.#tx, volumesOfDeploy(this.#tx, name, specs), nowMs),
       ],

@@ -10,7 +10,7 @@ import {
   withRenewal,
 } from '../../../services/model/kept-volumes.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
-import { desiredReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
+import { maxReplicas, isGlobal, isJob } from '../../../services/model/service.ts'
 import { REMOUNT_ADVICE, leftVolumesText } from '../../data/left-volumes.ts'
 import { KEPT_SLOTS_MAX } from '../../state/kept-volumes.ts'
 import { mayWrite, requireFeature } from '../../state/store/log-format.ts'
@@ -84,7 +84,7 @@ function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
     risks.push(
       'can have only one writer, so updates are stop-first; mount a tmpfs there if the data is not needed',
     )
-  if ((desiredReplicas(spec) ?? tx.list('node').length) > KEPT_SLOTS_MAX)
+  if ((maxReplicas(spec) ?? tx.list('node').length) > KEPT_SLOTS_MAX)
     risks.push(`is kept for only ${KEPT_SLOTS_MAX} tasks`)
   const losesVolumes = ({ nodeId }: Task): boolean => {
     const description = tx.get('node', nodeId)?.description

@@ -30,6 +30,7 @@ import { isBetweenRuns, isJob, desiredReplicas } from '../../../services/model/s
 import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
 import { isPausedManually, isRollback } from '../../../services/model/update.ts'
 import { isReverting } from '../../../services/model/seed.ts'
+import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 
 /**
  * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the
@@ -100,7 +101,7 @@ function evaluateService(
   const as = (result: ServiceResult): ServiceOutcome => ({ name, result, reason: null })
   const found = services.get(name)
   if (!found?.service || found.service.stopped) return as(ServiceResult.SERVICE_SUPERSEDED)
-  const { service, tasks } = found
+  const { service, tasks } = withoutUnplaced(found.service, found.tasks)
   const outcome = rolloutOutcome(service)
   if (differs(found))
     return isRollback(service) || outcome === 'reverted'
@@ -157,7 +158,8 @@ function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<strin
     )
     .filter(task => !isDirty(task, service, nodes.get(task.nodeId)))
     .map(task => task.slot || task.nodeId)
-  const wanted = desiredReplicas(spec) ?? eligibleNodes(service, [...nodes.values()]).length
+  const wanted =
+    desiredReplicas(spec, service.scaling) ?? eligibleNodes(service, [...nodes.values()]).length
   return new Set(slots).size >= wanted
 }
 
@@ -188,7 +190,7 @@ function failStuckServices(
     // Ignore the update state, because an update never finishes while one of its tasks cannot be
     // scheduled.
     const idle = { ...service, rollout: null, updateStatus: null }
-    const detail = permanentFailureReason(idle, tasks, nodes, nowMs)
+    const detail = permanentFailureReason(idle, withoutUnplaced(service, tasks).tasks, nodes, nowMs)
     if (detail === undefined) return results
     reasons.set(name, reasonOf(RolloutCode.REASON_TEXT, { detail }))
   }

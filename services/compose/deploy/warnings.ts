@@ -3,7 +3,7 @@ import { make } from '../../../proto/codec.ts'
 import { type ProjectPath, v1 } from '../../../proto/index.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { locationOf } from '../../model/project-path.ts'
-import { desiredReplicas } from '../../model/service.ts'
+import { maxReplicas } from '../../model/service.ts'
 import type { ClassifiedStack } from '../request/locate.ts'
 import type { Stack } from '../stack.ts'
 import type { LocalProject } from './local.ts'
@@ -69,8 +69,7 @@ export async function pathWarnings(
 function colocationWarnings({ services }: Stack, paths: readonly ProjectPath[]): readonly string[] {
   const hasReplicas = (name: string): boolean =>
     [...services.values()].some(
-      spec =>
-        spec.annotations?.name === name && (desiredReplicas(make(v1.ServiceSpec, spec)) ?? 1) > 1,
+      spec => spec.annotations?.name === name && (maxReplicas(make(v1.ServiceSpec, spec)) ?? 1) > 1,
     )
   return paths
     .filter(({ isFile }) => isFile)

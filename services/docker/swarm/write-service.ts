@@ -17,12 +17,14 @@ import { ENDPOINT_MODES, FAILURE_ACTIONS, UPDATE_ORDERS } from './enum-names.ts'
 import { portObject } from './write-port.ts'
 import { taskSpecObject } from './write-task.ts'
 import { routeObject } from './routes.ts'
+import { scalingObject, withCurrentCount } from './scaling.ts'
 
 /**
  * Converts a service to Docker's JSON format. `BlockedBy`, which explains why the service cannot
  * make progress, is a Skein extension.
  */
-export function serviceObject(service: Service): Json {
+export function serviceObject(stored: Service): Json {
+  const service = withCurrentCount(stored)
   const { previousSpec, updateStatus, jobStatus, rollout } = service
   return {
     ID: service.id,
@@ -45,6 +47,7 @@ export function serviceObject(service: Service): Json {
       },
       BlockedBy: service.blockedBy,
       ...(service.contentProblem && { MissingCopies: service.contentProblem }),
+      Autoscaling: scalingObject(service),
       Rollout: rollout?.number && rolloutObject(rollout),
     }),
   }

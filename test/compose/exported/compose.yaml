@@ -91,7 +91,7 @@ services:
     image: app:1
     x-skein:
       autoscale: { min: 2, max: 10, cpus: 0.5, requests: 20, suspended: true }
-      routes: [scaled.example.com:80]
+      routes: [scaled.example.com]
   zeros:
     image: app:1
     init: false

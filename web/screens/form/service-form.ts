@@ -6,6 +6,7 @@ import { specName } from '../../../services/model/object-names.ts'
 import { BLANK_FORM, variableRow, type WorkloadForm } from './fields.ts'
 import { routeText } from './service-entries.ts'
 import { bytesText, commandText, countText, cpusText, durationText, healthText } from './values.ts'
+import { activeAutoscale } from '../../../services/model/service.ts'
 
 export const NEW_SERVICE: WorkloadForm = { ...BLANK_FORM, mode: 'replicated', replicas: '1' }
 
@@ -27,7 +28,8 @@ export function serviceForm(
     stack: projectOfService({ spec }),
     image: container?.image ?? '',
     command: commandText(container?.args ?? []),
-    mode: spec.mode ?? '',
+    // The form offers a replica count only in replicated mode.
+    mode: activeAutoscale(spec) ? 'autoscaled' : (spec.mode ?? ''),
     replicas: String(spec.replicated?.replicas ?? ''),
     restart: '',
     limitCpu: cpusText(resources?.limits?.nanoCpus),

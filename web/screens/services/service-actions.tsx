@@ -9,11 +9,13 @@ import type { ServiceView } from '../../model/service.ts'
 import { count } from '../../model/text.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
 import { DeployNotice } from '../../parts/deploy-notice.tsx'
+import { desiredReplicas } from '../../../services/model/service.ts'
 
 export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
   const scalable = views.filter(({ mode }) => mode === 'replicated')
   const [typed, setReplicas] = useState<number>()
-  const replicas = typed ?? scalable[0]?.service.spec?.replicated?.replicas ?? 1
+  const { spec, scaling } = scalable[0]?.service ?? {}
+  const replicas = typed ?? (spec && desiredReplicas(spec, scaling)) ?? 1
   if (scalable.length === 0) return null
   const names = namesOf(scalable)
   return (
@@ -39,6 +41,9 @@ export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
           onInput={event => setReplicas(event.currentTarget.valueAsNumber || 0)}
         />
       </label>
+      {scalable.some(({ service }) => service.spec?.autoscale) && (
+        <p>This suspends autoscaling until you resume it or deploy again.</p>
+      )}
       <DeployNotice objects={scalable.map(({ service }) => service)} />
     </Action>
   )

@@ -18,6 +18,7 @@ import { ServiceRoutes } from '../../parts/service-routes.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { ServiceUsage } from '../../parts/usage-of.tsx'
 import { Why } from '../../parts/why.tsx'
+import { Autoscaling } from './autoscaling.tsx'
 import { Rollout } from './rollout.tsx'
 import { Runs } from './runs.tsx'
 import { Remove, Restart, RollBack, Scale } from './service-actions.tsx'
@@ -65,6 +66,7 @@ export function ServicePage({ id }: { readonly id: string }) {
       )}
       <ServiceSummary view={view} />
       <Rollout service={service} name={name} />
+      <Autoscaling service={service} name={name} />
       <Runs service={service} name={name} />
       <CurrentTasks view={view} all={all} />
       {Boolean(service.spec?.routes.length) && <ServiceRoutes id={service.id} />}

@@ -21,6 +21,7 @@ import type { Backend } from '../backend.ts'
 import { type DockerApiCall, outOfSequence } from '../call.ts'
 import type { RemovedTaskCache } from './leaving-tasks.ts'
 import { type DockerRoute, route } from '../router.ts'
+import { isCurrentVersion, withRequestedCount } from '../../../../services/docker/swarm/scaling.ts'
 
 const FILTERS = ['id', 'label', 'mode', 'name', 'runtime'] as const
 const NAME_LETTERS = 'abcdefghijklmnopqrstuvwxyz'
@@ -54,17 +55,27 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
       return created({ ID: service?.id ?? '', ...(warnings.length > 0 && { Warnings: warnings }) })
     }),
     route('POST', '/services/{id}/update', async call => {
-      const specVersion = call.specVersion('service')
+      const version = call.specVersion('service')
       const before = await getService(call.id)
       // Report a stale version before any other error, because clients check for that error.
-      if (before.meta?.specVersion !== specVersion) throw outOfSequence('service')
+      if (!isCurrentVersion(before, version)) throw outOfSequence('service')
+      const specVersion = before.meta?.specVersion ?? 0
       const rollback = rollbackOf(call)
       const id = before.id
       const unread: string[] = []
       const given = rollback
         ? null
         : withCredentials(
-            await call.read(body => readServiceSpec(body, before.spec, unread), unread),
+            await call.read(
+              body =>
+                withRequestedCount(
+                  readServiceSpec(body, before.spec, unread),
+                  body,
+                  before,
+                  version,
+                ),
+              unread,
+            ),
             call,
           )
       const supportsSubpaths = atLeast(call.version, '1.45')

@@ -4,7 +4,7 @@ import { StatusError } from '../../../../runtime/errors.ts'
 import { backupsOf } from '../../../../services/model/backup-destinations.ts'
 import { referenceTo } from '../../../../services/model/node.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
-import { desiredReplicas } from '../../../../services/model/service.ts'
+import { maxReplicas } from '../../../../services/model/service.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { homeOf } from '../home.ts'
@@ -59,4 +59,4 @@ function canSplit(tx: ReadTx, volume: Volume, service: Service): boolean {
   return new Set([...homeNodeIds(volume), ...eligible.map(({ id }) => id)]).size > 1
 }
 
-const replicasOf = ({ spec }: Service): number => (spec && desiredReplicas(spec)) ?? 1
+const replicasOf = ({ spec }: Service): number => (spec && maxReplicas(spec)) ?? 1

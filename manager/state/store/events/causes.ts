@@ -12,7 +12,7 @@ import {
 import { isMoving } from '../../../../services/model/task-shutdown.ts'
 import { nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
 import { isCanarySlot } from '../../../../services/model/rollout.ts'
-import { desiredReplicas } from '../../../../services/model/service.ts'
+import { desiredReplicas, activeAutoscale } from '../../../../services/model/service.ts'
 import {
   isStandalone,
   isTerminal,
@@ -50,7 +50,7 @@ export function whyCreated(task: Task, facts: EventContext): Cause {
   if (!before && service && isCanarySlot(service.rollout, task.slot))
     return ofService(CauseCode.CAUSE_CANARY, task)
   if (!before) {
-    const wanted = service?.spec ? desiredReplicas(service.spec) : undefined
+    const wanted = service?.spec ? desiredReplicas(service.spec, service.scaling) : undefined
     const code = wanted === undefined ? CauseCode.CAUSE_GLOBAL : CauseCode.CAUSE_SCALED
     return ofService(code, task, wanted)
   }
@@ -77,10 +77,14 @@ export function whyStopped(task: Task, facts: EventContext): Cause {
   if (!service) return ofService(CauseCode.CAUSE_SERVICE_REMOVED, task)
   if (task.eviction) return whyEvicted(task, facts)
   if (service.stopped) return ofService(CauseCode.CAUSE_STACK_STOPPED, task)
-  const wanted = service.spec ? desiredReplicas(service.spec) : undefined
+  const wanted = service.spec ? desiredReplicas(service.spec, service.scaling) : undefined
   if (wanted !== undefined && task.slot > wanted)
     return ofService(CauseCode.CAUSE_SCALED, task, wanted)
-  const before = service.previousSpec ? desiredReplicas(service.previousSpec) : undefined
+  const before = activeAutoscale(service.spec)
+    ? service.scaling?.decisions.at(-1)?.from
+    : service.previousSpec
+      ? desiredReplicas(service.previousSpec, service.scaling)
+      : undefined
   const isScaledDown = wanted !== undefined && before !== undefined && wanted < before
   return (
     nodeUnavailable(task, facts) ??

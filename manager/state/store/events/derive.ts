@@ -40,6 +40,7 @@ import { emitMarkEvents } from './data-marks.ts'
 import { lostVolumes } from './lost-volumes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
+import { decisionReason } from '../../../../services/model/autoscale-text.ts'
 
 /**
  * Emits the events for one change. Bookkeeping changes emit no events. This is called for every
@@ -171,6 +172,11 @@ function emitServiceEvents(
     const [old, size] = [sizeOf(before), sizeOf(after)]
     to.tell(subject, 'update', old === size ? {} : { from: old, to: size })
   }
+  const scaled = after.scaling?.decisions.at(-1)
+  if (scaled && scaled.lastVersion === before.meta?.version) {
+    const counts = { from: String(scaled.from), to: String(scaled.to) }
+    to.tell(subject, 'autoscale', { ...counts, detail: decisionReason(scaled) })
+  }
   if (before.stopped !== after.stopped)
     to.tell(subject, after.stopped ? 'stack-stop' : 'stack-start')
   const shortage = after.contentProblem ?? ''
@@ -225,8 +231,8 @@ function updateAction(state: UpdateState, wasPaused: boolean): string {
   return UPDATE_ACTIONS[state]
 }
 
-function sizeOf({ spec }: Service): string {
-  return spec ? String(desiredReplicas(spec) ?? modeName(spec)) : ''
+function sizeOf({ spec, scaling }: Service): string {
+  return spec ? String(desiredReplicas(spec, scaling) ?? modeName(spec)) : ''
 }
 
 /**

@@ -5,7 +5,7 @@ import { type Service, type Task, TaskState, v1 } from '../../../../proto/index.
 import { type BoundPath, boundPaths, isSystemPath } from '../../../../services/model/host-path.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
 import { specName } from '../../../../services/model/object-names.ts'
-import { isGlobal, isJob, desiredReplicas } from '../../../../services/model/service.ts'
+import { isGlobal, isJob, maxReplicas } from '../../../../services/model/service.ts'
 import { literalVolumes } from '../../../data/volumes/mounted.ts'
 import { boundPorts } from '../host-ports.ts'
 
@@ -51,7 +51,7 @@ export function memberOf({ id, spec, meta }: Service): DataGroupMember | undefin
     serviceLabels: spec.annotations?.labels ?? {},
     endpoint: { spec: spec.endpoint, ports: [], virtualIps: [], formerPorts: [] },
   }
-  const total = desiredReplicas(spec) ?? 1
+  const total = maxReplicas(spec) ?? 1
   const replicas =
     spec.mode === 'replicatedJob' ? Math.min(total, spec.replicatedJob.maxConcurrent || 1) : total
   const perNode =

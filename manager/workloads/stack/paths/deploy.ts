@@ -12,7 +12,7 @@ import {
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { specName } from '../../../../services/model/object-names.ts'
 import { projectVolume, projectKey } from '../../../../services/model/project-path.ts'
-import { isGlobal, isJob, desiredReplicas } from '../../../../services/model/service.ts'
+import { isGlobal, isJob, maxReplicas } from '../../../../services/model/service.ts'
 import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { serviceVolumes } from '../../../data/volumes/mounted.ts'
@@ -127,7 +127,7 @@ function pin(tx: Tx, { stack, specs }: DeployedPaths, { name, path, nodeId }: Pa
 function chooseHomes(tx: Tx, specs: readonly ServiceSpec[], nowMs: number): void {
   const around = pathContextOf(tx)
   const open = specs.flatMap(spec => {
-    const replicas = desiredReplicas(spec) ?? 1
+    const replicas = maxReplicas(spec) ?? 1
     if (isGlobal(spec) || replicas === 0) return []
     const user = isJob(spec) ? specName(spec) : `${specName(spec)}.1`
     return pathsOfService(spec).flatMap(bound => {

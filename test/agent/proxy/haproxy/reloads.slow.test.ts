@@ -9,6 +9,8 @@ import { HAPROXY_VERSIONS } from '../../../lab/haproxy.ts'
 import { certificateEntry, routeEntry } from '../states.ts'
 import { DrivenProxy, PORTS } from './driven-proxy.ts'
 import { Load, openWebSocket, post, secureAgent, startTask } from './traffic.ts'
+import { make } from '../../../../proto/codec.ts'
+import { v1 } from '../../../../proto/index.ts'
 
 t.setTimeout(300_000)
 const OPTIONS = { timeout: 120_000 }
@@ -44,6 +46,14 @@ for (const version of HAPROXY_VERSIONS) {
     await load.stop()
     t.strictSame(load.failures, [])
     t.ok(await isOpen())
+    const question = make(v1.ProxyQuestion, { counters: true, acrossReloads: true })
+    await proxy.until(
+      'the WebSocket of the first worker to be the only request in flight',
+      async () => {
+        const { counters } = await proxy.proxy.answer(question)
+        return counters.find(({ routeId }) => routeId === WEB.id)?.total?.inFlight === 1
+      },
+    )
     await proxy.apply({ ...SITE, endpoints: [second.endpoint] })
     t.equal(await post(proxy, 'web.test', { agent: idle }), '200 two', 'an old connection follows')
     t.strictSame(proxy.warnings(), [])
