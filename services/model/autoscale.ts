@@ -3,7 +3,7 @@ import type { Scaling, Service, ServiceSpec, Task } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { effectiveService, isCanarySlot } from './rollout.ts'
 import { activeAutoscale, desiredReplicas } from './service.ts'
-import { isDesired } from './task.ts'
+import { isDesired, isTerminal, observedState } from './task.ts'
 
 /** The number of decisions that a service retains. */
 export const DECISIONS_MAX = 10
@@ -36,8 +36,13 @@ export function withoutUnplaced(
   if (!settings || !scaling || !increase) return { service, tasks }
   const count = runningReplicas(service) ?? 0
   const own = tasks.filter(task => task.serviceId === id && !isCanarySlot(rollout, task.slot))
+  // An added task may have taken the room of a task that an update replaced. For an older scale-up,
+  // that cannot be told from a new revision that fits nowhere.
+  const isRecent = increase.lastVersion >= (service.meta?.specVersion ?? 0)
+  const isOffNode = (task: Task): boolean =>
+    task.nodeId === '' || (isRecent && isTerminal(observedState(task)))
   const unplaced = [...groupBy(own, task => task.slot)]
-    .filter(([, slot]) => slot.every(task => task.nodeId === '') && slot.some(wasRefused))
+    .filter(([, slot]) => slot.every(isOffNode) && slot.some(wasRefused))
     .map(([slot]) => slot)
     .slice(0, Math.max(0, count - Math.max(settings.min, increase.from)))
   return {
@@ -47,5 +52,9 @@ export function withoutUnplaced(
 }
 
 function wasRefused(task: Task): boolean {
-  return isDesired(task) && (task.explanation !== null || Boolean(task.status?.error))
+  return (
+    isDesired(task) &&
+    task.nodeId === '' &&
+    (task.explanation !== null || Boolean(task.status?.error))
+  )
 }

@@ -30,7 +30,7 @@ import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
 import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
 import { checkAutoscale } from './autoscale.ts'
-import { carriedScaling } from '../../../services/model/autoscale.ts'
+import { carriedScaling, withoutUnplaced } from '../../../services/model/autoscale.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -127,7 +127,7 @@ export function admitServiceUpdate(
     previousSpec: hasCapacity ? before : null,
     previousSpecVersion: hasCapacity ? (service.meta?.specVersion ?? 0) : 0,
     ...runsWith(service, before, spec, nowMs),
-    scaling: carriedScaling(service, spec),
+    scaling: carriedScaling(withoutUnplaced(service, tx.tasksOfService(service.id)).service, spec),
     blockedBy: '',
     message,
   }

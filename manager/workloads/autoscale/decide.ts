@@ -8,6 +8,8 @@ const REQUEST_SAMPLES = 3
 export const DOWN_WINDOW_MS = 300_000
 /** A longer time without complete samples may have hidden a peak. */
 const GAP_MS = 10_000
+/** The number of samples for which a change of the load affects the averages. */
+const EDGE_SAMPLES = 6
 const TOLERANCE = 0.1
 
 /** The total load of a service. */
@@ -89,16 +91,23 @@ export function decideReplicas(input: ScalingInput): ScalingResult {
     return { replicas: countFor(load, settings), load, blockedBy: '' }
   }
   if (latest.missing) return stay(`cannot scale down: ${latest.missing}`)
-  const peak = {
-    cpus: Math.max(...averages.map(each => each.cpus)),
-    requests: Math.max(...averages.map(each => each.requests)),
-  }
+  const peak = peakOf(averages)
   const lower = countFor(peak, settings)
   if (lower >= replicas || tasksFor(peak, settings) >= replicas * (1 - TOLERANCE)) return stay()
   if (obstacles.down) return stay(`cannot scale down: ${obstacles.down}`)
   if (complete.toMs - complete.fromMs < DOWN_WINDOW_MS)
     return stay('cannot scale down: the load has not yet been measured for 5 minutes without a gap')
+  // The oldest averages may still include a load that had just ended. Waiting for them to expire
+  // reaches the lower count in one step.
+  if (countFor(peakOf(averages.slice(EDGE_SAMPLES)), settings) < lower) return stay()
   return { replicas: lower, load: peak, blockedBy: '' }
+}
+
+function peakOf(loads: readonly Load[]): Load {
+  return {
+    cpus: Math.max(0, ...loads.map(each => each.cpus)),
+    requests: Math.max(0, ...loads.map(each => each.requests)),
+  }
 }
 
 /** The number of tasks, as a fraction, that would each have the target load. */

@@ -39,7 +39,8 @@ function obstacleToAdding(
 ): string | undefined {
   const isStarting = (task: Task): boolean => observedState(task) < TaskState.RUNNING
   const isNew = (task: Task): boolean =>
-    isStarting(task) || nowMs - (task.status?.runningAtMs ?? 0) < RECOVERY_MS
+    observedState(task) !== TaskState.RUNNING ||
+    nowMs - (task.status?.runningAtMs ?? 0) < RECOVERY_MS
   if (tasks.some(task => task.crashCount >= LOOP_FROM && isNew(task)))
     return 'tasks are crash-looping'
   if (tasks.some(task => task.nodeId === '')) return 'tasks are pending'

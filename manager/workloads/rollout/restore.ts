@@ -4,6 +4,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { withDirectoryVolumes } from '../../data/volumes/directories/mounts.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { transition } from './machine.ts'
+import { withoutUnplaced } from '../../../services/model/autoscale.ts'
 
 /**
  * Returns the service rolled back to an earlier spec. The rollback skips all phases and hooks.
@@ -18,7 +19,7 @@ export function restored(
   // Another service may have published the earlier spec's ports in the meantime.
   checkPorts(tx, spec, service.id)
   return transition(
-    service,
+    withoutUnplaced(service, tx.tasksOfService(service.id)).service,
     { kind: 'rollBack', spec: withDirectoryVolumes(tx, withRelocatedPaths(tx, spec)), message },
     nowMs,
   )

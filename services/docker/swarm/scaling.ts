@@ -35,7 +35,8 @@ export function withRequestedCount(
   version: number,
 ): ServiceSpec {
   const [autoscale, stored] = [activeAutoscale(spec), service.spec]
-  if (!autoscale || spec.mode !== 'replicated') return spec
+  // Empty settings turn autoscaling off, with the count that was sent.
+  if (!autoscale?.max || spec.mode !== 'replicated') return spec
   if (stored?.mode !== 'replicated' || !activeAutoscale(stored)) return spec
   const { Mode, TaskTemplate } = asObject(body)
   const { replicas } = spec.replicated

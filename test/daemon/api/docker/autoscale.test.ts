@@ -4,6 +4,7 @@ import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
 import { dockerApi } from './fixture.ts'
+import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 
 const TaskTemplate = { ContainerSpec: { Image: 'alpine:3' } }
 const withCount = (Replicas?: number) => ({ Mode: { Replicated: { Replicas } } })
@@ -17,6 +18,10 @@ interface Inspected {
 /** A service that was created with 2 replicas and has been scaled to 4. */
 async function aService(t: Test) {
   const { ask, store } = await dockerApi(t)
+  await store.update(tx => {
+    for (const cluster of tx.list('cluster'))
+      tx.update('cluster', { ...cluster, logFormat: LOG_FORMAT })
+  })
   const Autoscale = { Min: 2, Max: 10, CPUs: 0.5 }
   await ask('POST', '/services/create', { Name: 'a', TaskTemplate, Autoscale, ...withCount(2) })
   const scale = (from: number, to: number) =>

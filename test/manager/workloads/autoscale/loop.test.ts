@@ -115,7 +115,7 @@ t.test('deploys, rollbacks, canaries and a stop keep the count', async t => {
     await r.run(90 * SECOND)
     t.strictSame([r.running().length, r.changes], [8, ['2>8']], what)
   }
-  t.match(r.outcomes(), [/deployed/, /deployed/, /deployed/, /rolled back/])
+  t.match(r.outcomes(), [/succeeded/, /succeeded/, /succeeded/, /rolled back/])
 })
 
 t.test('a service scales up during a manual canary', async t => {
@@ -172,12 +172,12 @@ t.test('tasks without room stop further scale-ups, and do not hold up a deploy',
   await r.deploy('v2', { task, update: { parallelism: 1, monitorMs: SECOND } })
   await r.run(2 * MINUTE)
   t.strictSame(r.images('web'), ['v2', 'v2', 'v2', 'v2', 'v2', 'v2'])
-  t.match(r.outcomes().at(-1), /deployed/)
+  t.match(r.outcomes().at(-1), /succeeded/)
 })
 
 t.test('an update that cannot be placed takes no running task away', async t => {
   const r = await aBusyService(t)
-  const task = { placement: { constraints: ['node.labels.zone==none'] } }
+  const task = { resources: { reservations: { nanoCpus: 64e9 } } }
   await r.deploy('v2', { task, update: { parallelism: 1 } })
   await r.run(2 * MINUTE)
   t.strictSame([r.running().length, r.changes], [7, ['2>8']])
