@@ -1,6 +1,7 @@
 // What users do, through the public commands and APIs only. Each action records in the episode what
 // the user asked for, because the promises have exceptions for that.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { autoscale, evict } from './capacity-actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import type { Backup, Oracle } from './oracle/oracle.ts'
 import { type Action, type App, canScaleOut, NODES, serviceOf } from './plan.ts'
@@ -152,6 +153,10 @@ const HANDLERS: {
     episode.removed.add(app.id)
     return (await scale(0)) && scale(1)
   },
+
+  autoscale,
+
+  evict,
 
   async 'remove-and-redeploy'({ team, episode }, { from }) {
     const apps = team.live

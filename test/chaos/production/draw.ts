@@ -54,6 +54,9 @@ const PARAMETERS: {
   'stop-and-start': (_, choose) => ({ by: choose('start', 'start', 'deploy') }),
   rename: (_, choose) => ({ prune: choose(true, false) }),
   scale: () => ({}),
+  autoscale: ({ storage, config, hasRoute }) =>
+    hasRoute && storage === 'none' && config !== 'writable' && {},
+  evict: () => ({}),
   'remove-and-redeploy': (_, choose) => ({ from: choose(...ORIGINS) }),
   prune: () => ({}),
   renumber: () => ({}),

@@ -8,7 +8,7 @@ type Rules<T> = Readonly<Record<keyof T, Rule>>
 
 const from = ['laptop', 'teammate', 'node']
 
-const APP: Rules<Omit<App, 'flaw'>> = {
+const APP: Rules<Omit<App, 'flaw' | 'autoscaleTo' | 'priority'>> = {
   id: 'string',
   stack: STACKS,
   name: 'string',
@@ -43,6 +43,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'stop-and-start': { by: ['start', 'deploy'] },
   rename: { prune: 'boolean' },
   scale: {},
+  autoscale: {},
+  evict: {},
   'remove-and-redeploy': { from },
   prune: {},
   renumber: {},

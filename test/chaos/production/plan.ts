@@ -2,6 +2,8 @@
 
 export const NODES = ['h1', 'h2', 'h3'] as const
 export const STACKS = ['shop', 'blog'] as const
+/** The service outside the stacks that fills the cluster in the step `evict`. */
+export const BATCH = 'batch'
 export type StackName = (typeof STACKS)[number]
 
 /** One version of an application. */
@@ -30,6 +32,10 @@ export interface App {
   readonly settings: number
   readonly environment: number
   readonly flaw?: Flaw
+  /** The maximum number of replicas, if the application scales by its requests. */
+  readonly autoscaleTo?: number
+  /** An application with a priority also reserves CPU time. */
+  readonly priority?: number
 }
 
 export type Flaw = 'crash' | 'wrong-port' | 'bad-settings'
@@ -52,6 +58,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'stop-and-start'; readonly by: 'start' | 'deploy' }
   | { readonly do: 'rename'; readonly prune: boolean }
   | { readonly do: 'scale' }
+  | { readonly do: 'autoscale' }
+  | { readonly do: 'evict' }
   | { readonly do: 'remove-and-redeploy'; readonly from: Origin }
   | { readonly do: 'prune' }
   | { readonly do: 'renumber' }

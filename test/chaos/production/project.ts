@@ -9,6 +9,8 @@ const POLICIES = {
   failover: { 'x-skein': { backup: BACKUP, failover: { after: '1m' } } },
 }
 
+export const REQUESTS_PER_REPLICA = 2
+
 export const imageOf = (app: App, registry: string): string =>
   `${registry}/${app.program === 'web' ? `${app.stack}/${app.id}` : 'postgres'}:${app.code}`
 
@@ -91,7 +93,19 @@ function serviceSection(app: App, registry: string): object {
     ...(volumes.length > 0 && { volumes }),
     ...(usesBackend(app) && { networks: networksOf(app) }),
     ...(app.hasHealthCheck && { healthcheck: { test, interval: '3s', retries: 8 } }),
-    ...(app.replicas !== 1 && { deploy: { replicas: app.replicas } }),
-    ...(app.hasRoute && { 'x-skein': { routes: [hostNameOf(app)] } }),
+    ...unlessEmpty('deploy', {
+      ...(app.replicas !== 1 && { replicas: app.replicas }),
+      ...(app.priority && { resources: { reservations: { cpus: '0.25' } } }),
+    }),
+    ...unlessEmpty('x-skein', {
+      ...(app.hasRoute && { routes: [hostNameOf(app)] }),
+      ...(app.priority && { priority: app.priority }),
+      ...(app.autoscaleTo && {
+        autoscale: { min: app.replicas, max: app.autoscaleTo, requests: REQUESTS_PER_REPLICA },
+      }),
+    }),
   }
 }
+
+const unlessEmpty = (key: string, section: object): object =>
+  Object.keys(section).length > 0 ? { [key]: section } : {}

@@ -1,6 +1,6 @@
 // Status is true, also for users who are not looking: every outage of more than two minutes causes
 // an alert, and every alert has a cause.
-import { type App, type FaultName, serviceOf } from '../plan.ts'
+import { type App, BATCH, type FaultName, serviceOf } from '../plan.ts'
 import {
   type Container,
   covers,
@@ -85,6 +85,7 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
   const apps = before.filter(({ stack }) => stack === alert.stack)
   if (alert.code === 'replicas-on-one-node')
     return apps.some(app => isOnOneNode(app, alert.atMs, containers))
+  if (alert.name === BATCH) return step?.do === 'evict'
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
   if (!apps.some(({ id }) => id === step?.app)) return false
   return step?.do === 'ship-bad-version' || (step?.do === 'roll-back' && alert.state === 'changed')
