@@ -35,7 +35,7 @@ t.test('a channel can be added, tested and removed', async t => {
   await page.getByText('ops: HTTP 200').waitFor()
   await table('Channels').getByRole('button', { name: 'Remove…' }).click()
   await submit('Remove')
-  await page.getByText('Nobody is told about problems').waitFor()
+  await page.getByText('Problems are not sent anywhere').waitFor()
   t.same(specs(), [])
 })
 

@@ -55,7 +55,7 @@ export function pagesOf(harbour: Harbour): readonly ConsolePage[] {
     ['/images', 'registry.example/shop/web:4.3'],
     ['/secrets', 'shop_rates'],
     ['/events', 'more events'],
-    ['/alerts', 'Nobody is told about problems'],
+    ['/alerts', 'Problems are not sent anywhere'],
     ['/managers', 'tolerates the loss of 1 manager'],
     ['/people', 'deployer'],
     ['/account', 'Tokens and sessions'],

@@ -82,7 +82,7 @@ t.test('Slack receives escaped plain text', async t => {
   })
 })
 
-t.test('Discord receives one code block that mentions nobody', async t => {
+t.test('Discord receives one code block without mentions', async t => {
   const { body, path } = await received(t, 'discord', '/api/webhooks/1/x?thread_id=2')
   t.equal(path, '/api/webhooks/1/x?thread_id=2&wait=true')
   t.match(JSON.parse(body), {

@@ -44,7 +44,7 @@ export function Channels() {
               right="cluster"
               command="skein alert channel create ops --type ntfy --url-stdin"
             >
-              Nobody is told about problems. A channel sends them to email, a phone, a chat or a
+              Problems are not sent anywhere. A channel sends them to email, a phone, a chat or a
               webhook.
             </Empty>
           }
