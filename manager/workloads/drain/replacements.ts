@@ -4,7 +4,7 @@ import { groupBy } from '../../../runtime/collections.ts'
 import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
 import { localNetworks } from '../../allocator/tasks.ts'
 import { statusIn } from '../../state/task-status.ts'
-import type { ReconcilePlan } from '../orchestrator/plan.ts'
+import type { ReconcileInput } from '../orchestrator/plan.ts'
 import { reconcile } from '../orchestrator/reconcile.ts'
 import { hasOwnRequirements } from '../scheduler/filters/capacity-filters.ts'
 import { placeAll } from '../scheduler/place-all.ts'
@@ -22,8 +22,15 @@ export interface Displacement {
   readonly replacement: Task | undefined
 }
 
-/** Returns the orchestrator's decisions for service tasks, in the order in which it makes them. */
-export function displace(run: ReplacementRun, tasks: readonly Task[]): readonly Displacement[] {
+/**
+ * Returns the orchestrator's decisions for service tasks, in the order in which it makes them.
+ * @param plan the part of the orchestrator to run
+ */
+export function displace(
+  run: ReplacementRun,
+  tasks: readonly Task[],
+  plan = reconcile,
+): readonly Displacement[] {
   const nodes = new Map([...run.view.nodes].map(([id, { node }]) => [id, node]))
   const serviceIds = new Set(run.tx.tasksOnNode(run.node.id).map(task => task.serviceId))
   const byService = groupBy(tasks, task => task.serviceId)
@@ -31,7 +38,7 @@ export function displace(run: ReplacementRun, tasks: readonly Task[]): readonly 
     const [service, own] = [run.tx.get('service', id), byService.get(id)]
     if (!service || !own) return []
     const stored = run.tx.tasksOfService(id).map(task => run.followers.get(task.id) ?? task)
-    const { created, updated } = reconcileDrained(run, service, stored, nodes)
+    const { created, updated } = plan(reconcileInput(run, service, stored, nodes))
     const ended = new Set(updated.filter(task => !isDesired(task)).map(task => task.id))
     const others = [...created, ...stored].filter(
       other => other.nodeId !== run.node.id && isDesired(other) && !ended.has(other.id),
@@ -98,14 +105,14 @@ export function placeReplacements(
   return nodeIds
 }
 
-function reconcileDrained(
+function reconcileInput(
   { tx, nowMs, followers }: ReplacementRun,
   service: Service,
   tasks: readonly Task[],
   nodes: ReadonlyMap<string, Node>,
-): ReconcilePlan {
+): ReconcileInput {
   let [ids, order] = [0, Math.max(0, ...tasks.map(task => task.createdOrder))]
-  return reconcile({
+  return {
     service,
     tasks,
     nodes,
@@ -122,7 +129,7 @@ function reconcileDrained(
       const joined = tx.get('task', joinedTaskId)
       return !joined || !isRunnable(joined) || followers.has(joinedTaskId)
     },
-  })
+  }
 }
 
 /** Returns the task as the allocator would pass it on, reusing its predecessor's addresses. */

@@ -12,6 +12,10 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { ReplacementRun } from '../drain/dry-run.ts'
 import { type Displacement, displace, placeReplacements } from '../drain/replacements.ts'
 import { assumingLost, quorumProblem } from '../failover/readiness.ts'
+import { PlanDraft } from '../orchestrator/draft.ts'
+import type { ReconcileInput, ReconcilePlan } from '../orchestrator/plan.ts'
+import { restartSlot } from '../orchestrator/restart.ts'
+import { slotsOf } from '../orchestrator/slots.ts'
 import type { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { type LossObstacle, obstacleOf, OBSTACLES } from './obstacles.ts'
 import { placeAll } from '../scheduler/place-all.ts'
@@ -41,7 +45,7 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
   // The delays that wait for a node to return have all passed.
   return assumingLost(planner, node.id, 0, tx => {
     const run = { tx, node, nowMs, addresses, view: planner.view, followers: new Map() }
-    const displaced = displace(run, tasks)
+    const displaced = displace(run, tasks, replacingSlotsOn(node))
     const restore = remember(run, displaced)
     const evicted = new Map<string, readonly Task[]>()
     const placed = placeReplacements(run, displaced, evicted)
@@ -65,6 +69,19 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
     for (const task of victims) run.view.putTask(task)
     return stranded
   })
+}
+
+/** Plans only the node's slots, because a large service has tasks on every node that is checked. */
+function replacingSlotsOn({ id }: Node): (input: ReconcileInput) => ReconcilePlan {
+  return input => {
+    const lost = new Set(input.tasks.filter(task => task.nodeId === id).map(task => task.slot))
+    const draft = new PlanDraft({
+      ...input,
+      tasks: input.tasks.filter(({ slot }) => lost.has(slot)),
+    })
+    for (const slot of slotsOf(draft, false)) restartSlot(draft, slot, false)
+    return draft.plan()
+  }
 }
 
 function isReplica(tx: ReadTx, { serviceId }: Task): boolean {

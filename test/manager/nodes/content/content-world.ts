@@ -169,7 +169,7 @@ export async function contentWorld(t: Test, logFormat: number = LOG_FORMAT) {
         for (const id of ids)
           tx.update('node', { ...tx.resolve('node', id), status: make(v1.NodeStatus, { state }) })
       }),
-    startLoop: (current = async (): Promise<void> => undefined): void => {
+    startLoop: (current = async (): Promise<void> => undefined): ContentKeeper => {
       const loop = new ContentKeeper({
         ...loopDeps({ ...deps, isReachable: async () => true }),
         openStream,
@@ -177,6 +177,7 @@ export async function contentWorld(t: Test, logFormat: number = LOG_FORMAT) {
       })
       loop.start()
       t.teardown(() => loop.stop())
+      return loop
     },
   }
 }

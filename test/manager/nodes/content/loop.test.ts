@@ -72,9 +72,10 @@ t.test('reports a lasting shortage with its cause, until it is repaired', async 
   node('m1').images.add('sha256:new')
   node('n2').isFull = node('n3').isFull = true
   await store.update(tx => tx.create('service', service(running('sha256:new'))))
-  startLoop()
+  const loop = startLoop()
   await advance(25_000)
   t.equal(problem(), '')
+  t.same(loop.onlyCopies(), new Map([['m1', new Map([['s', 'image app:1']])]]))
   await advance(20_000)
   t.match(problem(), /^only node m1 has image app:1: failed to copy to node n.: no space left$/)
   const { version } = store.captureSnapshot()
@@ -83,6 +84,7 @@ t.test('reports a lasting shortage with its cause, until it is repaired', async 
   node('n3').isFull = false
   await advance(11 * MINUTE_MS)
   t.same([problem(), await holders('sha256:new')], ['', ['m1', 'n3']])
+  t.equal(loop.onlyCopies().size, 0)
   await setState(['m1', 'n3'], NodeState.DOWN)
   await advance(35_000)
   t.equal(problem(), 'no ready node has image app:1')
