@@ -175,6 +175,7 @@ export class Agent {
       // Reconnect urgently if any task depends on the volume lease. In a large cluster, the lease
       // could expire before all nodes have reconnected.
       isUrgent: () => this.#worker.tasks().some(task => this.#worker.fencer.isLeased(task)),
+      load: isNewSession => usage?.load.take(isNewSession),
       assignments: assignments => this.#assignments(assignments),
       acknowledged: tablesVersion => this.#worker.acknowledged(tablesVersion),
       quorumConfirmed: () => this.#worker.fencer.quorumConfirmed(),

@@ -34,7 +34,7 @@ export interface AgentSessionDeps extends DetourDeps {
    */
   isUrgent(): boolean
   /** Returns the node's load if the leader needs a new report. */
-  load?(): LoadReport | undefined
+  load?(isNewSession: boolean): LoadReport | undefined
   /** Called when the session has opened. `send` can be used until the session closes. */
   opened(send: (message: AgentMessage) => void): void
   /**

@@ -312,7 +312,7 @@ export class AgentSession {
     this.#isAcknowledged = false
     this.#neededNoAck = needsNoAck
     if (!needsNoAck) this.#detours.start(HEARTBEAT_DETOUR * this.#heartbeatMs, this.#sessionId)
-    const load = this.#deps.load?.() ?? null
+    const load = this.#deps.load?.(this.#sequence === 1) ?? null
     this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck, load } })
   }
 

@@ -8,6 +8,8 @@ export interface UsageReading {
   readonly cpuSeconds: number
   /** Memory currently in use. */
   readonly memoryBytes: number
+  /** The part of `memoryBytes` that the kernel cannot reclaim by dropping caches. */
+  readonly residentBytes: number
   readonly receivedBytes: number
   readonly sentBytes: number
   /**
@@ -81,9 +83,11 @@ export function hostMeter(files: KernelFiles, device: () => string): Meter {
     const busy = [0, 1, 2, 5, 6].reduce((sum, at) => sum + Number(times[at] ?? NaN), 0)
     const memory = files.read('/proc/meminfo') ?? ''
     const name = device()
+    const memoryBytes = 1_024 * (field(memory, 'MemTotal:') - field(memory, 'MemAvailable:'))
     return {
       cpuSeconds: busy / TICKS_PER_SECOND,
-      memoryBytes: 1_024 * (field(memory, 'MemTotal:') - field(memory, 'MemAvailable:')),
+      memoryBytes,
+      residentBytes: memoryBytes,
       ...trafficOf(name === '' ? undefined : files.read('/proc/self/net/dev'), name),
     }
   }
@@ -99,7 +103,7 @@ interface Groups {
   readonly cpuacct?: string
   readonly memory?: string
 }
-type Used = Pick<UsageReading, 'cpuSeconds' | 'memoryBytes'>
+type Used = Pick<UsageReading, 'cpuSeconds' | 'memoryBytes' | 'residentBytes'>
 
 /**
  * Parses /proc/PID/cgroup. Paths are truncated after the container ID, because the process may be
@@ -122,17 +126,13 @@ function groupsOf(text: string, containerId: string): Groups {
 
 function unified(files: KernelFiles, group: string): () => Used | undefined {
   const dir = `${CGROUPS}${group}`
-  const memoryBytes = whileRunning(() =>
-    withoutCache(
-      files.read(`${dir}/memory.current`),
-      files.read(`${dir}/memory.stat`),
-      'inactive_file',
-    ),
+  const memoryUsed = whileRunning(() =>
+    withoutCache(files.read(`${dir}/memory.current`), files.read(`${dir}/memory.stat`), ''),
   )
   return () => {
     const cpu = files.read(`${dir}/cpu.stat`)
     if (cpu === undefined) return undefined
-    return { cpuSeconds: field(cpu, 'usage_usec') / 1e6, memoryBytes: memoryBytes(cpu) }
+    return { cpuSeconds: field(cpu, 'usage_usec') / 1e6, ...memoryUsed(cpu) }
   }
 }
 
@@ -145,18 +145,16 @@ function separate(
     `${CGROUPS}/cpuacct${cpuacct}/cpuacct.usage`,
     `${CGROUPS}/memory${memory}`,
   ]
-  const memoryBytes = whileRunning(() =>
+  const memoryUsed = whileRunning(() =>
     withoutCache(
       files.read(`${dir}/memory.usage_in_bytes`),
       files.read(`${dir}/memory.stat`),
-      'total_inactive_file',
+      'total_',
     ),
   )
   return () => {
     const cpu = files.read(cpuFile)
-    return cpu === undefined
-      ? undefined
-      : { cpuSeconds: Number(cpu) / 1e9, memoryBytes: memoryBytes(cpu) }
+    return cpu === undefined ? undefined : { cpuSeconds: Number(cpu) / 1e9, ...memoryUsed(cpu) }
   }
 }
 
@@ -176,9 +174,15 @@ function whileRunning<T>(read: () => T): (cpu: string | number) => T {
   }
 }
 
-/** Subtracts the inactive page cache from memory usage, as `docker stats` does. */
-function withoutCache(usage = 'NaN', stat = '', cache: string): number {
-  return Number(usage) - field(stat, cache)
+/**
+ * Subtracts the inactive page cache from memory usage, as `docker stats` does, and all other
+ * reclaimable memory for `residentBytes`.
+ * @param prefix the prefix of the fields in `stat` that include child cgroups
+ */
+function withoutCache(usage = 'NaN', stat = '', prefix: string): Omit<Used, 'cpuSeconds'> {
+  const memoryBytes = Number(usage) - field(stat, `${prefix}inactive_file`)
+  const cached = (field(stat, `${prefix}active_file`) || 0) + (field(stat, 'slab_reclaimable') || 0)
+  return { memoryBytes, residentBytes: memoryBytes - cached }
 }
 
 /** Returns the number that follows `name` at the start of a line. */

@@ -15,7 +15,14 @@ import type { DiskSpace } from '../disk/watermarks.ts'
 import { ConnectionCounter } from './connections.ts'
 import { UsageTimeSeries, MAX_SAMPLES, SampleTimestamps, SAMPLE_MS } from './time-series.ts'
 import { RemovedTasks, type SlotUsage, sumBySlot } from './slots.ts'
-import { type Meter, containerMeter, hasOwnNetwork, hostMeter } from './meters.ts'
+import { LoadTracker } from './load.ts'
+import {
+  type Meter,
+  type UsageReading,
+  containerMeter,
+  hasOwnNetwork,
+  hostMeter,
+} from './meters.ts'
 
 /** Maximum number of containers to measure. This limits the samples to 12 MB. */
 const MAX_TASKS = 1_000
@@ -42,6 +49,7 @@ interface Measured extends SlotUsage {
 }
 
 export class UsageRecorder {
+  readonly load: LoadTracker
   readonly #deps: UsageDeps
   readonly #timestamps = new SampleTimestamps()
   readonly #node: Measured
@@ -50,6 +58,8 @@ export class UsageRecorder {
 
   constructor(deps: UsageDeps) {
     this.#deps = deps
+    const kernelId = deps.files.read('/proc/sys/kernel/random/boot_id')?.trim() ?? ''
+    this.load = new LoadTracker(deps.clock, kernelId)
     this.#node = {
       serviceId: '',
       slot: 0,
@@ -64,13 +74,15 @@ export class UsageRecorder {
     const { clock, tasks } = this.#deps
     const pace = new TimeSlicer(clock)
     const index = this.#timestamps.add(clock.monotonic())
-    const measure = ({ meter, course, connections }: Measured): void => {
+    const measure = ({ meter, course, connections }: Measured): UsageReading | undefined => {
       const reading = meter?.()
       course.set(index, clock.monotonic(), reading)
       // If there was no traffic, the container cannot have accepted a connection.
       if (reading?.hasTraffic !== false) connections?.sample()
+      return reading
     }
-    measure(this.#node)
+    const host = measure(this.#node)
+    const readings = new Map<string, UsageReading>()
     const present = tasks().slice(0, MAX_TASKS)
     const ids = new Set(present.map(({ id }) => id))
     for (const [id, measured] of this.#tasks) {
@@ -81,9 +93,11 @@ export class UsageRecorder {
     this.#removed.advance(index, clock.monotonic())
     for (const task of present) {
       const measured = this.#measured(task)
-      if (measured) measure(measured)
+      const reading = measured && measure(measured)
+      if (reading) readings.set(task.id, reading)
       if (pace.isDue()) await pace.pause()
     }
+    this.load.add(host, readings)
   }
 
   query({ taskIds, node, serviceId, spanMs, stepMs }: UsageQuestion): UsageAnswer {

@@ -34,6 +34,12 @@ export interface NodeLoad {
   readonly outside: Amount
   readonly tasks: ReadonlyMap<string, TaskLoad>
   readonly kernelId: string
+  readonly sessionId: string
+}
+
+interface Session {
+  readonly id: string
+  readonly nodeId: string
 }
 
 export interface LoadSnapshot {
@@ -60,7 +66,7 @@ export class LoadReports {
    * Replaces a node's report. Tasks that are not running on that node are ignored, and no amount
    * can exceed the node's capacity.
    */
-  record(tx: ReadTx, nodeId: string, report: LoadReport): void {
+  record(tx: ReadTx, { id: sessionId, nodeId }: Session, report: LoadReport): void {
     this.#discard(nodeId)
     if (!report.outside) return
     const capacity = tx.get('node', nodeId)?.description?.resources ?? NO_RESOURCES
@@ -75,12 +81,13 @@ export class LoadReports {
       if (!isWorse && tx.get('service', serviceId)) this.#history.set(serviceId, load)
     }
     const kernelId = report.kernelId.length > KERNEL_ID_MAX ? '' : report.kernelId
-    this.#nodes.set(nodeId, { outside: amountOf(report.outside, capacity), tasks, kernelId })
+    const outside = amountOf(report.outside, capacity)
+    this.#nodes.set(nodeId, { outside, tasks, kernelId, sessionId })
   }
 
-  /** Lets the node's report expire, unless the node sends another one. */
-  disconnected(nodeId: string): void {
-    if (!this.#nodes.has(nodeId) || this.#expiries.has(nodeId)) return
+  /** Lets the session's report expire, unless the node sends another one. */
+  disconnected({ id, nodeId }: Session): void {
+    if (this.#nodes.get(nodeId)?.sessionId !== id || this.#expiries.has(nodeId)) return
     const cancel = this.#clock.after(REPORT_EXPIRY_MS, () => this.#discard(nodeId))
     this.#expiries.set(nodeId, cancel)
   }

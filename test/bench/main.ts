@@ -20,6 +20,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   lists: async () => (await import('./lists.ts')).listsBenchmark,
   logs: async () => (await import('./logs.ts')).logsBenchmark,
   network: async () => (await import('./network.ts')).networkBenchmark,
+  placement: async () => (await import('./placement.ts')).placementBenchmark,
   'project-files': async () => (await import('./project-files.ts')).projectFilesBenchmark,
   raft: async () => (await import('./raft.ts')).raftBenchmark,
   rest: async () => (await import('./rest.ts')).restBenchmark,
@@ -39,9 +40,10 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
 const IN_PROCESS = new Set(['scheduler'])
 /**
  * Per-benchmark overrides for the number of rounds. Failover times vary too much for a median of
- * three rounds, and a single round of the fleet benchmark takes 25 minutes.
+ * three rounds, and a single round of the fleet benchmark takes 25 minutes. A round of the
+ * placement benchmark is one seed.
  */
-const ROUNDS: Readonly<Record<string, number>> = { failover: 10, fleet: 1 }
+const ROUNDS: Readonly<Record<string, number>> = { failover: 10, fleet: 1, placement: 20 }
 const LAUNCHED = 'SKEIN_BENCH_LAUNCHED'
 
 const { values, positionals } = parseArgs({

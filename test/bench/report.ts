@@ -18,6 +18,7 @@ const DIGITS = {
   tasks: 0,
   '%': 2,
   '×': 1,
+  '× mean': 2,
 } as const
 
 export type Base = 'peer' | 'reference work' | 'idle Node' | 'election timeout'

@@ -51,7 +51,15 @@ const BYTES: PerUnit = { kB: 1e3, MB: 1e6, MiB: MIB }
  * Units that do not depend on the machine's speed. `×` is included because it is a ratio between
  * measurements from the same run.
  */
-const COUNTS: readonly Row['unit'][] = ['elections', 'times', 'nodes', 'tasks', 'syncs', '×']
+const COUNTS: readonly Row['unit'][] = [
+  'elections',
+  'times',
+  'nodes',
+  'tasks',
+  'syncs',
+  '×',
+  '× mean',
+]
 
 /**
  * Returns a target for a measurement where lower is better.

@@ -38,12 +38,15 @@ export interface Traits {
   readonly clocksTick: boolean
   /** If true, all service specs are large (see sizes.ts). */
   readonly isHeavy: boolean
+  /** If true, the agents report their usage (see usage.ts). */
+  readonly isMeasured?: boolean
 }
 
 export interface WorldOptions {
   readonly seed: number
   /**
-   * Optional features of the simulation run. By default, each one is enabled for every tenth seed.
+   * Optional features of the simulation run. By default, each one is enabled for every tenth seed,
+   * and usage is measured for even seeds.
    */
   readonly traits?: Traits
   /** Called with a human-readable line for every event. */
@@ -79,7 +82,11 @@ export class World {
   constructor(options: WorldOptions) {
     const { seed } = options
     this.seed = seed
-    this.traits = options.traits ?? { clocksTick: seed % 10 === 8, isHeavy: seed % 10 === 3 }
+    this.traits = options.traits ?? {
+      clocksTick: seed % 10 === 8,
+      isHeavy: seed % 10 === 3,
+      isMeasured: seed % 2 === 0,
+    }
     this.#trace = options.trace
     this.random = seededRandom(seed)
     const { random, timeline } = this
@@ -126,6 +133,8 @@ export class World {
     this.#hostDeps = {
       timeline,
       clocksTick: this.traits.clocksTick,
+      // In every other measured run, the last host acts like a node of an older release.
+      isMeasured: number => !!this.traits.isMeasured && (seed % 4 === 0 || number !== HOSTS),
       random,
       network: this.network,
       log,

@@ -25,6 +25,7 @@ import { SimNetworks } from './networks.ts'
 import { SimProber } from './prober.ts'
 import { SimProxy, SimProxyDriver } from './proxy.ts'
 import { Life, ticking, type Timeline } from './time.ts'
+import { simulatedUsage } from './usage.ts'
 
 const NO_DISK: ManagerDisk = {
   logBytes: 0,
@@ -44,6 +45,7 @@ export interface HostDeps {
   readonly timeline: Timeline
   /** If true, time advances between consecutive clock readings (see ticking()). */
   readonly clocksTick: boolean
+  isMeasured(hostNumber: number): boolean
   readonly random: Random
   readonly network: Network
   readonly log: Log
@@ -231,6 +233,7 @@ export class Host {
         hosts: () => this.#deps.hosts(),
         state: () => networks.state,
       }),
+      ...(this.#deps.isMeasured(this.number) && { measure: simulatedUsage(this, timeline) }),
       nodeId: this.id,
       stateDir: 'agent',
       managers: this.#deps.managerAddresses,

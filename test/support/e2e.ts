@@ -85,6 +85,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'logs-updates': '10.80.245',
   autoscale: '10.80.246',
   'autoscale-cycle': '10.80.247',
+  placement: '10.80.113',
   'sick-node': '10.80.231',
 }
 

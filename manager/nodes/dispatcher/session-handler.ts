@@ -221,8 +221,8 @@ export class SessionHandler {
     }
   }
 
-  #recordLoad({ nodeId }: DispatcherSession, report: LoadReport): void {
-    this.#deps.store.view(tx => tx.loads?.record(tx, nodeId, report))
+  #recordLoad(session: DispatcherSession, report: LoadReport): void {
+    this.#deps.store.view(tx => tx.loads?.record(tx, session, report))
   }
 
   /** A leader that is cut off keeps acknowledging ordinary heartbeats until it steps down. */
@@ -280,8 +280,8 @@ export class SessionHandler {
   }
 
   #ended(session: DispatcherSession, error: StatusError | undefined): void {
+    this.#deps.store.view(tx => tx.loads?.disconnected(session))
     if (!this.#roster.unregister(session, error)) return
-    this.#deps.store.view(tx => tx.loads?.disconnected(session.nodeId))
     this.#rendezvous.fail(
       new StatusError('Unavailable', `the connection to node ${session.nodeId} was lost`),
       session.nodeId,

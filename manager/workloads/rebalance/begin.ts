@@ -3,9 +3,10 @@ import { isMoving } from '../../../services/model/task-shutdown.ts'
 import { taskName } from '../../../services/model/task.ts'
 import { isStopped } from '../orchestrator/slots.ts'
 import { ClusterView } from '../scheduler/cluster-view.ts'
+import { Estimates } from '../scheduler/estimates.ts'
 import { explainOn } from '../scheduler/explain.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { type BalancePlan, planBalance } from './plan.ts'
+import { type BalanceInput, type BalancePlan, planBalance } from './plan.ts'
 
 /** Maximum number of task moves in a rebalancing plan that is shown to the user. */
 const PLAN_MAX = 100
@@ -19,6 +20,7 @@ export interface RebalanceOptions {
    */
   readonly maxMoves: number
   readonly nowMs: number
+  readonly allows?: BalanceInput['allows']
 }
 
 /**
@@ -50,14 +52,21 @@ export function beginMoves(tx: Tx, options: RebalanceOptions): RebalanceResponse
 
 const NOTHING: BalancePlan = { moves: [], staying: [] }
 
-function plan(tx: ReadTx, { services, nowMs }: RebalanceOptions, limit: number): BalancePlan {
+function plan(
+  tx: ReadTx,
+  { services, nowMs, allows }: RebalanceOptions,
+  limit: number,
+): BalancePlan {
   const view = ClusterView.of(tx)
+  const reports = tx.loads?.snapshot()
   return planBalance({
     nodes: tx.list('node'),
     services,
     tasks: tx.list('task'),
     limit,
     nowMs,
+    estimates: reports && new Estimates(reports),
+    allows,
     fits: (task, nodeId) => {
       const probe = { ...task, id: `move/${task.id}`, nodeId }
       return explainOn(probe, view).nodes.some(verdict => verdict.fits)

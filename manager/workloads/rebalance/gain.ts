@@ -1,5 +1,5 @@
 import { addTo } from '../../../runtime/collections.ts'
-import type { Node, Service, Task, TaskSpec } from '../../../proto/index.ts'
+import type { Node, Service, Task } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { labelValue } from '../../../services/constraint/match.ts'
 import { parseLabelDescriptor } from '../../../services/constraint/parse.ts'
@@ -7,7 +7,9 @@ import { isMoving } from '../../../services/model/task-shutdown.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isActive } from '../../../services/model/task.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
-import { fullness } from '../scheduler/fullness.ts'
+import type { Amount } from '../../state/load-reports.ts'
+import { type Estimates, NOTHING } from '../scheduler/estimates.ts'
+import { fullness, TASK_CPUS, TASK_MEMORY } from '../scheduler/fullness.ts'
 
 /**
  * A task is only moved if the service's task counts in two placement groups (such as zones) or on
@@ -19,6 +21,11 @@ export const SKEW_MIN = 2
  * node's by at least this relative amount, and is still lower after the move.
  */
 export const CROWD_SHARE = 0.2
+/**
+ * A move that only the measurements call for must lower the fuller node's utilization by this share
+ * of a node, and leave the target this far below the source's present utilization.
+ */
+export const USAGE_GAIN_MIN = 0.05
 /** Tolerance for rounding errors when comparing utilization. */
 const ROUNDING = 1e-9
 
@@ -35,6 +42,8 @@ export interface MoveGain {
    */
   readonly difference: number
   readonly reason: string
+  /** Whether reservations and task counts alone would not justify the move. */
+  readonly isByUsage?: boolean
 }
 
 export function isBetter(a: MoveGain, b: MoveGain): boolean {
@@ -53,13 +62,15 @@ interface Load {
   readonly cpus: number
   /** Reserved memory, in bytes. */
   readonly memory: number
+  /** The tasks' usage beyond their reservations. */
+  readonly excess: Amount
 }
 
-const NO_LOAD: Load = { tasks: 0, cpus: 0, memory: 0 }
+const NO_LOAD: Load = { tasks: 0, cpus: 0, memory: 0, excess: NOTHING }
 
 /**
- * Tracks the tasks and reservations on each node. A task that is being moved is counted on its
- * target node.
+ * Tracks the tasks, reservations and usage on each node. A task that is being moved is counted on
+ * its target node.
  */
 export class NodeLoads {
   readonly #loads = new Map<string, Load>()
@@ -71,8 +82,15 @@ export class NodeLoads {
   readonly #tasks = new Map<string, Task[]>()
   readonly #byId: ReadonlyMap<string, Service>
   readonly #nodes: ReadonlyMap<string, Node>
+  readonly estimates: Estimates | undefined
 
-  constructor(nodes: readonly Node[], services: readonly Service[], tasks: readonly Task[]) {
+  constructor(
+    nodes: readonly Node[],
+    services: readonly Service[],
+    tasks: readonly Task[],
+    estimates?: Estimates,
+  ) {
+    this.estimates = estimates
     this.#nodes = new Map(nodes.map(node => [node.id, node]))
     this.#byId = new Map(services.map(service => [service.id, service]))
     for (const task of tasks) {
@@ -92,14 +110,31 @@ export class NodeLoads {
   }
 
   /**
-   * Returns the node's utilization, as the scheduler computes it. If `more` is given, one extra
-   * task with that spec is included.
+   * Returns the node's utilization, as the scheduler computes it.
+   * @param change a task to add (1) or remove (-1) first
    */
-  fullness(nodeId: string, more?: TaskSpec | null): number {
+  fullness(nodeId: string, ...change: Change): number {
+    if (!this.estimates) return this.nominalFullness(nodeId, ...change)
+    const { cpus, memory, excess } = this.#changed(nodeId, change)
+    const outside = this.estimates.outside(nodeId)
+    const usedMemory = memory + excess.memory + outside.memory
+    return this.#share(nodeId, cpus + excess.cpus + outside.cpus, usedMemory)
+  }
+
+  /** Like `fullness`, but without measurements. */
+  nominalFullness(nodeId: string, ...change: Change): number {
+    const { tasks, cpus, memory } = this.#changed(nodeId, change)
+    return this.#share(nodeId, cpus + tasks * TASK_CPUS, memory + tasks * TASK_MEMORY)
+  }
+
+  #share(nodeId: string, cpus: number, memory: number): number {
     const has = this.#nodes.get(nodeId)?.description?.resources
-    const { tasks, cpus, memory } = more ? plus(this.#load(nodeId), more, 1) : this.#load(nodeId)
-    const [hasCpus, hasMemory] = [has?.nanoCpus ?? 0, has?.memoryBytes ?? 0]
-    return fullness(tasks, hasCpus, hasCpus - cpus, hasMemory, hasMemory - memory)
+    return fullness(has?.nanoCpus ?? 0, cpus, has?.memoryBytes ?? 0, memory)
+  }
+
+  #changed(nodeId: string, [task, count = 1]: Change): Load {
+    const load = this.#load(nodeId)
+    return task ? plus(load, task, count, this.estimates?.excess(task) ?? NOTHING) : load
   }
 
   #load(nodeId: string): Load {
@@ -116,7 +151,7 @@ export class NodeLoads {
   }
 
   add(task: Task, nodeId: string, count: number): void {
-    this.#loads.set(nodeId, plus(this.#load(nodeId), task.spec, count))
+    this.#loads.set(nodeId, this.#changed(nodeId, [task, count]))
     const service = this.#byId.get(task.serviceId)
     const node = this.#nodes.get(nodeId)
     if (!service || !node) return
@@ -126,12 +161,20 @@ export class NodeLoads {
   }
 }
 
-function plus({ tasks, cpus, memory }: Load, spec: TaskSpec | null, count: number): Load {
-  const { nanoCpus, memoryBytes } = demandOf(spec)
+type Change = readonly [task?: Task, count?: number]
+
+function plus(
+  { tasks, cpus, memory, excess }: Load,
+  task: Task,
+  count: number,
+  more: Amount,
+): Load {
+  const { nanoCpus, memoryBytes } = demandOf(task.spec)
   return {
     tasks: tasks + count,
     cpus: cpus + count * nanoCpus,
     memory: memory + count * memoryBytes,
+    excess: { cpus: excess.cpus + count * more.cpus, memory: excess.memory + count * more.memory },
   }
 }
 
@@ -162,8 +205,7 @@ function levelsOf({ spec }: Service, node: Node): readonly Level[] {
 export function gainOf(
   counts: NodeLoads,
   service: Service,
-  from: Node,
-  to: Node,
+  { task, from, to }: { readonly task: Task; readonly from: Node; readonly to: Node },
 ): MoveGain | undefined {
   const name = nameOf(service)
   const theirs = levelsOf(service, to)
@@ -178,27 +220,37 @@ export function gainOf(
     }
     if (difference < 1) return undefined
   }
-  return crowdGain(counts, service, from, to)
+  return crowdGain(counts, task, from, to)
 }
 
-function crowdGain(
-  counts: NodeLoads,
-  { spec }: Service,
-  from: Node,
-  to: Node,
-): MoveGain | undefined {
+function crowdGain(counts: NodeLoads, task: Task, from: Node, to: Node): MoveGain | undefined {
   const [full, other] = [counts.fullness(from.id), counts.fullness(to.id)]
-  const difference = full - other
-  if (difference < full * CROWD_SHARE - ROUNDING) return undefined
-  if (counts.fullness(to.id, spec?.task) > full - ROUNDING) return undefined
+  const filled = counts.fullness(to.id, task)
+  if (!isCrowded(full, other, filled)) return undefined
+  const isByUsage = !isCrowded(
+    counts.nominalFullness(from.id),
+    counts.nominalFullness(to.id),
+    counts.nominalFullness(to.id, task),
+  )
+  if (isByUsage) {
+    const { estimates } = counts
+    const isMeasured = estimates?.sampleOf(task)?.isWarmingUp === false && estimates.has(to.id)
+    const highest = Math.max(filled, counts.fullness(from.id, task, -1))
+    if (!isMeasured || full - highest < USAGE_GAIN_MIN) return undefined
+  }
   const [ours, theirs] = [from, to].map(node => nodeName(node))
   const [here, there] = [counts.total(from.id), counts.total(to.id)]
   const percent = (share: number): string => `${Math.round(share * 100)} %`
   const reason =
-    here > there
+    here > there && !isByUsage
       ? `${ours} has ${pluralize(here, 'task')} in total and ${theirs} has ${there}`
       : `${ours} is ${percent(full)} full and ${theirs} is ${percent(other)} full`
-  return { level: Infinity, difference, reason }
+  return { level: Infinity, difference: full - other, reason, isByUsage }
+}
+
+/** @param filled the target's utilization after the move */
+function isCrowded(source: number, target: number, filled: number): boolean {
+  return source - target >= source * CROWD_SHARE - ROUNDING && filled <= source - ROUNDING
 }
 
 /** Whether `task` is the replacement for the task that is being moved. */

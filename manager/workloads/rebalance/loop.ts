@@ -7,6 +7,7 @@ import { incrementCounter } from '../../metrics/instruments.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
 import { beginMoves } from './begin.ts'
+import { MoveDamper } from './damper.ts'
 import { hasNewState } from '../../state/task-status.ts'
 
 /** The cluster must be stable for this long before a task is moved. */
@@ -21,6 +22,7 @@ const DEBOUNCE_MS = 500
 export function rebalancer(deps: LoopDeps): LeaderLoop {
   const { store, clock, registry, log } = deps
   let changedAtMs = clock.now()
+  const damper = new MoveDamper(clock)
 
   const notice = (change: StoreChange): boolean => {
     const matters =
@@ -40,14 +42,21 @@ export function rebalancer(deps: LoopDeps): LeaderLoop {
     const id = store.view(tx => tx.list('cluster')[0]?.id ?? '')
     const begun = await writer.one({ kind: 'cluster', id }, tx =>
       isCalm(tx, clock.now())
-        ? beginMoves(tx, { services: automatic(tx), maxMoves: 0, nowMs: clock.now() })
+        ? beginMoves(tx, {
+            services: automatic(tx),
+            maxMoves: 0,
+            nowMs: clock.now(),
+            allows: (task, gain) => damper.allows(task, gain),
+          })
         : undefined,
     )
     const moves = begun?.moves ?? []
     for (const { name, reason } of moves)
       log.info('moving task to rebalance the cluster', { task: name, reason })
     incrementCounter(registry, 'skein_rebalance_moves_total', {}, moves.length)
-    return undefined
+    return damper.passed(
+      moves.flatMap(({ taskId }) => store.view(tx => tx.get('task', taskId)) ?? []),
+    )
   }
 
   return new Reconciler(deps, {

@@ -15,6 +15,7 @@ import { observedState, taskName } from '../../../services/model/task.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { isSpread, isMoveSource, immovableReason } from '../../../services/model/rebalance.ts'
+import type { Estimates } from '../scheduler/estimates.ts'
 import { NodeLoads, type MoveGain, gainOf, isBetter } from './gain.ts'
 
 /** Maximum number of target nodes to consider for a task. */
@@ -31,6 +32,10 @@ export interface BalanceInput {
   /** Maximum number of moves to plan. */
   readonly limit: number
   readonly nowMs: number
+  /** Undefined while no node reports its usage. */
+  readonly estimates?: Estimates | undefined
+  /** Whether to consider a move. By default, all moves are considered. */
+  readonly allows?: ((task: Task, gain: MoveGain) => boolean) | undefined
   /** Whether the scheduler would accept this node for the task. */
   fits(task: Task, nodeId: string): boolean
   /** Records that the task is on the given node for the rest of the plan. */
@@ -56,7 +61,7 @@ interface Candidate {
  */
 export function planBalance(input: BalanceInput): BalancePlan {
   const services = input.services.filter(isSpread)
-  const counts = new NodeLoads(input.nodes, services, input.tasks)
+  const counts = new NodeLoads(input.nodes, services, input.tasks, input.estimates)
   const settled = new Set<string>()
   const moves: PlannedMove[] = []
   let staying: readonly StayingTask[] = []
@@ -113,7 +118,7 @@ function stay({ task, from }: Candidate, reason: string): StayingTask {
  * represents all of the service's tasks on that node.
  */
 function candidatesOf(
-  { nodes, nowMs }: BalanceInput,
+  { nodes, nowMs, allows }: BalanceInput,
   counts: NodeLoads,
   service: Service,
   emptiest: readonly Node[],
@@ -128,8 +133,8 @@ function candidatesOf(
     targets ??= emptiest.filter(node => nodeMatches(service, node)).slice(0, TARGETS_MAX)
     for (const to of targets) {
       if (to.id === from.id || wasGivenUp(task, to.id, nowMs)) continue
-      const gain = gainOf(counts, service, from, to)
-      if (gain) found.push({ task, from, to, gain })
+      const gain = gainOf(counts, service, { task, from, to })
+      if (gain && (allows?.(task, gain) ?? true)) found.push({ task, from, to, gain })
     }
   }
   return found.sort((a, b) => Number(isBetter(b.gain, a.gain)) - Number(isBetter(a.gain, b.gain)))

@@ -20,6 +20,7 @@ import { SchedulerNodeInfo, PlacedTask, type TaskPlacement } from './node-info.t
 import { NodeLog } from './node-log.ts'
 import { ServiceLists } from './service-lists.ts'
 import { Rankings } from './rankings.ts'
+import { UsageLedger } from './usage-ledger.ts'
 import { Capacities } from './capacities.ts'
 import { isBoundTo } from '../../state/name-binding.ts'
 import { HeldPlaces } from '../priority/held-places.ts'
@@ -43,7 +44,8 @@ export class ClusterView {
   /** The services that have kept anonymous volumes, by ID. */
   readonly volumeKeepers = new Map<string, Service>()
   readonly #log = new NodeLog(this.nodes)
-  readonly rankings = new Rankings(this.nodes, this.#log)
+  readonly usage = new UsageLedger(this.nodes, info => this.#touched(info))
+  readonly rankings = new Rankings(this.nodes, this.#log, () => this.usage.refresh())
   readonly #services = new ServiceLists()
   readonly #servicesByName = new Map<string, Service>()
   readonly #roles = new Map<string, Role>()
@@ -64,6 +66,7 @@ export class ClusterView {
   reset(tx: ReadTx): void {
     this.nodes.clear()
     this.rankings.clear()
+    this.usage.reset(tx.loads)
     this.#services.clear()
     this.#servicesByName.clear()
     this.#roles.clear()
@@ -155,6 +158,8 @@ export class ClusterView {
     info.activeTotal += wasActive ? -1 : 1
     if (wasActive) this.#services.remove(occupant)
     else this.#services.add(occupant)
+    if (wasActive) this.usage.remove(occupant)
+    else this.usage.add(occupant)
     this.#touched(info)
   }
 
@@ -292,6 +297,7 @@ export class ClusterView {
         this.#capacities,
       )
       this.nodes.set(id, made)
+      this.usage.open(made)
       this.#touched(made)
       if (this.#strays.size === 0) return
       const strays = this.#strays.get(id) ?? []
@@ -309,6 +315,7 @@ export class ClusterView {
     info.isRemoved = true
     for (let each = info.occupants.at(-1); each; each = info.occupants.at(-1)) {
       this.#services.remove(each)
+      this.usage.remove(each)
       info.remove(each)
       // The store will reject placements on a removed node.
       if (each.placement) each.placement = undefined
@@ -326,12 +333,16 @@ export class ClusterView {
 
   #enter(occupant: PlacedTask, info: SchedulerNodeInfo): void {
     info.put(occupant)
-    if (isActive(occupant.task)) this.#services.add(occupant)
+    if (isActive(occupant.task)) {
+      this.#services.add(occupant)
+      this.usage.add(occupant)
+    }
     this.#touched(info)
   }
 
   #exit(occupant: PlacedTask, info: SchedulerNodeInfo): void {
     this.#services.remove(occupant)
+    this.usage.remove(occupant)
     info.remove(occupant)
     this.#touched(info)
   }

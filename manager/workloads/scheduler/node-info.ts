@@ -12,7 +12,8 @@ import { holdsResources, isActive, observedState, ownerId } from '../../../servi
 import { demandOf, heldBy } from '../../../services/resource/demand.ts'
 import { subtractGeneric } from '../../../services/resource/generic.ts'
 import { NO_RESOURCES } from '../../../services/resource/resource.ts'
-import { fullness } from './fullness.ts'
+import type { Amount } from '../../state/load-reports.ts'
+import { fullness, TASK_CPUS, TASK_MEMORY } from './fullness.ts'
 import { boundPorts } from './host-ports.ts'
 import { Capacities } from './capacities.ts'
 
@@ -30,6 +31,8 @@ export class SchedulerNodeInfo {
   freeGeneric: readonly GenericResource[] = []
   /** Number of tasks whose desired state is COMPLETE or an earlier state. */
   activeTotal = 0
+  /** Usage beyond the reservations (see UsageLedger). Undefined while no node reports usage. */
+  excess: Amount | undefined = undefined
   /**
    * A small integer that identifies the node within the cluster view. The view and the rankings use
    * it as an array index.
@@ -78,25 +81,25 @@ export class SchedulerNodeInfo {
 
   /** The reserved fraction of CPU or memory, whichever is higher. */
   get load(): number {
-    const hasCpus = this.#capacities.cpus[this.number] ?? 0
-    const hasMemory = this.#capacities.memory[this.number] ?? 0
-    const cpus = hasCpus > 0 ? (hasCpus - this.freeCpus) / hasCpus : 0
-    const memory = hasMemory > 0 ? (hasMemory - this.freeMemory) / hasMemory : 0
-    return cpus > memory ? cpus : memory
+    return this.#fullnessWith(0, 0)
   }
 
-  /**
-   * The node's utilization, including a small fixed amount per task. The spread strategy balances
-   * this value.
-   */
+  /** The node's utilization if each task uses its reservations and a small fixed amount. */
+  get nominalFullness(): number {
+    return this.#fullnessWith(this.activeTotal * TASK_CPUS, this.activeTotal * TASK_MEMORY)
+  }
+
+  /** The node's utilization, as measured if possible. The spread strategy balances this value. */
   get fullness(): number {
-    return fullness(
-      this.activeTotal,
-      this.#capacities.cpus[this.number] ?? 0,
-      this.freeCpus,
-      this.#capacities.memory[this.number] ?? 0,
-      this.freeMemory,
-    )
+    const { excess } = this
+    return excess ? this.#fullnessWith(excess.cpus, excess.memory) : this.nominalFullness
+  }
+
+  #fullnessWith(moreCpus: number, moreMemory: number): number {
+    const cpus = this.#capacities.cpus[this.number] ?? 0
+    const memory = this.#capacities.memory[this.number] ?? 0
+    const usedMemory = memory - this.freeMemory + moreMemory
+    return fullness(cpus, cpus - this.freeCpus + moreCpus, memory, usedMemory)
   }
 
   /** Unreserved CPU, in nano-CPUs. May be negative if the node's capacity was reduced. */

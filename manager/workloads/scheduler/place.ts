@@ -46,7 +46,9 @@ export function placeGroup(
   for (const [filter, nodes] of ranking.refused) options.refused?.(filter, nodes)
   options.feasible?.(ranking.root.size)
   const fits = (info: SchedulerNodeInfo): boolean => passes(filters, info, options)
-  choice.begin(model, view.nodesOf(model.serviceId), { nowMs: options.nowMs, fits })
+  const nodes = view.usage.vacate(tasks, view.nodesOf(model.serviceId))
+  ranking.follow()
+  choice.begin(model, nodes, { nowMs: options.nowMs, fits })
   const assigned: TaskPlacement[] = []
   try {
     for (const task of tasks) {

@@ -21,10 +21,13 @@ interface Ranked {
 export class Rankings {
   readonly #nodes: ReadonlyMap<string, SchedulerNodeInfo>
   readonly #log: NodeLog
+  readonly #refresh: () => void
   readonly #kept = new Map<string, Ranked>()
   #latest: Ranked | undefined
 
-  constructor(nodes: ReadonlyMap<string, SchedulerNodeInfo>, log: NodeLog) {
+  /** @param refresh brings the nodes' utilization up to date */
+  constructor(nodes: ReadonlyMap<string, SchedulerNodeInfo>, log: NodeLog, refresh: () => void) {
+    this.#refresh = refresh
     this.#nodes = nodes
     this.#log = log
   }
@@ -40,6 +43,7 @@ export class Rankings {
 
   /** Returns the up-to-date ranking for tasks with the same requirements as `task`. */
   of(task: Task): Ranked {
+    this.#refresh()
     const key = rankingKey(task)
     let ranked = this.#kept.get(key)
     // Rebuild the ranking if it has fallen too far behind the log of node changes. Rebuilding costs

@@ -6,6 +6,7 @@ import {
 } from '../../../proto/index.ts'
 import { parseLabelDescriptor } from '../../../services/constraint/parse.ts'
 import { ownerId } from '../../../services/model/task.ts'
+import type { Amount } from '../../state/load-reports.ts'
 import { Branch } from './branch.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { type Filter, passesAll } from './filters/filter.ts'
@@ -74,8 +75,12 @@ export function scoresOf(
   const compared = fork < 0 ? ours?.parts : ours?.parts.slice(0, volumes + 2 * (fork + 1))
   const at = compared?.findIndex((part, i) => part.value !== theirs?.parts[i]?.value) ?? -1
   const [own, next] = [ours?.parts[at], theirs?.parts[at]]
-  if (!own || !next) return { scores, decidedBy: '', isBest: first === home }
-  return { scores, decidedBy: own.name, isBest: own.value > next.value === own.moreWins }
+  const shown = scores.map(score => ({
+    ...score,
+    parts: [...score.parts, ...usageParts({ ...task, nodeId: home.node.id }, score.nodeId, view)],
+  }))
+  if (!own || !next) return { scores: shown, decidedBy: '', isBest: first === home }
+  return { scores: shown, decidedBy: own.name, isBest: own.value > next.value === own.moreWins }
 }
 
 const part = (name: string, value: number, more: Partial<ScorePart> = {}): ScorePart => ({
@@ -148,5 +153,25 @@ function loadParts(task: Task, info: SchedulerNodeInfo): readonly ScorePart[] {
     part('service tasks', info.activeOf(task.serviceId)),
     part('estimated utilization', info.fullness, { share: true }),
     part('total tasks', info.activeTotal),
+  ]
+}
+
+/**
+ * Returns the measurements behind a node's utilization. They are not criteria, and they name no
+ * other task.
+ */
+function usageParts(task: Task, nodeId: string, view: ClusterView): readonly ScorePart[] {
+  const { estimates } = view.usage
+  const has = view.nodes.get(nodeId)?.node.description?.resources
+  const shares = (amount: Amount | undefined, label: string): readonly ScorePart[] =>
+    amount && has?.memoryBytes && has.nanoCpus
+      ? [
+          part(`${label} memory`, amount.memory / has.memoryBytes, { share: true }),
+          part(`${label} CPU`, amount.cpus / has.nanoCpus, { share: true }),
+        ]
+      : []
+  return [
+    ...shares(estimates?.sampleOf(task), "this task's"),
+    ...shares(estimates?.measured(nodeId, task.id), 'other used'),
   ]
 }

@@ -49,6 +49,7 @@ export function runYear(seed: number, trace?: (line: string) => void): Promise<Y
   // The last digit of the seed selects special fault modes. 0 disables all of them.
   const world = new World({
     seed: seed * 10,
+    traits: { clocksTick: false, isHeavy: false },
     snapshotEntries: SNAPSHOT_ENTRIES,
     ...(trace && { trace }),
   })

@@ -22,7 +22,9 @@ export function companionNodes(task: Task, view: ClusterView, nowMs: number): re
   if (!isStandalone(task) || !hasData(task)) return []
   const project = projectOf(task)
   const clientNodeId = task.engine?.clientNodeId ?? ''
-  const hasCapacity = (nodeId: string): boolean => (view.nodes.get(nodeId)?.fullness ?? 1) < 1
+  // Measured usage is not considered, so that a brief peak cannot separate a project's data.
+  const hasCapacity = (nodeId: string): boolean =>
+    (view.nodes.get(nodeId)?.nominalFullness ?? 1) < 1
   if (project === undefined) {
     const hasNoReplica = (nodeId: string): boolean =>
       !view
