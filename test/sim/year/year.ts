@@ -46,7 +46,6 @@ export interface YearReport {
 
 /** @throws Error if an invariant is violated, a call fails or the cluster does not converge */
 export function runYear(seed: number, trace?: (line: string) => void): Promise<YearReport> {
-  // The last digit of the seed selects special fault modes. 0 disables all of them.
   const world = new World({
     seed: seed * 10,
     traits: { clocksTick: false, isHeavy: false },
