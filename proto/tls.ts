@@ -2,10 +2,27 @@
 // regardless of its address. Certificates are read for each new connection, so a renewal does not
 // require a new channel.
 import { ChannelCredentials } from '@grpc/grpc-js'
-import { createSecureContext, type PeerCertificate } from 'node:tls'
+import { getFips } from 'node:crypto'
+import {
+  type PeerCertificate,
+  type SecureContext,
+  type SecureContextOptions,
+  createSecureContext,
+} from 'node:tls'
 import { equal } from '../runtime/equal.ts'
 import { MANAGER_NAME, ROLE_UNIT } from './certificate.ts'
 import { LiveCredentials } from './grpc-internals/client-credentials.ts'
+
+/**
+ * The key exchange groups that clients offer. X25519 comes first, as in OpenSSL's own defaults. It
+ * is as strong as the P-256 keys that authenticate a connection, and twenty times as fast as P-384,
+ * which some hosts prefer. A manager still accepts only the groups that its host allows. FIPS mode
+ * keeps its own list, and so does OpenSSL 3.5, which starts with a post-quantum group.
+ */
+const KEY_EXCHANGE =
+  getFips() === 0 && /^3\.[0-4]\./.test(process.versions.openssl)
+    ? 'X25519:P-256:P-384:P-521'
+    : 'auto'
 
 /** A client's current certificate and trusted roots. */
 export interface ClientTrust {
@@ -38,12 +55,16 @@ export function clientCredentials(trust: () => ClientTrust): ChannelCredentials 
   })
 }
 
+/** Creates a TLS context for connections to managers. */
+export function clientContext(options: SecureContextOptions): SecureContext {
+  return createSecureContext({ ...options, minVersion: 'TLSv1.3', ecdhCurve: KEY_EXCHANGE })
+}
+
 function credentialsOf(trust: ClientTrust): ChannelCredentials {
-  const context = createSecureContext({
+  const context = clientContext({
     ca: [...trust.rootPems],
     cert: trust.certificatePem,
     key: trust.keyPem,
-    minVersion: 'TLSv1.3',
   })
   return ChannelCredentials.createFromSecureContext(context, {
     checkServerIdentity: (_name, certificate) => checkManager(certificate, trust.clusterId),
