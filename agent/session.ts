@@ -316,7 +316,8 @@ export class AgentSession {
     this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck, load } })
   }
 
-  #acknowledged({ sequence, heartbeatMs, tablesVersion, returnWithinMs }: HeartbeatAck): void {
+  #acknowledged(ack: HeartbeatAck): void {
+    const { sequence, heartbeatMs, tablesVersion, returnWithinMs, shiftMs } = ack
     this.#returnWithinMs = returnWithinMs || this.#returnWithinMs
     this.#deps.spares.sized(this.#returnWithinMs)
     this.#deps.acknowledged(tablesVersion)
@@ -327,6 +328,8 @@ export class AgentSession {
     if (heartbeatMs > 0 && heartbeatMs !== this.#heartbeatMs) {
       this.#heartbeatMs = Math.max(MIN_HEARTBEAT_MS, heartbeatMs)
       this.#scheduleHeartbeat()
+    } else if (shiftMs && this.#isAcknowledged) {
+      this.#scheduleHeartbeat(Math.max(0, this.#heartbeatDueMs + shiftMs - this.#lastReceivedMs))
     }
   }
 

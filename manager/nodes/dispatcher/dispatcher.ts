@@ -76,7 +76,9 @@ export class Dispatcher implements LeaderLoop {
     this.#cancelGauges = readGauges(registry, {
       skein_dispatcher_sessions: () => this.connected().length,
     })
-    const config = (): HealthConfig => store.view(healthConfig)
+    // Every heartbeat needs the settings, so they are kept until the store changes.
+    let known: HealthConfig | undefined
+    const config = (): HealthConfig => (known ??= store.view(healthConfig))
     const health = new HealthLoop(this.#deps, {
       config,
       contact: id => this.#roster.contact(id),
@@ -90,6 +92,7 @@ export class Dispatcher implements LeaderLoop {
       queue: new StatusQueue(this.#deps),
       managers: store.view(managerAddresses),
       unwatch: store.watch(batch => {
+        known = undefined
         if (batch.reset) this.#reset()
         store.view(tx => {
           for (const change of batch.changes) this.#notice(tx, change)
