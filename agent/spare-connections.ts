@@ -9,6 +9,11 @@ import type { Remotes } from './remotes.ts'
  * is the case in clusters of up to about 120 nodes.
  */
 const SHORT_RETURN_MS = 500
+/**
+ * Spare connections are spread over this time, so that their handshakes do not compete with those
+ * of nodes that are joining or looking for a new leader.
+ */
+const SPREAD_MS = 60_000
 /** Interval between checks that replace broken spare connections. */
 const CHECK_MS = 300_000
 
@@ -45,13 +50,11 @@ export class SpareConnections {
     if (!this.#isEnabled) this.managersChanged(returnWithinMs)
   }
 
-  /**
-   * Schedules connections to newly added managers at a random time within the reconnection window.
-   */
+  /** Schedules connections to newly added managers at a random time. */
   managersChanged(returnWithinMs: number): void {
     if (returnWithinMs < SHORT_RETURN_MS) return
     this.#isEnabled = true
-    this.#loop.triggerIn(Math.ceil(this.#deps.random.next() * returnWithinMs))
+    this.#loop.triggerIn(Math.ceil(this.#deps.random.next() * SPREAD_MS))
   }
 
   stop(): Promise<void> {

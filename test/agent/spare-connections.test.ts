@@ -32,29 +32,29 @@ t.test(
     const { spares, calledMs } = agentOn(clock)
     spares.managersChanged(0)
     spares.sized(400)
-    await advance(clock, 10_000)
+    await advance(clock, 60_000, 1_000)
     t.same(calledMs, [])
     for (const _ of [1, 2, 3]) {
       spares.sized(500)
-      await advance(clock, 1_000)
+      await advance(clock, 60_000, 1_000)
     }
     t.equal(calledMs.length, 1)
     spares.managersChanged(500)
-    await advance(clock, 1_000)
+    await advance(clock, 60_000, 1_000)
     t.equal(calledMs.length, 2)
     await advance(clock, 300_000, 10_000)
     t.equal(calledMs.length, 3, 'broken connections are replaced')
   },
 )
 
-t.test('agents spread their connections over the interval that the leader specifies', async t => {
+t.test('agents spread their connections over a minute', async t => {
   const clock = new SimClock()
   const agents = Array.from({ length: 200 }, (_, seed) => agentOn(clock, seed))
-  for (const { spares } of agents) spares.managersChanged(10_000)
-  await advance(clock, 10_000)
+  for (const { spares } of agents) spares.managersChanged(900)
+  await advance(clock, 60_000, 1_000)
   const times = agents.flatMap(({ calledMs }) => calledMs)
   t.equal(times.length, 200)
-  const early = times.filter(ms => ms < 5_000).length
+  const early = times.filter(ms => ms < 30_000).length
   t.ok(early > 70 && early < 130, `${early} agents connected in the first half`)
 })
 

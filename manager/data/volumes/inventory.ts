@@ -1,5 +1,6 @@
 import pLimit from 'p-limit'
 import { messageOf } from '../../../runtime/errors.ts'
+import { RateLimit } from '../../../runtime/rate-limit.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
@@ -17,6 +18,8 @@ const PERIOD_MS = 600_000
 const RETRY_MS = 30_000
 /** Maximum number of nodes to query concurrently. */
 const MAX_CONCURRENT_QUERIES = 8
+/** Keeps the listings from competing with many nodes that join or reconnect at the same time. */
+const LISTING_RATE = { times: 20, windowMs: 2_000, keys: 1 }
 
 /**
  * Lists the volumes in each node's engine when the node becomes ready and periodically after that,
@@ -26,6 +29,7 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random, log } = deps
   /** The time at which each node's volumes will next be listed, in Unix milliseconds. */
   const due = new Map<string, number>()
+  const listings = new RateLimit(clock, LISTING_RATE)
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
     if (kind !== 'node') return false
@@ -39,6 +43,8 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
     change: (tx, each) => addFound(tx, each, random),
   }
   const inventoryNode = async (writer: LoopWriter, nodeId: string): Promise<void> => {
+    if (listings.waitMs('') > 0) return
+    listings.count('')
     due.set(nodeId, clock.now() + PERIOD_MS)
     try {
       const pending = listEngineVolumes(deps, nodeId).then(found => unrecorded(deps, found))
@@ -52,6 +58,8 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
+    const waitMs = listings.waitMs('')
+    if (waitMs > 0) return clock.now() + waitMs
     const ready = store.view(nodesWithEngine)
     const pending = ready.filter(({ id }) => (due.get(id) ?? 0) <= clock.now())
     await pLimit(MAX_CONCURRENT_QUERIES).map(pending, ({ id }) => inventoryNode(writer, id))
