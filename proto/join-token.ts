@@ -55,18 +55,22 @@ function isBase36(text: string | undefined, length: number): text is string {
   return text !== undefined && text.length === length && /^[0-9a-z]+$/.test(text)
 }
 
-/**
- * Returns the SHA-256 of a certificate's DER encoding as 50 base-36 characters.
- * @throws StatusError InvalidArgument if `certificatePem` is not a certificate
- */
-export function rootDigest(certificatePem: string): string {
-  let der: Uint8Array
+/** @throws StatusError InvalidArgument if `certificatePem` is not a certificate */
+export function parseRoot(certificatePem: string): X509Certificate {
   try {
-    der = new X509Certificate(certificatePem).raw
+    return new X509Certificate(certificatePem)
   } catch (cause) {
     throw new StatusError('InvalidArgument', 'failed to parse the root certificate', { cause })
   }
-  const hash = createHash('sha256').update(der).digest('hex')
+}
+
+/**
+ * Returns the SHA-256 of a certificate's DER encoding as 50 base-36 characters.
+ * @throws StatusError any error from parseRoot()
+ */
+export function rootDigest(root: string | X509Certificate): string {
+  const { raw } = typeof root === 'string' ? parseRoot(root) : root
+  const hash = createHash('sha256').update(raw).digest('hex')
   return BigInt(`0x${hash}`).toString(36).padStart(DIGEST_LENGTH, '0')
 }
 

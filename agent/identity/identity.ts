@@ -1,6 +1,6 @@
 // Stores a node's identity on disk. The key and its certificate share one file, so that a crash
 // cannot leave them mismatched. The cluster's root certificates are in a second file.
-import { X509Certificate, createPrivateKey, generateKeyPair } from 'node:crypto'
+import { type KeyObject, X509Certificate, createPrivateKey, generateKeyPair } from 'node:crypto'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { identityOf, type CertifiedRole } from '../../proto/certificate.ts'
@@ -32,21 +32,25 @@ export interface Identity {
 
 /**
  * Builds an identity from a key, its certificate and the root certificates.
+ * @param parsed parts that the caller has already parsed
  * @throws StatusError DataLoss if they do not match
  */
-export function identityFrom(parts: {
-  readonly keyPem: string
-  readonly certificatePem: string
-  readonly rootPems: readonly string[]
-}): Identity {
+export function identityFrom(
+  parts: {
+    readonly keyPem: string
+    readonly certificatePem: string
+    readonly rootPems: readonly string[]
+  },
+  parsed?: { readonly key: KeyObject; readonly roots: ReadonlyMap<string, X509Certificate> },
+): Identity {
   try {
     const certificate = new X509Certificate(parts.certificatePem)
     const subject = identityOf(certificate)
     if (!subject) throw new Error('the certificate is not a node certificate')
-    if (!certificate.checkPrivateKey(createPrivateKey(parts.keyPem))) {
+    if (!certificate.checkPrivateKey(parsed?.key ?? createPrivateKey(parts.keyPem))) {
       throw new Error('the certificate does not match the private key')
     }
-    const roots = parts.rootPems.map(pem => new X509Certificate(pem))
+    const roots = parts.rootPems.map(pem => parsed?.roots.get(pem) ?? new X509Certificate(pem))
     if (!roots.some(root => certificate.verify(root.publicKey))) {
       throw new Error("the certificate was not issued by the cluster's root CA")
     }
@@ -123,8 +127,13 @@ export async function removeIdentity(fs: Fs, directory: string): Promise<void> {
 
 /** Creates a private key: ECDSA P-256, PKCS #8 PEM. */
 export async function createKey(): Promise<string> {
-  const { privateKey } = await promisify(generateKeyPair)('ec', { namedCurve: 'prime256v1' })
-  return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString().trim()
+  return (await createParsedKey()).keyPem
+}
+
+/** Like createKey(), but also returns the key object, which takes a millisecond to parse again. */
+export async function createParsedKey(): Promise<{ key: KeyObject; keyPem: string }> {
+  const { privateKey: key } = await promisify(generateKeyPair)('ec', { namedCurve: 'prime256v1' })
+  return { key, keyPem: key.export({ type: 'pkcs8', format: 'pem' }).toString().trim() }
 }
 
 /** Returns the certificate, key and root certificates that the node uses as a TLS client. */

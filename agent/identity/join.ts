@@ -1,28 +1,24 @@
 // A joining node fetches the cluster's root certificate over an unverified connection, and trusts
 // the certificate only if its digest matches the digest in the join token. The node then sends the
-// token's secret over a second connection, which is verified against that root certificate.
-import { createSecureContext } from 'node:tls'
-import { ChannelCredentials } from '@grpc/grpc-js'
-import { MANAGER_NAME } from '../../proto/certificate.ts'
+// token's secret only to a server that it has verified against that root certificate.
+import type { KeyObject } from 'node:crypto'
 import { type ReturnKey, proveFormerNode } from '../../proto/former-node.ts'
 import type {
   GetRootCertificateResponse,
   JoiningNetwork,
   NodeAvailability,
 } from '../../proto/index.ts'
-import { parseToken, rootDigest, type JoinToken } from '../../proto/join-token.ts'
+import { parseRoot, parseToken, rootDigest, type JoinToken } from '../../proto/join-token.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
-import { oneOff } from '../../proto/one-off.ts'
-import { clientCredentials } from '../../proto/tls.ts'
 import { type Clock, sleep } from '../../runtime/clock.ts'
 import { hasCode, StatusError } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
-import { createKey, identityFrom, type Identity } from './identity.ts'
+import { createParsedKey, identityFrom, type Identity } from './identity.ts'
 import { certificateRequest } from '../../proto/csr.ts'
+import { JoinConnection } from './join-connection.ts'
 import { isUnreachable } from './renewal.ts'
 
 const TIMEOUT_MS = 10_000
-const MAX_ROOT_LENGTH = 16 * 1024
 /** How long a rejoining host waits for the managers to mark its old node entry as down. */
 const RETURN_LIMIT_MS = 45_000
 const RETURN_PAUSE_MS = 250
@@ -73,11 +69,19 @@ export interface JoinResult {
   readonly identity: Identity
   /** Address of the manager that responded. */
   readonly address: string
+  /** Address at which to open the first session. */
+  readonly leader: string
   /** Whether the host rejoined as an existing node. */
   readonly returned: boolean
   /** Explains to the user why the host did not rejoin as an existing node. */
   readonly notice: string
   readonly warnings: readonly string[]
+}
+
+interface RequestedKey {
+  readonly key: KeyObject
+  readonly keyPem: string
+  readonly csrPem: string
 }
 
 /**
@@ -87,10 +91,10 @@ export interface JoinResult {
  */
 export async function joinCluster(options: JoinOptions): Promise<JoinResult> {
   const token = parseToken(options.token)
-  const keyPem = await createKey()
+  const created = await createParsedKey()
   // Send the same CSR to every manager, so that the cluster recognises a retry after a lost
   // response.
-  const key = { keyPem, csrPem: certificateRequest(keyPem) }
+  const key = { ...created, csrPem: certificateRequest(created.key) }
   const failures: string[] = []
   let cause: StatusError | undefined
   for (const address of options.addresses) {
@@ -134,12 +138,23 @@ async function repeatUntilDown(
 async function joinAt(
   address: string,
   token: JoinToken,
-  { keyPem, csrPem }: { readonly keyPem: string; readonly csrPem: string },
+  key: RequestedKey,
   options: JoinOptions,
 ): Promise<JoinResult> {
-  const timeoutMs = options.timeoutMs ?? TIMEOUT_MS
-  const { certificatePem: rootPem, callerAddress } = await fetchRoot(address, timeoutMs)
-  const digest = rootDigest(rootPem)
+  const connection = new JoinConnection(address, options.timeoutMs ?? TIMEOUT_MS)
+  return joinOver(connection, token, key, options).finally(() => connection.close())
+}
+
+async function joinOver(
+  connection: JoinConnection,
+  token: JoinToken,
+  { key, keyPem, csrPem }: RequestedKey,
+  options: JoinOptions,
+): Promise<JoinResult> {
+  const { address } = connection
+  const { certificatePem: rootPem, callerAddress } = await fetchRoot(connection)
+  const root = parseRoot(rootPem)
+  const digest = rootDigest(root)
   if (digest !== token.digest) {
     throw new StatusError(
       'PermissionDenied',
@@ -160,32 +175,22 @@ async function joinAt(
     logFormat: LOG_FORMAT,
     network: options.network ?? null,
   }
-  const credentials = clientCredentials(() => ({ rootPems: [rootPem] }))
-  const response = await oneOff('CA', address, credentials, timeoutMs).issueCertificate(request)
+  const response = await connection.verified(root).issueCertificate(request)
   const rootPems = response.rootPem.length > 0 ? response.rootPem : [rootPem]
-  const identity = identityFrom({ keyPem, certificatePem: response.certificatePem, rootPems })
-  const { returned, notice, warnings } = response
-  return { identity, address, returned, notice, warnings }
+  const { certificatePem, leaderAddress, returned, notice, warnings } = response
+  const parsed = { key, roots: new Map([[rootPem, root]]) }
+  const identity = identityFrom({ keyPem, certificatePem, rootPems }, parsed)
+  return { identity, address, leader: leaderAddress ?? address, returned, notice, warnings }
 }
 
 /**
  * Fetches a manager's root certificate over an unverified connection. The caller must compare the
  * certificate's digest with the digest in the join token.
  */
-async function fetchRoot(address: string, timeoutMs: number): Promise<GetRootCertificateResponse> {
-  // Without the empty `ca` list, Node.js would parse and retain its 200 built-in root certificates,
-  // which are not needed here.
-  const context = createSecureContext({ ca: [] })
-  const unverified = ChannelCredentials.createFromSecureContext(context, {
-    rejectUnauthorized: false,
-    checkServerIdentity: () => undefined,
-  })
-  const ca = oneOff('CA', address, unverified, timeoutMs, {
-    'grpc.ssl_target_name_override': MANAGER_NAME,
-    'grpc.max_receive_message_length': MAX_ROOT_LENGTH,
-  })
+async function fetchRoot(connection: JoinConnection): Promise<GetRootCertificateResponse> {
+  const { address, unverified } = connection
   try {
-    return await ca.getRootCertificate({})
+    return await unverified.getRootCertificate({})
   } catch (cause) {
     // Managers allow anyone to call this method, so these error codes mean that the server at this
     // address is not a manager.

@@ -190,8 +190,12 @@ export class Membership {
    * Starts the agent, and the manager if the node has that role.
    * @param initialize writes the initial objects of a new cluster in which this node is the only
    * manager
+   * @param leader the address at which to open the first session, if it is known
    */
-  async enter(initialize?: (managing: ManagerRuntime) => Promise<void>): Promise<void> {
+  async enter(
+    initialize?: (managing: ManagerRuntime) => Promise<void>,
+    leader?: string,
+  ): Promise<void> {
     const isManager = this.#identity.role === 'manager'
     this.#claim.begin(this.place, this.#interfaces())
     // A clone must not vote as the original, so on another machine the agent goes first.
@@ -219,6 +223,7 @@ export class Membership {
     })
     this.#working.disk.start()
     this.#working.logArchive.trim()
+    if (leader !== undefined) this.#working.agent.preferManager(leader)
     await this.#working.agent.start()
     if (isDeferred) {
       if (this.managers().some(address => address !== this.ownAddress)) await this.#claim.decided()

@@ -51,7 +51,7 @@ export async function join(
     : await loadReturnKey(fs, config.dataDir)
   const { token, availability } = request
   const volumes = await volumeNames(current.deps)
-  const { identity, address, returned, notice, warnings } = await joinCluster({
+  const { identity, address, leader, returned, notice, warnings } = await joinCluster({
     addresses,
     token,
     availability,
@@ -71,7 +71,7 @@ export async function join(
   await current.end()
   await current.clearState({ keepTasks: member?.identity.nodeId === nodeId })
   await current.enterCluster(identity, { ...place, managers: [address] }, async membership => {
-    await membership.enter()
+    await membership.enter(undefined, leader)
     await waitUntilJoined(membership, clock)
   })
   const isSameCluster = former?.clusterId === clusterId

@@ -86,7 +86,7 @@ async function issue(
     notBefore: new Date(nowMs - BACKDATE_MS),
     notAfter: new Date(Math.min(request.expiresAtMs, root.notAfter.getTime())),
     signingAlgorithm: SIGNATURE,
-    publicKey: await requestedKey(request.csrPem),
+    publicKey: new x509.PublicKey(new Uint8Array(requestedKey(request.csrPem))),
     signingKey: await signingKey(issuer.keyPem),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),

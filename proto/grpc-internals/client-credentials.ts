@@ -1,7 +1,7 @@
 // grpc-js has no public API to change a channel's certificates or to secure a socket that the
 // caller provides. This module implements both through the connector that a credentials object
 // creates for each address.
-import { type CallCredentials, ChannelCredentials } from '@grpc/grpc-js'
+import { CallCredentials, ChannelCredentials } from '@grpc/grpc-js'
 import { isIP, type Socket } from 'node:net'
 
 type Connector = ReturnType<ChannelCredentials['_createSecureConnector']>
@@ -11,15 +11,23 @@ type ConnectorArguments = Parameters<ChannelCredentials['_createSecureConnector'
 export class LiveCredentials extends ChannelCredentials {
   readonly #serverName: string
   readonly #current: () => ChannelCredentials
+  readonly #onSecured: ((socket: Socket) => void) | undefined
 
   /**
    * Creates the credentials.
    * @param serverName the name to send in the TLS handshake instead of the server's address
+   * @param current called once for each handshake
+   * @param onSecured called with the socket of each completed handshake
    */
-  constructor(serverName: string, current: () => ChannelCredentials) {
+  constructor(
+    serverName: string,
+    current: () => ChannelCredentials,
+    onSecured?: (socket: Socket) => void,
+  ) {
     super()
     this.#serverName = serverName
     this.#current = current
+    this.#onSecured = onSecured
   }
 
   override _isSecure(): boolean {
@@ -36,13 +44,15 @@ export class LiveCredentials extends ChannelCredentials {
     callCredentials?: CallCredentials,
   ): Connector {
     const named = { ...options, 'grpc.ssl_target_name_override': this.#serverName }
-    const connector = (): Connector =>
-      this.#current()._createSecureConnector(target, named, callCredentials)
-    const first = connector()
     return {
-      connect: socket => connector().connect(socket),
+      connect: async socket => {
+        const connector = this.#current()._createSecureConnector(target, named, callCredentials)
+        const secured = await connector.connect(socket)
+        this.#onSecured?.(secured.socket)
+        return secured
+      },
       waitForReady: () => Promise.resolve(),
-      getCallCredentials: () => first.getCallCredentials(),
+      getCallCredentials: () => callCredentials ?? CallCredentials.createEmpty(),
       destroy() {},
     }
   }

@@ -3,6 +3,7 @@
 // certificate can be replaced at runtime: open connections keep the old certificate and new
 // connections use the new one.
 import { ServerCredentials } from '@grpc/grpc-js'
+import { constants } from 'node:crypto'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 
 export interface ServerMaterial {
@@ -38,5 +39,7 @@ function contextOf(material: ServerMaterial): SecureContextOptions {
     cert: material.certificatePem,
     ca: [...material.rootPems],
     minVersion: 'TLSv1.3',
+    // No client resumes a session, and each ticket would contain the client's certificate.
+    secureOptions: constants.SSL_OP_NO_TICKET,
   }
 }

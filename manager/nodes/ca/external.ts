@@ -42,7 +42,7 @@ export async function requestNodeCertificate(
   rootPem: string,
   request: Omit<IssueRequest, 'random' | 'validityMs'>,
 ): Promise<IssuedCertificate> {
-  const key = Buffer.from((await requestedKey(request.csrPem)).rawData)
+  const key = requestedKey(request.csrPem)
   const { nodeId, role, clusterId } = request
   const unit = ROLE_UNIT[role]
   const body = {

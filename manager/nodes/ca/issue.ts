@@ -1,17 +1,12 @@
 import 'reflect-metadata'
+import { createPrivateKey } from 'node:crypto'
 import * as x509 from '@peculiar/x509'
 import { ROLE_UNIT, type CertifiedRole } from '../../../proto/certificate.ts'
 import { memoized } from '../../../runtime/collections.ts'
 import type { Random } from '../../../runtime/random.ts'
+import { type CertificateSigner, signNodeCertificate } from './node-certificate.ts'
 import { requestedKey } from './request.ts'
-import {
-  BACKDATE_MS,
-  SIGNATURE,
-  authorityKey,
-  newSerial,
-  signingKey,
-  type RootKeyPair,
-} from './root.ts'
+import { BACKDATE_MS, authorityKey, newSerial, type RootKeyPair } from './root.ts'
 
 /** Default lifetime of a node certificate: 90 days, as in Swarm. */
 export const DEFAULT_VALIDITY_MS = 90 * 24 * 3_600_000
@@ -44,60 +39,47 @@ export async function issueCertificate(
   root: RootKeyPair,
   request: IssueRequest,
 ): Promise<IssuedCertificate> {
-  const publicKey = await requestedKey(request.csrPem)
+  const publicKey = requestedKey(request.csrPem)
   const issuer = await preparedIssuer(root)
-  const unit = ROLE_UNIT[request.role]
   const notAfterMs = Math.min(
     request.nowMs + (request.validityMs || DEFAULT_VALIDITY_MS),
-    issuer.certificate.notAfter.getTime(),
+    issuer.notAfterMs,
   )
   // X.509 times have a resolution of one second. Round down so that the stored expiry is never
   // later than the certificate's.
   const expiresAtMs = Math.floor(notAfterMs / 1000) * 1000
-  const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: newSerial(request.random),
-    subject: [{ CN: [request.nodeId] }, { OU: [unit] }, { O: [request.clusterId] }],
-    issuer: issuer.certificate.subjectName,
-    notBefore: new Date(request.nowMs - BACKDATE_MS),
-    notAfter: new Date(expiresAtMs),
-    signingAlgorithm: SIGNATURE,
+  const certificatePem = signNodeCertificate(issuer, {
+    serialHex: newSerial(request.random),
+    nodeId: request.nodeId,
+    unit: ROLE_UNIT[request.role],
+    clusterId: request.clusterId,
+    notBeforeMs: request.nowMs - BACKDATE_MS,
+    notAfterMs: expiresAtMs,
     publicKey,
-    signingKey: issuer.key,
-    extensions: [
-      ...issuer.extensions,
-      new x509.SubjectAlternativeNameExtension([
-        { type: 'dns', value: request.nodeId },
-        { type: 'dns', value: unit },
-      ]),
-    ],
   })
-  return { certificatePem: certificate.toString('pem'), expiresAtMs }
+  return { certificatePem, expiresAtMs }
 }
 
-/** The parsed signing material that is shared by all certificates issued from one root. */
-interface Issuer {
-  readonly certificate: x509.X509Certificate
-  readonly key: Awaited<ReturnType<typeof signingKey>>
-  readonly extensions: readonly x509.Extension[]
+interface Issuer extends CertificateSigner {
+  readonly notAfterMs: number
 }
 
-/**
- * Caches the parsed root key and certificate, because parsing them takes half as long as issuing a
- * certificate.
- */
+/** Caches the parsed root, because parsing it takes longer than issuing a certificate. */
 const preparedIssuer = memoized(issuerOf)
 
 async function issuerOf({ certificatePem, keyPem }: RootKeyPair): Promise<Issuer> {
   const certificate = new x509.X509Certificate(certificatePem)
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage
+  const extensions = [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
+    await authorityKey(certificate),
+  ]
   return {
-    certificate,
-    key: await signingKey(keyPem),
-    extensions: [
-      new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
-      await authorityKey(certificate),
-    ],
+    name: new Uint8Array(certificate.subjectName.toArrayBuffer()),
+    notAfterMs: certificate.notAfter.getTime(),
+    key: createPrivateKey(keyPem),
+    extensions: extensions.map(({ rawData }) => new Uint8Array(rawData)),
   }
 }

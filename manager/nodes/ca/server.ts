@@ -136,7 +136,13 @@ async function join(
   metrics.joins.inc({ role: roleName(role), result: 'accepted' })
   const { address } = caller
   deps.log.info('node joined', { nodeId, role: roleName(role), address, returned })
-  return { ...issueResponse(cluster, nodeId, role, issued), returned, notice, warnings }
+  const response = { ...issueResponse(cluster, nodeId, role, issued), returned, notice, warnings }
+  const leaderAddress = caller.forwardedFrom === undefined ? undefined : store.view(leaderAddressOf)
+  return leaderAddress ? { ...response, leaderAddress } : response
+}
+
+function leaderAddressOf(tx: ReadTx): string | undefined {
+  return tx.list('node').find(node => node.manager?.leader)?.manager?.address
 }
 
 /**

@@ -3,18 +3,19 @@
 // Method: run the CA service with real TLS on 127.0.0.1 and an in-memory store. A server from
 // another cluster records the requests that it receives.
 import t from 'tap'
+import { JoinConnection } from '../../../agent/identity/join-connection.ts'
 import { joinCluster } from '../../../agent/identity/join.ts'
 import { createKey, trustOf, type Identity } from '../../../agent/identity/identity.ts'
 import { certificateRequest } from '../../../proto/csr.ts'
 import { renewIdentity } from '../../../agent/identity/renewal.ts'
-import { addService } from '../../../daemon/api/rpc/server.ts'
+import { addService, createRpcServer } from '../../../daemon/api/rpc/server.ts'
 import { caHandlers } from '../../../manager/nodes/ca/server.ts'
 import { joinTokens, newTokenSecret } from '../../../manager/nodes/ca/token.ts'
 import { unary } from '../../../proto/call.ts'
 import { make } from '../../../proto/codec.ts'
 import { clientFor } from '../../../proto/grpc.ts'
 import { NodeAvailability, NodeRole, v1 } from '../../../proto/index.ts'
-import { formatToken, parseToken } from '../../../proto/join-token.ts'
+import { formatToken, parseRoot, parseToken } from '../../../proto/join-token.ts'
 import type { HandlersOf } from '../../../proto/service.ts'
 import { clientCredentials } from '../../../proto/tls.ts'
 import { silentLog } from '../../../runtime/log.ts'
@@ -140,6 +141,87 @@ t.test(
     t.same(received, [])
   },
 )
+
+/** Serves the cluster's CA with `identity`, and records the callers' addresses by method. */
+async function recording(identity: Identity, rootPem = cluster.rootCa.certificatePem) {
+  const handlers = handlersOf(cluster)
+  const callers = { root: [] as string[], secret: [] as string[] }
+  const recorded: HandlersOf<'CA'> = {
+    async getRootCertificate(_request, { address }) {
+      callers.root.push(address)
+      return { certificatePem: rootPem }
+    },
+    issueCertificate(request, caller) {
+      callers.secret.push(caller.address)
+      return handlers.issueCertificate(request, caller)
+    },
+  }
+  const served = await serve(identity, each =>
+    addService(each, 'CA', recorded, cluster.rpcOptions()),
+  )
+  return { ...served, callers }
+}
+
+t.test('a join needs only one connection', async t => {
+  const { address, callers, stop } = await recording(manager)
+  t.teardown(stop)
+  t.match(await join(tokens().worker, [address]), { leader: address })
+  t.equal(callers.root.length, 1)
+  t.same(callers.secret, callers.root)
+})
+
+t.test('the secret is sent only to a valid manager of the root that the token names', async t => {
+  const other = await testCluster()
+  const bothRoots = `${cluster.rootCa.certificatePem}\n${other.rootCa.certificatePem}`
+  const expired = { nowMs: clock.now() - 7_200_000, validityMs: 3_600_000 }
+  const servers = {
+    'a worker': await recording(await cluster.node('worker')),
+    'an expired manager': await recording(await cluster.node('manager', expired)),
+    'a server that appends its own root': await recording(await other.node('manager'), bothRoots),
+  }
+  for (const [who, { address, callers, stop }] of Object.entries(servers)) {
+    t.teardown(stop)
+    await t.rejects(join(tokens().worker, [address]), { code: 'Unavailable' }, who)
+    t.same(callers.secret, [], who)
+  }
+})
+
+t.test('a connection that replaces the verified one is verified too', async t => {
+  const other = await testCluster()
+  const { address, callers, credentials, stop } = await recording(manager)
+  t.teardown(stop)
+  const connection = new JoinConnection(address, 3_000)
+  t.teardown(() => connection.close())
+  const { certificatePem } = await connection.unverified.getRootCertificate({})
+  const verified = connection.verified(parseRoot(certificatePem))
+  credentials.replace(await other.node('manager'))
+  stop()
+  const successor = createRpcServer()
+  addService(successor, 'CA', handlersOf(other), other.rpcOptions())
+  await new Promise(resolve => successor.bindAsync(address, credentials, resolve))
+  t.teardown(() => successor.forceShutdown())
+  for (const _ of [1, 2]) await t.rejects(verified.getRootCertificate({}))
+  t.equal(callers.root.length, 1)
+})
+
+t.test('a node that joins through a follower is told where the leader is', async t => {
+  const own = await testCluster()
+  const { nodeId } = await own.node('manager')
+  await own.store.update(tx => {
+    const node = tx.get('node', nodeId)
+    const leading = make(v1.ManagerStatus, { leader: true, address: '10.0.0.1:2377' })
+    if (node) tx.update('node', { ...node, manager: leading })
+  })
+  const request = make(v1.IssueCertificateRequest, {
+    csrPem: certificateRequest(await createKey()),
+    tokenSecret: own.rootCa.workerSecret,
+  })
+  const caller = { nodeId: '', role: 'none', address: '127.0.0.1:1' } as const
+  const { issueCertificate } = handlersOf(own)
+  t.equal((await issueCertificate(request, caller)).leaderAddress, undefined)
+  const forwarded = await issueCertificate(request, { ...caller, forwardedFrom: 'follower' })
+  t.equal(forwarded.leaderAddress, '10.0.0.1:2377')
+})
 
 t.test('rejects a rotated token with a remedy, and rate-limits attempts', async t => {
   const forged = formatToken({ digest: cluster.rootCa.digest, secret: newTokenSecret(random) })

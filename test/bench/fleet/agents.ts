@@ -134,7 +134,7 @@ async function start(
   { managers, token, isMeasured }: Joining,
   { hostname, team, keepsEndpoints }: NodePlan,
 ): Promise<Member> {
-  const { identity } = await joinCluster({
+  const { identity, leader } = await joinCluster({
     addresses: managers.toSorted(() => systemRandom.next() - 0.5),
     token,
     availability: NodeAvailability.ACTIVE,
@@ -171,6 +171,7 @@ async function start(
     host: async () => ({ hostname, logFormat: LOG_FORMAT }),
     ...(isMeasured && { measure: { files: NO_FILES, device: () => '', disks: () => [] } }),
   })
+  agent.preferManager(leader)
   await agent.start()
   return { agent, engine, networks, link }
 }

@@ -93,6 +93,20 @@ t.test('a certificate expires no later than its root', async t => {
   t.equal(issued.expiresAtMs, Date.parse(new X509Certificate(root.certificatePem).validTo))
 })
 
+t.test('another X.509 library reads the certificate, also with dates after 2049', async t => {
+  const lateMs = Date.UTC(2049, 11, 1)
+  const late = await createRoot({ clusterId: 'cluster1', nowMs: lateMs, random })
+  const issued = await issueCertificate(late, { ...wanted, nowMs: lateMs })
+  const certificate = new x509.X509Certificate(issued.certificatePem)
+  t.equal(certificate.notBefore.getTime(), lateMs - HOUR_MS)
+  t.equal(certificate.notAfter.getTime(), lateMs + DEFAULT_VALIDITY_MS)
+  t.same(
+    certificate.extensions.map(({ type, critical }) => `${type} ${critical}`),
+    ['2.5.29.19 true', '2.5.29.15 true', '2.5.29.37 false', '2.5.29.35 false', '2.5.29.17 false'],
+  )
+  t.match(check(issued.certificatePem, late.certificatePem, lateMs), { ok: true })
+})
+
 t.test('rejects unparsable requests, forged requests and unsupported key types', async t => {
   const refused = (csr: string, message: RegExp) =>
     t.rejects(issueCertificate(root, { ...wanted, csrPem: csr }), {
