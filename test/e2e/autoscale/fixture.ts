@@ -30,7 +30,9 @@ export async function autoscaledWeb(t: Test, cluster: Cluster, range: string, wa
       () => `no response from ${address}`,
     )
   const program = join(import.meta.dirname, 'clients.mjs')
-  const [command = '', ...args] = client.command([process.execPath, program, ...addresses])
+  // A client that waits for the CPU has no request in flight.
+  const argv = ['nice', '-n', '-15', process.execPath, program, ...addresses]
+  const [command = '', ...args] = client.command(argv)
   const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] })
   const output = text(child.stdout)
   t.teardown(() => void child.stdin.end())

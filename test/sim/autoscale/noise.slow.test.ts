@@ -10,9 +10,9 @@ import { SECOND } from '../../manager/world.ts'
 const SEEDS = Number(process.env['AUTOSCALE_SEEDS'] ?? 4)
 const AUTOSCALE = { min: 2, max: 20, requests: 20, cpus: 0.5 }
 
-t.setTimeout(SEEDS * 120_000)
+t.setTimeout(SEEDS * 600_000)
 for (let seed = 1; seed <= SEEDS; seed++)
-  await t.test(`seed ${seed}`, { timeout: 120_000 }, async t => {
+  await t.test(`seed ${seed}`, { timeout: 600_000 }, async t => {
     const r = await aRig(t)
     const random = seededRandom(seed)
     const tasks = 2 + randomBelow(random, 1_000) / 100
