@@ -301,7 +301,9 @@ export class AgentSession {
     }
     this.#catchUps = 0
     this.#beat(nowMs)
-    this.#scheduleHeartbeat()
+    // Timer delays must not add up, or the heartbeat would drift out of its group at the leader.
+    const lateMs = this.#deps.clock.monotonic() - this.#heartbeatDueMs
+    this.#scheduleHeartbeat(this.#heartbeatMs - (lateMs < this.#heartbeatMs / 10 ? lateMs : 0))
   }
 
   #beat(nowMs: number): void {

@@ -4,8 +4,10 @@ import type { HealthConfig } from './node-health.ts'
 
 /** The interval between two groups of heartbeats. */
 const SLOT_MS = 200
-/** A heartbeat that is handled this close to its slot is already part of the group. */
-const TOLERANCE_MS = 5
+/** A heartbeat may be handled this late because it waited for the others in its group. */
+const LATE_MS = 15
+/** The resolution of an agent's timers. */
+const EARLY_MS = 1
 /** With a shorter period, a shift would be a significant part of it. */
 const MIN_PERIOD_MS = 5 * SLOT_MS
 
@@ -21,5 +23,5 @@ export function heartbeatShiftMs(
   if (returnMs === 0 || heartbeatMs < MIN_PERIOD_MS) return 0
   const nextMs = arrivedMs + heartbeatMs
   const shiftMs = Math.round(Math.round(nextMs / SLOT_MS) * SLOT_MS - nextMs)
-  return Math.abs(shiftMs) <= TOLERANCE_MS ? 0 : shiftMs
+  return -LATE_MS <= shiftMs && shiftMs <= EARLY_MS ? 0 : shiftMs
 }

@@ -12,7 +12,7 @@ t.test('one shift of at most a tenth of the period moves a heartbeat into a grou
   const shifts = arrivals.map(ms => heartbeatShiftMs(ms, LARGE))
   t.same([Math.min(...shifts), Math.max(...shifts)], [-99, 100])
   const next = arrivals.map(ms => ms + LARGE.heartbeatMs + heartbeatShiftMs(ms, LARGE))
-  t.ok(next.every(ms => (ms + 5) % 200 <= 10))
+  t.ok(next.every(ms => (ms + 1) % 200 <= 16))
   t.ok(next.every(ms => heartbeatShiftMs(ms, LARGE) === 0))
 })
 
