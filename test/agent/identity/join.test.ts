@@ -159,7 +159,7 @@ async function recording(identity: Identity, rootPem = cluster.rootCa.certificat
   const served = await serve(identity, each =>
     addService(each, 'CA', recorded, cluster.rpcOptions()),
   )
-  return { ...served, callers }
+  return { ...served, callers, stop: () => served.stop() }
 }
 
 t.test('a join needs only one connection', async t => {
