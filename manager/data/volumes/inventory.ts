@@ -59,7 +59,7 @@ export function volumeInventory(deps: NodeLoopDeps): LeaderLoop {
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
     const waitMs = listings.waitMs('')
-    if (waitMs > 0) return clock.now() + waitMs
+    if (waitMs > 0) return clock.now() + Math.ceil(waitMs)
     const ready = store.view(nodesWithEngine)
     const pending = ready.filter(({ id }) => (due.get(id) ?? 0) <= clock.now())
     await pLimit(MAX_CONCURRENT_QUERIES).map(pending, ({ id }) => inventoryNode(writer, id))
