@@ -1,5 +1,5 @@
 // Goal: Docker clients see the autoscaler's count, and suspend autoscaling only by changing it.
-// Method: send their requests to a control API with an in-memory store, and store decisions by hand.
+// Method: send their requests to a control API with an in-memory store, and write the decisions.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
