@@ -20,7 +20,10 @@ export async function autoscaledWeb(t: Test, cluster: Cluster, range: string, wa
   await skein(
     ...`service create --name web --autoscale ${range} --route web.test:80,tls=off`.split(' '),
     ...NODE_MOUNTS,
-    ...['skein/tools:1', ...nodeInside(), '-e', server],
+    'skein/tools:1',
+    ...nodeInside(),
+    '-e',
+    server,
   )
   const addresses = hosts.map(({ address }) => address)
   for (const address of addresses)

@@ -13,7 +13,8 @@ t.test('the count follows the load', async t => {
   await cluster.run(
     host,
     ...'service create -d --name busy --autoscale max=2,cpus=0.002 --limit-cpu 0.05'.split(' '),
-    ...['--stop-signal', 'SIGKILL', 'skein/tools:1', 'sh', '-c', 'while :; do :; done'],
+    ...'--stop-signal SIGKILL skein/tools:1 sh -c'.split(' '),
+    'while :; do :; done',
   )
   const web = await autoscaledWeb(t, cluster, 'min=1,max=3,requests=5', 1_000)
   web.setClients(30)
