@@ -1,3 +1,4 @@
+import { runEvictions } from './evictions/run.ts'
 import { NETWORKS } from './scenarios/networks.ts'
 import { PARTITIONS } from './scenarios/partitions.ts'
 import { ROUTES } from './scenarios/routes.ts'
@@ -15,6 +16,8 @@ export const SCENARIOS = {
   ...SICK_NODES,
   ...SESSIONS,
   ...PARTITIONS,
+  /** Scenario: priorities and short capacity, on a cheaper cluster with its own checker. */
+  evictions: { run: runEvictions },
 }
 
 export type ScenarioName = keyof typeof SCENARIOS

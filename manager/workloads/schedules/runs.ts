@@ -26,6 +26,9 @@ export function runsWith(
   // Pick out only these two fields, because callers pass in the whole service and then copy every
   // field of the result.
   const { jobStatus: status, runs: known } = before
+  const changesOnlyPriority =
+    was?.priority !== spec.priority && equal({ ...was, priority: 0 }, { ...spec, priority: 0 })
+  if (changesOnlyPriority) return { jobStatus: status, runs: known }
   if (!spec.schedule) return beginRun({ jobStatus: status, runs: known }, { dueAtMs: 0, nowMs })
   const jobStatus = before.jobStatus ?? { iteration: 0, lastExecutionMs: 0 }
   if (before.runs && equal(was?.schedule, spec.schedule)) return { jobStatus, runs: before.runs }

@@ -15,6 +15,57 @@ export const SCHEDULER: readonly Mistake[] = [
     ],
   },
   {
+    name: 'the capacity that an eviction frees goes back to its victim',
+    scenario: 'evictions',
+    reports: /eviction cycle/,
+    edits: [
+      edit(
+        'manager/workloads/priority/held-places.ts',
+        'of ordered) {',
+        "of ordered.filter(({ kind }) => kind !== 'claim')) {",
+      ),
+      edit('manager/workloads/scheduler/place-all.ts', '=> b - a)', '=> a - b)'),
+    ],
+  },
+  {
+    name: 'a restarting task holds no place',
+    scenario: 'evictions',
+    reports: /takes the place of/,
+    edits: [
+      edit(
+        'manager/workloads/priority/place.ts',
+        ': restartPlace(service, tasks, next)',
+        ': undefined',
+      ),
+    ],
+  },
+  {
+    name: 'tasks of equal priority evict each other',
+    scenario: 'evictions',
+    reports: /not of lower priority/,
+    edits: [
+      edit(
+        'manager/workloads/priority/plan.ts',
+        'view.priorityOf(other) < priority',
+        'view.priorityOf(other) <= priority',
+      ),
+      // Without this edit, the transaction would reject the eviction.
+      edit(
+        'manager/workloads/priority/evictions.ts',
+        'priorityOf(service) < priority',
+        'priorityOf(service) <= priority',
+      ),
+    ],
+  },
+  {
+    name: 'a task is evicted for no other task',
+    scenario: 'priorities',
+    reports: /is stopped, although no user asked for it/,
+    edits: [
+      edit('manager/workloads/priority/evictions.ts', 'forTaskId: evictor.id', "forTaskId: ''"),
+    ],
+  },
+  {
     name: 'a constraint is ignored',
     scenario: 'placement-limits',
     reports: /which does not satisfy/,

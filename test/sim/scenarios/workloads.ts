@@ -36,6 +36,19 @@ export const WORKLOADS = {
       await stage.remove('holder')
     },
   },
+  /** Scenario: a task evicts another, crashes, and is removed, so that the other comes back. */
+  priorities: {
+    async play(stage) {
+      await stage.deploy('batch', replicated(3, LICENCE))
+      await stage.settle()
+      await stage.deploy('db', { ...replicated(1, LICENCE), priority: 10 })
+      await stage.settle()
+      stage.nemesis.containerExits(stage.hostOf(stage.task('db')))
+      stage.nemesis.crashLeader()
+      await stage.settle()
+      await stage.remove('db')
+    },
+  },
   drain: {
     async play(stage) {
       await stage.deploy('web', replicated(1))

@@ -118,6 +118,8 @@ t.test('a new schedule has no missed times, and other changes keep the runs', as
   assert(spec?.schedule)
   const nowMs = START + DAY / 2
   t.equal(runsWith(job, spec, { ...spec, drainWaitMs: 1 }, nowMs).runs, job.runs)
+  const once = { ...spec, schedule: null }
+  t.equal(runsWith(job, once, { ...once, priority: 1 }, nowMs).jobStatus, job.jobStatus)
   const changed = { ...spec, schedule: { ...spec.schedule, cron: '0 4 * * *' } }
   t.match(runsWith(job, spec, changed, nowMs).runs, {
     tickedAtMs: nowMs,
