@@ -26,7 +26,7 @@ export function requireAllowedPriority(
   if (!startsTasks) return
   throw new StatusError(
     'PermissionDenied',
-    `permission denied: ${what} has priority ${priority}, but user ${user.name} may use at most ${limit}; lower the priority, or ask an administrator to run: skein role update --max-priority ${priority} ROLE`,
+    `permission denied: ${what} has priority ${priority}, but user ${user.name} may use at most ${limit}; lower the priority, or ask an administrator to raise the --max-priority of your role`,
   )
 }
 

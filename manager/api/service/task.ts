@@ -10,7 +10,7 @@ import { lostHomeNotes } from '../../data/volumes/restore/lost-home.ts'
 import type { ControlDeps } from '../deps.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import { ownerOf } from '../../state/owner.ts'
-import { evictionNotes } from '../../workloads/priority/notes.ts'
+import { evictionNotes } from '../../workloads/scheduler/priority/notes.ts'
 
 export async function getTask(
   deps: ControlDeps,

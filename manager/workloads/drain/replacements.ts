@@ -11,7 +11,7 @@ import { placeAll } from '../scheduler/place-all.ts'
 import { toAssignedTask } from '../scheduler/place.ts'
 import { isPending } from '../scheduler/waiting.ts'
 import type { ReplacementRun } from './dry-run.ts'
-import { previewEviction } from '../priority/evictions.ts'
+import { previewEviction } from '../scheduler/priority/evictions.ts'
 import type { TaskPlacement } from '../scheduler/node-info.ts'
 
 /** The orchestrator's decision for a task on the drained node. */

@@ -20,7 +20,7 @@ import type { StoreChange, Tx } from '../../state/store/types.ts'
 import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { isStopped } from './slots.ts'
-import { awaitsNode, lastStopped, needsCapacity } from '../priority/place.ts'
+import { awaitsNode, lastStopped, needsCapacity } from '../scheduler/priority/place.ts'
 
 /**
  * The tasks of one service to clean up. Tasks in `remove` are given the desired state REMOVE, and

@@ -23,7 +23,7 @@ import { Rankings } from './rankings.ts'
 import { UsageLedger } from './usage-ledger.ts'
 import { Capacities } from './capacities.ts'
 import { isBoundTo } from '../../state/name-binding.ts'
-import { HeldPlaces } from '../priority/held-places.ts'
+import { HeldPlaces } from './priority/held-places.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so

@@ -14,7 +14,7 @@ import { remedies } from './remedies.ts'
 import { scoresOf } from './score.ts'
 import { suggestions } from './suggestions.ts'
 import { isPending } from './waiting.ts'
-import { capacityNotes, type TaskVisibility } from '../priority/notes.ts'
+import { capacityNotes, type TaskVisibility } from './priority/notes.ts'
 
 /** Maximum number of nodes listed in the message that explains why a task cannot be placed. */
 const NAMES_MAX = 3

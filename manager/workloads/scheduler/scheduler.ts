@@ -31,7 +31,7 @@ import {
   lowestPriority,
   makeRoom,
   writeEviction,
-} from '../priority/evictions.ts'
+} from './priority/evictions.ts'
 
 /**
  * Backoff delay after the store rejects placements in two consecutive scheduling passes, since the

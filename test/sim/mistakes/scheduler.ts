@@ -20,7 +20,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /eviction cycle/,
     edits: [
       edit(
-        'manager/workloads/priority/held-places.ts',
+        'manager/workloads/scheduler/priority/held-places.ts',
         'of ordered) {',
         "of ordered.filter(({ kind }) => kind !== 'claim')) {",
       ),
@@ -33,7 +33,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /takes the place of/,
     edits: [
       edit(
-        'manager/workloads/priority/place.ts',
+        'manager/workloads/scheduler/priority/place.ts',
         ': restartPlace(service, tasks, next)',
         ': undefined',
       ),
@@ -45,13 +45,13 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /not of lower priority/,
     edits: [
       edit(
-        'manager/workloads/priority/plan.ts',
+        'manager/workloads/scheduler/priority/plan.ts',
         'view.priorityOf(other) < priority',
         'view.priorityOf(other) <= priority',
       ),
       // Without this edit, the transaction would reject the eviction.
       edit(
-        'manager/workloads/priority/evictions.ts',
+        'manager/workloads/scheduler/priority/evictions.ts',
         'priorityOf(service) < priority',
         'priorityOf(service) <= priority',
       ),
@@ -62,7 +62,11 @@ export const SCHEDULER: readonly Mistake[] = [
     scenario: 'priorities',
     reports: /is stopped, although no user asked for it/,
     edits: [
-      edit('manager/workloads/priority/evictions.ts', 'forTaskId: evictor.id', "forTaskId: ''"),
+      edit(
+        'manager/workloads/scheduler/priority/evictions.ts',
+        'forTaskId: evictor.id',
+        "forTaskId: ''",
+      ),
     ],
   },
   {

@@ -1,15 +1,15 @@
 // Decides which tasks may be evicted, and which of them have to go.
-import { RestartCondition, type Service, type Task, TaskState } from '../../../proto/index.ts'
-import { normalPath } from '../../../services/model/host-path.ts'
+import { RestartCondition, type Service, type Task, TaskState } from '../../../../proto/index.ts'
+import { normalPath } from '../../../../services/model/host-path.ts'
 import {
   inheritsVolumes,
   isAnonymousMount,
   isScratchTarget,
-} from '../../../services/model/kept-volumes.ts'
-import { isJob } from '../../../services/model/service.ts'
-import { isMoving } from '../../../services/model/task-shutdown.ts'
-import { byAge, isActive, isSameSlot, observedState } from '../../../services/model/task.ts'
-import { mountedVolumes } from '../../data/volumes/mounted.ts'
+} from '../../../../services/model/kept-volumes.ts'
+import { isJob } from '../../../../services/model/service.ts'
+import { isMoving } from '../../../../services/model/task-shutdown.ts'
+import { byAge, isActive, isSameSlot, observedState } from '../../../../services/model/task.ts'
+import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 
 /** The number of combinations of tasks to try on one node before settling for the best so far. */
 const COMBINATIONS_MAX = 1_000

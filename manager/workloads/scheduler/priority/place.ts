@@ -6,12 +6,12 @@ import {
   type Service,
   type Task,
   TaskState,
-} from '../../../proto/index.ts'
-import { priorityOf } from '../../../services/model/priority.ts'
-import { mayRestart, willBeReplaced } from '../../../services/model/restart.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
-import { isJob } from '../../../services/model/service.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
+} from '../../../../proto/index.ts'
+import { priorityOf } from '../../../../services/model/priority.ts'
+import { mayRestart, willBeReplaced } from '../../../../services/model/restart.ts'
+import { effectiveService } from '../../../../services/model/rollout.ts'
+import { isJob } from '../../../../services/model/service.ts'
+import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import {
   appliedAtMs,
   byAge,
@@ -19,11 +19,11 @@ import {
   isDesired,
   isTerminal,
   observedState,
-} from '../../../services/model/task.ts'
-import { demandOf } from '../../../services/resource/demand.ts'
-import { commonResources, isNothing } from '../../../services/resource/resource.ts'
-import type { ReadTx } from '../../state/store/types.ts'
-import { boundPorts } from '../scheduler/host-ports.ts'
+} from '../../../../services/model/task.ts'
+import { demandOf } from '../../../../services/resource/demand.ts'
+import { commonResources, isNothing } from '../../../../services/resource/resource.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import { boundPorts } from '../host-ports.ts'
 import { canComeBack } from './victims.ts'
 
 /** Capacity that is kept on a node for the next task of one slot. */
