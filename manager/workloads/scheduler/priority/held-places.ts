@@ -5,25 +5,33 @@ import { isTerminal, observedState } from '../../../../services/model/task.ts'
 import { claimGeneric } from '../../../../services/resource/generic.ts'
 import { commonResources, fits } from '../../../../services/resource/resource.ts'
 import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
-import type { ClusterView } from '../cluster-view.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import { needsCapacity, type Place, placeOfSlot, slotKey } from './place.ts'
 
 const ID_PREFIX = 'place/'
+
+/** The part of ClusterView that held places use. */
+interface OccupiedView {
+  readonly nodes: ReadonlyMap<string, SchedulerNodeInfo>
+  tasks(): Iterable<Task>
+  putTask(task: Task): void
+  removeTask(taskId: string): void
+  isPlaced(taskId: string): boolean
+}
 
 /**
  * The held places of a cluster view. Each one occupies its node as a placeholder task, so filters
  * and rankings treat it like a task that is stopping. Changes take effect in refresh().
  */
 export class HeldPlaces {
-  readonly #view: ClusterView
+  readonly #view: OccupiedView
   readonly #places = new Map<string, Place>()
   readonly #onNode = new Map<string, Set<Place>>()
   /** One task of each slot whose place may have changed. */
   readonly #dirtySlots = new Map<string, Task>()
   readonly #dirtyNodes = new Set<string>()
 
-  constructor(view: ClusterView) {
+  constructor(view: OccupiedView) {
     this.#view = view
   }
 
