@@ -1,6 +1,6 @@
 import type { Cluster, Event, StoreAction, Task } from '../../../proto/index.ts'
 import type { ObjectKind, StoreObject, StoreTables } from '../../../services/kinds/tables.ts'
-import type { LoadReports } from '../load-reports.ts'
+import type { LoadReports } from './load-reports.ts'
 
 export type { ObjectKind as Kind, StoreObject, StoreTables as Tables }
 

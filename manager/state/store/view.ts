@@ -1,6 +1,6 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Cluster, Task } from '../../../proto/index.ts'
-import type { LoadReports } from '../load-reports.ts'
+import type { LoadReports } from './load-reports.ts'
 import { resolve, taskByName } from './lookup.ts'
 import type { TableSet } from './tables.ts'
 import type { Kind, ReadTx, Tables } from './types.ts'

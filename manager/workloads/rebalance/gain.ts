@@ -7,7 +7,7 @@ import { isMoving } from '../../../services/model/task-shutdown.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isActive } from '../../../services/model/task.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
-import type { Amount } from '../../state/load-reports.ts'
+import type { Amount } from '../../state/store/load-reports.ts'
 import { type Estimates, NOTHING } from '../scheduler/estimates.ts'
 import { fullness, TASK_CPUS, TASK_MEMORY } from '../scheduler/fullness.ts'
 

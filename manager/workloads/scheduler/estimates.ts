@@ -3,7 +3,12 @@ import { type Task, TaskState } from '../../../proto/index.ts'
 import { addTo } from '../../../runtime/collections.ts'
 import { hasProcess, isStandalone, observedState } from '../../../services/model/task.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
-import type { Amount, LoadSnapshot, NodeLoad, TaskLoad } from '../../state/load-reports.ts'
+import type {
+  Amount,
+  LoadSnapshot,
+  ReportedNode,
+  ReportedTask,
+} from '../../state/store/load-reports.ts'
 import { TASK_MEMORY } from './fullness.ts'
 
 export const NOTHING: Amount = { cpus: 0, memory: 0 }
@@ -28,8 +33,8 @@ export class Estimates {
     this.#nodes = nodes
     const prior = Array.from({ length: PRIOR_SERVICES }, () => UNKNOWN)
     this.#typicalTask = larger(UNKNOWN, mean([...history.values(), ...prior]))
-    const samples = new Map<string, TaskLoad[]>()
-    const kernels = new Map<string, NodeLoad[]>()
+    const samples = new Map<string, ReportedTask[]>()
+    const kernels = new Map<string, ReportedNode[]>()
     for (const node of nodes.values()) {
       if (node.kernelId !== '') addTo(kernels, node.kernelId, node)
       for (const sample of node.tasks.values()) addTo(samples, sample.serviceId, sample)
@@ -64,7 +69,7 @@ export class Estimates {
     return this.#nodes.has(nodeId)
   }
 
-  sampleOf({ id, nodeId }: Pick<Task, 'id' | 'nodeId'>): TaskLoad | undefined {
+  sampleOf({ id, nodeId }: Pick<Task, 'id' | 'nodeId'>): ReportedTask | undefined {
     return this.#nodes.get(nodeId)?.tasks.get(id)
   }
 
@@ -88,7 +93,7 @@ export class Estimates {
 }
 
 /** Estimates a service's next task. Tasks that are warming up can only raise the estimate. */
-function expected(samples: readonly TaskLoad[], last: TaskLoad, typical: Amount): Amount {
+function expected(samples: readonly ReportedTask[], last: ReportedTask, typical: Amount): Amount {
   const settled = samples.filter(({ isWarmingUp }) => !isWarmingUp)
   const known = settled.length > 0 ? mean(settled) : last.isWarmingUp ? typical : last
   return larger(known, mean(samples))

@@ -12,7 +12,7 @@ import { holdsResources, isActive, observedState, ownerId } from '../../../servi
 import { demandOf, heldBy } from '../../../services/resource/demand.ts'
 import { subtractGeneric } from '../../../services/resource/generic.ts'
 import { NO_RESOURCES } from '../../../services/resource/resource.ts'
-import type { Amount } from '../../state/load-reports.ts'
+import type { Amount } from '../../state/store/load-reports.ts'
 import { fullness, TASK_CPUS, TASK_MEMORY } from './fullness.ts'
 import { boundPorts } from './host-ports.ts'
 import { Capacities } from './capacities.ts'

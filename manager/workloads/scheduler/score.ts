@@ -6,7 +6,7 @@ import {
 } from '../../../proto/index.ts'
 import { parseLabelDescriptor } from '../../../services/constraint/parse.ts'
 import { ownerId } from '../../../services/model/task.ts'
-import type { Amount } from '../../state/load-reports.ts'
+import type { Amount } from '../../state/store/load-reports.ts'
 import { Branch } from './branch.ts'
 import type { ClusterView } from './cluster-view.ts'
 import { type Filter, passesAll } from './filters/filter.ts'

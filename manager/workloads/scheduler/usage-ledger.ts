@@ -1,7 +1,7 @@
 import { type Task, TaskState } from '../../../proto/index.ts'
 import { addTo } from '../../../runtime/collections.ts'
 import { byAge, isActive } from '../../../services/model/task.ts'
-import type { Amount, LoadReports, LoadSnapshot } from '../../state/load-reports.ts'
+import type { Amount, LoadReports, LoadSnapshot } from '../../state/store/load-reports.ts'
 import { Estimates } from './estimates.ts'
 import type { PlacedTask, SchedulerNodeInfo } from './node-info.ts'
 

@@ -3,7 +3,7 @@
 // the real usage recorder reads from fake kernel files.
 import t, { type Test } from 'tap'
 import { WARM_UP_MS } from '../../../../agent/usage/load.ts'
-import { REPORT_EXPIRY_MS } from '../../../../manager/state/load-reports.ts'
+import { REPORT_EXPIRY_MS } from '../../../../manager/state/store/load-reports.ts'
 import { planMoves } from '../../../../manager/workloads/rebalance/begin.ts'
 import {
   REST_MS,

@@ -1,10 +1,10 @@
 // The latest usage that each node has reported. It lives in the leader's memory only: a new leader
 // starts with none, and every agent reports again when it connects.
-import type { Load, LoadReport, Resources } from '../../proto/index.ts'
-import type { Clock } from '../../runtime/clock.ts'
-import { holdsResources } from '../../services/model/task.ts'
-import { NO_RESOURCES } from '../../services/resource/resource.ts'
-import type { Kind, ReadTx } from './store/types.ts'
+import type { Load, LoadReport, Resources } from '../../../proto/index.ts'
+import type { Clock } from '../../../runtime/clock.ts'
+import type { ObjectKind, StoreTables } from '../../../services/kinds/tables.ts'
+import { holdsResources } from '../../../services/model/task.ts'
+import { NO_RESOURCES } from '../../../services/resource/resource.ts'
 
 /** A report is discarded this long after the session that sent it has ended. */
 export const REPORT_EXPIRY_MS = 60_000
@@ -24,17 +24,21 @@ export interface Amount {
   readonly memory: number
 }
 
-export interface TaskLoad extends Amount {
+export interface ReportedTask extends Amount {
   /** Empty for a standalone container. */
   readonly serviceId: string
   readonly isWarmingUp: boolean
 }
 
-export interface NodeLoad {
+export interface ReportedNode {
   readonly outside: Amount
-  readonly tasks: ReadonlyMap<string, TaskLoad>
+  readonly tasks: ReadonlyMap<string, ReportedTask>
   readonly kernelId: string
   readonly sessionId: string
+}
+
+interface Objects {
+  get<K extends ObjectKind>(kind: K, id: string): StoreTables[K] | undefined
 }
 
 interface Session {
@@ -43,15 +47,15 @@ interface Session {
 }
 
 export interface LoadSnapshot {
-  readonly nodes: ReadonlyMap<string, NodeLoad>
+  readonly nodes: ReadonlyMap<string, ReportedNode>
   /** The latest sample of each service, preferably from a task that had warmed up. */
-  readonly history: ReadonlyMap<string, TaskLoad>
+  readonly history: ReadonlyMap<string, ReportedTask>
 }
 
 export class LoadReports {
   readonly #clock: Clock
-  readonly #nodes = new Map<string, NodeLoad>()
-  readonly #history = new Map<string, TaskLoad>()
+  readonly #nodes = new Map<string, ReportedNode>()
+  readonly #history = new Map<string, ReportedTask>()
   /** The functions that cancel the expiry of disconnected nodes' reports. */
   readonly #expiries = new Map<string, () => void>()
   #snapshot: LoadSnapshot | undefined
@@ -66,11 +70,11 @@ export class LoadReports {
    * Replaces a node's report. Tasks that are not running on that node are ignored, and no amount
    * can exceed the node's capacity.
    */
-  record(tx: ReadTx, { id: sessionId, nodeId }: Session, report: LoadReport): void {
+  record(tx: Objects, { id: sessionId, nodeId }: Session, report: LoadReport): void {
     this.#discard(nodeId)
     if (!report.outside) return
     const capacity = tx.get('node', nodeId)?.description?.resources ?? NO_RESOURCES
-    const tasks = new Map<string, TaskLoad>()
+    const tasks = new Map<string, ReportedTask>()
     for (const sample of report.tasks.slice(0, TASKS_MAX)) {
       const task = tx.get('task', sample.taskId)
       if (task?.nodeId !== nodeId || !holdsResources(task)) continue
@@ -100,7 +104,7 @@ export class LoadReports {
   }
 
   /** Discards what is known about a node or service that was removed. */
-  forget(kind: Kind, id: string): void {
+  forget(kind: ObjectKind, id: string): void {
     if (kind === 'node') this.#discard(id)
     if (kind === 'service') this.#history.delete(id)
   }
