@@ -36,7 +36,7 @@ export function hostLossReport(hostLoss: HostLoss | null): object | null {
       Node: risk.node,
       Replicas: risk.replicas,
       LostReplicas: risk.lostReplicas,
-      Cause: risk.cause,
+      Code: risk.code,
       Reason: risk.reason,
     })),
   }

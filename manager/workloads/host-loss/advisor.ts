@@ -102,7 +102,7 @@ function risksOf(tx: ReadTx, node: Node, stranded: readonly StrandedTask[]): Hos
       node: nodeName(node),
       replicas: (service.spec && desiredReplicas(service.spec, service.scaling)) ?? 0,
       lostReplicas: new Set(own.map(({ task }) => task.slot)).size,
-      cause: first.cause,
+      code: first.code,
       reason: first.reason,
     }
   })

@@ -6,32 +6,32 @@ import { filtersFor } from '../scheduler/filters.ts'
 import { JOINED_SERVICE } from '../scheduler/filters/joined-service.ts'
 
 export interface LossObstacle {
-  readonly cause: 'capacity' | 'data' | 'image' | 'placement' | 'quorum' | 'restart-policy'
+  readonly code: 'capacity' | 'data' | 'image' | 'placement' | 'quorum' | 'restart-policy'
   readonly reason: string
 }
 
 export const OBSTACLES = {
-  capacity: { cause: 'capacity', reason: 'no other node has room for its reservations' },
-  evicted: { cause: 'capacity', reason: 'it would be evicted for a task of higher priority' },
+  capacity: { code: 'capacity', reason: 'no other node has room for its reservations' },
+  evicted: { code: 'capacity', reason: 'it would be evicted for a task of higher priority' },
   placement: {
-    cause: 'placement',
+    code: 'placement',
     reason: 'no other node is available and meets its requirements',
   },
-  restartPolicy: { cause: 'restart-policy', reason: 'its restart policy allows no replacement' },
+  restartPolicy: { code: 'restart-policy', reason: 'its restart policy allows no replacement' },
 } as const satisfies Record<string, LossObstacle>
 
 /** In the order in which they are blamed. Filters that are not listed count as `placement`. */
 const BY_FILTER: ReadonlyMap<string, LossObstacle> = new Map([
-  ['volume', { cause: 'data', reason: 'no other node has its volumes' }],
-  ['host-path', { cause: 'data', reason: 'no other node has the host paths that it mounts' }],
-  ['constraints', { cause: 'placement', reason: 'no other node matches its constraints' }],
+  ['volume', { code: 'data', reason: 'no other node has its volumes' }],
+  ['host-path', { code: 'data', reason: 'no other node has the host paths that it mounts' }],
+  ['constraints', { code: 'placement', reason: 'no other node matches its constraints' }],
   [
     'platform',
-    { cause: 'image', reason: 'its image does not run on the platform of any other node' },
+    { code: 'image', reason: 'its image does not run on the platform of any other node' },
   ],
-  [JOINED_SERVICE, { cause: 'placement', reason: 'the service that it joins would not run' }],
-  ['max-replicas', { cause: 'placement', reason: 'the other nodes have its maximum of replicas' }],
-  ['host-port', { cause: 'capacity', reason: 'its host port is in use on the other nodes' }],
+  [JOINED_SERVICE, { code: 'placement', reason: 'the service that it joins would not run' }],
+  ['max-replicas', { code: 'placement', reason: 'the other nodes have its maximum of replicas' }],
+  ['host-port', { code: 'capacity', reason: 'its host port is in use on the other nodes' }],
   ['resources', OBSTACLES.capacity],
 ])
 

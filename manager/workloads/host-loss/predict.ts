@@ -41,7 +41,7 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
   )
   if (tasks.length === 0) return []
   const quorum = quorumProblem(planner.tx, node.id, input.oneSuffices)
-  if (quorum !== '') return tasks.map(task => ({ task, cause: 'quorum', reason: quorum }))
+  if (quorum !== '') return tasks.map(task => ({ task, code: 'quorum', reason: quorum }))
   // The delays that wait for a node to return have all passed.
   return assumingLost(planner, node.id, 0, tx => {
     const run = { tx, node, nowMs, addresses, view: planner.view, followers: new Map() }
@@ -58,7 +58,7 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
         : failovers.obstacleTo(replacement, obstacleOf(replacement, run))
       const copy = onlyCopies.get(task.serviceId)
       if (obstacle) return [{ task, ...obstacle }]
-      return copy ? [{ task, cause: 'image', reason: `no other node has ${copy}` }] : []
+      return copy ? [{ task, code: 'image', reason: `no other node has ${copy}` }] : []
     })
     const replicas = victims.filter(task => isReplica(tx, task))
     const waiting = replicas.map(task => ({ ...task, nodeId: '' }))
@@ -114,8 +114,8 @@ class Failovers {
   }
 
   /** Returns what would still keep a pending task from running after the failovers. */
-  obstacleTo(task: Task, before: LossObstacle): LossObstacle | undefined {
-    if (before.cause !== 'data') return before
+  obstacleTo(task: Task, blamed: LossObstacle): LossObstacle | undefined {
+    if (blamed.code !== 'data') return before
     const { tx, view } = this.#planner
     const volumes = mountedVolumes(task)
       .filter(
@@ -126,11 +126,11 @@ class Failovers {
       const state = volume ? failoverState(volume) : 'off'
       if (!volume || state !== 'ready') {
         const why = state === 'off' ? 'has no failover policy' : 'is not ready to fail over'
-        return { cause: 'data', reason: `volume ${name} is on the node, and ${why}` }
+        return { code: 'data', reason: `volume ${name} is on the node, and ${why}` }
       }
       if (!this.#hasDestination(volume)) return OBSTACLES.capacity
     }
-    return volumes.length === 0 ? before : undefined
+    return volumes.length === 0 ? blamed : undefined
   }
 
   release(): void {

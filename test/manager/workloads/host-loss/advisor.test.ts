@@ -47,7 +47,7 @@ async function cluster(node: readonly Node[], workloads: readonly Workload[], mo
     })
   const risks = async (deps?: Partial<HostLossDeps>) =>
     (await advisor(deps).assess()).risks.map(
-      ({ service, node, cause, reason }) => `${service} ${node} ${cause}: ${reason}`,
+      ({ service, node, code, reason }) => `${service} ${node} ${code}: ${reason}`,
     )
   return { world, advisor, risks }
 }

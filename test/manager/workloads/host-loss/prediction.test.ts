@@ -11,7 +11,7 @@ import { randomCluster } from '../drain/random-cluster.ts'
 const { HOST_LOSS_SEEDS = '16' } = process.env
 
 t.test('the predicted replicas stay down, and no others', async t => {
-  const causes = new Set<string>()
+  const codes = new Set<string>()
   for (let seed = 1; seed <= Number(HOST_LOSS_SEEDS); seed++) {
     const { world, nodes, below } = await randomCluster(seed)
     const { store, clock, parts } = world
@@ -34,8 +34,8 @@ t.test('the predicted replicas stay down, and no others', async t => {
     })
     const predicted = risks.map(({ serviceId, lostReplicas }) => `${serviceId} ${lostReplicas}`)
     t.same(predicted.toSorted(), actual.toSorted(), `seed ${seed}`)
-    for (const { cause } of risks) causes.add(cause)
+    for (const { code } of risks) codes.add(code)
     await world.stop()
   }
-  t.same([...causes].toSorted(), ['capacity', 'data', 'placement', 'restart-policy'])
+  t.same([...codes].toSorted(), ['capacity', 'data', 'placement', 'restart-policy'])
 })
