@@ -142,8 +142,8 @@ export class HeldPlaces {
 
   /**
    * Divides a node's free capacity among its places, so that they never block each other. A claim
-   * takes what has been freed so far, and precedes the places that it outranks. Any other place
-   * counts only if all of it is free, and the most recent one comes first.
+   * takes what has been freed so far, and precedes the places that it outranks, which keep the rest.
+   * Any other place counts only if all of it is free, and the most recent one comes first.
    */
   #arrange(nodeId: string): void {
     const places = this.on(nodeId).toSorted((a, b) => b.sinceMs - a.sinceMs)
@@ -161,7 +161,8 @@ export class HeldPlaces {
     for (const place of ordered) {
       const ports = place.ports.filter(port => !info.holdersOfPort(port))
       const isFree = fits(place.resources, info.available) && ports.length === place.ports.length
-      if (isFree || place.kind === 'claim') this.#view.putTask(placeholderOf(place, info, ports))
+      const takesRest = place.kind === 'claim' || place.rank < top
+      if (isFree || takesRest) this.#view.putTask(placeholderOf(place, info, ports))
     }
   }
 }
