@@ -142,8 +142,8 @@ export class HeldPlaces {
 
   /**
    * Divides a node's free capacity among its places, so that they never block each other. A claim
-   * takes what has been freed so far, and precedes the places that it outranks, which keep the rest.
-   * Any other place counts only if all of it is free, and the most recent one comes first.
+   * takes what has been freed so far, and precedes the places that it outranks, which keep the
+   * rest. Any other place counts only if all of it is free, and the most recent one comes first.
    */
   #arrange(nodeId: string): void {
     const places = this.on(nodeId).toSorted((a, b) => b.sinceMs - a.sinceMs)
