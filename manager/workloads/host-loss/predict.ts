@@ -115,7 +115,7 @@ class Failovers {
 
   /** Returns what would still keep a pending task from running after the failovers. */
   obstacleTo(task: Task, blamed: LossObstacle): LossObstacle | undefined {
-    if (blamed.code !== 'data') return before
+    if (blamed.code !== 'data') return blamed
     const { tx, view } = this.#planner
     const volumes = mountedVolumes(task)
       .filter(
