@@ -167,7 +167,7 @@ export class FakeDaemon {
         ),
       })),
       getTask: this.#answer('getTask', ({ id }) => {
-        const task = this.tasks.get(id)
+        const task = this.tasks.get(id) ?? [...this.tasks.values()].find(t => t.id.startsWith(id))
         if (task === undefined) throw new StatusError('NotFound', `task ${id} not found`)
         return { task }
       }),

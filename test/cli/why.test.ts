@@ -35,6 +35,15 @@ t.test("for a running service, compares each task's node with the next best node
   ])
 })
 
+t.test("a service's name takes precedence over the start of a task's ID", async t => {
+  const { daemon, skein } = await started(t)
+  const ids = ['db7k2m', 'x4q9zp']
+  daemon.onWrite = service => daemon.putTask(aTask(service, { id: ids.shift() ?? '' }))
+  for (const name of ['web', 'db']) await skein('service', 'create', '-d', '--name', name, 'img:1')
+  t.match((await skein('why', 'db')).stdout, /^db +1\/1 running/)
+  t.match((await skein('why', 'db7')).stdout, /^web\.1 /)
+})
+
 t.test('explains a kept task instead of its cancelled replacement', async t => {
   const { daemon, skein } = await started(t)
   const cancelled = { order: 2, state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN }

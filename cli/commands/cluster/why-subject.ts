@@ -2,6 +2,7 @@
 import type { ListRoutesResponse, Service, Task } from '../../../proto/index.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { claimedRoutes } from '../../../services/routes/claims.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import { isStandalone, ownerId, taskName } from '../../../services/model/task.ts'
 import type { Api } from '../../connection.ts'
 import { unlessMissing } from '../../failure.ts'
@@ -68,5 +69,9 @@ async function findTask(api: Api, reference: string): Promise<Task | undefined> 
     return tasks.filter(task => taskName(task) === reference).toSorted(newestFirst)[0]
   }
   const unlessRejected = ignoreCodes('NotFound', 'InvalidArgument', 'FailedPrecondition')
-  return (await api.control.getTask({ id: reference }).catch(unlessRejected))?.task ?? undefined
+  const task = (await api.control.getTask({ id: reference }).catch(unlessRejected))?.task
+  if (!task || task.id === reference) return task ?? undefined
+  // A short service name such as "db" can also be the start of a task's ID.
+  const found = await api.control.getService({ id: reference }).catch(unlessRejected)
+  return found?.service && nameOf(found.service) === reference ? undefined : task
 }
