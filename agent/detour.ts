@@ -107,7 +107,13 @@ export class DetourSearch {
       const others = remotes.addresses().filter(address => address !== this.#address)
       this.#cancels.push(...others.map(probe))
     }
-    this.#cancels.push(clock.after(delayMs, search))
+    const dueMs = clock.monotonic() + delayMs
+    const whenDue = (): void => {
+      // If this process was stalled, the manager's response may be waiting to be read.
+      if (clock.monotonic() - dueMs <= SETTLE_MS / 2) search()
+      else this.#cancels.push(clock.after(SETTLE_MS, search))
+    }
+    this.#cancels.push(clock.after(delayMs, whenDue))
   }
 
   /** Ends the search and discards its result. */

@@ -13,7 +13,7 @@ const SHORT_RETURN_MS = 500
  * Spare connections are spread over this time, so that their handshakes do not compete with those
  * of nodes that are joining or looking for a new leader.
  */
-const SPREAD_MS = 60_000
+export const SPARE_SPREAD_MS = 20_000
 /** Interval between checks that replace broken spare connections. */
 const CHECK_MS = 300_000
 
@@ -54,7 +54,9 @@ export class SpareConnections {
   managersChanged(returnWithinMs: number): void {
     if (returnWithinMs < SHORT_RETURN_MS) return
     this.#isEnabled = true
-    this.#loop.triggerIn(Math.ceil(this.#deps.random.next() * SPREAD_MS))
+    this.#loop.triggerIn(
+      Math.ceil(this.#deps.random.next() * Math.max(returnWithinMs, SPARE_SPREAD_MS)),
+    )
   }
 
   stop(): Promise<void> {

@@ -31,6 +31,20 @@ t.test('the next session goes through the manager that reached the leader', asyn
   t.match(dialled[1], { address: 'm3:1', received: [{ hello: { unreachable: [LEADER] } }] })
 })
 
+t.test('an agent that was stalled reads its messages before it sends probes', async t => {
+  const { clock, remotes, session, dialled, probes } = setUp([LEADER, 'm2:1', 'm3:1'])
+  remotes.follow(LEADER)
+  session.start()
+  dialled[0]?.manager.send(welcome())
+  await advance(clock, 1_700, 50)
+  const monotonic = clock.monotonic.bind(clock)
+  clock.monotonic = () => monotonic() + 200
+  await advance(clock, 100, 50)
+  t.equal(probes.length, 0)
+  await advance(clock, 300, 50)
+  t.equal(probes.length, 2, 'the leader is really silent')
+})
+
 t.test('a leader that was only slow keeps the session', async t => {
   const { probes, dialled, run } = await unanswered()
   probes[0]?.manager.send(RELAYED)

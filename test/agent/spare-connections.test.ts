@@ -47,14 +47,14 @@ t.test(
   },
 )
 
-t.test('agents spread their connections over a minute', async t => {
+t.test('agents spread their connections over 20 s', async t => {
   const clock = new SimClock()
   const agents = Array.from({ length: 200 }, (_, seed) => agentOn(clock, seed))
   for (const { spares } of agents) spares.managersChanged(900)
   await advance(clock, 60_000, 1_000)
   const times = agents.flatMap(({ calledMs }) => calledMs)
   t.equal(times.length, 200)
-  const early = times.filter(ms => ms < 30_000).length
+  const early = times.filter(ms => ms < 10_000).length
   t.ok(early > 70 && early < 130, `${early} agents connected in the first half`)
 })
 

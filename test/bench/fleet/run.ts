@@ -1,5 +1,6 @@
 // Runs a fleet through its phases: growth, a rolling update, idling, node loss and leader loss.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { SPARE_SPREAD_MS } from '../../../agent/spare-connections.ts'
 import { returnWithinMs } from '../../../manager/nodes/dispatcher/node-health.ts'
 import { unary } from '../../../proto/call.ts'
 import { Crowd, runningOf } from './crowd.ts'
@@ -83,7 +84,7 @@ class Fleet {
       this.#crowd.join(this.#managers.addresses, token),
     )
     // Wait for the last nodes to connect to the other managers.
-    await sleep(returnWithinMs(nodes))
+    await sleep(Math.max(returnWithinMs(nodes), SPARE_SPREAD_MS))
     const leader = await this.#managers.leader()
     const [before, agentsBefore] = [this.#managers.usage(), this.#crowd.cpuSeconds()]
     const created = await this.#timed(`${tasks} tasks running`, () => this.#create())
