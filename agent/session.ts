@@ -301,9 +301,7 @@ export class AgentSession {
     }
     this.#catchUps = 0
     this.#beat(nowMs)
-    // Timer delays must not add up, or the heartbeat would drift out of its group at the leader.
-    const lateMs = this.#deps.clock.monotonic() - this.#heartbeatDueMs
-    this.#scheduleHeartbeat(this.#heartbeatMs - (lateMs < this.#heartbeatMs / 10 ? lateMs : 0))
+    this.#scheduleHeartbeat()
   }
 
   #beat(nowMs: number): void {
@@ -318,8 +316,7 @@ export class AgentSession {
     this.#send({ message: 'heartbeat', heartbeat: { sequence: this.#sequence, needsNoAck, load } })
   }
 
-  #acknowledged(ack: HeartbeatAck): void {
-    const { sequence, heartbeatMs, tablesVersion, returnWithinMs, shiftMs } = ack
+  #acknowledged({ sequence, heartbeatMs, tablesVersion, returnWithinMs }: HeartbeatAck): void {
     this.#returnWithinMs = returnWithinMs || this.#returnWithinMs
     this.#deps.spares.sized(this.#returnWithinMs)
     this.#deps.acknowledged(tablesVersion)
@@ -330,8 +327,6 @@ export class AgentSession {
     if (heartbeatMs > 0 && heartbeatMs !== this.#heartbeatMs) {
       this.#heartbeatMs = Math.max(MIN_HEARTBEAT_MS, heartbeatMs)
       this.#scheduleHeartbeat()
-    } else if (shiftMs && this.#isAcknowledged) {
-      this.#scheduleHeartbeat(Math.max(0, this.#heartbeatDueMs + shiftMs - this.#lastReceivedMs))
     }
   }
 

@@ -39,41 +39,6 @@ t.test('a session ends after three periods without a message', async t => {
   t.equal(on.dialled.length, 2, 'the session ends after three missed periods')
 })
 
-t.test('the leader can move the next heartbeat, and later ones keep the period', async t => {
-  const on = setUp()
-  const sentMs: number[] = []
-  on.behaviour.onDial = one => {
-    one.respond = ({ heartbeat }) => {
-      if (!heartbeat) return
-      const { sequence } = heartbeat
-      const shiftMs = [-90, 0, 60][sentMs.push(on.clock.monotonic()) - 1] ?? 0
-      one.manager.send(make(v1.ManagerMessage, { heartbeatAck: { sequence, shiftMs } }))
-    }
-    one.manager.send(welcome(1_000))
-  }
-  on.session.start()
-  await advance(on.clock, 5_500, 10)
-  const gaps = sentMs.slice(1).map((ms, at) => ms - (sentMs[at] ?? 0))
-  t.same(gaps, [910, 1_000, 1_060, 1_000])
-})
-
-t.test('a slightly late heartbeat does not delay the following ones', async t => {
-  const on = setUp()
-  const stall = stalling(on.clock)
-  const sentMs: number[] = []
-  on.behaviour.onDial = one => {
-    one.respond = ({ heartbeat }) => {
-      if (heartbeat) sentMs.push(on.clock.monotonic())
-    }
-    one.manager.send(welcome(1_000))
-  }
-  on.session.start()
-  await advance(on.clock, 500, 10)
-  stall(30)
-  await advance(on.clock, 2_000, 10)
-  t.equal((sentMs[1] ?? 0) - (sentMs[0] ?? 0), 970)
-})
-
 t.test(
   'with long periods, requests a response to every second heartbeat, or to every heartbeat while holding a lease',
   async t => {

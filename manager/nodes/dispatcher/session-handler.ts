@@ -18,7 +18,6 @@ import type { Store } from '../../state/store/types.ts'
 import type { Assigner } from './assigner.ts'
 import { type ClaimDeps, checkClaim } from './clones.ts'
 import type { HealthLoop } from './health-loop.ts'
-import { heartbeatShiftMs } from './heartbeat-slots.ts'
 import type { HealthConfig } from './node-health.ts'
 import {
   type SessionHello,
@@ -240,14 +239,11 @@ export class SessionHandler {
     session: DispatcherSession,
     { sequence, needsNoAck }: Heartbeat,
   ): void {
-    const config = term.config()
-    const { heartbeatMs, returnMs: returnWithinMs } = config
+    const { heartbeatMs, returnMs: returnWithinMs } = term.config()
     if (needsNoAck && this.#roster.contact(session.nodeId)?.periodMs === heartbeatMs) return
     this.#roster.setHeartbeatPeriod(session.nodeId, heartbeatMs)
     const tablesVersion = term.assigner.versionOf(session)
-    const ack = { sequence, heartbeatMs, tablesVersion, returnWithinMs }
-    const shiftMs = heartbeatShiftMs(this.#deps.clock.monotonic(), config)
-    session.send({ heartbeatAck: shiftMs === 0 ? ack : { ...ack, shiftMs } })
+    session.send({ heartbeatAck: { sequence, heartbeatMs, tablesVersion, returnWithinMs } })
   }
 
   /**
