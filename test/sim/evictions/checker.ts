@@ -86,7 +86,8 @@ export class EvictionChecker {
   #putTask(before: Task | undefined, task: Task): void {
     this.#tasks.set(task.id, task)
     const hasStopped = before && holdsResources(before) && !holdsResources(task)
-    const hasRoom = (each: Task): boolean => holdsResources(each) || (isWaiting(each) && !!each.claim)
+    const hasRoom = (each: Task): boolean =>
+      holdsResources(each) || (isWaiting(each) && !!each.claim)
     const isAlone = !this.#all().some(each => isInSlotOf(task, each) && hasRoom(each))
     if (hasStopped && isDesired(task) && isAlone && isRestarted(task))
       this.#crashed.set(taskName(task), task)
