@@ -42,7 +42,8 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   const [had, has] = [comparable, wanted].map(spec => withoutBindVolumes(withoutLiveFiles(spec)))
   if (!equal(had, has)) return true
   if (equal(have.placement, want.placement)) return false
-  return node === undefined ? task.nodeId !== '' : !nodeMatches(service, node)
+  // The scheduler places a task by the task's own rules.
+  return node === undefined || state < TaskState.ASSIGNED || !nodeMatches(service, node)
 }
 
 /** Whether the live secrets or configs of an otherwise up-to-date task are outdated. */
