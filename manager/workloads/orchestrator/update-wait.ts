@@ -5,6 +5,7 @@ import { isEngineDown, isReady } from '../../../services/model/node.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../services/model/update.ts'
+import { demandOf } from '../../../services/resource/demand.ts'
 import { transition } from '../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from './draft.ts'
 import { isRunning, type TaskSlot, wanted } from './slots.ts'
@@ -22,6 +23,7 @@ const WAITING = {
   data: 'waiting for missing data: the new task could not start; for the remedy, run: skein why SERVICE',
   daemon:
     'waiting for a node whose daemon is not running: its host would keep sending requests to the old task; start the daemon or, to continue without that node, run: skein node update --availability pause NODE',
+  size: 'waiting for a node that is large enough for the new reservations; lower them, or roll back',
   report:
     "waiting for a node to report a task's anonymous volumes; drain the node to continue without them",
   paused:
@@ -37,6 +39,7 @@ export function updateObstacle(draft: PlanDraft, slot: TaskSlot, startFirst: boo
   if ((isExclusive || !startFirst) && awaitsMissingData(draft, slot)) return WAITING.data
   if (wanted(slot).some(task => awaitsDaemon(draft, task))) return WAITING.daemon
   if (startFirst) return ''
+  if (wanted(slot).some(isRunning) && exceedsEveryNode(draft)) return WAITING.size
   if (isKeptOnPausedNode(draft, slot)) return WAITING.paused
   return nodeObstacle(draft, slot)
 }
@@ -78,6 +81,17 @@ function awaitsMissingData(draft: PlanDraft, slot: TaskSlot): boolean {
       draft.situation.isDataMissing?.({ ...task, spec }) === true &&
       (slot.nodeId !== '' || !fitsSuccessor(draft, slot, task)),
   )
+}
+
+/** Whether the new task would not fit even on an empty node, as after a mistyped unit. */
+function exceedsEveryNode({ service, situation }: PlanDraft): boolean {
+  const { nanoCpus, memoryBytes } = demandOf(service.spec?.task ?? null)
+  if (nanoCpus === 0 && memoryBytes === 0) return false
+  for (const { description } of situation.nodes.values()) {
+    const has = description?.resources
+    if (has && nanoCpus <= has.nanoCpus && memoryBytes <= has.memoryBytes) return false
+  }
+  return true
 }
 
 function isKeptOnPausedNode(draft: PlanDraft, slot: TaskSlot): boolean {

@@ -2,9 +2,10 @@
 // report that it stopped.
 // Method: update or scale down services whose tasks are pending or just assigned.
 import t from 'tap'
-import { type Service, TaskState } from '../../../../proto/index.ts'
+import { make } from '../../../../proto/codec.ts'
+import { type Service, TaskState, v1 } from '../../../../proto/index.ts'
 import { observedState } from '../../../../services/model/task.ts'
-import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
+import { aNode, aService, aTask, aTaskSpec, aWorld, SECOND } from '../../world.ts'
 import { decide } from './deciding.ts'
 
 const waiting = (service: Service, state: TaskState, init: Parameters<typeof aTask>[1] = {}) =>
@@ -46,3 +47,35 @@ t.test(
     t.ok(updated.every(task => task.desiredState === TaskState.REMOVE))
   },
 )
+
+t.test('a pending task is replaced when only its placement rules have changed', async t => {
+  const world = await aWorld(t, ['n1'])
+  const { id } = await world.create(aService('web'))
+  const constrain = async (...constraints: string[]) => {
+    await world.update(id, () => ({
+      task: make(v1.TaskSpec, aTaskSpec({ placement: { constraints } })),
+    }))
+    await world.run(20 * SECOND)
+    return world.running(id).length
+  }
+  await world.run(SECOND)
+  t.equal(await constrain('node.role==manger'), 0)
+  t.equal(await constrain(), 1)
+})
+
+t.test('an update keeps the running task if no node is large enough for the new one', async t => {
+  const world = await aWorld(t, ['n1', 'n2'])
+  const { id } = await world.create(aService('db'))
+  const reserve = async (gibibytes: number) => {
+    const resources = { reservations: { memoryBytes: gibibytes * 2 ** 30 } }
+    await world.update(id, () => ({ task: make(v1.TaskSpec, aTaskSpec({ resources })) }))
+    await world.run(20 * SECOND)
+    return world.running(id).map(task => task.specVersion)
+  }
+  await world.run(SECOND)
+  const before = world.running(id).map(task => task.specVersion)
+  t.same(await reserve(40), before)
+  const service = () => world.store.view(tx => tx.get('service', id))
+  t.match(service()?.updateStatus?.message, /large enough/)
+  t.same(await reserve(4), [service()?.meta?.specVersion])
+})
