@@ -54,6 +54,10 @@ function record(reader: ComposeReader, check: () => void): void {
 function placeOf(field: string, reader: ComposeReader): ComposeReader {
   const routes = field.startsWith('routes') ? reader.peek('x-skein')?.peek('routes') : undefined
   if (routes) return routes.asList()[Number(/\d+/.exec(field)?.[0])] ?? routes
+  const [section = '', setting = ''] = field.split('.')
+  const extension =
+    /^(?:autoscale|priority)$/.test(section) && reader.peek('x-skein')?.peek(section)
+  if (extension) return extension.peek(setting) ?? extension
   const [, name = '', container = ''] = /^(task\.container\.(\w+)|\w+(?:\.\w+)?)/.exec(field) ?? []
   const declared = Object.hasOwn(FIELDS, container) ? FIELDS[container as FieldName] : undefined
   const key = declared?.compose ?? KEYS[name] ?? (container || 'deploy')
