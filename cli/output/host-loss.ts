@@ -10,7 +10,7 @@ export function hostLossText(hostLoss: HostLoss | null): string {
   const scope =
     checkedNodes < nodes ? `Checked the ${checkedNodes} of ${nodes} nodes most at risk.\n` : ''
   if (risks.length === 0)
-    return `\nIf one node is lost, its replicas can run on the others.\n${scope}`
+    return `\nIf one node is lost, the replicas that it runs can move to the others.\n${scope}`
   const rows = [
     ['SERVICE', 'LOST NODE', 'REPLICAS LEFT', 'REASON'],
     ...risks.slice(0, ROWS_MAX).map(rowOf),

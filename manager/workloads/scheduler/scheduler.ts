@@ -22,6 +22,7 @@ import { joinedTaskOn } from './filters/joined-service.ts'
 import type { TaskPlacement } from './node-info.ts'
 import { placeAll } from './place-all.ts'
 import { type PlacementResult, toAssignedTask } from './place.ts'
+import { opensImageGate } from './priority/image-gate.ts'
 import { isPending, PendingQueue } from './waiting.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
@@ -76,7 +77,8 @@ export function scheduler(
     // that pass.
     if (stale) return true
     view.apply(change)
-    return waiting.notice(change) || view.places.needsRefresh
+    const mayEvict = view.priorities.size > 0 && waiting.parked > 0 && opensImageGate(change)
+    return waiting.notice(change) || view.places.needsRefresh || mayEvict
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {

@@ -9,6 +9,7 @@ import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { shapeKey } from '../shape.ts'
 import { awaitsNode, claimOf } from './place.ts'
 import { awaitsOwnNode, type EvictionContext, type EvictionPlan, planEviction } from './plan.ts'
+import { imageGate } from './image-gate.ts'
 import { canComeBack } from './victims.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { TaskPlacement } from '../node-info.ts'
@@ -45,10 +46,11 @@ export function makeRoom(
   const decisions: EvictionDecision[] = []
   /** The requirements for which no eviction helps. See shapeKey(). */
   const hopeless = new Set<string>()
+  const awaitsImage = imageGate(context)
   for (const task of tasks) {
     if (decisions.length >= plansMax) break
     const shape = view.places.of(task) ? undefined : shapeKey(task, view.networks)
-    if (awaitsOwnNode(task, view)) continue
+    if (awaitsOwnNode(task, view) || awaitsImage(task)) continue
     const mayPlan = view.priorityOf(task) > lowest && !(shape !== undefined && hopeless.has(shape))
     const plan = mayPlan ? planEviction(task, context) : undefined
     if (!plan && shape !== undefined) hopeless.add(shape)
