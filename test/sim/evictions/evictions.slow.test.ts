@@ -5,10 +5,12 @@ import t from 'tap'
 import { runEvictions } from './run.ts'
 
 const SEEDS = 36
+/** A slot's old and new task both wait, and the old one has a claim. */
+const REGRESSIONS = [7_000_371]
 
 t.test('a cluster that is short of capacity comes to rest', { timeout: 300_000 }, async t => {
   const totals = { evictions: 0, 'held places': 0 }
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of [...Array.from({ length: SEEDS }, (_, at) => at + 1), ...REGRESSIONS]) {
     const { counts } = await runEvictions(seed).catch((error: Error) => {
       const replay = `npm run sim -- --scenario evictions --seed ${seed}`
       throw new Error(`${error.message}\nreplay it with: ${replay}`)

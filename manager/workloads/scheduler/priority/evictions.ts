@@ -49,9 +49,14 @@ export function makeRoom(
   const awaitsImage = imageGate(context)
   for (const task of tasks) {
     if (decisions.length >= plansMax) break
-    const shape = view.places.of(task) ? undefined : shapeKey(task, view.networks)
+    const place = view.places.of(task)
+    // A slot has one claim, because the capacity of a second one would not be held.
+    const isSecond = place?.kind === 'claim' && place.task.id !== task.id
+    if (isSecond && !task.claim) continue
+    const shape = place ? undefined : shapeKey(task, view.networks)
     if (awaitsOwnNode(task, view) || awaitsImage(task)) continue
-    const mayPlan = view.priorityOf(task) > lowest && !(shape !== undefined && hopeless.has(shape))
+    const mayPlan =
+      !isSecond && view.priorityOf(task) > lowest && !(shape !== undefined && hopeless.has(shape))
     const plan = mayPlan ? planEviction(task, context) : undefined
     if (!plan && shape !== undefined) hopeless.add(shape)
     if (plan?.nodeId === task.claim?.nodeId && !plan?.victims.length) continue

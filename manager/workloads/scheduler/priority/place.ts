@@ -67,7 +67,9 @@ export function placeOfSlot(tx: ReadTx, member: Task): Place | undefined {
       ? tx.tasksOnNode(nodeId).filter(task => task.serviceId === serviceId)
       : tx.tasksOfSlot(serviceId, slot)
   const tasks = all.filter(task => task.desiredState < TaskState.REMOVE).sort(byAge)
-  const next = tasks.findLast(awaitsNode)
+  // During a start-first update, the old and the new task may both be waiting.
+  const waiting = tasks.filter(awaitsNode)
+  const next = waiting.findLast(({ claim }) => claim) ?? waiting.at(-1)
   const place = next?.claim
     ? claimOf(next, next.claim.nodeId, priorityOf(service))
     : restartPlace(service, tasks, next)
