@@ -109,7 +109,7 @@ services:
     networks: { default: { use_service_name_alias: false, driver_opts: { flag: '' } } }
     depends_on: { api: { condition: service_started, required: false } }
     deploy: { labels: [flag], placement: {}, resources: { reservations: {} } }
-    x-skein: { drain_wait: 0s, rebalance: { auto: false }, canary: { bake: manual } }
+    x-skein: { drain_wait: 0s, priority: 0, rebalance: { auto: false }, canary: { bake: manual } }
   unswapped:
     image: app:1
     mem_limit: 100m

@@ -37,6 +37,7 @@ const NOT_IN_COMPOSE = {
     ServiceSpec.networksBesideTask RestartPolicy.delayNs RestartPolicy.windowNs UpdateConfig.delayNs
     UpdateConfig.monitorNs NetworkAttachmentSpec.gatewayPriority NetworkAttachmentSpec.links
     NetworkAttachmentSpec.mac GenericResource.names`,
+  'stored as an absent field': 'ServiceSpec.priority=0',
   'derived from labels': `WebRoute.fromLabels WebRoute.middlewares WebRoute.closed ForwardAuth.inStack
     WebRoute.rewrites PathRewrite.prefix PathRewrite.exact PathRewrite.target PathRewrite.keepsRest
     PathRewrite.status`,
