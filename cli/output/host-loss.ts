@@ -20,8 +20,8 @@ export function hostLossText(hostLoss: HostLoss | null): string {
   return `\nIf one node is lost, these replicas cannot run on the others:\n${table(rows)}${rest}${scope}`
 }
 
-function rowOf({ service, node, replicas, lostReplicas, reason }: HostLossRisk): string[] {
-  return [service, node, `${Math.max(0, replicas - lostReplicas)}/${replicas}`, reason]
+function rowOf({ service, node, replicas, leftReplicas, reason }: HostLossRisk): string[] {
+  return [service, node, `${leftReplicas}/${replicas}`, reason]
 }
 
 export function hostLossReport(hostLoss: HostLoss | null): object | null {
@@ -36,6 +36,7 @@ export function hostLossReport(hostLoss: HostLoss | null): object | null {
       Node: risk.node,
       Replicas: risk.replicas,
       LostReplicas: risk.lostReplicas,
+      LeftReplicas: risk.leftReplicas,
       Code: risk.code,
       Reason: risk.reason,
     })),

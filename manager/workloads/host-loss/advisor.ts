@@ -1,12 +1,21 @@
 // Checks the loss of each node in turn, when a user asks, within a limited share of the leader's
 // time. @see docs/design/status.md#loss-of-a-host
-import { type HostLoss, type HostLossRisk, type Node, NodeState } from '../../../proto/index.ts'
+import {
+  type HostLoss,
+  type HostLossRisk,
+  type Node,
+  NodeState,
+  type Task,
+} from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
+import { occupyingTasks } from '../../../services/model/drain.ts'
+import { isLostNode } from '../../../services/model/node.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
+import { isDesired } from '../../../services/model/task.ts'
 import type { Addresses } from '../../allocator/addresses.ts'
 import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
@@ -95,22 +104,29 @@ function risksOf(tx: ReadTx, node: Node, stranded: readonly StrandedTask[]): Hos
   return [...groupBy(stranded, ({ task }) => task.serviceId)].flatMap(([serviceId, own]) => {
     const [service, first] = [tx.get('service', serviceId), own[0]]
     if (!service || !first) return []
+    const lostReplicas = slotCount(own.map(({ task }) => task))
+    const placed = occupyingTasks(tx.tasksOfService(serviceId)).filter(
+      task => isDesired(task) && !isLostNode(tx.get('node', task.nodeId)),
+    )
     return {
       serviceId,
       service: nameOf(service),
       nodeId: node.id,
       node: nodeName(node),
       replicas: (service.spec && desiredReplicas(service.spec, service.scaling)) ?? 0,
-      lostReplicas: new Set(own.map(({ task }) => task.slot)).size,
+      lostReplicas,
+      leftReplicas: Math.max(0, slotCount(placed) - lostReplicas),
       code: first.code,
       reason: first.reason,
     }
   })
 }
 
+const slotCount = (tasks: readonly Task[]): number => new Set(tasks.map(({ slot }) => slot)).size
+
 /** Services that would be down entirely come first. */
 function worstFirst(a: HostLossRisk, b: HostLossRisk): number {
-  const survives = (risk: HostLossRisk): number => Number(risk.lostReplicas < risk.replicas)
+  const survives = (risk: HostLossRisk): number => Number(risk.leftReplicas > 0)
   return (
     survives(a) - survives(b) ||
     naturalCompare(a.service, b.service) ||

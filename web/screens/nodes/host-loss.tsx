@@ -10,7 +10,7 @@ const COLUMNS: readonly Column<HostLossRisk & { readonly id: string }>[] = [
   { head: 'Lost node', cell: risk => risk.node },
   {
     head: 'Replicas left',
-    cell: ({ replicas, lostReplicas }) => `${Math.max(0, replicas - lostReplicas)}/${replicas}`,
+    cell: ({ replicas, leftReplicas }) => `${leftReplicas}/${replicas}`,
     className: 'number',
   },
   { head: 'Reason', cell: risk => risk.reason },

@@ -70,6 +70,14 @@ t.test('each node is checked against the capacity that is really free', async t 
   ])
 })
 
+t.test('replicas that are already pending do not count as left', async t => {
+  const service = aService('api', { replicated: { replicas: 5 }, task: aTaskSpec(cpus(3)) })
+  const task = ['n1', 'n2'].map((nodeId, at) => aTask(service, { nodeId, slot: at + 1 }))
+  const { advisor } = await cluster(TWO, [], { service: [service], task })
+  const [risk] = (await advisor().assess()).risks
+  t.has(risk, { replicas: 5, lostReplicas: 1, leftReplicas: 1 })
+})
+
 t.test('a volume is a risk unless it can fail over', async t => {
   const risks = async (volume: InitOf<typeof v1.Volume>, ...others: readonly Workload[]) => {
     const database: Workload = ['db', 'n1', { ...mounting('data'), ...cpus(2) }]
