@@ -177,7 +177,7 @@ t.test('tasks without room stop further scale-ups, and do not hold up a deploy',
 
 t.test('an update that cannot be placed takes no running task away', async t => {
   const r = await aBusyService(t)
-  const task = { resources: { reservations: { nanoCpus: 64e9 } } }
+  const task = { resources: { reservations: { generic: [{ kind: 'usb', count: 1 }] } } }
   await r.deploy('v2', { task, update: { parallelism: 1 } })
   await r.run(2 * MINUTE)
   t.strictSame([r.running().length, r.changes], [7, ['2>8']])
