@@ -17,7 +17,7 @@ export function hostLossText(hostLoss: HostLoss | null): string {
   ]
   const more = risks.length - ROWS_MAX
   const rest = more > 0 ? `and ${more} more; see: skein status --format json\n` : ''
-  return `\nIf one node is lost, these replicas cannot run on the others:\n${table(rows)}${rest}${scope}`
+  return `\nIf one node is lost, these replicas stay down or lose their data:\n${table(rows)}${rest}${scope}`
 }
 
 function rowOf({ service, node, replicas, leftReplicas, reason }: HostLossRisk): string[] {

@@ -5,7 +5,7 @@ import { nodeNameOf } from '../../../services/model/object-names.ts'
 import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { explainOn } from '../scheduler/explain.ts'
-import type { DrainDryRun } from './dry-run.ts'
+import type { DrainDryRun, ReplacementRun } from './dry-run.ts'
 import type { Displacement } from './replacements.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 
@@ -65,7 +65,11 @@ function pendingReason(run: DrainDryRun, task: Task): string {
 }
 
 /** Returns the names of the task's volumes whose data stays on the drained node. */
-function volumesLeft({ tx, node, view }: DrainDryRun, task: Task, toNodeId: string): string {
+export function volumesLeft(
+  { tx, node, view }: ReplacementRun,
+  task: Task,
+  toNodeId: string,
+): string {
   return mountedVolumes(task)
     .filter(mounted => {
       const { nodeIds } = view.volumes.home(task, mounted, tx.byName('volume', mounted.name)[0])

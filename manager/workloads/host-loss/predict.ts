@@ -11,6 +11,7 @@ import { volumesTogether } from '../../data/volumes/together.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ReplacementRun } from '../drain/dry-run.ts'
 import { type Displacement, displace, placeReplacements } from '../drain/replacements.ts'
+import { volumesLeft } from '../drain/steps.ts'
 import { assumingLost, quorumProblem } from '../failover/readiness.ts'
 import { PlanDraft } from '../orchestrator/draft.ts'
 import type { ReconcileInput, ReconcilePlan } from '../orchestrator/plan.ts'
@@ -33,7 +34,7 @@ export interface StrandedTask extends LossObstacle {
   readonly task: Task
 }
 
-/** Returns the node's replicas that would stay down. Jobs and global services are left out. */
+/** Returns the replicas that would stay down or lose their data, except jobs and global ones. */
 export function strandedBy(node: Node, input: HostLossInput): readonly StrandedTask[] {
   const { planner, nowMs, addresses, onlyCopies } = input
   const tasks = occupyingTasks(planner.tx.tasksOnNode(node.id)).filter(
@@ -58,7 +59,10 @@ export function strandedBy(node: Node, input: HostLossInput): readonly StrandedT
         : failovers.obstacleTo(replacement, obstacleOf(replacement, run))
       const copy = onlyCopies.get(task.serviceId)
       if (obstacle) return [{ task, ...obstacle }]
-      return copy ? [{ task, code: 'image', reason: `no other node has ${copy}` }] : []
+      if (copy) return [{ task, code: 'image', reason: `no other node has ${copy}` }]
+      const toNodeId = placed.get(replacement.id)
+      const left = toNodeId === undefined ? '' : volumesLeft(run, task, toNodeId)
+      return left ? [{ task, code: 'data', reason: `would start without the data in ${left}` }] : []
     })
     const replicas = victims.filter(task => isReplica(tx, task))
     const waiting = replicas.map(task => ({ ...task, nodeId: '' }))

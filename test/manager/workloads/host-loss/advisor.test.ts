@@ -11,7 +11,7 @@ import {
   REUSE_FACTOR,
 } from '../../../../manager/workloads/host-loss/advisor.ts'
 import { type InitOf, make } from '../../../../proto/codec.ts'
-import { type Node, Reachability, v1 } from '../../../../proto/index.ts'
+import { type Node, Reachability, TaskState, v1 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { frozen, type Objects } from '../../../services/status/support.ts'
 import { caller } from '../../api/fixture.ts'
@@ -98,6 +98,18 @@ t.test('a volume is a risk unless it can fail over', async t => {
     ],
     'the replicas without data take the capacity first',
   )
+})
+
+t.test('a replacement that would start without its anonymous volume is a risk', async t => {
+  const service = aService('pg')
+  const status = { state: TaskState.RUNNING, anonymousVolumes: { names: { '/pgdata': 'abc' } } }
+  const { risks } = await cluster(TWO, [], {
+    service: [service],
+    task: [aTask(service, { status })],
+  })
+  t.same(await risks(), [
+    'pg n1 data: would start without the data in the anonymous volume at /pgdata',
+  ])
 })
 
 t.test('a built image with one copy is a risk', async t => {
