@@ -169,11 +169,13 @@ export class Addresses implements LeaderLoop {
     if (!pool || !before || before.subnet !== after.subnet) {
       pool = new AddressPool(after)
       this.#pools.set(after.id, pool)
+      const used: string[] = []
       for (const task of tasks()) {
         if (!task.networks.some(attachment => attachment.networkId === after.id)) continue
         const attached = task.networks.filter(({ networkId }) => networkId === after.id)
         for (const address of attached.flatMap(addressesOf)) {
           pool.hold(address, holderOf(task))
+          if (task.serviceId !== '') used.push(address)
           if (!holdsAddresses(task)) pool.release(address, task.id)
         }
       }
@@ -181,6 +183,7 @@ export class Addresses implements LeaderLoop {
         for (const { networkId, address } of virtualIpsOf(service))
           if (networkId === after.id) pool.hold(address, virtualHolder(service.id))
       this.#declare(after.id, tx)
+      pool.releaseGaps(used)
     } else if (before && subnetsOf(before).length < subnetsOf(after).length) {
       pool.extend(after)
       this.#declare(after.id, tx)

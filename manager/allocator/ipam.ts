@@ -65,6 +65,11 @@ export class AddressPool {
     this.#poolOf(address)?.release(address, holderId)
   }
 
+  /** See SubnetPool.releaseGaps(). */
+  releaseGaps(taskAddresses: readonly string[]): void {
+    for (const subnet of this.#subnets) subnet.releaseGaps(taskAddresses)
+  }
+
   undo(address: string, holderId: string): void {
     this.#poolOf(address)?.undo(address, holderId)
   }

@@ -73,6 +73,18 @@ export class SubnetPool extends AddressLedger<number> {
   }
 
   /**
+   * Marks the free addresses below the highest dynamic one as released. They have been used before,
+   * and a host whose daemon is down may still send requests to them.
+   */
+  releaseGaps(taskAddresses: readonly string[]): void {
+    let highest = 0
+    for (const number of taskAddresses.map(address => tryIpToNumber(address) ?? 0))
+      if (this.covers(number) && !this.declared.has(number)) highest = Math.max(highest, number)
+    for (let number = this.#low; number < highest; number++)
+      if (this.isFree(number)) this.#freed.add(number)
+  }
+
+  /**
    * Undoes an allocation that was not committed, without marking the address as recently released.
    */
   undo(address: string, holderId: string): void {
