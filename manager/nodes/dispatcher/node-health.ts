@@ -120,7 +120,7 @@ export interface NodeContact {
   readonly lostMs: number | undefined
   /** Whether the agent announced its shutdown before the session closed. */
   readonly goodBye: boolean
-  /** Whether the session ended because its relaying manager failed, rather than its agent. */
+  /** Whether the session ended because its route failed, rather than its agent. */
   readonly isRelayLost?: boolean
   /** Since when the node has been connected without interruption. */
   readonly sinceMs?: number | undefined

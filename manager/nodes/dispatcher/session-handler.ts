@@ -159,8 +159,12 @@ export class SessionHandler {
     const { nodeId } = stream
     const term = this.#term()
     if (clone) term?.health.cloneSeen(nodeId, stream.address)
-    const isCurrent = this.#roster.get(nodeId)?.id === sessionId
-    if (isCurrent) this.#roster.recordMessage(nodeId, false)
+    const session = this.#roster.get(nodeId)
+    const isCurrent = session?.id === sessionId
+    if (isCurrent) {
+      session.isBypassed = true
+      this.#roster.recordMessage(nodeId, false)
+    }
     // While a large cluster reconnects, a slow response does not mean that a link is broken.
     const isBusy =
       term === undefined || (term.config().returnMs > 0 && term.health.areReconnecting())
@@ -176,6 +180,7 @@ export class SessionHandler {
       session.isClosedByAgent = true
       return
     }
+    session.isBypassed = false
     const isHeartbeat = message.heartbeat !== null && message.heartbeat !== undefined
     this.#roster.recordMessage(session.nodeId, isHeartbeat)
     switch (message.message) {

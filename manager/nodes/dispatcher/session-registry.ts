@@ -118,7 +118,8 @@ export class SessionRegistry {
       periodMs: contact?.periodMs ?? 0,
       lostMs: clock.monotonic(),
       goodBye: contact?.goodBye ?? false,
-      isRelayLost: session.relayedBy !== undefined && !session.isClosedByAgent,
+      isRelayLost:
+        (session.relayedBy !== undefined || session.isBypassed) && !session.isClosedByAgent,
     })
     incrementCounter(registry, 'skein_dispatcher_session_ends_total', {
       reason: error ? 'error' : 'client',
