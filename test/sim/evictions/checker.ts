@@ -64,7 +64,13 @@ export class EvictionChecker {
   starved(): string | undefined {
     for (const task of this.#all().filter(isWaiting))
       for (const node of this.#nodesFor(task)) {
-        const stays = (other: Task): boolean => !this.#mayEvict(task, other)
+        // A place is protected if the task that left it was.
+        const keepsPlace = (other: Task): boolean =>
+          !holdsResources(other) &&
+          this.#all().some(
+            each => isInSlotOf(other, each) && each.nodeId === node.id && !isRestarted(each),
+          )
+        const stays = (other: Task): boolean => !this.#mayEvict(task, other) || keepsPlace(other)
         if (fits(node, [task, ...this.#mayOccupy(node, task).filter(stays)]))
           return `${taskName(task)} waits (${task.status?.error}) but could run on ${node.id}`
       }
