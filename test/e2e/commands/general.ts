@@ -39,7 +39,10 @@ export const GENERAL: readonly CommandScenario[] = [
     await c.skein('rebalance pair')
     await c.ok('', /^No problems$/m)
     await c.skein('service update --constraint-add node.hostname==h2 --replicas 1 pair')
-    await c.ok('', /^No problems\n[^]*^pair +h2 +0\/1 +the managers would have no quorum without h2$/m)
+    await c.ok(
+      '',
+      /^No problems\n[^]*^pair +h2 +0\/1 +the managers would have no quorum without h2$/m,
+    )
     await c.skein('service rm pair')
     await c.ok('--format json', /"Problems": ?\[\]/)
   }),
