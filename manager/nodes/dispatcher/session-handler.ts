@@ -161,10 +161,8 @@ export class SessionHandler {
     if (clone) term?.health.cloneSeen(nodeId, stream.address)
     const session = this.#roster.get(nodeId)
     const isCurrent = session?.id === sessionId
-    if (isCurrent) {
-      session.isBypassed = true
-      this.#roster.recordMessage(nodeId, false)
-    }
+    if (isCurrent) session.isBypassed = true
+    if (isCurrent) this.#roster.recordMessage(nodeId, false)
     // While a large cluster reconnects, a slow response does not mean that a link is broken.
     const isBusy =
       term === undefined || (term.config().returnMs > 0 && term.health.areReconnecting())
