@@ -65,6 +65,8 @@ export interface CommandContext {
   readonly stderr: Sink
   readonly stdio: RawStdio
   readonly env: Readonly<Record<string, string | undefined>>
+  /** Variables that only `sops` receives, in addition to the process's own environment. */
+  readonly decryptionEnv?: Readonly<Record<string, string>>
   readonly clock: Clock
   readonly random: Random
   /** This signal is aborted when the user presses Ctrl-C or the command finishes. */

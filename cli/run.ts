@@ -14,7 +14,8 @@ import { withServiceSuggestion } from './suggest.ts'
 /** The I/O and other dependencies that the process injects into the CLI. */
 export interface CliDeps
   extends Pick<CommandContext, 'env' | 'clock' | 'random' | 'interrupt' | 'version' | 'programDir'>,
-    Pick<CommandContext, 'readFile' | 'readFileSync' | 'findPath' | 'writePrivateFile' | 'ask'> {
+    Pick<CommandContext, 'readFile' | 'readFileSync' | 'findPath' | 'writePrivateFile' | 'ask'>,
+    Pick<CommandContext, 'decryptionEnv'> {
   readonly stdout: Stream
   readonly stderr: Stream
   readonly stdio: CommandContext['stdio']
