@@ -8,6 +8,7 @@ import { condaPackage, rcloneWithS3 } from '../lab/conda.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import { clientBuild, engineBuilds, testedEngines } from '../lab/engine-build.ts'
 import { firewallFiles } from '../lab/firewalls.ts'
+import { giteaProgram } from '../lab/gitea.ts'
 import { HAPROXY_VERSIONS, haproxyBinary } from '../lab/haproxy.ts'
 import { buildImages } from '../lab/images.ts'
 import { ensurePackages, LAB_PACKAGES, type Package } from '../lab/install.ts'
@@ -57,6 +58,7 @@ const USES_VIRTUAL_MACHINES = /^test\/e2e\/hosts\./
 const USES_HAPROXY = /^test\/((agent|daemon)\/proxy\/|e2e\/(https|console-work))/
 const USES_PEBBLE = /^test\/(manager\/certificates\/acme\/pebble|e2e\/(https|tutorial))/
 const USES_NTFY = /^test\/e2e\/(alerts|tutorial)/
+const USES_GITEA = /^test\/e2e\/(git\/|how-to\/git\.|commands\.)/
 const USES_S3 = /^test\/(e2e\/total-loss|agent\/volumes\/restic\/s3)\./
 
 /** Runs a package.json script with its output on this terminal. @throws if the script fails */
@@ -107,6 +109,7 @@ export async function installFor(
   for (const file of files) nodeFor(file)
   if (files.some(file => USES_S3.test(file))) await rcloneWithS3(log)
   if (files.some(file => USES_NTFY.test(file))) await condaPackage('ntfy', log)
+  if (files.some(file => USES_GITEA.test(file))) await giteaProgram(log)
   if (e2e.length === 0) return
   // Some test files use a mix of engine versions, regardless of the version under test.
   await engineBuilds([...testedEngines(), '20', '28'], log)

@@ -85,6 +85,10 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'logs-updates': '10.80.245',
   autoscale: '10.80.246',
   'autoscale-cycle': '10.80.247',
+  'git-how-to': '10.80.250',
+  'git-pushes': '10.80.251',
+  'git-leaders': '10.80.252',
+  'git-errors': '10.80.253',
   placement: '10.80.113',
   'sick-node': '10.80.231',
 }
