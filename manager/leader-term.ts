@@ -6,6 +6,8 @@ import type { Addresses } from './allocator/addresses.ts'
 import { clusterBackups, type SaveState } from './data/backups/loop.ts'
 import { acmeCertificates } from './certificates/acme/loop.ts'
 import type { InternetClient } from './certificates/internet.ts'
+import { type GitLinks, gitLinks } from './git/links.ts'
+import type { GitRunner } from './git/runner.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { ContentKeeper } from './nodes/content/loop.ts'
@@ -23,6 +25,7 @@ export interface LeaderTerm {
   readonly oneOffs: OneOffCleaner
   readonly role: RoleLoop
   readonly alerts: AlertLoop
+  readonly git: GitLinks | undefined
   readonly hostLoss: HostLossAdvisor
   readonly loops: readonly LeaderLoop[]
 }
@@ -31,6 +34,7 @@ interface TermOptions extends Omit<LeaderDeps, 'store'> {
   readonly save?: SaveState
   readonly internet?: InternetClient | undefined
   readonly alerts?: AlertTransport | undefined
+  readonly git?: GitRunner | undefined
   readonly problems: () => Promise<CurrentProblems>
 }
 
@@ -57,11 +61,13 @@ export function leaderTerm(
   const current = (): Promise<void> => member.readIndex()
   const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
   const alertLoop = new AlertLoop(loopDeps(deps), problems)
+  const git = options.git && gitLinks(loopDeps(deps), options.git)
   const optional = [
     alerts && alertLoop,
     alerts && alertDelivery({ ...loopDeps(deps), alerts }),
     save && clusterBackups(loopDeps(deps), save),
     internet && acmeCertificates({ ...loopDeps(deps), internet, openStream }),
+    ...(git?.loops ?? []),
   ]
   return {
     number,
@@ -70,6 +76,7 @@ export function leaderTerm(
     addresses,
     role,
     alerts: alertLoop,
+    git,
     hostLoss: new HostLossAdvisor({ ...deps, addresses, onlyCopies: () => content.onlyCopies() }),
     loops: [...loops, role, content, ...optional.filter(loop => loop !== undefined)],
   }

@@ -59,6 +59,8 @@ export interface ManagerOptions extends RaftMemberOptions {
   readonly internet?: InternetClient | undefined
   /** If undefined, no alerts are sent. */
   readonly alerts?: AlertTransport | undefined
+  /** If undefined, Git links deploy nothing. */
+  readonly git?: ControlDeps['git']
   /** Queries the status of the manager at an address. */
   readonly ask: (address: string) => Promise<ManagerFacts>
   /** Checks whether the host at an address is reachable. */
@@ -261,6 +263,7 @@ export class Manager {
       explain: (tx, task, mayView) => explain(task, tx, clock.now(), mayView),
       openStream: (target, request) => this.#leadingTerm().dispatcher.openStream(target, request),
       conditions: (tx, problems) => this.#leadingTerm().alerts.conditions(tx, problems),
+      gitLinks: () => this.#term?.git,
       hostLoss: () => this.#term?.hostLoss.assess(),
       watchDropped: () => observer?.watchDropped?.(),
       addresses: () => this.#leadingTerm().addresses,

@@ -29,6 +29,7 @@ export const NEW_FEATURES = {
   directoryVolumes: 'backups of host paths',
   failoverReadiness: 'checks of failover policies',
   fallbackCertificate: 'fallback certificates',
+  gitLinks: 'Git links',
   ingressRenumbering: 'changes to the ingress subnet',
   keptVolumes: 'anonymous volumes that outlive their tasks',
   listeners: "reports of a task's listening ports",

@@ -66,6 +66,14 @@ export const RESOURCE_LIMITS = {
     per: 'leader',
     whenFull: 'waits',
   },
+  git_polls: { limit: 16, what: 'running polls of repositories', per: 'leader', whenFull: 'waits' },
+  git_deploys: {
+    limit: 16,
+    what: 'Git deploys that are fetching, building or waiting for an image',
+    per: 'leader',
+    whenFull: 'waits',
+  },
+  git_statuses: { limit: 8, what: 'commit statuses being sent', per: 'leader', whenFull: 'waits' },
   volume_backups: { limit: 8, what: 'running volume backups', per: 'leader', whenFull: 'waits' },
   volume_copies: { limit: 4, what: 'running volume copies', per: 'leader', whenFull: 'waits' },
   volume_removals: {

@@ -21,6 +21,7 @@ import { boundDirectory } from '../../services/model/bound-volume.ts'
 import { requireMountableSecrets } from './backup-password.ts'
 import { claimedOwner, requireName } from './claim.ts'
 import { requireDnsHookAccess } from './dns-hook.ts'
+import { requireNoLinkSecret } from './git-links.ts'
 import { allowsHostName } from './host-names.ts'
 import { admitNames } from './names.ts'
 import type { Principal } from './principal.ts'
@@ -92,6 +93,7 @@ function admitWorkload(
     equal(declaredAccess(kind, stored).behavior, declaredAccess(kind, requested).behavior)
   const [before, after] = [stored?.spec?.task, requested.spec?.task]
   requireMountableSecrets(tx, user, { what, before, after, isUnchanged })
+  requireNoLinkSecret(tx, after, what)
   requirePublishablePorts(tx, user, stored, requested, what)
   if (kind === 'container' || stored?.spec === requested.spec) return requested
   return admitJoin(tx, user, requested as Service, () => !isUnchanged())

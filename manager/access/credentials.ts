@@ -252,6 +252,12 @@ export async function removeCredential(
     const principal = userOf(tx, caller, clock.now())
     const { id, spec } = resolveAmong(tx, managedBy(tx, principal), request.id)
     requireGrantableRoles(tx, principal, rolesOf(tx, spec))
+    const link = tx.list('link').find(({ credentialId }) => credentialId === id)
+    if (link)
+      throw new StatusError(
+        'FailedPrecondition',
+        `this token belongs to a Git link; to revoke it, run: skein git unlink ${nameOf(link)}`,
+      )
     const revoked = tx
       .list('credential')
       .filter(each => lineageOf(tx, each).some(ancestor => ancestor.id === id))

@@ -84,7 +84,7 @@ export async function removeRole(
   await store.update(tx => {
     const role = tx.resolve('role', request.id)
     const name = nameOf(role)
-    const users = [...tx.list('user'), ...tx.list('credential')]
+    const users = [...tx.list('user'), ...tx.list('credential'), ...tx.list('link')]
       .filter(({ spec }) => spec?.roles.some(each => each.toLowerCase() === name.toLowerCase()))
       .map(({ id, spec }) => spec?.annotations?.name || id)
     if (users.length > 0)

@@ -86,6 +86,12 @@ export const TARGETS = {
     { name }: { readonly name: string },
   ) => requirePermission(user, permission, name, `stack ${name}`),
   'deployed stack': deployedStack,
+  /** Without a stack, the response filter selects the links. */
+  link({ person: user, right: permission }: TargetContext, { stack }: P.GitLinkRequest) {
+    if (stack !== '') requirePermission(user, permission, stack, `stack ${stack}`)
+  },
+  'new link': (call: TargetContext, { spec }: P.LinkGitRequest) =>
+    deployedStack(call, { name: spec?.annotations?.name ?? '' }),
   /**
    * Locating a path reveals which files exist on the nodes, so it requires the `host` permission.
    */

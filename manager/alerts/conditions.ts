@@ -46,6 +46,8 @@ const NODE_FAILURES = codes('node-down', 'node-unresponsive', 'node-unable')
 const TASK_SHORTAGES = codes('replicas-missing', 'tasks-pending', 'route-failing')
 const TASK_FAILURES = codes('crash-loop', 'unhealthy', 'route-failing')
 const VOLUME_FAILURES = codes('failover-blocked', 'backup-failed', 'backup-overdue')
+/** Problems whose cause has already been sent as a completed change. */
+const ANNOUNCED = codes('git-rolled-back')
 /** Lost redundancy, which is normal for a while after a node has failed or was drained. */
 export const ADVISORIES = codes(
   'replicas-on-one-node',
@@ -65,7 +67,8 @@ export function conditionsOf(
   const routesById = new Map(routes.map(route => [route.id, route]))
   const routeOf = ({ kind, id }: Problem): RouteStatus | undefined =>
     kind === 'route' ? routesById.get(id) : undefined
-  const groups = groupBy(problems, problem => {
+  const unannounced = problems.filter(({ code }) => !ANNOUNCED.has(code))
+  const groups = groupBy(unannounced, problem => {
     const { code, kind, id } = problem
     const topic = Object.keys(TOPICS).find(name => TOPICS[name]?.some(each => each === code))
     const route = routeOf(problem)

@@ -11,6 +11,8 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
   'node-unresponsive': 45_000,
   'manager-unreachable': 60_000,
   'alert-channel-failing': 60_000,
+  // A commit is not tried again.
+  'git-deploy-failed': 0,
   'content-copies-missing': 600_000,
   'backup-unprotected': 600_000,
   'replicas-on-one-node': 3_600_000,

@@ -76,6 +76,16 @@ import { cancelVolumeMove, moveVolume } from './volume/move.ts'
 import { prepareSeed, readSeed, writeSeed } from './volume/seed.ts'
 import { acceptData } from './volume/accept.ts'
 import { createVolume, listVolumes, removeVolume, settleVolume } from './volume/volume.ts'
+import { linkGit } from './git/link.ts'
+import {
+  getGitLog,
+  listGitLinks,
+  pauseGit,
+  pollGit,
+  resumeGit,
+  syncGit,
+  unlinkGit,
+} from './git/links.ts'
 import { watch } from './watch/watch.ts'
 import { createOneOff, startOneOff, waitOneOff } from './service/one-off.ts'
 
@@ -197,6 +207,15 @@ export function controlHandlers(
     restartStack: serialized(restartStack),
     stopStack: serialized(stopStack),
     startStack: serialized(startStack),
+
+    linkGit: call(linkGit),
+    listGitLinks: read(listGitLinks),
+    getGitLog: read(getGitLog),
+    syncGit: call(syncGit),
+    pollGit: call(pollGit),
+    pauseGit: call(pauseGit),
+    resumeGit: call(resumeGit),
+    unlinkGit: call(unlinkGit),
 
     createVolume: call(createVolume),
     listVolumes: read(listVolumes),

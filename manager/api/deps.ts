@@ -15,6 +15,8 @@ import type { AlertLoop } from '../alerts/loop.ts'
 import type { AlertTransport } from '../alerts/send.ts'
 import type { Addresses } from '../allocator/addresses.ts'
 import type { InternetClient } from '../certificates/internet.ts'
+import type { GitLinks } from '../git/links.ts'
+import type { GitRunner } from '../git/runner.ts'
 import type { ExternalCaClient } from '../nodes/ca/cfssl.ts'
 import type { OpenStream } from '../nodes/dispatcher/streams.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
@@ -79,6 +81,10 @@ export interface ControlDeps {
   readonly internet?: InternetClient | undefined
   /** Undefined if this manager cannot send alerts. */
   readonly alerts?: AlertTransport | undefined
+  /** Undefined if this manager cannot run git. */
+  readonly git?: GitRunner | undefined
+  /** Only the leader has a result. */
+  readonly gitLinks?: () => GitLinks | undefined
   /** Groups problems as the leader's alert loop does. Undefined without control loops. */
   readonly conditions?: AlertLoop['conditions']
   /** Predicts the effect of losing each node. Only the leader has a result. */

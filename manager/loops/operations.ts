@@ -133,6 +133,11 @@ export class OperationRunner<Result> implements LeaderLoop {
     this.#options.stopped?.()
   }
 
+  /** Requests an iteration of the loop for a reason other than a store change. */
+  trigger(): void {
+    this.#loop.trigger()
+  }
+
   /**
    * Returns the operation with this key if it is running or its outcome has not been stored yet.
    */

@@ -189,7 +189,7 @@ export const STACK_SOURCE = message<P.StackSource>({
 
 export const REVISION = message<P.Revision>({
   ...status('id meta serviceId stackId number specVersion atMs author message pinned result'),
-  ...status('sourceId'),
+  ...status('sourceId commit'),
   spec: SERVICE_SPEC,
   stack: message<P.StackContent>({
     ...status('name payloads seedVersions'),

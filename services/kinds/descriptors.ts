@@ -2,6 +2,7 @@
 import { codec } from '../../proto/codec.ts'
 import { type Node, type StackSource, v1 } from '../../proto/index.ts'
 import { ALERT_CHANNEL } from '../fields/alerts.ts'
+import { GIT_LINK } from '../fields/git.ts'
 import { SITE_CERTIFICATE } from '../fields/certificates.ts'
 import * as FIELDS from '../fields/objects.ts'
 import { nameOf } from '../model/object-names.ts'
@@ -223,6 +224,18 @@ const DECLARED = {
     stackPart: null,
     visibility: 'hosts',
     fields: ALERT_CHANNEL,
+    isWatched: false,
+    hasTimers: false,
+    consoleList: null,
+  },
+  link: {
+    codec: codec(v1.GitLink),
+    snapshot: { field: 'links', number: 21, isLarge: true },
+    nameOf,
+    hasUniqueNames: true,
+    stackPart: null,
+    visibility: 'owner',
+    fields: GIT_LINK,
     isWatched: false,
     hasTimers: false,
     consoleList: null,

@@ -20,6 +20,7 @@ export interface StoreTables {
   readonly certificate: P.SiteCertificate
   readonly source: P.StackSource
   readonly channel: P.AlertChannel
+  readonly link: P.GitLink
 }
 export type ObjectKind = keyof StoreTables
 export type StoreObject = StoreTables[ObjectKind]

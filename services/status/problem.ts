@@ -49,6 +49,9 @@ export const PROBLEM_CODES = {
   'route-failing': 'critical',
   'certificate-invalid': 'critical',
   'certificate-expiring': 'warning',
+  'git-check-failed': 'warning',
+  'git-deploy-failed': 'warning',
+  'git-rolled-back': 'warning',
   'alert-channel-failing': 'critical',
 } as const satisfies Readonly<Record<string, Severity>>
 

@@ -7,6 +7,7 @@ import { stacksOfLabels } from '../model/compose-project.ts'
 import { displayName, nodeName } from '../model/object-names.ts'
 import { backupFindings, volumeFindings } from './backups.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
+import { linkFinding } from './git.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
 import { spreadCheck } from './spread.ts'
@@ -80,6 +81,8 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     const stack = stacksByHost.get(host) ?? ''
     yield problemsFrom('certificate', host, host, stack, [certificateFinding(listing, nowMs)])
   }
+  for (const link of state.list('link'))
+    yield problemsFrom('link', link.id, displayName(link), displayName(link), [linkFinding(link)])
   for (const channel of state.list('channel'))
     yield problemsFrom('channel', channel.id, displayName(channel), '', [
       channel.failingSinceMs > 0 && {

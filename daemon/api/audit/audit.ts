@@ -58,7 +58,7 @@ export function callOf(
     readonly stack?: { readonly name?: unknown } | null
   }
   const target = Array.isArray(targets) ? targets.join(' ') : ''
-  const object = [id, name, spec?.annotations?.name, network, stack?.name, target].find(
+  const object = [id, name, spec?.annotations?.name, network, stack?.name, stack, target].find(
     each => typeof each === 'string' && each !== '',
   )
   const path = `/skein.v1.${service}/${method.charAt(0).toUpperCase()}${method.slice(1)}`

@@ -58,9 +58,15 @@ export interface ImageResolution {
   readonly images: ResolvedImages
   /** Warnings by service name. */
   readonly warnings: ReadonlyMap<string, string>
+  /** The new image names that were found nowhere, each with the registry's error, if any. */
+  readonly missing: ReadonlyMap<string, string>
 }
 
-export const UNRESOLVED: ImageResolution = { images: new Map(), warnings: new Map() }
+export const UNRESOLVED: ImageResolution = {
+  images: new Map(),
+  warnings: new Map(),
+  missing: new Map(),
+}
 
 /**
  * Resolves the image names in the given specs. Errors from nodes or registries never cause this
@@ -83,7 +89,7 @@ export async function resolveImages(
   const images = await Promise.all(
     specs.map(async spec => [specName(spec), await resolver.resolve(spec)] as const),
   )
-  return { images: new Map(images), warnings: resolver.warnings }
+  return { images: new Map(images), warnings: resolver.warnings, missing: resolver.missing }
 }
 
 /**
@@ -92,6 +98,7 @@ export async function resolveImages(
  */
 class ImageResolver {
   readonly warnings = new Map<string, string>()
+  readonly missing = new Map<string, string>()
   readonly #deps: ControlDeps & AgentStreamDeps
   readonly #scope: ImageScope
   readonly #isNamed: boolean
@@ -164,6 +171,7 @@ class ImageResolver {
       service && scope !== 'builds' ? store.view(tx => pinnedAtMs(tx, service)) : Infinity
     const { digest, platforms } = tag
     const pin = chooseImage({ local, digest, platforms, prefersRegistry, current, sinceMs })
+    if (!pin && !current) this.missing.set(name, tag.error)
     if (!pin || !service || !current) return pin
     const candidate = { pin, taggedAtMs: local?.namedAtMs ?? 0, isNamed: this.#isNamed }
     const objection = store.view(tx => objectionTo(tx, service, candidate))

@@ -25,6 +25,9 @@ import {
   requireValidMessage,
   revisionBeforeRestart,
 } from '../../workloads/admission/revision.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { pauseLink } from '../../git/stack-changes.ts'
+import { stackOf } from '../../workloads/stack/labels.ts'
 import { authorOf } from '../author.ts'
 import { type ImageResolution, UNRESOLVED, resolveImages } from './resolve-images.ts'
 import { releaseEmptyVolumes, splitVolumes } from '../volume/release.ts'
@@ -117,7 +120,11 @@ export async function updateService(
     if (next) saveService(tx, next, authorOf(caller), { spec: true })
     checkBackedUpVolumes(tx, new Map([[service.id, service]]))
     checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
-    const notices = autoscaleWarnings(service, next)
+    const reason = `service ${nameOf(service)} was rolled back`
+    const notices = [
+      ...autoscaleWarnings(service, next),
+      ...(request.rollback ? pauseLink(tx, stackOf(service), reason, nowMs) : []),
+    ]
     return { id: service.id, dataWarnings: mountChangeWarnings(tx, service), notices }
   })
   const response = await serviceResponse(deps, id, [

@@ -11,6 +11,7 @@ import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { byAge, isRunnable, observedState } from '../../../services/model/task.ts'
 import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import { pauseLink } from '../../git/stack-changes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { admitServiceUpdate } from '../../workloads/admission/service.ts'
 import { saveService } from '../../workloads/revisions/history.ts'
@@ -62,12 +63,18 @@ export async function stopStack(
   deps: ControlDeps,
   { name }: StackRequest,
 ): Promise<LifecycleResponse> {
-  const { services, updating, commands } = await deps.store.update(tx => {
+  const { services, updating, commands, notices } = await deps.store.update(tx => {
     const all = servicesOf(tx, name)
     const services = all.filter(({ oneOff }) => !oneOff)
     const commands = all.filter(({ oneOff, runs }) => oneOff && runs?.current).map(nameOf)
     stopServices(tx, name)
-    return { services, commands, updating: services.filter(each => hasOutdatedTasks(tx, each)) }
+    const notices = pauseLink(tx, name, 'the stack was stopped', deps.clock.now())
+    return {
+      services,
+      commands,
+      notices,
+      updating: services.filter(each => hasOutdatedTasks(tx, each)),
+    }
   })
   const warnings = updating.map(
     each =>
@@ -75,7 +82,7 @@ export async function stopStack(
   )
   for (const each of commands)
     warnings.push(`one-off command ${each} keeps running; to end it, run: skein service rm ${each}`)
-  return { services: committed(deps, services), warnings }
+  return { services: committed(deps, services), warnings: [...warnings, ...notices] }
 }
 
 export async function startStack(

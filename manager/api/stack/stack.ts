@@ -34,6 +34,14 @@ import { backupSecrets } from '../../data/volumes/backup/secrets.ts'
 import { deleteService } from '../../workloads/revisions/history.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { resolveImages } from '../service/resolve-images.ts'
+import { requireImages } from '../git/images.ts'
+import {
+  callingLink,
+  forgetRevisions,
+  overwriteWarnings,
+  pauseLink,
+  recordAttemptDeploy,
+} from '../../git/stack-changes.ts'
 import { authorOf } from '../author.ts'
 import { declaredSettings } from '../volume/backup/declared-settings.ts'
 import { spansNodes } from '../../workloads/scheduler/data-groups/advice.ts'
@@ -60,20 +68,24 @@ export async function deployStack(
   const about = { nowMs: deps.clock.now(), author: authorOf(caller) }
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
-  const scope = request.keepImages ? 'nodes' : 'registry'
+  const link = deps.store.view(tx => callingLink(tx, caller, declared.name) ?? null)
+  // A commit changes only what it says: not even an image that another stack has pulled.
+  const scope = link ? 'builds' : request.keepImages ? 'nodes' : 'registry'
   const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages)
+  if (link) requireImages(deps, link, resolution)
   // If a relative path moves, a rollback returns to its earlier directory only if that has files.
   const earlier = deps.store.view(tx => earlierPaths(tx, declared.name, []))
   await discoverMountedData(deps, specs, null, request.locations.length > 0 ? earlier : [])
   if (!request.dryRun) await requirePreviousDeploymentStopped(deps, declared.name, specs)
   await requireOriginalDirectories(deps, declared.name, specs, request.locations)
   const isAtomic = request.atomic ?? declared.declaresAtomic
-  const credentialId = caller.person?.credentialId ?? ''
+  const credentialId = link?.credentialId ?? caller.person?.credentialId ?? ''
   const whole = {
     ...declared,
     // Resolving images can take seconds, and schedules and timeouts start at this time.
     nowMs: deps.clock.now(),
     images: resolution.images,
+    commit: link?.attempt?.commit,
     ...(isAtomic && { atomic: { credentialId } }),
   }
   const response = await applyStack(deps, request, caller, specs, () => whole)
@@ -115,9 +127,20 @@ async function applyStack(
   declaredIn: (tx: Tx) => DeclaredStack,
 ): Promise<DeployStackResponse> {
   const deploy = (tx: Tx): StackDeployResult => {
-    const declared = { ...declaredIn(tx), hidesValues: deps.permits?.('secrets', name) === false }
-    recordSuccess(tx, name, declared.nowMs)
-    return deployInto(tx, declared, declaredSettings(caller, declared.nowMs))
+    const link = callingLink(tx, caller, name)
+    // The output of a Git deploy can be read without the "secrets" permission.
+    const hidesValues = link !== undefined || deps.permits?.('secrets', name) === false
+    const declared = { ...declaredIn(tx), hidesValues }
+    const { nowMs, isRollback } = declared
+    recordSuccess(tx, name, nowMs)
+    const result = deployInto(tx, declared, declaredSettings(caller, nowMs))
+    if (link) recordAttemptDeploy(tx, link, result.revision, nowMs)
+    const notices = isRollback
+      ? pauseLink(tx, name, 'the stack was rolled back', nowMs)
+      : link
+        ? []
+        : overwriteWarnings(tx, name)
+    return { ...result, warnings: [...result.warnings, ...notices] }
   }
   await requireBundles(deps, name, specs, dryRun)
   if (!dryRun) await releaseBeforeDeploy(deps, specs, deploy)
@@ -228,7 +251,11 @@ export async function removeStack(
   request: { readonly name: string },
 ): Promise<RemoveStackResponse> {
   const id = newId(deps.random)
-  const removed = await deps.store.update(tx => removeFrom(tx, request.name, id))
+  const removed = await deps.store.update(tx => {
+    pauseLink(tx, request.name, 'the stack was removed', deps.clock.now())
+    forgetRevisions(tx, request.name)
+    return removeFrom(tx, request.name, id)
+  })
   return { ...removed, services: removed.services.map(service => redact('service', service)) }
 }
 

@@ -77,6 +77,8 @@ export interface DeclaredStack {
    * Set for an atomic deploy. An automatic rollback runs with the permissions of this credential.
    */
   readonly atomic?: { readonly credentialId: string }
+  /** The commit that this content comes from, if a Git link deployed it. */
+  readonly commit?: string | undefined
   /** Whether the plan is for a user without the `secrets` permission. */
   readonly hidesValues?: boolean
   /** The current time in Unix ms, used as the start time of jobs. */

@@ -53,7 +53,13 @@ export function revisionsOf(tx: ReadTx, stackId: string): readonly Revision[] {
 export function recordStackRevision(
   tx: Tx,
   stack: Stack,
-  { nowMs, author, message, atomic }: RevisionMetadata & Pick<DeclaredStack, 'atomic'>,
+  {
+    nowMs,
+    author,
+    message,
+    atomic,
+    commit,
+  }: RevisionMetadata & Pick<DeclaredStack, 'atomic' | 'commit'>,
   changed?: readonly string[],
 ): { readonly revision: number; readonly warnings: readonly string[] } {
   const [cluster] = tx.list('cluster')
@@ -67,7 +73,14 @@ export function recordStackRevision(
         ...atomic,
       })
     : null
-  const metadata = { stackId: stack.id, number, atMs: nowMs, author, message }
+  const metadata = {
+    stackId: stack.id,
+    number,
+    atMs: nowMs,
+    author,
+    message,
+    ...(commit && { commit }),
+  }
   const id = revisionId(stack.id, number)
   const whole = { ...make(v1.Revision, { id, ...metadata }), stack: content, outcome }
   const bytes = revisions.encode(whole).length
@@ -169,7 +182,7 @@ export function declaredAt(
   newId: () => string,
   metadata: RevisionMetadata,
 ): DeclaredStack {
-  const { stack, sourceId } = revisionAt(tx, name, number)
+  const { stack, sourceId, commit } = revisionAt(tx, name, number)
   const { services, networks, payloads, volumes } = stack ?? make(v1.StackContent, {})
   const since = volumesWithPolicy(tx, name)
     .filter(
@@ -190,6 +203,7 @@ export function declaredAt(
     volumes: [...volumes, ...since].map(volume => ({ volume, newId: newId() })),
     prune: true,
     isRollback: true,
+    commit,
     seedVersions: stack?.seedVersions ?? {},
     source: tx.get('source', sourceId)?.content ?? null,
     ...metadata,

@@ -7,23 +7,17 @@ import {
 import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import {
-  isUndecided,
-  isUnfinished,
-  rollbackTarget,
-} from '../../../services/model/deploy-outcome.ts'
+import { isUndecided, isUnfinished } from '../../../services/model/deploy-outcome.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { transactionFor } from '../../access/caller-store.ts'
 import type { CallerIdentity } from '../../access/principal.ts'
-import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
-import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deployInto } from './deploy.ts'
-import { declaredAt, portable, revisionsOf, servicesOf } from './history.ts'
-import { decideOutcome, type StackService } from './outcome.ts'
+import { declaredAt, revisionsOf } from './history.ts'
+import { outcomeNow } from './outcome-state.ts'
 import type { ApplyBackupSettings } from './volumes.ts'
 
 const NAME = 'deploys'
@@ -130,32 +124,6 @@ function openRevisions(tx: ReadTx): readonly Revision[] {
     if (outcome.state !== DeployState.DEPLOY_FAILED) return isUndecided(outcome)
     return outcome.services.some(isUnfinished) && revisionsOf(tx, stackId).at(-1)?.number === number
   })
-}
-
-function outcomeNow(
-  tx: ReadTx,
-  { stackId, number, stack }: Revision,
-  outcome: DeployOutcome,
-  nowMs: number,
-): DeployOutcome {
-  const deployed = new Map(stack?.services.map(spec => [specName(spec), spec]))
-  const current = new Map(servicesOf(tx, stack?.name ?? '').map(one => [specName(one.spec), one]))
-  const services = new Map<string, StackService>()
-  for (const name of new Set([...deployed.keys(), ...current.keys()])) {
-    const service = current.get(name)
-    const volumes = service?.spec ? versionedVolumes(tx, stack?.name ?? '', [service.spec]) : []
-    services.set(name, {
-      deployedSpec: deployed.get(name),
-      currentSpec: service?.spec ? portable(tx, service.spec) : undefined,
-      service,
-      tasks: service ? tx.tasksOfService(service.id) : [],
-      files: volumes.flatMap(({ seed }) => seed ?? []),
-    })
-  }
-  const revisions = revisionsOf(tx, stackId)
-  const target = rollbackTarget(revisions, number)?.number
-  const isNewest = revisions.at(-1)?.number === number
-  return decideOutcome({ outcome, services, nodes: nodesById(tx), target, isNewest, nowMs })
 }
 
 /**

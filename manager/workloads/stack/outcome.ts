@@ -135,7 +135,7 @@ function failureOf(service: Service): RolloutReason | null {
  * Whether the service was added or removed, or its task spec, endpoint or routes changed, since
  * the deploy. Scaling is not considered a change.
  */
-function differs({ deployedSpec, currentSpec }: StackService): boolean {
+export function differs({ deployedSpec, currentSpec }: StackService): boolean {
   return !equal(
     [deployedSpec?.task, deployedSpec?.endpoint, deployedSpec?.routes],
     [currentSpec?.task, currentSpec?.endpoint, currentSpec?.routes],

@@ -109,6 +109,7 @@ export const RPC_CALLS: readonly Drill[] = [
   ok('Control.listCertificates'),
   ok('Control.listAlerts'),
   ok('Control.listAlertChannels'),
+  ok('Control.listGitLinks'),
 
   stream('Control.watch', 'version', { kinds: ['node'] }),
   stream('Logs.subscribe', GREETING, {
@@ -154,6 +155,10 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Control.removeAlertChannel', 'NotFound', unknown),
   rejected('Control.createAlertSilence', 'InvalidArgument'),
   rejected('Control.removeAlertSilence', 'NotFound', { name: 'unknown' }),
+  rejected('Control.linkGit', 'InvalidArgument'),
+  ...['getGitLog', 'syncGit', 'pollGit', 'pauseGit', 'resumeGit', 'unlinkGit'].map(name =>
+    rejected(`Control.${name}`, 'NotFound', { stack: 'unknown' }),
+  ),
   rejected('Control.renewCertificate', 'NotFound', { name: 'unknown.test' }),
   rejected('Control.prepareSeed', 'NotFound', {
     spec: { annotations: { name: 'seeded' } },

@@ -37,6 +37,7 @@ import { nodeStateName, availabilityName } from '../../../../services/model/enum
 import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type EventContext } from './causes.ts'
 import { emitMarkEvents } from './data-marks.ts'
+import { emitLinkEvents } from './git.ts'
 import { lostVolumes } from './lost-volumes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
@@ -65,6 +66,9 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'role':
     case 'channel':
       return emitObjectEvents(change, to)
+    case 'link':
+      emitObjectEvents(change, to)
+      return emitLinkEvents(change.before, change.after, to)
     case 'credential':
       // Emit no events for credentials, because login sessions would flood the event buffer.
       // Credential changes are recorded in the audit log instead.
@@ -318,7 +322,7 @@ function emitCertificateEvents(
     to.tell(subject, `${action}-failed`, { detail: after.error })
 }
 
-type Named = Extract<StoreChange, { kind: OwnedKind | 'user' | 'role' | 'channel' }>
+type Named = Extract<StoreChange, { kind: OwnedKind | 'user' | 'role' | 'channel' | 'link' }>
 type OwnedKind = 'network' | 'secret' | 'config' | 'volume' | 'stack' | 'container'
 
 function emitObjectEvents({ kind, before, after }: Named, to: EventSink): void {

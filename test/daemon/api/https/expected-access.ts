@@ -47,14 +47,14 @@ export const METHOD_ACCESS = byEntry({
     Local.info, Control.getCluster, Control.getManagerStatus, Control.getNode, Control.listNodes
     Control.getService, Control.listServices, Control.listRevisions, Control.listRoutes
     Control.getTask, Control.listTasks, Control.explainTask, Control.planDrain, Control.getUsage
-    Control.getRouteTraffic, Control.listProblems, Control.listAlerts
+    Control.getRouteTraffic, Control.listProblems, Control.listAlerts, Control.listGitLinks
     Control.getNetwork, Control.listNetworks, Control.explainName, Control.explainPath
     Control.getSecret, Control.listSecrets, Control.getConfig, Control.listConfigs
     Control.listCertificates
     Control.listStacks, Control.listStackRevisions, Control.getStackSource, Control.listVolumes
     Control.getContainer, Control.listContainers, Control.listEvents, Control.watch`,
   exec: 'Control.createOneOff, Control.startOneOff, Control.waitOneOff',
-  logs: 'Logs.subscribe, Control.readAccessLog',
+  logs: 'Logs.subscribe, Control.readAccessLog, Control.getGitLog',
   deploy: `
     Control.createService, Control.updateService, Control.removeService, Control.runJob
     Control.decideRollout, Control.pauseUpdate, Control.pinRevision
@@ -64,6 +64,8 @@ export const METHOD_ACCESS = byEntry({
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork
+    Control.linkGit, Control.syncGit, Control.pollGit, Control.pauseGit, Control.resumeGit
+    Control.unlinkGit
     Control.acceptData
     Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
     Control.cancelVolumeBackup

@@ -1,0 +1,80 @@
+// Who may set up a Git link, and which secrets a repository must not be able to mount.
+import type { GitLink, GitLinkSpec, GitSecrets, TaskSpec } from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import { nameOf, specName } from '../../services/model/object-names.ts'
+import type { ReadTx } from '../state/store/types.ts'
+import { requireGrantableRoles } from './deps.ts'
+import { type Principal, permissionsOf } from './principal.ts'
+import { requireEverywhere } from './require.ts'
+import { checkRoles } from './roles.ts'
+
+interface LinkChange {
+  readonly stored: GitLink | undefined
+  readonly spec: GitLinkSpec
+  readonly secrets: GitSecrets
+  readonly sourceSecretId: string
+}
+
+/**
+ * Whoever chooses the branch, the files or the variables decides what the link's roles deploy, and
+ * so needs their permissions. Choosing where the managers connect needs `cluster` as well.
+ * @throws StatusError PermissionDenied, NotFound (role) or InvalidArgument
+ */
+export function requireLinkAccess(
+  tx: ReadTx,
+  user: Principal | undefined,
+  change: LinkChange,
+  renewsWebhook: boolean,
+): void {
+  const { stored, spec } = change
+  const name = specName(spec)
+  if (user && (renewsWebhook || !stored || !equal(connectionOf(stored), connectionOf(change))))
+    requireEverywhere(user, 'cluster', 'setting the repository or credentials of a Git link')
+  checkRoles(tx, spec.roles)
+  requireGrantableRoles(tx, user, [...new Set([...spec.roles, ...(stored?.spec?.roles ?? [])])])
+  const rights = permissionsOf(tx, spec.roles)
+  if (!rights.allows('deploy', name) || !rights.allows('view', name))
+    throw new StatusError(
+      'InvalidArgument',
+      `a Git link needs the "view" and "deploy" permissions on stack ${name}, which ${spec.roles.join(', ')} does not grant; see: skein role ls`,
+    )
+}
+
+function connectionOf({
+  spec,
+  secrets,
+  sourceSecretId,
+}: Pick<GitLink, 'spec' | 'secrets' | 'sourceSecretId'>): unknown {
+  const { url, apiUrl, hostKeys, caPem, status } = spec ?? {}
+  return [url, apiUrl, hostKeys, caPem, status, { ...secrets, variables: {} }, sourceSecretId]
+}
+
+/** @throws StatusError FailedPrecondition if the workload would receive a link's credentials */
+export function requireNoLinkSecret(
+  tx: ReadTx,
+  task: TaskSpec | null | undefined,
+  what: string,
+): void {
+  const link = tx.list('link').find(({ sourceSecretId }) => mounts(task, sourceSecretId))
+  if (link)
+    throw new StatusError(
+      'FailedPrecondition',
+      `${what}: secret ${nameOf(tx.get('secret', link.sourceSecretId))} holds the credentials of a Git link, and cannot be mounted`,
+    )
+}
+
+/** @throws StatusError FailedPrecondition if a workload mounts the secret */
+export function requireUnmountedSource(tx: ReadTx, secretId: string): void {
+  const workloads = [...tx.list('service'), ...tx.list('container')]
+  const user = workloads.find(({ spec }) => mounts(spec?.task, secretId))
+  if (user)
+    throw new StatusError(
+      'FailedPrecondition',
+      `secret ${nameOf(tx.get('secret', secretId))} is mounted by ${nameOf(user)}; create a separate secret for the link`,
+    )
+}
+
+function mounts(task: TaskSpec | null | undefined, id: string): boolean {
+  return id !== '' && !!task?.container?.secrets.some(({ secretId }) => secretId === id)
+}

@@ -1,0 +1,72 @@
+// Lists Git links, and starts and stops their deploys.
+import type {
+  GitLink,
+  GitLinkRequest,
+  GitLinkResponse,
+  ListGitLinksResponse,
+} from '../../../proto/index.ts'
+import { StatusError } from '../../../runtime/errors.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { pauseLink } from '../../git/stack-changes.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import type { ControlDeps } from '../deps.ts'
+import { failedPrecondition } from '../sequence.ts'
+import { linkStatus } from './status.ts'
+
+type Handler = (deps: ControlDeps, request: GitLinkRequest) => Promise<GitLinkResponse>
+
+export async function listGitLinks(
+  deps: ControlDeps,
+  { stack }: GitLinkRequest,
+): Promise<ListGitLinksResponse> {
+  return deps.store.view(tx => {
+    const links = stack === '' ? tx.list('link') : [linkOf(tx, stack)]
+    return { links: links.map(link => linkStatus(deps, tx, link)) }
+  })
+}
+
+export const getGitLog: Handler = async (deps, { stack }) =>
+  deps.store.view(tx => ({ status: linkStatus(deps, tx, linkOf(tx, stack), { withOutput: true }) }))
+
+export const pollGit: Handler = async (deps, { stack }) =>
+  deps.store.view(tx => {
+    const link = linkOf(tx, stack)
+    deps.gitLinks?.()?.poller.request(link.id)
+    return { status: linkStatus(deps, tx, link) }
+  })
+
+export const syncGit = changing((tx, link, stack) => {
+  if (link.paused !== '')
+    throw failedPrecondition(
+      `the Git link of ${stack} is paused (${link.paused}); first run: skein git resume ${shellQuote(stack)}`,
+    )
+  tx.update('link', { ...link, generation: link.generation + 1 })
+})
+
+export const pauseGit = changing((tx, _link, stack, nowMs) => {
+  pauseLink(tx, stack, 'a user paused it', nowMs)
+})
+
+export const resumeGit = changing((tx, link) => {
+  if (link.paused !== '') tx.update('link', { ...link, paused: '' })
+})
+
+export const unlinkGit = changing((tx, link) => tx.delete('link', link.id))
+
+function changing(change: (tx: Tx, link: GitLink, stack: string, nowMs: number) => void): Handler {
+  return async (deps, { stack }) => {
+    const link = await deps.store.update(tx => {
+      const before = linkOf(tx, stack)
+      change(tx, before, stack, deps.clock.now())
+      return tx.get('link', before.id) ?? before
+    })
+    deps.gitLinks?.()?.poller.request(link.id)
+    return { status: deps.store.view(tx => linkStatus(deps, tx, link)) }
+  }
+}
+
+function linkOf(tx: ReadTx, stack: string): GitLink {
+  const [link] = tx.byName('link', stack)
+  if (link) return link
+  throw new StatusError('NotFound', `stack ${stack} has no Git link; see: skein git ls`)
+}

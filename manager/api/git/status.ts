@@ -1,0 +1,40 @@
+// Describes a link for users, without its credentials and the values of its variables.
+import { DeployState, type GitLink, type GitLinkStatus } from '../../../proto/index.ts'
+import { NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
+import { redact } from '../../../services/kinds/redact.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { revisionsOf } from '../../workloads/stack/history.ts'
+import { changedServices } from '../../workloads/stack/outcome-state.ts'
+import type { ControlDeps } from '../deps.ts'
+
+export function linkStatus(
+  { gitLinks }: ControlDeps,
+  tx: ReadTx,
+  link: GitLink,
+  { withOutput } = { withOutput: false },
+): GitLinkStatus {
+  const [stack] = tx.byName('stack', nameOf(link))
+  const revisions = stack ? revisionsOf(tx, stack.id) : []
+  const running = revisions.findLast(
+    ({ number, outcome }) =>
+      !outcome || outcome.state === DeployState.DEPLOY_SUCCEEDED || isDeployed(link, number),
+  )
+  const { token, sshKey, ageKey, registryAuth, variables } = link.secrets ?? NO_GIT_SECRETS
+  const stored = { token, 'ssh-key': sshKey, 'age-key': ageKey, 'registry-auth': registryAuth }
+  const attempt = link.attempt && { ...link.attempt, ...(!withOutput && { output: [] }) }
+  return {
+    link: redact('link', { ...link, attempt }),
+    checkedAtMs: gitLinks?.()?.poller.checkedAtMs(link.id) ?? 0,
+    commit: isDeployed(link, running?.number) ? link.deployedCommit : (running?.commit ?? ''),
+    changed: running && running === revisions.at(-1) ? changedServices(tx, running) : [],
+    variables: Object.keys(variables).toSorted(),
+    credentials: Object.entries(stored).flatMap(([name, value]) => (value === '' ? [] : name)),
+    webhookPath: `/api/git/${link.id}/webhook`,
+  }
+}
+
+/** A commit that changes nothing in the stack has no revision of its own. */
+function isDeployed({ deployedRevision }: GitLink, revision: number | undefined): boolean {
+  return deployedRevision > 0 && revision === deployedRevision
+}

@@ -1,0 +1,63 @@
+// The states of a link's attempt, and the commit statuses that they queue.
+import { type GitAttempt, type GitLink, GitState } from '../../proto/index.ts'
+
+/** A server that is down for longer misses the oldest statuses. */
+const REPORTS_MAX = 20
+const MESSAGE_CHARACTERS_MAX = 2_000
+
+const REPORTS: Readonly<Record<GitState, readonly [state: string, description: string]>> = {
+  [GitState.GIT_DEPLOYING]: ['pending', 'Deploying'],
+  [GitState.GIT_AWAITING_IMAGE]: ['pending', 'Waiting for an image'],
+  [GitState.GIT_ROLLING_OUT]: ['pending', 'Deploying'],
+  [GitState.GIT_SUCCEEDED]: ['success', 'Deployed'],
+  [GitState.GIT_REJECTED]: ['failure', 'Not deployed; see skein git logs'],
+  [GitState.GIT_FAILED]: ['failure', 'The rollout failed; see skein git logs'],
+  [GitState.GIT_ROLLED_BACK]: ['failure', 'The rollout failed and was rolled back'],
+  [GitState.GIT_CANCELLED]: ['error', 'Cancelled or superseded'],
+}
+
+/** Whether the attempt's deploy command has yet to change the stack. */
+export function isPreparing(attempt: GitAttempt | null): boolean {
+  return attempt !== null && attempt.state < GitState.GIT_ROLLING_OUT
+}
+
+export function isUnderway(attempt: GitAttempt | null): boolean {
+  return attempt !== null && attempt.state <= GitState.GIT_ROLLING_OUT
+}
+
+/** Changes the link's attempt. A commit status never quotes a message, because it may be public. */
+export function withAttempt(link: GitLink, change: Partial<GitAttempt>, nowMs: number): GitLink {
+  const before = link.attempt
+  const next = { ...before, ...change } as GitAttempt
+  const attempt = {
+    ...next,
+    message: next.message.slice(0, MESSAGE_CHARACTERS_MAX),
+    endedAtMs: isUnderway(next) ? 0 : next.endedAtMs || nowMs,
+  }
+  const { commit, number } = attempt
+  const [state, description] = REPORTS[attempt.state]
+  const isKnown = before?.number === number && REPORTS[before.state][1] === description
+  if (isKnown || !link.spec?.status) return { ...link, attempt }
+  const others = link.reports.filter(report => report.commit !== commit)
+  return {
+    ...link,
+    attempt,
+    reports: [...others, { commit, state, description }].slice(-REPORTS_MAX),
+  }
+}
+
+/** Cancels an attempt that has not changed the stack. A rollout continues. */
+export function withoutPreparation(link: GitLink, message: string, nowMs: number): GitLink {
+  if (!isPreparing(link.attempt)) return link
+  return withAttempt(link, { state: GitState.GIT_CANCELLED, message }, nowMs)
+}
+
+/** Records why the repository cannot be read, or that it can if `error` is empty. */
+export function withCheckError(link: GitLink, error: string, nowMs: number): GitLink {
+  return {
+    ...link,
+    checkError: error.slice(0, MESSAGE_CHARACTERS_MAX),
+    failingSinceMs: error === '' ? 0 : link.failingSinceMs || nowMs,
+    errorGeneration: error === '' ? 0 : link.generation,
+  }
+}

@@ -1,0 +1,77 @@
+// Decides when a link deploys, and how an attempt has ended. @see docs/design/git.md
+import {
+  type DeployOutcome,
+  DeployState,
+  type GitLink,
+  type GitLinkSpec,
+  GitState,
+  type Revision,
+} from '../../proto/index.ts'
+import { outcomeLines } from '../../services/model/deploy-outcome.ts'
+import { isPreparing, withAttempt } from './attempt.ts'
+
+/** How long a new commit waits for the previous commit's rollout. */
+const ROLLOUT_WAIT_MS = 600_000
+const DEFAULT_FILES = ['compose', 'docker-compose'].flatMap(base =>
+  ['yaml', 'yml', 'override.yaml', 'override.yml'].map(suffix => `${base}.${suffix}`),
+)
+
+const STATES: Readonly<Record<DeployState, GitState>> = {
+  [DeployState.DEPLOY_IN_PROGRESS]: GitState.GIT_ROLLING_OUT,
+  [DeployState.DEPLOY_AWAITING_PROMOTION]: GitState.GIT_ROLLING_OUT,
+  [DeployState.DEPLOY_SUCCEEDED]: GitState.GIT_SUCCEEDED,
+  [DeployState.DEPLOY_FAILED]: GitState.GIT_FAILED,
+  [DeployState.DEPLOY_ROLLED_BACK]: GitState.GIT_ROLLED_BACK,
+  [DeployState.DEPLOY_SUPERSEDED]: GitState.GIT_CANCELLED,
+}
+
+/** Whether the branch's newest commit has yet to be tried with the current settings. */
+export function isUntried(link: GitLink): boolean {
+  const { attempt, head } = link
+  if (!attempt || attempt.generation < link.generation || isPreparing(attempt)) return true
+  if (attempt.state === GitState.GIT_CANCELLED && attempt.revision === 0) return true
+  return head !== attempt.commit && head !== link.skippedCommit
+}
+
+/**
+ * Whether to start an attempt now. A commit lets the previous rollout finish, so that it interrupts
+ * no migration. A sync does not wait.
+ * @param revision the revision of the link's attempt
+ */
+export function isDeployDue(link: GitLink, revision: Revision | undefined, nowMs: number): boolean {
+  const { attempt, generation } = link
+  if (link.paused !== '' || !isUntried(link)) return false
+  if (attempt?.state !== GitState.GIT_ROLLING_OUT || attempt.generation < generation) return true
+  const isBusy = revision?.outcome?.state === DeployState.DEPLOY_IN_PROGRESS
+  return !isBusy || Math.abs(nowMs - revision.atMs) > ROLLOUT_WAIT_MS
+}
+
+/** Returns the paths whose content decides whether a commit is deployed, or none for all. */
+export function watchedPaths({ watch, files }: GitLinkSpec): readonly string[] {
+  if (watch.length === 0 || watch.includes('.')) return []
+  const [first = ''] = files
+  return [...watch, ...(first === '' ? DEFAULT_FILES : files), first.replace(/[^/]*$/, '.env')]
+}
+
+/** Whether a commit has the same watched content as the one that was last rolled out. */
+export function isUnwatched({ spec, attempt, generation }: GitLink, digest: string): boolean {
+  if (!spec?.watch.length || attempt?.generation !== generation) return false
+  return attempt.digest === digest && attempt.revision > 0
+}
+
+/** Applies the outcome of the attempt's rollout, which is undefined if its revision is gone. */
+export function withOutcome(
+  link: GitLink,
+  outcome: DeployOutcome | undefined,
+  nowMs: number,
+): GitLink {
+  const { attempt } = link
+  if (attempt?.state !== GitState.GIT_ROLLING_OUT) return link
+  const state = outcome ? STATES[outcome.state] : GitState.GIT_CANCELLED
+  const isRoutine =
+    state === GitState.GIT_SUCCEEDED || outcome?.state === DeployState.DEPLOY_IN_PROGRESS
+  const lines = outcome ? outcomeLines(outcome) : ['the revision was removed']
+  const next = withAttempt(link, { state, message: isRoutine ? '' : lines.join('\n') }, nowMs)
+  if (state !== GitState.GIT_SUCCEEDED) return next
+  return { ...next, deployedCommit: attempt.commit, deployedRevision: attempt.revision }
+}

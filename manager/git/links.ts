@@ -1,0 +1,22 @@
+// The leader's loops for Git links, and what the API needs from them.
+import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
+import { gitDeployer } from './deployer.ts'
+import { GitPoller } from './poller.ts'
+import type { GitRunner } from './runner.ts'
+
+export interface GitLinks {
+  readonly loops: readonly LeaderLoop[]
+  readonly poller: Pick<GitPoller, 'request' | 'checkedAtMs'>
+  /** Makes the attempt that has this token wait and try again. */
+  awaitImages(credentialId: string, reason: string): void
+}
+
+export function gitLinks(deps: LoopDeps, git: GitRunner): GitLinks {
+  const missingImages = new Map<string, string>()
+  const poller = new GitPoller({ ...deps, git })
+  return {
+    loops: [poller.loop, gitDeployer({ ...deps, git, missingImages })],
+    poller,
+    awaitImages: (credentialId, reason) => void missingImages.set(credentialId, reason),
+  }
+}

@@ -1,0 +1,195 @@
+// Runs one attempt, from the fetch until the managers have accepted or rejected the deploy.
+import { make } from '../../proto/codec.ts'
+import { type GitAttempt, type GitLink, GitState, v1 } from '../../proto/index.ts'
+import { sleep } from '../../runtime/clock.ts'
+import { equal } from '../../runtime/equal.ts'
+import { hasCode, messageOf, StatusError } from '../../runtime/errors.ts'
+import { sanitizeLine } from '../../runtime/text.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import type { LoopDeps } from '../loops/loop.ts'
+import type { OperationContext } from '../loops/operations.ts'
+import type { Tx } from '../state/store/types.ts'
+import { isPreparing, isUnderway, withAttempt, withCheckError } from './attempt.ts'
+import { isUntried, isUnwatched, watchedPaths } from './decide.ts'
+import { OutputTail } from './output.ts'
+import { remoteOf } from './remote.ts'
+import type { GitCheckout, GitDeployResult, GitRunner } from './runner.ts'
+import { issueAttemptToken } from './tokens.ts'
+
+const RETRY_MS = 10_000
+/** How often a waiting attempt looks for a newer commit in the store. */
+const GLANCE_MS = 500
+const IMAGE_WAIT_MS = 30 * 60_000
+const OUTAGE_WAIT_MS = 2 * 60_000
+const SUBJECT_CHARACTERS_MAX = 120
+
+export interface AttemptDeps extends LoopDeps {
+  readonly git: GitRunner
+  /** Why the API rejected a deploy for a missing image, by the attempt's credential ID. */
+  readonly missingImages: Map<string, string>
+}
+
+export class AttemptRun {
+  readonly #deps: AttemptDeps
+  readonly #context: OperationContext
+  /** The link at the start. A change of its settings cancels this run. */
+  readonly #link: GitLink
+  readonly #output = new OutputTail()
+  #credential = { id: '', token: '' }
+
+  constructor(deps: AttemptDeps, context: OperationContext, link: GitLink) {
+    this.#deps = deps
+    this.#context = context
+    this.#link = link
+  }
+
+  /** @throws StatusError if the repository cannot be read now */
+  async run(): Promise<void> {
+    const checkout = await this.#checkOut()
+    if (!checkout) return
+    try {
+      await this.#write((link, tx) => this.#begin(tx, link, checkout))
+      if (this.#current()) await this.#deploy(checkout)
+    } finally {
+      this.#deps.missingImages.delete(this.#credential.id)
+      await checkout.remove()
+    }
+  }
+
+  async #checkOut(): Promise<GitCheckout | undefined> {
+    const { git, clock } = this.#deps
+    const { spec, head } = this.#link
+    const paths = spec ? watchedPaths(spec) : []
+    const request = { stack: nameOf(this.#link), branch: spec?.branch ?? '', paths }
+    try {
+      return await git.checkOut(remoteOf(this.#link), request, this.#context.signal)
+    } catch (error) {
+      const message = messageOf(error)
+      if (!hasCode(error, 'InvalidArgument') || head === '') {
+        await this.#write(link => ({
+          ...withCheckError(link, message, clock.now()),
+          errorGeneration: this.#link.generation,
+        }))
+        throw error
+      }
+      const attempt = { commit: head, state: GitState.GIT_REJECTED, message }
+      await this.#write(link => this.#next(withCheckError(link, '', clock.now()), attempt))
+      return undefined
+    }
+  }
+
+  #begin(tx: Tx, stored: GitLink, { commit, subject, digest }: GitCheckout): GitLink {
+    const { clock, random } = this.#deps
+    // A poll may already have found a commit that is newer than this one.
+    const head = stored.head === this.#link.head ? commit : stored.head
+    const link = { ...withCheckError(stored, '', clock.now()), head }
+    if (!isUntried({ ...link, head: commit })) return link
+    if (isUnwatched(link, digest)) return { ...link, skippedCommit: commit }
+    this.#credential = issueAttemptToken(tx, link, random, clock.now())
+    tx.delete('credential', link.attempt?.credentialId ?? '')
+    const title = sanitizeLine(subject).slice(0, SUBJECT_CHARACTERS_MAX)
+    return this.#next(link, { commit, subject: title, digest, credentialId: this.#credential.id })
+  }
+
+  #next(link: GitLink, fields: Partial<GitAttempt>): GitLink {
+    const nowMs = this.#deps.clock.now()
+    const { number = 0, builds = {} } = link.attempt ?? {}
+    const ended = isUnderway(link.attempt)
+      ? withAttempt(link, { state: GitState.GIT_CANCELLED }, nowMs)
+      : link
+    const { generation } = this.#link
+    const blank = make(v1.GitAttempt, { number: number + 1, generation, startedAtMs: nowMs })
+    return { ...withAttempt(ended, { ...blank, builds, ...fields }, nowMs), skippedCommit: '' }
+  }
+
+  /** Repeats the command while an image is missing or the cluster is unavailable. */
+  async #deploy(checkout: GitCheckout): Promise<void> {
+    const { clock, missingImages } = this.#deps
+    const startedMs = clock.monotonic()
+    for (let isFirst = true; ; isFirst = false) {
+      missingImages.delete(this.#credential.id)
+      const lines = new OutputTail()
+      const { error, isTransient, builds } = await this.#command(checkout, line => {
+        if (isFirst) this.#progress(line)
+        else lines.add(line)
+      })
+      const missing = missingImages.get(this.#credential.id)
+      const limitMs = missing ? IMAGE_WAIT_MS : isTransient ? OUTAGE_WAIT_MS : 0
+      const waits = clock.monotonic() - startedMs < limitMs
+      if (!waits) for (const line of lines.fields.output) this.#output.add(line)
+      const waiting = missing ? GitState.GIT_AWAITING_IMAGE : GitState.GIT_DEPLOYING
+      const message = missing ?? (error || 'the deploy command ended without deploying')
+      const failure = { state: waits ? waiting : GitState.GIT_REJECTED, message }
+      await this.#change(attempt => ({
+        ...this.#output.fields,
+        builds,
+        ...(isPreparing(attempt) && failure),
+      }))
+      if (!(await this.#pause())) return
+    }
+  }
+
+  async #command(checkout: GitCheckout, onLine: (line: string) => void): Promise<GitDeployResult> {
+    const { spec, secrets } = this.#link
+    const { ageKey = '', registryAuth = '', variables = {} } = secrets ?? {}
+    const { files = [], profiles = [] } = spec ?? {}
+    const { builds = {}, subject: message = '' } = this.#current()?.attempt ?? {}
+    const settings = { stack: nameOf(this.#link), files, profiles, ageKey, registryAuth, variables }
+    const request = { ...settings, message, builds, token: this.#credential.token, onLine }
+    return checkout.deploy(request, this.#context.signal).catch((error: unknown) => ({
+      error: messageOf(error),
+      isTransient: hasCode(error, 'Unavailable'),
+      builds,
+    }))
+  }
+
+  /** Returns whether to try again. A newer commit or a sync ends the wait, and the attempt. */
+  async #pause(): Promise<boolean> {
+    for (let waitedMs = 0; ; waitedMs += GLANCE_MS) {
+      const link = this.#current()
+      if (!link?.attempt || !isPreparing(link.attempt)) return false
+      if (link.head !== link.attempt.commit || link.generation !== link.attempt.generation)
+        return false
+      if (waitedMs >= RETRY_MS) return true
+      await sleep(this.#deps.clock, GLANCE_MS, this.#context.signal)
+    }
+  }
+
+  #progress(line: string): void {
+    this.#output.add(line)
+    this.#context.progress(tx => {
+      const link = tx.get('link', this.#link.id)
+      if (this.#isOwn(link)) tx.update('link', withAttempt(link, this.#output.fields, 0))
+    })
+  }
+
+  #isOwn(link: GitLink | undefined): link is GitLink {
+    return this.#credential.id !== '' && link?.attempt?.credentialId === this.#credential.id
+  }
+
+  /** Returns the link, as long as its latest attempt is this one. */
+  #current(): GitLink | undefined {
+    const link = this.#deps.store.view(tx => tx.get('link', this.#link.id) ?? null) ?? undefined
+    return this.#isOwn(link) ? link : undefined
+  }
+
+  #change(change: (attempt: GitAttempt | null) => Partial<GitAttempt>): Promise<void> {
+    const nowMs = this.#deps.clock.now()
+    return this.#write(link =>
+      this.#isOwn(link) ? withAttempt(link, change(link.attempt), nowMs) : link,
+    )
+  }
+
+  /** @throws StatusError Aborted if nothing could be stored, so that the run is not repeated at once */
+  async #write(change: (link: GitLink, tx: Tx) => GitLink): Promise<void> {
+    let isDone = false
+    await this.#context.write(tx => {
+      const link = tx.get('link', this.#link.id)
+      if (link?.paused !== '' || link.meta?.specVersion !== this.#link.meta?.specVersion) return
+      const next = change(link, tx)
+      if (!equal(next, link)) tx.update('link', next)
+      isDone = true
+    })
+    if (!isDone) throw new StatusError('Aborted', 'the link was changed')
+  }
+}

@@ -1,0 +1,68 @@
+// What the API does about a link when its stack is changed, by an attempt or by a user.
+import { type GitLink, GitState } from '../../proto/index.ts'
+import { StatusError } from '../../runtime/errors.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import type { CallerIdentity } from '../access/principal.ts'
+import type { ReadTx, Tx } from '../state/store/types.ts'
+import { revisionsOf } from '../workloads/stack/history.ts'
+import { isPreparing, withAttempt, withoutPreparation } from './attempt.ts'
+import { isLinkToken } from './tokens.ts'
+
+/**
+ * Returns the link whose attempt is the caller, if it is one.
+ * @throws StatusError FailedPrecondition if that attempt is outdated
+ */
+export function callingLink(
+  tx: ReadTx,
+  { person }: CallerIdentity,
+  stack: string,
+): GitLink | undefined {
+  const token = tx.get('credential', person?.credentialId ?? '')
+  if (!token || !isLinkToken(token)) return undefined
+  const [link] = tx.byName('link', stack)
+  if (link?.attempt?.credentialId === token.id && isPreparing(link.attempt)) return link
+  throw new StatusError('FailedPrecondition', `stack ${stack}: this Git deploy was cancelled`)
+}
+
+/**
+ * Records an attempt's deploy in the deploy's own transaction, so that no leader repeats it.
+ * @param created the new revision's number, or 0 if the stack already had this content
+ */
+export function recordAttemptDeploy(tx: Tx, link: GitLink, created: number, nowMs: number): void {
+  const [stack] = tx.byName('stack', nameOf(link))
+  const revision = created || (stack && revisionsOf(tx, stack.id).at(-1)?.number) || 0
+  const change = { state: GitState.GIT_ROLLING_OUT, revision, unchanged: created === 0 }
+  tx.update('link', withAttempt(link, { ...change, message: '' }, nowMs))
+}
+
+/**
+ * Pauses a stack's link, so that the next commit does not undo what a user did.
+ * @returns a warning for that user, if there was an active link
+ */
+export function pauseLink(
+  tx: Tx,
+  stack: string | undefined,
+  reason: string,
+  nowMs: number,
+): readonly string[] {
+  const [link] = tx.byName('link', stack ?? '')
+  if (!link || link.paused !== '') return []
+  tx.update('link', { ...withoutPreparation(link, 'the link was paused', nowMs), paused: reason })
+  const name = shellQuote(nameOf(link))
+  return [`the Git link of ${name} is now paused; to deploy pushes again: skein git resume ${name}`]
+}
+
+/** Revision numbers start again after a stack is removed. */
+export function forgetRevisions(tx: Tx, stack: string): void {
+  const [link] = tx.byName('link', stack)
+  if (link) tx.update('link', { ...link, deployedCommit: '', deployedRevision: 0 })
+}
+
+/** Warns a user who deploys a linked stack by hand. */
+export function overwriteWarnings(tx: ReadTx, stack: string): readonly string[] {
+  if (tx.byName('link', stack)[0]?.paused !== '') return []
+  return [
+    `stack ${stack} is deployed from Git, so the next commit replaces this change; to keep it: skein git pause ${shellQuote(stack)}`,
+  ]
+}

@@ -1,0 +1,75 @@
+// Compares a stack revision with the services as they are now.
+import { make } from '../../../proto/codec.ts'
+import { type DeployOutcome, DeployState, type Revision, v1 } from '../../../proto/index.ts'
+import { rollbackTarget } from '../../../services/model/deploy-outcome.ts'
+import { specName } from '../../../services/model/object-names.ts'
+import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
+import { nodesById } from '../../state/nodes-by-id.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
+import { decideOutcome, differs, type StackService } from './outcome.ts'
+
+export function outcomeNow(
+  tx: ReadTx,
+  { stackId, number, stack }: Revision,
+  outcome: DeployOutcome,
+  nowMs: number,
+): DeployOutcome {
+  const services = stackServices(tx, stack)
+  const revisions = revisionsOf(tx, stackId)
+  const target = rollbackTarget(revisions, number)?.number
+  const isNewest = revisions.at(-1)?.number === number
+  return decideOutcome({ outcome, services, nodes: nodesById(tx), target, isNewest, nowMs })
+}
+
+/**
+ * Returns the outcome of a deploy that changed nothing, or undefined if the stack is gone. It is
+ * that of the revision, unless that one failed earlier: its services may have recovered since.
+ */
+export function repeatedOutcome(
+  tx: ReadTx,
+  name: string,
+  revision: Revision | undefined,
+  nowMs: number,
+): DeployOutcome | undefined {
+  const [stack] = tx.byName('stack', name)
+  if (!stack || stack.removing) return undefined
+  const { outcome } = revision ?? {}
+  const isPast = [DeployState.DEPLOY_FAILED, DeployState.DEPLOY_SUPERSEDED]
+  if (outcome && !isPast.includes(outcome.state)) return outcome
+  const content = contentOf(tx, stack)
+  const names = content.services.map(spec => ({ name: specName(spec) }))
+  return decideOutcome({
+    outcome: make(v1.DeployOutcome, { services: names }),
+    services: stackServices(tx, content),
+    nodes: nodesById(tx),
+    target: undefined,
+    isNewest: true,
+    nowMs,
+  })
+}
+
+/** Returns the names of the services that were added, changed or removed after the revision. */
+export function changedServices(tx: ReadTx, { stack }: Revision): readonly string[] {
+  return [...stackServices(tx, stack)]
+    .filter(([, each]) => !each.service?.oneOff && differs(each))
+    .map(([name]) => name)
+}
+
+function stackServices(tx: ReadTx, stack: Revision['stack']): ReadonlyMap<string, StackService> {
+  const deployed = new Map(stack?.services.map(spec => [specName(spec), spec]))
+  const current = new Map(servicesOf(tx, stack?.name ?? '').map(one => [specName(one.spec), one]))
+  const services = new Map<string, StackService>()
+  for (const name of new Set([...deployed.keys(), ...current.keys()])) {
+    const service = current.get(name)
+    const volumes = service?.spec ? versionedVolumes(tx, stack?.name ?? '', [service.spec]) : []
+    services.set(name, {
+      deployedSpec: deployed.get(name),
+      currentSpec: service?.spec ? portable(tx, service.spec) : undefined,
+      service,
+      tasks: service ? tx.tasksOfService(service.id) : [],
+      files: volumes.flatMap(({ seed }) => seed ?? []),
+    })
+  }
+  return services
+}

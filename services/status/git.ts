@@ -1,0 +1,28 @@
+// The problems of a Git link. A paused link is expected to deploy nothing.
+import { type GitLink, GitState } from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { nameOf } from '../model/object-names.ts'
+import type { Finding } from './problem.ts'
+
+export function linkFinding(link: GitLink): Finding | undefined {
+  const { attempt, checkError, failingSinceMs, paused } = link
+  const name = shellQuote(nameOf(link))
+  if (paused !== '') return undefined
+  if (checkError !== '')
+    return {
+      code: 'git-check-failed',
+      message: `cannot read its repository: ${checkError}`,
+      remedy: `check the server, the branch and the credentials, then run: skein git sync ${name}`,
+      sinceMs: failingSinceMs,
+    }
+  const isRejected = attempt?.state === GitState.GIT_REJECTED
+  if (!isRejected && attempt?.state !== GitState.GIT_ROLLED_BACK) return undefined
+  const commit = attempt.commit.slice(0, 7)
+  return {
+    code: isRejected ? 'git-deploy-failed' : 'git-rolled-back',
+    message: isRejected ? `could not deploy commit ${commit}` : `rolled back commit ${commit}`,
+    remedy: `push a fix; for details, run: skein git logs ${name}`,
+    output: attempt.message.split('\n').slice(0, 4),
+    sinceMs: attempt.endedAtMs,
+  }
+}
