@@ -4,6 +4,7 @@ import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import { collect } from '../filters.ts'
 import { envEntries } from '../flags/values.ts'
+import { SopsDecryptor } from '../stack/sops.ts'
 
 export interface ProcessOptions {
   readonly detach?: boolean
@@ -35,9 +36,10 @@ export function readProcess(
   const interactive = options.interactive === true && !detach
   if (interactive && tty && context.stdio.stdin.isTTY !== true)
     throw new Failure('the input device is not a TTY', { next: ['remove the -t flag'] })
+  const decryptor = new SopsDecryptor(context)
   const files = (options.envFile ?? []).map(name => ({
     name,
-    text: new TextDecoder().decode(context.readFileSync(name)),
+    text: new TextDecoder().decode(decryptor.decrypt(name, context.readFileSync(name))),
   }))
   return { detach, interactive, tty, env: envEntries(options.env ?? [], files, context.env) }
 }

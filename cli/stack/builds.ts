@@ -59,7 +59,7 @@ export async function runBuilds(
       `${dryRun ? 'Would build' : 'Building'} ${build.image} from ${build.context}\n`,
     )
     if (dryRun) continue
-    await docker(context, api, buildArguments(context, build), build.dockerfile)
+    await docker(context, api, buildArguments(context, build), build)
     if (push) await docker(context, api, ['push', build.image])
   }
 }
@@ -125,13 +125,15 @@ async function docker(
   context: CommandContext,
   api: Api,
   words: readonly string[],
-  input?: string,
+  build?: ComposeBuild,
 ): Promise<void> {
+  const input = build?.dockerfile
   await api.withDockerHost(host => {
     // Select the `default` builder, which is the engine at DOCKER_HOST, instead of the builder that
     // the user has selected. The user's TLS settings are cleared because they apply to a different
     // address.
     const env = {
+      ...build?.env,
       DOCKER_HOST: host,
       BUILDX_BUILDER: 'default',
       DOCKER_CONTEXT: '',

@@ -11,11 +11,13 @@ import { composeTree, parseProject } from '../../services/compose/parse.ts'
 import { normalizeProjectName } from '../../services/compose/file/project-name.ts'
 import type { ComposeOptions, ComposeText } from '../../services/compose/stack.ts'
 import type { ComposeNode } from '../../services/compose/file/tree.ts'
+import { sopsFormatOf } from '../../services/format/sops.ts'
 import { decodeText } from '../../services/format/text-file.ts'
 import { isObjectName } from '../../services/model/names.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { posixPath } from '../local-files.ts'
+import { SopsDecryptor } from './sops.ts'
 
 /** Flags that determine how compose files are read. */
 export interface ReadFlags {
@@ -32,8 +34,15 @@ const DEFAULT_NAMES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'doc
  * directory, plus its override file.
  * @throws Failure (usage) if no file is found
  */
-export async function defaultFiles(context: CommandContext): Promise<readonly string[]> {
-  const { env } = await variables(context, posixPath('.'), undefined)
+async function defaultFiles(reader: TextReader, flags: ReadFlags): Promise<readonly string[]> {
+  const { context } = reader
+  const dotEnv = posixPath('.env')
+  // A user who passes other variables does not need the key of an encrypted `.env`.
+  const skipsDotEnv =
+    flags.envFile !== undefined &&
+    context.findPath(dotEnv)?.kind === 'file' &&
+    sopsFormatOf(context.readFileSync(dotEnv)) !== undefined
+  const { env } = await variables(reader, posixPath('.'), skipsDotEnv ? [] : undefined)
   const listed = (env['COMPOSE_FILE'] ?? '').split(env['COMPOSE_PATH_SEPARATOR'] || delimiter)
   if (listed[0] !== '') return listed.filter(Boolean)
   const fileExists = (name: string): boolean => context.findPath(posixPath(name))?.kind === 'file'
@@ -49,30 +58,35 @@ export async function defaultFiles(context: CommandContext): Promise<readonly st
 
 /**
  * Reads compose files and their variables.
- * @param paths `-` means standard input. Relative paths in all files are resolved against the first
- * file's directory.
+ * @param given `-` means standard input, and an empty list means the default files. Relative paths
+ * in all files are resolved against the first file's directory.
  * @throws Failure if a file cannot be read
  */
 export async function composeFiles(
   context: CommandContext,
-  paths: readonly string[],
+  given: readonly string[],
   flags: ReadFlags,
 ): Promise<ComposeFiles> {
+  const decryptor = new SopsDecryptor(context)
+  const paths =
+    given.length > 0 ? given : await defaultFiles(new TextReader(context, decryptor), flags)
+  const reader = new TextReader(context, decryptor)
   if (paths.filter(path => path === '-').length > 1) {
     throw usage('only one compose file can be read from standard input')
   }
   const files: ComposeText[] = []
   for (const path of paths) {
     const fileName = path === '-' ? '-' : posixPath(path)
-    files.push({ fileName, text: await textOf(context, fileName) })
+    files.push({ fileName, text: await reader.read(fileName) })
   }
   const fileName = files[0]?.fileName ?? ''
   const directory = fileName === '-' ? posixPath('.') : posix.dirname(fileName)
-  const { env, legacyEnv, warnings } = await variables(context, directory, flags.envFile)
-  for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
+  const { env, legacyEnv, warnings } = await variables(reader, directory, flags.envFile)
+  for (const warning of warnings) context.stderr.write(`Warning: ${decryptor.conceal(warning)}\n`)
   const profiles = flags.profile ?? (env['COMPOSE_PROFILES'] ?? '').split(',').filter(Boolean)
   const { readFileSync: readFile, findPath } = context
-  return { files, legacyEnv, options: { fileName, env, directory, profiles, readFile, findPath } }
+  const options = { fileName, env, directory, profiles, readFile, findPath, decryptor }
+  return { files, legacyEnv, options: { ...options, hasDecryptedInput: reader.hasDecrypted } }
 }
 
 /**
@@ -80,7 +94,7 @@ export async function composeFiles(
  * environment takes precedence.
  */
 async function variables(
-  context: CommandContext,
+  reader: TextReader,
   directory: string,
   named: readonly string[] | undefined,
 ): Promise<{
@@ -88,13 +102,14 @@ async function variables(
   readonly legacyEnv: ComposeVariables
   readonly warnings: readonly string[]
 }> {
+  const { context, decryptor } = reader
   const defaultEnvFile = posix.join(directory, '.env')
   const hasDefaultEnvFile = named === undefined && context.findPath(defaultEnvFile)?.kind === 'file'
   const loaded = new Map<string, string>()
   const texts: string[] = []
   const warnings: string[] = []
   for (const name of hasDefaultEnvFile ? [defaultEnvFile] : (named ?? [])) {
-    const text = await textOf(context, name)
+    const text = await reader.read(name)
     texts.push(text)
     try {
       const { values, unset } = parseDotEnv(text, context.env, loaded)
@@ -104,7 +119,7 @@ async function variables(
         )
       for (const [key, value] of values) loaded.set(key, value)
     } catch (error) {
-      throw new Failure(`${name}: ${messageOf(error)}`, { cause: error })
+      throw new Failure(`${name}: ${decryptor.conceal(messageOf(error))}`)
     }
   }
   const env = { ...Object.fromEntries(loaded), ...context.env }
@@ -168,13 +183,25 @@ function namedOptions({ options }: ComposeFiles, name: string | undefined): Comp
   }
 }
 
-async function textOf(context: CommandContext, path: string): Promise<string> {
-  const bytes = await context.readFile(path)
-  try {
-    return decodeText(bytes)
-  } catch (error) {
-    throw new Failure(`${path === '-' ? 'standard input' : path}: ${messageOf(error)}`, {
-      cause: error,
-    })
+class TextReader {
+  readonly context: CommandContext
+  readonly decryptor: SopsDecryptor
+  hasDecrypted = false
+
+  constructor(context: CommandContext, decryptor: SopsDecryptor) {
+    this.context = context
+    this.decryptor = decryptor
+  }
+
+  async read(path: string): Promise<string> {
+    const stored = await this.context.readFile(path)
+    const bytes = this.decryptor.decrypt(path, stored)
+    this.hasDecrypted ||= bytes !== stored
+    try {
+      return decodeText(bytes, bytes !== stored)
+    } catch (error) {
+      const name = path === '-' ? 'standard input' : path
+      throw new Failure(`${name}: ${messageOf(error)}`, { cause: error })
+    }
   }
 }

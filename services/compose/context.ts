@@ -10,8 +10,8 @@ export interface ComposeContext {
   readonly linkAliases: ReadonlyMap<string, readonly string[]>
   /** Names of the services that another service lists in `volumes_from:`. */
   readonly volumesFromSources: ReadonlySet<string>
-  /** The source of each secret in the syntax of `docker build --secret`: `src=/x` or `env=NAME`. */
-  readonly sources: ReadonlyMap<string, string>
+  /** The top-level `secrets:` section. */
+  readonly secretsSection: ComposeReader | undefined
   readonly services: ComposeReader | undefined
   /** Host paths that the services mount. The list is populated while the services are parsed. */
   readonly hostPaths: HostPath[]

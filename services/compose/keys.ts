@@ -162,6 +162,6 @@ export const SECRET = keys(
   {},
   { content: 'secrets cannot be defined inline; use "file", "environment" or "external" instead' },
 )
-export const PAYLOAD_EXTRA = keys('keep')
+export const PAYLOAD_EXTRA = keys('keep decrypt')
 export const REFERENCE = keys('source target uid gid mode x-skein')
 export const REFERENCE_EXTRA = keys('on_change')

@@ -1,7 +1,7 @@
 import { StatusError } from '../../runtime/errors.ts'
 import type { ServiceSpecInit } from '../../proto/index.ts'
 import { checkObjectName, isObjectName } from '../model/names.ts'
-import { readPayloads, secretSources } from './objects/secrets-and-configs.ts'
+import { readPayloads } from './objects/secrets-and-configs.ts'
 import { readBuilds } from './service/build.ts'
 import { checkService } from './reader/check.ts'
 import { ComposeDiagnostics } from './file/diagnostics.ts'
@@ -37,7 +37,7 @@ export function composeTree(
   files: readonly ComposeText[],
   options: ComposeOptions,
 ): { readonly tree: ComposeNode; readonly warnings: readonly string[] } {
-  const findings = new ComposeDiagnostics()
+  const findings = diagnosticsFor(options)
   const { tree } = activeProject(files, options, findings)
   findings.assertNoErrors()
   return { tree, warnings: findings.warnings }
@@ -59,7 +59,7 @@ export function parseProject(
   files: readonly ComposeText[],
   options: ComposeOptions,
 ): { readonly stack: Stack; readonly tree: ComposeNode } {
-  const findings = new ComposeDiagnostics()
+  const findings = diagnosticsFor(options)
   const { name, tree } = activeProject(files, options, findings)
   const read = findings.attempt(() =>
     readStack(new ComposeReader(tree, ''), name, options, findings),
@@ -68,6 +68,10 @@ export function parseProject(
   if (read === undefined)
     throw new StatusError('Internal', 'parsing was aborted, but no error was recorded')
   return { stack: { ...read, warnings: findings.warnings }, tree }
+}
+
+function diagnosticsFor({ decryptor }: ComposeOptions): ComposeDiagnostics {
+  return new ComposeDiagnostics(message => decryptor?.conceal(message) ?? message)
 }
 
 function activeProject(
@@ -117,7 +121,7 @@ function readStack(
     volumesFromSources: volumesFromSources(declared),
     hostPaths: [],
     services: declared,
-    sources: secretSources(root.get('secrets'), options),
+    secretsSection: root.get('secrets'),
   }
   const services = new Map<string, ServiceSpecInit>()
   for (const [name, service] of root.get('services')?.entries() ?? [])

@@ -119,6 +119,8 @@ export interface ComposeBuild {
   readonly context: string
   /** The `docker buildx build` arguments derived from the `build:` section. */
   readonly flags: readonly string[]
+  /** The values of secrets that `flags` refers to by the name of an environment variable. */
+  readonly env?: Readonly<Record<string, string>>
   /** The Dockerfile's text, if the compose file contains it. */
   readonly dockerfile: string | undefined
 }
@@ -196,6 +198,17 @@ export interface ExternalContent {
   readonly variable: string | undefined
 }
 
+/** Decrypts files that are encrypted with SOPS. */
+export interface FileDecryptor {
+  /**
+   * Returns `bytes` itself if the file is not encrypted. May throw.
+   * @param remedy is appended to the error message
+   */
+  decrypt(name: string, bytes: Uint8Array, remedy?: string): Uint8Array
+  /** Removes the values that have been decrypted from an error or warning. */
+  conceal(message: string): string
+}
+
 export interface ComposeOptions {
   /**
    * The file name to show in error messages. If it is absolute, relative paths are resolved against
@@ -233,6 +246,10 @@ export interface ComposeOptions {
    * directory is known. May throw.
    */
   readonly readFile?: (path: string) => Uint8Array
+  /** Decrypts the files whose content becomes a value, but not those that are mounted. */
+  readonly decryptor?: FileDecryptor
+  /** Whether a compose file or a file of variables was decrypted. If so, neither is stored. */
+  readonly hasDecryptedInput?: boolean
   /**
    * Returns the name of a stored secret or config to use instead of reading the content. If this is
    * set, content is never read from files.

@@ -3,20 +3,21 @@
 
 /**
  * Decodes a file and normalizes its line endings to `\n`.
+ * @param isConfidential whether the error must not quote the file
  * @throws Error that identifies the first line in an unknown encoding, because guessing the
  * encoding could silently corrupt characters
  */
-export function decodeText(bytes: Uint8Array): string {
-  return withPlainLineEnds(decoded(bytes))
+export function decodeText(bytes: Uint8Array, isConfidential = false): string {
+  return withPlainLineEnds(decoded(bytes, isConfidential))
 }
 
-function decoded(bytes: Uint8Array): string {
+function decoded(bytes: Uint8Array, isConfidential: boolean): string {
   const utf16 = utf16Of(bytes)
   if (utf16 !== undefined) return new TextDecoder(utf16).decode(bytes)
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
   } catch {
-    throw new Error(notUtf8(bytes))
+    throw new Error(isConfidential ? 'the content is not valid UTF-8' : notUtf8(bytes))
   }
 }
 

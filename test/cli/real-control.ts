@@ -7,7 +7,7 @@ import { ServerCredentials } from '@grpc/grpc-js'
 import { Registry } from 'prom-client'
 import type { Test } from 'tap'
 import { connect } from '../../cli/connection.ts'
-import { run } from '../../cli/run.ts'
+import { type CliDeps, run } from '../../cli/run.ts'
 import { addService, createRpcServer } from '../../daemon/api/rpc/server.ts'
 import type { LeaderDeps } from '../../manager/loops/loop.ts'
 import type { Caller, HandlersOf } from '../../proto/service.ts'
@@ -81,6 +81,7 @@ export async function realControl(
   t: Test,
   local: Partial<HandlersOf<'Local'>> = {},
   control: Parameters<typeof bench>[0] = {},
+  cli: Partial<CliDeps> = {},
 ): Promise<RealControl> {
   const made = await bench(control)
   const path = await serveControl(t, made.control, local)
@@ -110,6 +111,7 @@ export async function realControl(
       showProgram: async (name, args) => void shown.push([name, ...args].join(' ')),
       ask: async () => undefined,
       connect: host => connect(host, { clock: systemClock, random, interrupt: interrupt.signal }),
+      ...cli,
     })
     return { code, ...out }
   }

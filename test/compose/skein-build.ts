@@ -9,7 +9,8 @@ export function buildOf({ context, dockerfile: inline, flags }: ComposeBuild): S
   const implied = context.startsWith('/') ? `${context}/Dockerfile` : 'Dockerfile'
   const secrets = all('--secret').map(secret => {
     const fields = pairsOf(secret.split(','))
-    return [fields.get('id'), { file: fields.get('src'), environment: fields.get('env') }] as const
+    const environment = fields.get('env')?.replace(/^SKEIN_SECRET_/, '')
+    return [fields.get('id'), { file: fields.get('src'), environment }] as const
   })
   return {
     context,

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers'
 import { hostCgroupFile } from './cgroups.ts'
 import { HostDisk } from './disk.ts'
 import { LabError } from './errors.ts'
-import type { HostLayout } from './layout.ts'
+import { type HostLayout, labRoot } from './layout.ts'
 import { type ProcessId, identify, isRunning, netnsOf } from './processes.ts'
 import { waitFor } from './wait.ts'
 
@@ -193,7 +193,8 @@ export function hostEnv(
       entry[1] !== undefined && !/^(DOCKER_|(https|all)_proxy$)/i.test(entry[0]),
   )
   const last = ['/usr/local/sbin', '/usr/sbin', '/sbin', '/usr/bin', '/bin']
-  const path = [...first, process.env['PATH'] ?? '', ...last].join(':')
+  const sops = join(labRoot(), 'conda/go-sops/bin')
+  const path = [...first, process.env['PATH'] ?? '', ...last, sops].join(':')
   return { ...Object.fromEntries(own), PATH: path, ...env }
 }
 

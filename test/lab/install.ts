@@ -54,6 +54,7 @@ const PROGRAMS = {
   'qemu-utils': 'qemu-img',
   e2fsprogs: 'mke2fs',
   git: 'git',
+  age: 'age-keygen',
 } as const
 
 export type Package = keyof typeof PROGRAMS
@@ -85,6 +86,7 @@ const SPECIAL: readonly Package[] = [
   'qemu-utils',
   'e2fsprogs',
   'git',
+  'age',
 ]
 
 /** Packages to install from backports, because their newer versions are several times faster. */

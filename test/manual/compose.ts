@@ -113,6 +113,7 @@ Files are interpreted as in Docker Compose 2.40. They can be UTF-8 or UTF-16, wi
 | \`null\` in an override | \`null\` removes \`command\` and \`entrypoint\`. In \`environment\` and \`build.args\`, it takes the value from your environment. In \`labels\`, it is an empty string. Elsewhere, it has no effect |
 | \`!reset\`, \`!override\` | These tags remove or replace the earlier value. A single key of \`environment\` or \`labels\` can be reset only if exactly one earlier file defines that section, as a mapping; otherwise Skein prints a warning |
 | multiple documents (\`---\`) | Later documents are treated as overrides. Empty files and documents are ignored |
+| files encrypted with SOPS | [Decrypted](../workloads/secrets.md#files-encrypted-with-sops), unless they are bind-mounted. With \`x-skein: { decrypt: false }\`, a secret or config keeps its file as it is |
 | unused secrets and configs | Their file, variable or external object does not have to exist. With \`x-skein: { keep: true }\`, an external object must exist, and is not pruned if it belongs to the stack |
 
 Two of these rules differ from Compose. First, \`!reset\` also works inside an anchor and on a key that is merged in with \`<<\`. Second, an

@@ -14,6 +14,7 @@ import { buildImages } from '../lab/images.ts'
 import { ensurePackages, LAB_PACKAGES, type Package } from '../lab/install.ts'
 import { PEBBLE_VERSIONS, pebblePrograms } from '../lab/pebble-versions.ts'
 import { resticDirectories } from '../lab/restic-versions.ts'
+import { installSops } from '../lab/sops.ts'
 import { preloadStandIns } from '../lab/stand-ins.ts'
 import { guestImage } from '../lab/vm/image.ts'
 import { installGenerator } from '../manual/site/build.ts'
@@ -59,6 +60,7 @@ const USES_HAPROXY = /^test\/((agent|daemon)\/proxy\/|e2e\/(https|console-work))
 const USES_PEBBLE = /^test\/(manager\/certificates\/acme\/pebble|e2e\/(https|tutorial))/
 const USES_NTFY = /^test\/e2e\/(alerts|tutorial)/
 const USES_GITEA = /^test\/e2e\/(git\/|how-to\/git\.|commands\.)/
+const USES_SOPS = /^test\/(cli\/sops\.|e2e\/git\/)/
 const USES_S3 = /^test\/(e2e\/total-loss|agent\/volumes\/restic\/s3)\./
 
 /** Runs a package.json script with its output on this terminal. @throws if the script fails */
@@ -107,6 +109,7 @@ export async function installFor(
     for (const version of HAPROXY_VERSIONS) await haproxyBinary(version, log)
   if (files.includes('test/manual/site/site.slow.test.ts')) installGenerator(log)
   for (const file of files) nodeFor(file)
+  if (files.some(file => USES_SOPS.test(file))) await installSops(log)
   if (files.some(file => USES_S3.test(file))) await rcloneWithS3(log)
   if (files.some(file => USES_NTFY.test(file))) await condaPackage('ntfy', log)
   if (files.some(file => USES_GITEA.test(file))) await giteaProgram(log)

@@ -12,7 +12,7 @@ import { collect } from '../../filters.ts'
 import { choice } from '../../flags/values.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
 import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
-import { composeFiles, defaultFiles, type ReadFlags, readProject } from '../../stack/file.ts'
+import { composeFiles, type ReadFlags, readProject } from '../../stack/file.ts'
 import { type LocalFlags, localProject } from '../../stack/local-project.ts'
 import { withChangedFiles } from '../../stack/seed/report.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
@@ -96,11 +96,7 @@ export async function deploy(
   const isDryRun = flags.dryRun === true
   if (flags.exitCode === true && !isDryRun) throw usage('--exit-code requires --dry-run')
   requirePlanForFormat(flags)
-  const files = await composeFiles(
-    context,
-    paths.length === 0 ? await defaultFiles(context) : paths,
-    flags,
-  )
+  const files = await composeFiles(context, paths, flags)
   const project = readProject(files, name)
   const api = await context.connect()
   const notes = flags.format === undefined ? context.stdout : context.stderr

@@ -30,6 +30,12 @@ export class ComposeDiagnostics {
   readonly #files: string[] = []
   readonly #errorCount = new Map<string, FilePosition>()
   readonly #spent = new Map<ComposeLimit, number>()
+  readonly #conceal: (message: string) => string
+
+  /** @param conceal removes confidential values from a message */
+  constructor(conceal: (message: string) => string = message => message) {
+    this.#conceal = conceal
+  }
 
   get warnings(): readonly string[] {
     return [...this.#warnings]
@@ -41,7 +47,7 @@ export class ComposeDiagnostics {
 
   reportError(position: FilePosition, message: string): void {
     if (!this.#files.includes(position.fileName)) this.#files.push(position.fileName)
-    this.#errorCount.set(at(position, message), position)
+    this.#errorCount.set(at(position, this.#conceal(message)), position)
     if (this.#errorCount.size >= ERRORS_MAX) this.assertNoErrors()
   }
 
@@ -57,7 +63,7 @@ export class ComposeDiagnostics {
   }
 
   warn(position: FilePosition, message: string): void {
-    this.#warnings.add(at(position, message))
+    this.#warnings.add(at(position, this.#conceal(message)))
   }
 
   /** Aborts the parsing of the current value. The caller must have recorded an error first. */

@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer'
+import { createHash } from 'node:crypto'
 import type { ConfigSpecInit, SecretSpecInit } from '../../../proto/index.ts'
 import { variableOf } from '../file/interpolate.ts'
 import { CONFIG, PAYLOAD_EXTRA, SECRET } from '../keys.ts'
@@ -11,21 +13,50 @@ import {
   STACK_LABEL,
 } from '../stack.ts'
 
-/** Returns the source of each secret in the syntax of `docker build --secret`. */
-export function secretSources(
-  reader: ComposeReader | undefined,
+/** Linux limits an environment variable to 128 KiB. */
+const BUILD_SECRET_BYTES_MAX = 100 * 1024
+
+/** An option of `docker build --secret`, or a value that Docker cannot read itself. */
+export type BuildSecretSource =
+  | { readonly option: string }
+  | { readonly variable: string; readonly value: string }
+
+/** Returns undefined if the secret has neither a file nor a variable. */
+export function buildSecretSource(
+  secret: ComposeReader,
   options: ComposeOptions,
-): ReadonlyMap<string, string> {
-  const sources = new Map<string, string>()
-  for (const [key, value] of reader?.entries() ?? []) {
-    const [file, variable] = [value.peek('file'), value.peek('environment')]
-    if (variable !== undefined) sources.set(key, `env=${variable.text()}`)
-    else
-      file?.attempt(sources, () =>
-        sources.set(key, `src=${resolvePath(file.text(), options, file)}`),
-      )
+): BuildSecretSource | undefined {
+  const [file, variable] = [secret.peek('file'), secret.peek('environment')]
+  if (variable !== undefined) {
+    const name = variable.text()
+    const value = variableOf(variable.env, name)
+    // The prefix keeps a name such as PATH from changing how Docker runs.
+    return value === undefined
+      ? { option: `env=${name}` }
+      : { variable: `SKEIN_SECRET_${name}`, value }
   }
-  return sources
+  if (file === undefined) return undefined
+  const path = resolvePath(file.text(), options, file)
+  const isFile = options.findPath?.(path)?.kind === 'file'
+  const stored = isFile ? readNamedFile(file.text(), options, file) : new Uint8Array()
+  const data = decrypted(stored, secret, file, options)
+  if (data === stored) return { option: `src=${path}` }
+  if (!isUtf8(data) || data.includes(0) || data.length > BUILD_SECRET_BYTES_MAX)
+    return file.fail('an encrypted secret of a build must be text of at most 100 KiB')
+  const name = `SKEIN_FILE_${createHash('sha256').update(path).digest('hex')}`
+  return { variable: name, value: Buffer.from(data).toString('utf8') }
+}
+
+/** Returns `stored` itself if it is not encrypted, or if the declaration wants it as it is. */
+function decrypted(
+  stored: Uint8Array,
+  declaration: ComposeReader,
+  file: ComposeReader,
+  { decryptor }: ComposeOptions,
+): Uint8Array {
+  if (declaration.peek('x-skein')?.peek('decrypt')?.boolean() === false) return stored
+  const remedy = '; to use the file as it is, add "x-skein: { decrypt: false }"'
+  return file.tried(() => decryptor?.decrypt(file.text(), stored, remedy) ?? stored)
 }
 
 /** Reads the top-level `secrets:` or `configs:` section. Secrets cannot be defined inline. */
@@ -144,7 +175,8 @@ function readData(reader: ComposeReader, options: ComposeOptions): Uint8Array {
     return file.fail(
       'the console cannot read other files; use "environment" with a variable, or create it first and declare it as external',
     )
-  if (file !== undefined) return readNamedFile(file.text(), options, file)
+  if (file !== undefined)
+    return decrypted(readNamedFile(file.text(), options, file), reader, file, options)
   if (content !== undefined) return new TextEncoder().encode(content.text())
   const name = variable?.text() ?? ''
   const value = variable && variableOf(variable.env, name)

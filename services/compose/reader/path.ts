@@ -70,14 +70,15 @@ function template(
   return ending === undefined ? '' : `; create it from ${path}.${ending} and fill in the values`
 }
 
-/** Like readNamedFile(), but decodes the content from any supported encoding. */
+/** Like readNamedFile(), but decrypts the content and decodes it from any supported encoding. */
 export function readNamedText(
   path: string,
   options: ComposeOptions,
   reader: ComposeReader,
 ): string {
-  const bytes = readNamedFile(path, options, reader)
-  return reader.tried(() => decodeText(bytes), `${path}: `)
+  const stored = readNamedFile(path, options, reader)
+  const bytes = reader.tried(() => options.decryptor?.decrypt(path, stored) ?? stored)
+  return reader.tried(() => decodeText(bytes, bytes !== stored), `${path}: `)
 }
 
 /** Normalizes a container path as Compose does, removing any trailing slash. */

@@ -2,6 +2,7 @@
 import { composeHosts } from '../../container/hosts.ts'
 import { type VariableLookup, lookupIn } from '../file/interpolate.ts'
 import { BUILD, BUILD_SECRET } from '../keys.ts'
+import { buildSecretSource } from '../objects/secrets-and-configs.ts'
 import { resolvePath } from '../reader/path.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { ComposeContext } from '../context.ts'
@@ -21,13 +22,16 @@ function readBuild(name: string, build: ComposeReader, context: ComposeContext):
   const section = build.isMap ? build.only(BUILD) : undefined
   const written = section === undefined ? build : section.get('context')
   const place = pathOf(written?.text() ?? '.', written ?? build, context)
+  const env = new Map<string, string>()
+  const flags = section === undefined ? [] : flagsOf(section, place, context, env)
   return {
     service: name,
     place: build.place,
     image: builtImage(name, context),
     isNamed: context.services?.get(name)?.given('image') !== undefined,
     context: place,
-    flags: section === undefined ? [] : flagsOf(section, place, context),
+    flags,
+    ...(env.size > 0 && { env: Object.fromEntries(env) }),
     dockerfile: section?.get('dockerfile_inline')?.text(),
   }
 }
@@ -41,7 +45,13 @@ export function builtImage(name: string, { stack, services }: ComposeContext): s
   return image ?? `${stack}-${name}`.toLowerCase()
 }
 
-function flagsOf(build: ComposeReader, folder: string, context: ComposeContext): readonly string[] {
+/** @param env receives the variables that the flags refer to */
+function flagsOf(
+  build: ComposeReader,
+  folder: string,
+  context: ComposeContext,
+  env: Map<string, string>,
+): readonly string[] {
   const flags: string[] = []
   const add = (flag: string, values: readonly string[] = []): void => {
     for (const value of values) flags.push(flag, value)
@@ -59,7 +69,7 @@ function flagsOf(build: ComposeReader, folder: string, context: ComposeContext):
   add('--target', one('target'))
   add('--build-arg', pairs('args', lookupIn(build.env)).map(assignment))
   add('--label', pairs('labels').map(assignment))
-  for (const secret of build.get('secrets')?.each(item => secretOf(item, context)) ?? [])
+  for (const secret of build.get('secrets')?.each(item => secretOf(item, context, env)) ?? [])
     add('--secret', [secret])
   for (const [id, paths] of pairs('ssh')) {
     // An SSH ID that has no key path refers to the SSH agent.
@@ -93,16 +103,20 @@ function flagsOf(build: ComposeReader, folder: string, context: ComposeContext):
  * Passes a secret to the build by specifying its source file or environment variable, because a
  * build has no access to the cluster's secrets.
  */
-function secretOf(item: ComposeReader, context: ComposeContext): string {
+function secretOf(item: ComposeReader, context: ComposeContext, env: Map<string, string>): string {
   if (item.isMap) item.only(BUILD_SECRET)
   const source = item.isMap ? (item.get('source') ?? item.fail('"source" is required')) : item
   const key = source.text()
-  const declared = context.sources.get(key)
+  const secret = context.secretsSection?.peek(key)
+  const declared = secret && buildSecretSource(secret, context.options)
   if (declared === undefined)
     return source.fail(
       `secret "${key}" must be declared with "file" or "environment" to be used in a build`,
     )
-  return `id=${item.peek('target')?.text() ?? key},${declared}`
+  const id = item.peek('target')?.text() ?? key
+  if ('option' in declared) return `id=${id},${declared.option}`
+  env.set(declared.variable, declared.value)
+  return `id=${id},env=${declared.variable}`
 }
 
 function pathOf(text: string, reader: ComposeReader, { options }: ComposeContext): string {

@@ -4,6 +4,7 @@ import { type ComposeSource, type PathLocation, v1 } from '../../../proto/index.
 import { equal } from '../../../runtime/equal.ts'
 import { unlessRejected } from '../file/diagnostics.ts'
 import { HIDDEN } from '../../fields/field.ts'
+import { sopsFormatOf } from '../../format/sops.ts'
 import { decodeText } from '../../format/text-file.ts'
 import { dotEnvText, parseDotEnv, withoutVariables } from '../file/dotenv.ts'
 import { type ComposeVariables, variableOf } from '../file/interpolate.ts'
@@ -13,6 +14,8 @@ import { withLocations } from '../request/project-paths.ts'
 import type { ComposeOptions, ComposeText, ExternalContent, Stack } from '../stack.ts'
 import { omittedSource, withinSizeLimit } from './size.ts'
 import { standaloneOptions } from './standalone.ts'
+
+const ENCRYPTED = 'its compose file or its variables are encrypted with SOPS'
 
 /**
  * Returns the source of a deploy from the console: the text as it was entered, without the
@@ -40,11 +43,14 @@ export function sourceOfFiles(
   const { stack, locations } = located
   const text = files[0]?.text ?? ''
   if (files.length > 1) return omittedSource(`it was deployed from ${files.length} compose files`)
+  if (options.hasDecryptedInput === true) return omittedSource(ENCRYPTED)
   if (stack.builds.length > 0) return omittedSource('its compose file builds images')
   const directory = projectDirectory(options)
   const needs = needsOf(text, options, stack)
   if (needs.file !== undefined)
     return omittedSource(`its compose file reads ${needs.file.replace(`${directory}/`, './')}`)
+  const dotEnv = needs.readsDotEnv ? options.readFile?.(dotEnvPath(options)) : undefined
+  if (dotEnv && sopsFormatOf(dotEnv)) return omittedSource(ENCRYPTED)
   const variables = dotEnvText(usedVariables(needs, options))
   const replayed = unlessRejected(() =>
     parseCompose(text, standaloneOptions({ name: stack.name, variables }, declaredIn(stack))),

@@ -1,9 +1,11 @@
 // Plans the deploy of a compose file from the console's editor.
 import type { ComposeDeployRequest } from '../../../../proto/console.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
 import { type DeployPlan, planDeploy } from '../../../../services/compose/deploy/plan.ts'
 import { loadProject } from '../../../../services/compose/deploy/project.ts'
 import type { PlanQueries } from '../../../../services/compose/deploy/queries.ts'
 import { standaloneOptions } from '../../../../services/compose/source/standalone.ts'
+import { SOPS_VALUE, sopsFormatOf } from '../../../../services/format/sops.ts'
 
 export interface ComposeJobInput extends ComposeDeployRequest {
   /** The names of the current versions of secrets and configs, keyed by `STACK KIND NAME`. */
@@ -19,6 +21,7 @@ export async function planText(
   queries: PlanQueries,
 ): Promise<{ readonly plan: DeployPlan; readonly fileWarnings: readonly string[] }> {
   const { text, variables, prune, keepImages, storedNames } = input
+  requirePlaintext(input)
   const options = standaloneOptions(input, ({ stack, kind, name }) =>
     storedNames.get(`${stack} ${kind} ${name}`),
   )
@@ -30,4 +33,14 @@ export async function planText(
     { queries, warn: warnings => (fileWarnings = warnings) },
   )
   return { plan, fileWarnings }
+}
+
+/** Variables may have been pasted without the metadata at the end of their file. */
+function requirePlaintext({ text, variables }: ComposeDeployRequest): void {
+  const isEncrypted = sopsFormatOf(Buffer.from(text)) !== undefined
+  if (!isEncrypted && !variables.includes(SOPS_VALUE)) return
+  throw new StatusError(
+    'InvalidArgument',
+    `${isEncrypted ? 'compose.yaml' : '.env'}: the console cannot decrypt values that are encrypted with SOPS; paste the decrypted text, or deploy with skein deploy or from Git`,
+  )
 }

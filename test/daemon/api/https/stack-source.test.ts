@@ -97,3 +97,18 @@ t.test('a variable that only provides a secret is not stored', async t => {
   t.match(await deploy(text, `${variables}A=new`), { text: /"versionName":"shop_a-/ })
   t.match(await deploy(text, 'TAG=1\nnot valid'), { status: 400, text: '.env: line 2' })
 })
+
+t.test('the console rejects text that is encrypted with SOPS', async t => {
+  const { deploy, store } = await withConsole(t)
+  const value = 'ENC[AES256_GCM,data:zw==,iv:Qyb=,tag:Gqu=,type:str]'
+  const metadata = `sops:\n  mac: ${value}\n`
+  const rejection = 'the console cannot decrypt values that are encrypted with SOPS'
+  t.match(await deploy(TEXT, `TAG=1\nA=${value}\n`), { status: 400, text: `.env: ${rejection}` })
+  t.match(await deploy(TEXT + metadata, 'TAG=1'), { status: 400, text: `.yaml: ${rejection}` })
+  t.strictSame(
+    store.view(tx => tx.list('service')),
+    [],
+  )
+  const inline = `configs:\n  c:\n    content: |\n${metadata.replaceAll(/^(?=.)/gm, '      ')}`
+  t.match(await deploy(TEXT + inline, 'TAG=1'), { status: 200 }, 'an inline config stays as it is')
+})
