@@ -1,7 +1,7 @@
 // Assembles the HTTPS API: authentication, sessions, the console and the Docker API.
 import type { Duplex } from 'node:stream'
 import type { Store } from '../../../manager/state/store/types.ts'
-import type { HandlersOf } from '../../../proto/service.ts'
+import type { Caller, HandlersOf } from '../../../proto/service.ts'
 import type { ListenerDeps } from '../deps.ts'
 import type { BackendDeps } from '../docker/backend.ts'
 import { DockerHttp } from '../docker/server.ts'
@@ -44,6 +44,8 @@ export function createHttpsApi(deps: HttpsApiDeps): {
 } {
   const { clock, log, registry, nodeId, store, hasLeader, audit } = deps
   const access = (): HandlersOf<'Access'> => deps.handlers('Access') as HandlersOf<'Access'>
+  const control = (): HandlersOf<'Control'> => deps.handlers('Control') as HandlersOf<'Control'>
+  const self = (): Caller => ({ nodeId: nodeId(), role: 'manager', address: 'local' })
   const docker = new RemoteDockerApi({ backend: deps.backend, store, hasLeader, clock, audit })
   const precheck = createPrecheck(deps)
   const calls = userCalls(
@@ -52,9 +54,7 @@ export function createHttpsApi(deps: HttpsApiDeps): {
     audit,
     precheck,
   )
-  const uses = new CredentialUsageReporter(clock, async used =>
-    access().noteUse(used, { nodeId: nodeId(), role: 'manager', address: 'local' }),
-  )
+  const uses = new CredentialUsageReporter(clock, async used => access().noteUse(used, self()))
   const tickets = new SessionTickets(store, clock)
   const rejected = new RejectedCredentials(store(), audit, () => clock.now())
   const used: CredentialUsageReporter['note'] = (principal, from) => uses.note(principal, from)
@@ -69,6 +69,7 @@ export function createHttpsApi(deps: HttpsApiDeps): {
     http,
     sessions,
     oidc: new Oidc({ config: deps.config, log, audit, sessions, clock }),
+    webhook: { clock, store, poll: async stack => control().pollGit({ stack }, self()) },
     rootPem: () => store().view(tx => tx.cluster().rootCa?.certificatePem ?? ''),
     site,
   })

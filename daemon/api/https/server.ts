@@ -21,6 +21,7 @@ import { cookieRemoval } from './login-cookie.ts'
 import type { Oidc } from './oidc.ts'
 import type { Sessions } from './session.ts'
 import type { ConsoleSite } from './site.ts'
+import { type WebhookDeps, receiveWebhook } from './webhook.ts'
 
 export interface HttpsDispatcherDeps {
   readonly clock: Clock
@@ -29,6 +30,7 @@ export interface HttpsDispatcherDeps {
   readonly http: DockerHttp
   readonly sessions: Sessions
   readonly oidc: Oidc
+  readonly webhook: WebhookDeps
   /** The root certificate that signs the managers' own certificates. */
   readonly rootPem: () => string
   /** The web console, or undefined if this build does not include it. */
@@ -40,6 +42,7 @@ type LoginHandler = (
   deps: HttpsDispatcherDeps,
   request: IncomingMessage,
   response: ServerResponse,
+  params: readonly string[],
 ) => Promise<HttpResponse>
 
 /** The routes that do not require the caller to be authenticated first. */
@@ -53,6 +56,8 @@ export const LOGIN_ROUTES: Readonly<Record<string, LoginHandler>> = {
   'POST /api/oidc/login': ({ oidc }, request) => oidc.begin(request),
   'GET /api/oidc/callback': ({ oidc }, request) => oidc.openConsole(request),
   'POST /api/oidc/callback': ({ oidc }, request, response) => oidc.finish(request, response),
+  'POST /api/git/{id}/webhook': ({ webhook }, request, _response, [id = '']) =>
+    receiveWebhook(webhook, request, id),
 }
 
 export class HttpsDispatcher {
@@ -110,8 +115,8 @@ export class HttpsDispatcher {
     const { path } = splitTarget(request.url)
     const group = routeGroupOf(path)
     if (group === 'login') {
-      const { route } = this.#login.find(request.method ?? '', path)
-      return route.handle(this.#deps, request, response)
+      const { route, params } = this.#login.find(request.method ?? '', path)
+      return route.handle(this.#deps, request, response, params)
     }
     const via = group === 'docker' ? 'docker' : 'console'
     const caller = group === 'page' ? this.#visitor(request) : identify(request, via)
@@ -125,7 +130,7 @@ export class HttpsDispatcher {
 }
 
 function routeGroupOf(path: string): RouteGroup {
-  if (/^\/api\/(?:session$|root$|oidc$|oidc\/)/.test(path)) return 'login'
+  if (/^\/api\/(?:session$|root$|oidc$|oidc\/|git\/[^/]+\/webhook$)/.test(path)) return 'login'
   if (path.startsWith('/api/')) return 'api'
   return path === '/' || path.startsWith('/assets/') ? 'page' : 'docker'
 }

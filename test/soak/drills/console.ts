@@ -69,6 +69,7 @@ export const CONSOLE_DRILLS: readonly Drill[] = [
   page('GET /api/oidc/callback', { status: 404 }),
   page('POST /api/oidc/login', { status: 404 }),
   page('POST /api/oidc/callback', { status: 404 }),
+  page('POST /api/git/{id}/webhook', { rest: 'unknown/webhook', status: 401 }),
   docker('GET', '/json', 200),
   docker('POST', '/restart', 204),
   docker('DELETE', '', 204),

@@ -39,6 +39,7 @@ interface Parts {
   readonly hasLeader?: () => boolean
   readonly engines?: EngineCalls
   readonly logs?: HandlersOf<'Logs'>
+  readonly control?: Partial<HandlersOf<'Control'>>
 }
 
 /**
@@ -70,7 +71,7 @@ export async function startHttpsApi(
   )
   const handlers = {
     Access: access,
-    Control: withAuthorization('Control', control, gate),
+    Control: withAuthorization('Control', { ...control, ...parts.control }, gate),
     Logs: logs,
   }
   const info = make(v1.LocalInfoResponse, { state: 'active', nodeId: 'm1', role: 1 })
