@@ -54,8 +54,36 @@ export async function storedCredentials(
   context: CommandContext,
   image: string,
 ): Promise<Credentials | undefined> {
-  const registry = registryOf(image)
   const config = await readConfig(context, configFile(context.env))
+  return credentialsFor(context, config, registryOf(image))
+}
+
+/**
+ * Returns a config.json with all credentials that `docker login` stored, which needs no helper.
+ * @throws Failure if there are none, and under the same conditions as registryAuth()
+ */
+export async function registryConfig(context: CommandContext): Promise<string> {
+  const file = configFile(context.env)
+  const config = await readConfig(context, file)
+  const auths: Record<string, StoredCredentials> = {}
+  for (const registry of Object.keys({ ...config.auths, ...config.credHelpers })) {
+    const found = await credentialsFor(context, config, registry)
+    if (found === undefined) continue
+    const auth = Buffer.from(`${found.username}:${found.password}`).toString('base64')
+    auths[registry] = found.identitytoken ? found : { auth }
+  }
+  const names = Object.keys(auths).map(plainName)
+  if (names.length === 0)
+    throw new Failure(`there are no registry credentials in ${file}`, { next: ['docker login'] })
+  context.stderr.write(`Using the registry credentials for ${names.join(', ')}\n`)
+  return JSON.stringify({ auths })
+}
+
+async function credentialsFor(
+  context: CommandContext,
+  config: DockerConfig,
+  registry: string,
+): Promise<Credentials | undefined> {
   const helper = config.credHelpers?.[plainName(registry)] ?? config.credHelpers?.[registry]
   const stored =
     helper !== undefined || config.credsStore

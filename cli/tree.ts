@@ -5,6 +5,7 @@ import { CERTIFICATE } from './tree/certificate.ts'
 import { CLUSTER } from './tree/cluster.ts'
 import { CONTEXT, LOGIN, LOGOUT } from './tree/context.ts'
 import { type CommandGroup, type LeafCommand, shared } from './tree/entry.ts'
+import { GIT } from './tree/git.ts'
 import { HOST } from './tree/host.ts'
 import { IMAGE } from './tree/image.ts'
 import { JOB } from './tree/job.ts'
@@ -71,6 +72,7 @@ export const COMMAND_SECTIONS: Readonly<Record<string, readonly (LeafCommand | C
   'Workload commands': [
     SERVICE,
     STACK,
+    GIT,
     JOB,
     ROUTE,
     {

@@ -152,6 +152,8 @@ export interface PastRevision {
   readonly author: string
   /** The change description that the author provided. */
   readonly message: string
+  /** The commit that a Git link deployed as this revision, or ''. */
+  readonly commit: string
   /** Result of the revision's rollout or deploy. Empty if there was none. */
   readonly result: string
   /** Whether the revision's deploy is still waiting for its final outcome. */

@@ -1,6 +1,7 @@
 // Looks up a single object by name, ID or ID prefix. If nothing matches, the error suggests a
 // similar name.
 import type { Config, Network, Node, Secret, Service, Volume } from '../../proto/index.ts'
+import { linkedStack } from '../../services/git/link-text.ts'
 import { nameOf, nodeName } from '../../services/model/object-names.ts'
 import type { Api } from '../connection.ts'
 import { Failure, unlessMissing } from '../failure.ts'
@@ -14,6 +15,7 @@ export const OBJECT_NAMES = {
   node: async ({ control }: Api) => (await control.listNodes({})).nodes.map(nodeName),
   stack: async ({ control }: Api) =>
     (await control.listStacks({})).stacks.flatMap(({ stack }) => (stack ? [nameOf(stack)] : [])),
+  git: async ({ control }: Api) => (await control.listGitLinks({})).links.map(linkedStack),
   network: async ({ control }: Api) => (await control.listNetworks({})).networks.map(nameOf),
   secret: async ({ control }: Api) => (await control.listSecrets({})).secrets.map(nameOf),
   config: async ({ control }: Api) => (await control.listConfigs({})).configs.map(nameOf),

@@ -2,6 +2,7 @@ import type { Node, Revision } from '../../proto/index.ts'
 import { pluralize } from '../../services/format/counted.ts'
 import { imageText } from '../../services/format/image.ts'
 import { writerName } from '../../services/format/writer.ts'
+import { shortCommit } from '../../services/git/link-text.ts'
 import { DEPLOY_STATES, resultText } from '../../services/model/deploy-outcome.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { changesBetween } from '../../services/spec/revision-changes.ts'
@@ -58,10 +59,12 @@ export function pairOf(
 /**
  * Returns the columns of a revision list.
  * @param kind only services have an image column, and only stacks have an outcome column
+ * @param hasCommits whether the table needs a column for the commits of a Git link
  */
 export function revisionFields(
   noTrunc: boolean,
   kind: 'service' | 'stack',
+  hasCommits = false,
 ): readonly ListField<RevisionRow>[] {
   const fields: readonly ListField<RevisionRow>[] = [
     { name: 'Revision', value: row => String(row.revision.number) },
@@ -80,6 +83,12 @@ export function revisionFields(
           ? changes.join('; ')
           : `${changes[0]}; and ${changes.length - 1} more`,
     },
+    {
+      name: 'Commit',
+      hidden: !hasCommits,
+      value: ({ revision }) => revision.commit ?? '',
+      inTable: ({ revision: { commit = '' } }) => (noTrunc ? commit : shortCommit(commit)),
+    },
     { name: 'Message', value: row => row.revision.message },
     {
       name: 'Result',
@@ -93,7 +102,8 @@ export function revisionFields(
       value: ({ revision: { outcome } }) => (outcome ? DEPLOY_STATES[outcome.state] : ''),
     },
   ]
-  return fields.filter(({ name }) => name !== (kind === 'service' ? 'Outcome' : 'Image'))
+  const omitted = kind === 'service' ? ['Outcome', 'Commit'] : ['Image']
+  return fields.filter(({ name }) => !omitted.includes(name))
 }
 
 /**

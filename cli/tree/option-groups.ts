@@ -53,6 +53,11 @@ const GROUPS_BY_COMMAND: Readonly<Record<string, FlagGroups>> = {
   'swarm init': INIT,
   join: JOIN,
   'swarm join': JOIN,
+  'git link': {
+    [DEFAULT_HEADING]: 'role branch file profile watch every status api-url env env-file',
+    'Credential options':
+      'token-file username ssh-key-file host-key ca-file age-key-file with-registry-auth secret renew-*',
+  },
   'volume backup': {
     [DEFAULT_HEADING]: 'to every keep copies secret replace remove cancel new-repository',
     'Consistency options': 'live pause stop before before-service',

@@ -3,6 +3,7 @@
 import { ALERT_EXAMPLES } from './alert-examples.ts'
 import { CLUSTER_EXAMPLES } from './cluster-examples.ts'
 import type { ExampleTable } from './example.ts'
+import { GIT_EXAMPLES } from './git-examples.ts'
 import { PROXY_EXAMPLES } from './proxy-examples.ts'
 import { REMOTE_EXAMPLES } from './remote-examples.ts'
 import { RESOURCE_EXAMPLES } from './resource-examples.ts'
@@ -15,6 +16,7 @@ export const EXAMPLES: ExampleTable = {
   ...PROXY_EXAMPLES,
   ...REMOTE_EXAMPLES,
   ...ALERT_EXAMPLES,
+  ...GIT_EXAMPLES,
   init: CLUSTER_EXAMPLES['swarm init'] ?? [],
   join: CLUSTER_EXAMPLES['swarm join'] ?? [],
 }

@@ -2,6 +2,7 @@
 import { useEffect } from 'preact/hooks'
 import type { PastRevision } from '../../proto/console.ts'
 import { shellQuote } from '../../runtime/text.ts'
+import { shortCommit } from '../../services/git/link-text.ts'
 import { control, get } from '../live/call.ts'
 import { useCall } from '../live/query.ts'
 import { may } from '../live/permissions.ts'
@@ -68,8 +69,13 @@ const COLUMNS: readonly Column<PastRevision>[] = [
   { head: 'Author', cell: ({ author }) => author },
   {
     head: 'Changes',
-    cell: ({ changes, message, result }) => (
+    cell: ({ changes, commit, message, result }) => (
       <>
+        {commit !== '' && (
+          <p>
+            Commit <code title={commit}>{shortCommit(commit)}</code>
+          </p>
+        )}
         {message !== '' && <p>{message}</p>}
         <Changes changes={changes} />
         {result !== '' && (

@@ -6,6 +6,7 @@ import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
+import { readTextFile } from '../../flags/text-file.ts'
 import { OBJECT_NAMES } from '../get.ts'
 
 interface CreateFlags {
@@ -58,13 +59,13 @@ async function create(context: CommandContext, name: string, flags: CreateFlags)
   const { urlStdin, signingSecretFile: secretFile, replace = false } = flags
   if (urlStdin && secretFile === '-')
     throw usage('standard input cannot supply both the URL and the signing secret')
-  const url = await (urlStdin ? readText(context, '-') : context.ask('URL: ', { hidden: true }))
+  const url = await (urlStdin ? readTextFile(context, '-') : context.ask('URL: ', { hidden: true }))
   if (url === undefined)
     throw usage(
       'cannot prompt for the URL because no terminal is attached',
       'pass the URL on standard input, and add --url-stdin',
     )
-  const signingSecret = secretFile === undefined ? '' : await readText(context, secretFile)
+  const signingSecret = secretFile === undefined ? '' : await readTextFile(context, secretFile)
   if (secretFile !== undefined && signingSecret === '') throw usage(`${secretFile} is empty`)
   const api = await context.connect()
   // A new URL alone must not make a team's channel receive the alerts of other stacks.
@@ -90,11 +91,4 @@ async function create(context: CommandContext, name: string, flags: CreateFlags)
 /** A service that is in no stack is matched by its own name. */
 async function ownersOf(api: Api): Promise<readonly string[]> {
   return (await Promise.all([OBJECT_NAMES.stack(api), OBJECT_NAMES.service(api)])).flat()
-}
-
-/** Removes a byte order mark and surrounding white space. Windows PowerShell writes UTF-16. */
-async function readText(context: CommandContext, path: string): Promise<string> {
-  const bytes = await context.readFile(path)
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
-  return new TextDecoder(encoding).decode(bytes).trim()
 }

@@ -18,6 +18,7 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
         api.control.listNodes({}),
       ])
       const rows = revisionRows(revisions, nodes, context.clock.now())
-      context.stdout.write(renderList(rows, revisionFields(!flags.trunc, kind), flags))
+      const hasCommits = revisions.some(({ commit }) => commit)
+      context.stdout.write(renderList(rows, revisionFields(!flags.trunc, kind, hasCommits), flags))
     })
 }

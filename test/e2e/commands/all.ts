@@ -5,6 +5,7 @@ import { CERTIFICATES } from './certificates.ts'
 import { DISSOLVING, FORMING, OPERATING } from './cluster.ts'
 import { CONTAINERS } from './containers.ts'
 import { GENERAL } from './general.ts'
+import { GIT } from './git.ts'
 import { JOBS } from './jobs.ts'
 import { NETWORKS } from './networks.ts'
 import { NODES } from './nodes.ts'
@@ -31,6 +32,7 @@ export const SCENARIOS: readonly CommandScenario[] = [
   ...JOBS,
   ...ROUTES,
   ...STACKS,
+  ...GIT,
   ...NETWORKS,
   ...VOLUMES,
   ...BACKUP_TARGETS,

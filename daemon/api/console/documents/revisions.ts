@@ -16,12 +16,13 @@ interface HistoryInput {
 export function describeRevisions({ revisions, hosts }: HistoryInput): readonly PastRevision[] {
   return revisions
     .map((revision, at): PastRevision => {
-      const { number, atMs, author, message, pinned } = revision
+      const { number, atMs, author, message, commit = '', pinned } = revision
       return {
         number,
         atMs,
         author: writerName(author, hosts),
         message,
+        commit,
         result: resultText(revision),
         isOpen: revision.outcome !== null && isUndecided(revision.outcome),
         isPinned: pinned,

@@ -1,0 +1,21 @@
+import { Command } from 'commander'
+import type { CommandContext } from '../../context.ts'
+import { withGitApi } from '../../git/api.ts'
+import { waitForAttempt } from '../../git/wait.ts'
+import { addWaitOptions } from '../../spec/options.ts'
+import type { WaitFlags } from '../wait.ts'
+
+export function command(context: CommandContext): Command {
+  return addWaitOptions(new Command('sync'))
+    .description(
+      'Deploy the newest commit now, even if it has been tried. The exit codes are those of skein deploy',
+    )
+    .argument('<stack>')
+    .action((stack: string, flags: WaitFlags) =>
+      withGitApi(context, async api => {
+        const link = (await api.control.syncGit({ stack })).status?.link
+        if (link && !flags.detach) await waitForAttempt(context, api, link, flags)
+        else context.stdout.write(`${stack}\n`)
+      }),
+    )
+}

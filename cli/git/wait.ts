@@ -1,0 +1,98 @@
+// Waits for the attempt that serves a request. The managers store all of its state, so the wait
+// continues across a leader change.
+import { DeployState, type GitAttempt, type GitLink, GitState } from '../../proto/index.ts'
+import { hasCode } from '../../runtime/errors.ts'
+import { sanitizeLine } from '../../runtime/text.ts'
+import { attemptResult, shortCommit } from '../../services/git/link-text.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { throwLast } from '../commands/each.ts'
+import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
+import type { Api } from '../connection.ts'
+import type { CommandContext } from '../context.ts'
+import { Exit, Failure } from '../failure.ts'
+import { atomicFailures } from '../stack/outcome.ts'
+import { poll, waitLimitMs } from '../wait/poll.ts'
+import { readLink } from './api.ts'
+import { AttemptPrinter } from './printer.ts'
+
+const POLL_MS = 300
+
+/**
+ * Prints the output of the attempt that serves the link's generation, or of one that replaces it.
+ * @throws Failure with the exit code of `skein deploy`
+ */
+export async function waitForAttempt(
+  context: CommandContext,
+  api: Api,
+  requested: GitLink,
+  flags: WaitFlags,
+): Promise<void> {
+  const name = nameOf(requested)
+  const left = countdown(context, flags)
+  const printer = new AttemptPrinter(flags.quiet ? { write: () => undefined } : context.stdout)
+  const read = linkReader(api, name)
+  const polling = {
+    periodMs: POLL_MS,
+    timeoutMs: waitLimitMs(context, timeoutOf(flags)),
+    continues: `the managers continue to deploy ${name}`,
+    next: [`skein git logs --follow ${name}`],
+  }
+  const attempt = await poll(context, polling, async () => {
+    const link = await read()
+    const current = link && servingAttempt(link, requested.generation)
+    if (!current) return undefined
+    printer.print(current)
+    return current.endedAtMs > 0 || (await awaitsPromotion(api, name, current))
+      ? current
+      : undefined
+  })
+  const { state, revision } = attempt
+  const commit = `commit ${shortCommit(attempt.commit)}`
+  if (state === GitState.GIT_SUCCEEDED) return context.stdout.write(`${name} is up at ${commit}.\n`)
+  if (state === GitState.GIT_ROLLING_OUT)
+    return context.stdout.write(`${name} is awaiting promotion of ${commit}.\n`)
+  if (revision > 0 && state !== GitState.GIT_CANCELLED)
+    throwLast(context, await atomicFailures(context, api, { name, revision }, new Map(), left()))
+  throw new Failure(sanitizeLine(`${commit} ${attemptResult(attempt)}`), {
+    exit: state === GitState.GIT_ROLLED_BACK ? Exit.ROLLED_BACK : Exit.FAILED,
+    next: [`skein git logs ${name}`],
+  })
+}
+
+/** A user who may deploy but not read logs gets the link without its output. */
+function linkReader(api: Api, stack: string): () => Promise<GitLink | null | undefined> {
+  let mayReadLogs = true
+  return async () => {
+    try {
+      if (mayReadLogs) return (await api.control.getGitLog({ stack })).status?.link
+    } catch (error) {
+      if (!hasCode(error, 'PermissionDenied')) throw error
+      mayReadLogs = false
+    }
+    return (await readLink(api, stack))?.link
+  }
+}
+
+/** @throws Failure if no attempt will serve the generation */
+function servingAttempt(link: GitLink, generation: number): GitAttempt | undefined {
+  const { attempt, paused, checkError, errorGeneration } = link
+  const name = nameOf(link)
+  const serving = attempt && attempt.generation >= generation ? attempt : undefined
+  if (paused !== '' && (!serving || serving.state === GitState.GIT_CANCELLED))
+    throw new Failure(`the link of ${name} is paused: ${paused}`, {
+      exit: Exit.PAUSED,
+      next: [`skein git resume ${name}`],
+    })
+  if (!serving && checkError !== '' && errorGeneration >= generation)
+    throw new Failure(`cannot read the repository of ${name}: ${sanitizeLine(checkError)}`, {
+      next: [`the managers keep trying; to change the link, run: skein git link ${name} --help`],
+    })
+  return serving
+}
+
+async function awaitsPromotion(api: Api, name: string, attempt: GitAttempt): Promise<boolean> {
+  if (attempt.state !== GitState.GIT_ROLLING_OUT) return false
+  const { revisions } = await api.control.listStackRevisions({ name })
+  const outcome = revisions.find(({ number }) => number === attempt.revision)?.outcome
+  return outcome?.state === DeployState.DEPLOY_AWAITING_PROMOTION
+}

@@ -1,0 +1,21 @@
+import type { ExampleTable } from './example.ts'
+
+export const GIT_EXAMPLES: ExampleTable = {
+  'git link': [
+    [
+      'Deploy every push to main, and report the outcome on the commit',
+      'shop https://git.example.com/acme/shop.git --branch main --role shop-git --token-file token.txt --status gitea',
+    ],
+    [
+      'Use SSH, and print a new deploy key to add to the repository',
+      'shop git@git.example.com:acme/shop.git --role shop-git',
+    ],
+    ['Change a variable, and deploy the newest commit with it', 'shop --env LOG_LEVEL=debug'],
+  ],
+  'git logs': [['Follow the deploys of a stack', '--follow shop']],
+  'git ls': [['List all links', '']],
+  'git pause': [['Deploy nothing during an incident', 'shop']],
+  'git resume': [['Deploy new commits again', 'shop']],
+  'git sync': [['Try the newest commit again, and wait for the outcome', 'shop']],
+  'git unlink': [['Stop deploying from Git, and keep the stack', 'shop']],
+}
