@@ -8,9 +8,10 @@ export function problemLook({ code, severity }: Pick<Problem, 'code' | 'severity
 }
 
 /** Returns the page on which the problem can be investigated. */
-export function problemHref({ code, kind, id }: Problem): string {
+export function problemHref({ code, kind, id, name }: Problem): string {
   if (code.startsWith('backup-')) return '#/backups'
   if (kind === 'cluster' || code === 'manager-unreachable') return '#/managers'
+  if (kind === 'link') return `#/stacks/${name}`
   if (kind === 'channel') return '#/alerts'
   if (kind === 'route' || kind === 'certificate') return '#/domains'
   return kind === 'network' || kind === 'volume' ? `#/${kind}s` : `#/${kind}s/${id}`

@@ -1,7 +1,10 @@
 // Warns that the next deploy of a stack undoes a change made outside its Compose file.
+import type { ComponentChildren } from 'preact'
 import type { Annotations } from '../../proto/index.ts'
 import { STACK_LABEL } from '../../services/model/compose-project.ts'
 import { nameOf } from '../../services/model/object-names.ts'
+import { readLinks } from '../live/git-links.ts'
+import { useQuery } from '../live/query.ts'
 import { tables } from '../live/store.ts'
 import { stackOf } from '../model/rights.ts'
 
@@ -28,9 +31,29 @@ export function DeployNotice({ objects }: { readonly objects: readonly StackMemb
 export function StackNotice({ stack }: { readonly stack: string }) {
   if (stack === '') return null
   return (
+    <LinkNotice stack={stack}>
+      <p class="notice wait">
+        The next deploy of the stack {stack} undoes this change. To keep it,{' '}
+        <a href={`#/stacks/${stack}/edit`}>edit the stack</a> instead.
+      </p>
+    </LinkNotice>
+  )
+}
+
+/** @param children shown instead if the stack has no Git link */
+export function LinkNotice({
+  stack,
+  children,
+}: {
+  readonly stack: string
+  readonly children?: ComponentChildren
+}) {
+  const spec = useQuery(() => readLinks(stack), [stack]).data?.[0]?.link?.spec
+  if (!spec) return <>{children}</>
+  return (
     <p class="notice wait">
-      The next deploy of the stack {stack} undoes this change. To keep it,{' '}
-      <a href={`#/stacks/${stack}/edit`}>edit the stack</a> instead.
+      The stack {stack} is deployed from {spec.url}, and the next commit replaces this change. To
+      keep it, commit it instead.
     </p>
   )
 }

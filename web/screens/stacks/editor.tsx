@@ -10,10 +10,12 @@ import { useQuery } from '../../live/query.ts'
 import { draft } from '../../live/session.ts'
 import { Alert } from '../../parts/alert.tsx'
 import { Button } from '../../parts/button.tsx'
+import { LinkNotice } from '../../parts/deploy-notice.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
 import { confirmDiscard, useUnsavedGuard } from '../../parts/unsaved.tsx'
+import { DeployFromGit } from '../git/link-dialog.tsx'
 import { Deploy } from './deploy.tsx'
 import { type StackEdit, type UploadedPart, draftOf, readUploads, withDraft } from './edit.ts'
 import { Origin } from './origin.tsx'
@@ -36,12 +38,13 @@ export function Editor({ stack }: { readonly stack?: string }) {
   const above = [['Stacks', '#/stacks']] as const
   if (stack === undefined)
     return (
-      <Page title="Deploy a stack" above={above} isWide>
+      <Page title="Deploy a stack" above={above} actions={<DeployFromGit />} isWide>
         <Form stack="" />
       </Page>
     )
   return (
     <Page title={`Edit ${stack}`} above={[...above, [stack, `#/stacks/${stack}`]]} isWide>
+      <LinkNotice stack={stack} />
       <StoredForm stack={stack} />
     </Page>
   )

@@ -1,10 +1,12 @@
 // The home of an application: its problems, services, domains, data and history.
 import { Layers } from 'lucide-preact'
+import { useGitLinks } from '../../live/git-links.ts'
 import { problems, services } from '../../live/store.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { shortImage } from '../../model/text.ts'
 import { LinkButton } from '../../parts/button.tsx'
 import { Empty } from '../../parts/empty.tsx'
+import { Loading } from '../../parts/loading.tsx'
 import { NameLink } from '../../parts/name.tsx'
 import { Page } from '../../parts/page.tsx'
 import { PortLinks } from '../../parts/port-links.tsx'
@@ -15,9 +17,10 @@ import { Section } from '../../parts/section.tsx'
 import { Status } from '../../parts/shape.tsx'
 import { TaskCount } from '../../parts/strip.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
+import { LinkSection } from '../git/link-section.tsx'
 import { StackVolumes } from '../volumes/volumes.tsx'
 import { StackActions } from './stack-actions.tsx'
-import { StackState } from './stack-state.tsx'
+import { StackState, type StackView } from './stack-state.tsx'
 
 const SERVICES: readonly Column<ServiceView>[] = [
   { head: 'Service', cell: ({ id, name }) => <NameLink href={`#/services/${id}`} name={name} /> },
@@ -41,10 +44,22 @@ const SERVICES: readonly Column<ServiceView>[] = [
 
 export function StackPage({ name }: { readonly name: string }) {
   const own = services.value.filter(({ stack }) => stack === name)
-  const above = [['Stacks', '#/stacks']] as const
-  if (own.length === 0)
-    return (
-      <Page title={name} above={above}>
+  const found = problems.value.filter(({ stack }) => stack === name)
+  const git = useGitLinks(name)
+  const hasServices = own.length > 0
+  // A link whose first deploy has not succeeded has no services yet.
+  return (
+    <Page
+      title={name}
+      above={[['Stacks', '#/stacks']]}
+      lead={hasServices ? <StackState services={own} isCapitalized /> : undefined}
+      actions={hasServices && <StackActions name={name} services={own} />}
+    >
+      {found.length > 0 && <ProblemList all={found} />}
+      <LinkSection {...git} />
+      {hasServices && <Contents name={name} services={own} />}
+      {!hasServices && !git.links && <Loading what="the stack" />}
+      {!hasServices && git.links?.length === 0 && (
         <Empty
           icon={Layers}
           actions={
@@ -55,18 +70,15 @@ export function StackPage({ name }: { readonly name: string }) {
         >
           This stack has no services.
         </Empty>
-      </Page>
-    )
-  const found = problems.value.filter(({ stack }) => stack === name)
+      )}
+    </Page>
+  )
+}
+
+function Contents({ name, services: own }: StackView) {
   const routed = own.filter(({ service }) => service.spec?.routes.length).map(({ id }) => id)
   return (
-    <Page
-      title={name}
-      above={above}
-      lead={<StackState services={own} isCapitalized />}
-      actions={<StackActions name={name} services={own} />}
-    >
-      {found.length > 0 && <ProblemList all={found} />}
+    <>
       <Section title="Services">
         <Table label="Services" columns={SERVICES} rows={own} />
       </Section>
@@ -79,7 +91,7 @@ export function StackPage({ name }: { readonly name: string }) {
         stack={name}
         at={own.map(({ service }) => service.meta?.specVersion).join()}
       />
-    </Page>
+    </>
   )
 }
 

@@ -1,7 +1,10 @@
 import { Layers, Plus } from 'lucide-preact'
+import type { GitLinkStatus } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
+import { linkedStack } from '../../../services/git/link-text.ts'
 import { projects } from '../../live/containers.ts'
+import { useGitLinks } from '../../live/git-links.ts'
 import { services } from '../../live/store.ts'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
@@ -9,24 +12,39 @@ import { Empty } from '../../parts/empty.tsx'
 import { Page } from '../../parts/page.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
 import { ComposeProjects } from '../containers/project-list.tsx'
+import { DeployFromGit } from '../git/link-dialog.tsx'
+import { LinkOutcome } from '../git/link-section.tsx'
 import { StackState, type StackView } from './stack-state.tsx'
 
-function stacks(): readonly StackView[] {
-  return [...groupBy(services.value, ({ stack }) => stack)]
-    .filter(([name]) => name !== '')
-    .map(([name, own]) => ({ name, services: own }))
+interface StackRow extends StackView {
+  readonly link: GitLinkStatus | undefined
+}
+
+/** Includes the stacks that have a link but no services yet. */
+function stacks(links: readonly GitLinkStatus[]): readonly StackRow[] {
+  const own = groupBy(services.value, ({ stack }) => stack)
+  const linked = new Map(links.map(link => [linkedStack(link), link]))
+  return [...new Set([...own.keys(), ...linked.keys()])]
+    .filter(name => name !== '')
+    .map(name => ({ name, services: own.get(name) ?? [], link: linked.get(name) }))
     .toSorted((a, b) => naturalCompare(a.name, b.name))
 }
 
-const STACKS: readonly Column<StackView>[] = [
+const STACKS: readonly Column<StackRow>[] = [
   {
     head: 'Name',
     cell: ({ name }) => <a href={`#/stacks/${name}`}>{name}</a>,
     sort: ({ name }) => name,
   },
   { head: 'Services', cell: stack => stack.services.length, sort: stack => stack.services.length },
-  { head: 'State', cell: stack => <StackState services={stack.services} />, className: 'words' },
+  { head: 'State', cell: stack => stack.services.length === 0 ? 'not deployed' : <StackState services={stack.services} />, className: 'words' },
 ]
+
+const GIT: Column<StackRow> = {
+  head: 'Git',
+  cell: ({ link }) => link && <LinkOutcome status={link} />,
+  className: 'words',
+}
 
 const DEPLOY_FILE = (
   <LinkButton href="#/stacks/new" icon={Layers}>
@@ -35,23 +53,26 @@ const DEPLOY_FILE = (
 )
 
 export function Stacks() {
+  const { links = [] } = useGitLinks()
+  const rows = stacks(links)
   return (
     <Page
       title="Stacks"
       lead="Applications deployed from Compose files"
       actions={
         <Allowed right="deploy" stacks="any">
+          <DeployFromGit />
           <LinkButton href="#/stacks/new" icon={Plus} isPrimary>
             Deploy a stack
           </LinkButton>
         </Allowed>
       }
     >
-      {(stacks().length > 0 || projects.value.length === 0) && (
+      {(rows.length > 0 || projects.value.length === 0) && (
         <Table
           label="Stacks"
-          columns={STACKS}
-          rows={stacks()}
+          columns={links.length > 0 ? [...STACKS, GIT] : STACKS}
+          rows={rows}
           keyOf={({ name }) => name}
           empty={
             <Empty icon={Layers} actions={DEPLOY_FILE} command="skein deploy compose.yml">

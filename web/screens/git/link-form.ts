@@ -1,0 +1,82 @@
+// Converts between a Git link and the fields of its dialog.
+import type { GitLink, GitLinkSpec } from '../../../proto/index.ts'
+import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
+import { settingsKeptFor } from '../../../services/git/link-change.ts'
+import { formatDuration, parseDurationMs } from '../../../services/resource/parse.ts'
+import type { control } from '../../live/call.ts'
+import { listOf } from '../../model/roles.ts'
+
+type TextField =
+  | ('stack' | 'url' | 'branch' | 'files' | 'roles' | 'profiles' | 'watch' | 'every')
+  | ('status' | 'apiUrl' | 'hostKeys' | 'caPem' | 'token' | 'username' | 'ageKey' | 'variables')
+
+export interface GitLinkForm extends Readonly<Record<TextField, string>> {
+  readonly removedVariables: readonly string[]
+  readonly renewWebhookSecret: boolean
+}
+
+/** Credentials and variables are never returned, so their fields start empty. */
+export function formOfLink(spec: GitLinkSpec | null | undefined): GitLinkForm {
+  return {
+    stack: spec?.annotations?.name ?? '',
+    url: spec?.url ?? '',
+    branch: spec?.branch ?? '',
+    files: spec?.files.join(', ') ?? '',
+    roles: spec?.roles.join(', ') ?? '',
+    profiles: spec?.profiles.join(', ') ?? '',
+    watch: spec?.watch.join(', ') ?? '',
+    every: spec?.everyMs ? formatDuration(spec.everyMs) : '',
+    status: spec?.status ?? '',
+    apiUrl: spec?.apiUrl ?? '',
+    hostKeys: spec?.hostKeys.join(', ') ?? '',
+    caPem: spec?.caPem ?? '',
+    token: '',
+    username: '',
+    ageKey: '',
+    variables: '',
+    removedVariables: [],
+    renewWebhookSecret: false,
+  }
+}
+
+/** Splits a list whose items may contain spaces. */
+export function commaList(text: string): readonly string[] {
+  return text.split(',').flatMap(item => item.trim() || [])
+}
+
+/** @throws Error if the URL, the interval or the variables are not valid */
+export function linkRequest(
+  form: GitLinkForm,
+  stored: GitLink | null | undefined,
+): Parameters<typeof control.linkGit>[0] {
+  const url = form.url.trim()
+  const initial = formOfLink(stored?.spec)
+  const kept = stored?.spec && settingsKeptFor(url, stored.spec)
+  const isEdited = (field: TextField): boolean => form[field] !== initial[field]
+  return {
+    spec: {
+      annotations: { name: form.stack.trim() },
+      ...kept,
+      url,
+      branch: form.branch.trim(),
+      roles: listOf(form.roles),
+      profiles: listOf(form.profiles),
+      everyMs: form.every.trim() === '' ? 0 : parseDurationMs(form.every.trim()),
+      status: form.status,
+      ...(isEdited('files') && { files: commaList(form.files) }),
+      ...(isEdited('watch') && { watch: commaList(form.watch) }),
+      ...(isEdited('apiUrl') && { apiUrl: form.apiUrl.trim() }),
+      ...(isEdited('hostKeys') && { hostKeys: commaList(form.hostKeys) }),
+      ...(isEdited('caPem') && { caPem: form.caPem.trim() }),
+    },
+    specVersion: stored?.meta?.specVersion ?? 0,
+    secrets: {
+      token: form.token.trim(),
+      username: form.username.trim(),
+      ageKey: form.ageKey.trim(),
+      variables: Object.fromEntries(parseDotEnv(form.variables, {}).values),
+    },
+    removedVariables: form.removedVariables,
+    renewWebhookSecret: form.renewWebhookSecret,
+  }
+}
