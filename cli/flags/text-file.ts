@@ -1,11 +1,14 @@
+import { decodeText } from '../../services/format/text-file.ts'
 import type { CommandContext } from '../context.ts'
+import { usage } from '../failure.ts'
 
-/**
- * Reads a credential or another short text, without a byte order mark, carriage returns and
- * surrounding white space. Windows PowerShell writes UTF-16.
- */
+/** Reads a credential or another short text, without surrounding white space. */
 export async function readTextFile(context: CommandContext, path: string): Promise<string> {
   const bytes = await context.readFile(path)
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8'
-  return new TextDecoder(encoding).decode(bytes).replaceAll('\r\n', '\n').trim()
+  try {
+    return decodeText(bytes).trim()
+  } catch {
+    // The decoder's message quotes the file.
+    throw usage(`${path === '-' ? 'standard input' : path} is not valid UTF-8 or UTF-16 text`)
+  }
 }

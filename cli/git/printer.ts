@@ -15,8 +15,8 @@ export class AttemptPrinter {
     this.#sink = sink
   }
 
-  print(attempt: GitAttempt): void {
-    const { number, state, output, droppedLines } = attempt
+  printOutput(attempt: GitAttempt): void {
+    const { number, output, droppedLines } = attempt
     if (number !== this.#number) {
       this.#write(`Attempt ${number}: ${attemptTitle(attempt)}`)
       this.#number = number
@@ -27,9 +27,12 @@ export class AttemptPrinter {
     if (missed > 0 && output.length > 0) this.#write(`  (${pluralize(missed, 'line')} omitted)`)
     for (const line of output.slice(Math.max(0, -missed))) this.#write(`  ${line}`)
     this.#lines = droppedLines + output.length
+  }
+
+  printState(attempt: GitAttempt): void {
     const result = attemptResult(attempt)
-    if (result !== this.#result && state !== GitState.GIT_DEPLOYING)
-      this.#write(`Attempt ${number}: ${result}`)
+    const isNews = attempt.state !== GitState.GIT_DEPLOYING || attempt.message !== ''
+    if (isNews && result !== this.#result) this.#write(`Attempt ${attempt.number}: ${result}`)
     this.#result = result
   }
 

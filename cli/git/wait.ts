@@ -41,17 +41,17 @@ export async function waitForAttempt(
     const link = await read()
     const current = link && servingAttempt(link, requested.generation)
     if (!current) return undefined
-    printer.print(current)
-    return current.endedAtMs > 0 || (await awaitsPromotion(api, name, current))
-      ? current
-      : undefined
+    printer.printOutput(current)
+    if (current.state > GitState.GIT_ROLLING_OUT) return current
+    printer.printState(current)
+    return (await awaitsPromotion(api, name, current)) ? current : undefined
   })
   const { state, revision } = attempt
   const commit = `commit ${shortCommit(attempt.commit)}`
   if (state === GitState.GIT_SUCCEEDED) return context.stdout.write(`${name} is up at ${commit}.\n`)
   if (state === GitState.GIT_ROLLING_OUT)
     return context.stdout.write(`${name} is awaiting promotion of ${commit}.\n`)
-  if (revision > 0 && state !== GitState.GIT_CANCELLED)
+  if (state === GitState.GIT_ROLLED_BACK)
     throwLast(context, await atomicFailures(context, api, { name, revision }, new Map(), left()))
   throw new Failure(sanitizeLine(`${commit} ${attemptResult(attempt)}`), {
     exit: state === GitState.GIT_ROLLED_BACK ? Exit.ROLLED_BACK : Exit.FAILED,

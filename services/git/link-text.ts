@@ -50,8 +50,10 @@ export function attemptTitle({ commit, subject }: GitAttempt): string {
 
 /** Formats an attempt's state, with its revision or its reason. */
 export function attemptResult({ state, revision, message }: GitAttempt): string {
-  if (message !== '') return `${GIT_STATES[state]}: ${message}`
-  return GIT_STATES[state] + (revision > 0 ? ` (revision ${revision})` : '')
+  const reason = message.replaceAll('\n', '; ')
+  // The message of a rollout starts with its state.
+  if (revision > 0) return reason || `${GIT_STATES[state]} (revision ${revision})`
+  return GIT_STATES[state] + (reason && `: ${reason}`)
 }
 
 /** Lists the reasons why the stack may not be running the newest commit, and other failures. */

@@ -33,7 +33,10 @@ async function logs(
   }
   const show = async (): Promise<void> => {
     const { attempt, checkError } = (await api.control.getGitLog({ stack })).status?.link ?? {}
-    if (attempt) printer.print(attempt)
+    if (attempt) {
+      printer.printOutput(attempt)
+      printer.printState(attempt)
+    }
     if (checkError) note(`Warning: cannot read the repository: ${checkError}`)
     else note(attempt ? '' : `No commit of ${stack} has been tried yet.`)
   }

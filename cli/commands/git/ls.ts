@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import type { GitLinkStatus } from '../../../proto/index.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
+import { naturalCompare } from '../../../services/format/natural.ts'
 import {
   isChangedByHand,
   linkedStack,
@@ -23,7 +24,9 @@ export function command(context: CommandContext): Command {
     .description('List Git links with their deployed and newest commits, and any failures')
     .action((flags: ListFlags) =>
       withGitApi(context, async ({ control }) => {
-        const { links } = await control.listGitLinks({})
+        const links = (await control.listGitLinks({})).links.toSorted((a, b) =>
+          naturalCompare(linkedStack(a), linkedStack(b)),
+        )
         const fields = [...columns(context.clock.now(), flags), ...DETAILS]
         context.stdout.write(renderList(links, fields, flags))
         if (flags.format !== undefined || flags.quiet) return

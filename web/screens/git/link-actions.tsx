@@ -11,14 +11,16 @@ const ACTIONS = {
     label: 'Sync',
     icon: RefreshCw,
     command: 'skein git sync',
-    effect: 'The newest commit is deployed now, even if it has been tried. It replaces changes that were made by hand.',
+    effect:
+      'The newest commit is deployed now, even if it has been tried. It replaces changes that were made by hand.',
     result: 'deploying the newest commit',
   },
   pause: {
     label: 'Pause',
     icon: Pause,
     command: 'skein git pause',
-    effect: 'No commit is deployed until you resume the link. A rollout that has started continues.',
+    effect:
+      'No commit is deployed until you resume the link. A rollout that has started continues.',
     result: 'link paused',
   },
   resume: {

@@ -41,7 +41,9 @@ export function LinkInputs({ form, fields, status }: LinkInputsProps) {
           required
           {...fields.roles}
         />
-        <SelectInput label="Commit status" options={SERVERS} {...fields.status} />
+        {may('cluster') && (
+          <SelectInput label="Commit status" options={SERVERS} {...fields.status} />
+        )}
       </div>
       <LinesInput
         label="Variables"
@@ -69,7 +71,7 @@ function RepositoryInputs({ form, fields, status }: LinkInputsProps) {
         label="Repository URL"
         hint={
           status
-            ? 'Changing the URL discards the stored credentials.'
+            ? 'Changing the URL discards the stored token and deploy key.'
             : 'HTTPS, or SSH as in git@example.com:acme/shop.git, for which a deploy key is generated.'
         }
         required

@@ -37,7 +37,12 @@ const STACKS: readonly Column<StackRow>[] = [
     sort: ({ name }) => name,
   },
   { head: 'Services', cell: stack => stack.services.length, sort: stack => stack.services.length },
-  { head: 'State', cell: stack => stack.services.length === 0 ? 'not deployed' : <StackState services={stack.services} />, className: 'words' },
+  {
+    head: 'State',
+    cell: stack =>
+      stack.services.length === 0 ? 'not deployed' : <StackState services={stack.services} />,
+    className: 'words',
+  },
 ]
 
 const GIT: Column<StackRow> = {
