@@ -2,12 +2,14 @@
 import type { GitLinkSpec, GitSecrets } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
+import { decodeText } from '../../services/format/text-file.ts'
 import type { WaitFlags } from '../commands/wait.ts'
 import type { CommandContext } from '../context.ts'
 import { usage } from '../failure.ts'
 import { readTextFile } from '../flags/text-file.ts'
 import { durationMs, envEntries, pairs } from '../flags/values.ts'
 import { registryConfig } from '../registry-auth.ts'
+import { SopsDecryptor } from '../stack/sops.ts'
 
 export interface GitLinkFlags extends WaitFlags {
   readonly role?: readonly string[]
@@ -87,16 +89,17 @@ async function variables(
   context: CommandContext,
   { env = [], envFile = [] }: GitLinkFlags,
 ): Promise<Record<string, string>> {
+  const sops = new SopsDecryptor(context)
   const loaded = new Map<string, string>()
   for (const path of envFile) {
-    const text = await readTextFile(context, path)
+    const bytes = sops.decrypt(path, await context.readFile(path))
     try {
-      const { values, unset } = parseDotEnv(text, context.env, loaded)
+      const { values, unset } = parseDotEnv(decodeText(bytes), context.env, loaded)
       for (const [name, value] of values) loaded.set(name, value)
       for (const name of unset)
         context.stderr.write(`Warning: ${path}: ${name} is not set, and is left empty\n`)
     } catch (error) {
-      throw usage(`${path}: ${messageOf(error)}`)
+      throw usage(`${path}: ${sops.conceal(messageOf(error))}`)
     }
   }
   const entries = envEntries(env, [], context.env)

@@ -118,7 +118,7 @@ function baseSettings(
   if (flags.role === undefined)
     throw usage(
       'a new link requires --role, which limits what the repository can deploy',
-      `to create a role for this stack: skein role create ${name}-git --permission deploy --stack ${name}`,
+      `to create a role for this stack: skein role create ${name}-git --permission view --permission deploy --stack ${name}`,
     )
   return { annotations: { name, labels: {} }, url }
 }
