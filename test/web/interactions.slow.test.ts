@@ -210,7 +210,10 @@ t.test('lists load the resource usage of all services or nodes with a single req
     ['/nodes', /\d+%/],
   ] as const) {
     asked.length = 0
+    // A cell can match before the request is sent, because reservations are percentages too.
+    const response = page.waitForResponse(each => each.url().endsWith('/getUsage'))
     await page.goto(`http://${host}/#${path}`)
+    await response
     await page.getByRole('cell', { name: text }).first().waitFor()
     t.equal(asked.length, 1, path)
     await page.getByRole('button', { name: 'Memory', exact: true }).click()
