@@ -12,18 +12,20 @@ import { imageOf } from '../../nodes/engines/image-id.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { reap } from '../orchestrator/reaper.ts'
+import type { DeclaredStack } from './declared.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`, and returns warnings for its plan.
  * @param earlier all services of the stack before the deploy
  * @param declared the declared services as they were before the deploy, by ID
- * @throws StatusError FailedPrecondition if a service was renamed and the old one would stay
+ * @throws StatusError FailedPrecondition if a service was renamed and the old one would stay, or
+ * if a commit would abandon anonymous volumes, because nobody reads the warnings of its deploy
  */
 export function checkData(
   tx: Tx,
   earlier: readonly Service[],
   declared: ReadonlyMap<string, Service | undefined>,
-  nowMs: number,
+  { nowMs, commit, isRollback }: Pick<DeclaredStack, 'nowMs' | 'commit' | 'isRollback'>,
 ): readonly string[] {
   const added = [...declared].flatMap(([id, before]) =>
     before ? [] : (tx.get('service', id) ?? []),
@@ -35,6 +37,11 @@ export function checkData(
     if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
     const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
     if (left === '') return []
+    if (commit && !isRollback)
+      throw new StatusError(
+        'FailedPrecondition',
+        `service ${nameOf(old)}: the commit removes this service, whose data is in anonymous volumes that neither a revert nor a rollback would bring back. ${left}. To give them up, run: skein service rm ${nameOf(old)}, then skein git sync`,
+      )
     const renamed = added.filter(service => hasSameRepository(old, service))
     return [
       `service ${nameOf(old)}: no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`,

@@ -134,7 +134,7 @@ class Deploy {
     errors.throwAny()
     checkBackedUpVolumes(this.#tx, this.#before)
     const dataWarnings = [
-      ...checkData(this.#tx, earlier, this.#before, nowMs),
+      ...checkData(this.#tx, earlier, this.#before, this.#declared),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
     this.#record(leaving)
