@@ -61,7 +61,7 @@ export function leaderTerm(
   const current = (): Promise<void> => member.readIndex()
   const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
   const alertLoop = new AlertLoop(loopDeps(deps), problems)
-  const git = options.git && gitLinks(loopDeps(deps), options.git)
+  const git = options.git && gitLinks(loopDeps(deps), options.git, internet)
   const optional = [
     alerts && alertLoop,
     alerts && alertDelivery({ ...loopDeps(deps), alerts }),

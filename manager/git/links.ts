@@ -1,7 +1,9 @@
 // The leader's loops for Git links, and what the API needs from them.
+import type { InternetClient } from '../certificates/internet.ts'
 import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
 import { gitDeployer } from './deployer.ts'
 import { GitPoller } from './poller.ts'
+import { gitReporter } from './reporter.ts'
 import type { GitRunner } from './runner.ts'
 
 export interface GitLinks {
@@ -11,11 +13,12 @@ export interface GitLinks {
   awaitImages(credentialId: string, reason: string): void
 }
 
-export function gitLinks(deps: LoopDeps, git: GitRunner): GitLinks {
+export function gitLinks(deps: LoopDeps, git: GitRunner, internet?: InternetClient): GitLinks {
   const missingImages = new Map<string, string>()
   const poller = new GitPoller({ ...deps, git })
+  const reporters = internet ? [gitReporter({ ...deps, internet })] : []
   return {
-    loops: [poller.loop, gitDeployer({ ...deps, git, missingImages })],
+    loops: [poller.loop, gitDeployer({ ...deps, git, missingImages }), ...reporters],
     poller,
     awaitImages: (credentialId, reason) => void missingImages.set(credentialId, reason),
   }

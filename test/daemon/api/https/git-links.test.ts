@@ -1,0 +1,41 @@
+// Goal: a role that is limited to a stack can use only that stack's link, and cannot redirect it or
+// gain permissions through it.
+// Method: call an in-memory manager as different users.
+import t from 'tap'
+import { describeChanges } from '../../../../daemon/api/audit/changes.ts'
+import type { StoreChange } from '../../../../manager/state/store/types.ts'
+import { startTeams } from './teams.ts'
+
+const specOf = (name: string, roles: string[]) => ({
+  annotations: { name },
+  url: `https://git.test/acme/${name}.git`,
+  roles,
+})
+const DENIED = /permission denied/
+
+t.test("a limited role changes its link's variables, and nothing more", async t => {
+  const { admin, shop, store } = await startTeams(t)
+  const changes: StoreChange[] = []
+  t.teardown(store.watch(batch => changes.push(...batch.changes)))
+  const spec = specOf('shop', ['shop'])
+  await t.rejects(shop.call('linkGit', { spec }), DENIED)
+  await admin.call('linkGit', { spec, secrets: { token: 'git-token' } })
+  await admin.call('linkGit', { spec: specOf('blog', ['deployer']) })
+
+  await shop.call('linkGit', { spec, secrets: { variables: { A: 'hidden-value' } } })
+  for (const change of [{ url: 'https://other.test/a' }, { roles: ['admin'] }])
+    await t.rejects(shop.call('linkGit', { spec: { ...spec, ...change } }), DENIED)
+  await t.rejects(shop.call('linkGit', { spec, renewWebhookSecret: true }), DENIED)
+  await t.rejects(shop.call('getGitLog', { stack: 'shop' }), DENIED)
+  await admin.call('linkGit', { spec: specOf('shop', ['operator']) })
+  await t.rejects(shop.call('linkGit', { spec }), DENIED)
+
+  for (const method of ['listGitLinks', 'syncGit', 'pollGit', 'pauseGit', 'resumeGit', 'unlinkGit'])
+    await t.rejects(shop.call(method, { stack: 'blog' }), /not found|permission denied/, method)
+  const lists = ['listGitLinks', 'listEvents', 'listProblems'].map(method => shop.call(method, {}))
+  const seen = JSON.stringify(await Promise.all(lists))
+  t.match(seen, /shop\.git/)
+  t.notMatch(seen, /blog|git-token|hidden-value/)
+  t.notMatch(JSON.stringify(describeChanges(changes)), /git-token|hidden-value/)
+  await shop.call('unlinkGit', { stack: 'shop' })
+})
