@@ -1,6 +1,7 @@
 import type { Readable, Writable } from 'node:stream'
 import type { Clock } from '../runtime/clock.ts'
 import type { Random } from '../runtime/random.ts'
+import type { Attempt } from './attempt/run.ts'
 import type { Api } from './connection.ts'
 import type { FoundPath } from '../services/compose/stack.ts'
 import type { Paint } from './output/color.ts'
@@ -67,6 +68,8 @@ export interface CommandContext {
   readonly env: Readonly<Record<string, string | undefined>>
   /** Variables that only `sops` receives, in addition to the process's own environment. */
   readonly decryptionEnv?: Readonly<Record<string, string>>
+  /** Set if the command deploys a commit for a Git link. */
+  readonly attempt?: Attempt
   readonly clock: Clock
   readonly random: Random
   /** This signal is aborted when the user presses Ctrl-C or the command finishes. */

@@ -1,17 +1,18 @@
 #!/usr/bin/env node
 // Entry point of the `skein` command. It only wires the process to cli/run.ts, which contains the
 // logic.
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { systemClock } from '../runtime/clock.ts'
 import { StatusError } from '../runtime/errors.ts'
 import { systemRandom } from '../runtime/random.ts'
+import { ATTEMPT_COMMAND, type AttemptInput, RESULT_FD } from '../services/git/attempt.ts'
 import type { Stream } from './context.ts'
 import { socketPath } from './contexts/address.ts'
 import { Exit, Failure, failureText, toFailure } from './failure.ts'
 import { findPath } from './find-path.ts'
 import { DEFAULT_HOST } from './host.ts'
-import { run } from './run.ts'
+import { type CliDeps, run } from './run.ts'
 import { DIAL_COMMAND } from './ssh/protocol.ts'
 
 const DEFAULT_COLUMNS = 80
@@ -114,7 +115,7 @@ for (const stream of [process.stdout, process.stderr]) {
   })
 }
 
-process.exitCode = await run(process.argv.slice(2), {
+const deps: CliDeps = {
   stdout: sink(process.stdout),
   stderr: sink(process.stderr),
   stdio: process,
@@ -149,4 +150,10 @@ process.exitCode = await run(process.argv.slice(2), {
       ...(access ?? { token: process.env['SKEIN_TOKEN'] ?? '' }),
     })
   },
-})
+}
+
+if (process.argv[2] === ATTEMPT_COMMAND) {
+  const { runAttempt } = await import('./attempt/run.ts')
+  const input = JSON.parse(Buffer.from(await readInput()).toString()) as AttemptInput
+  writeFileSync(RESULT_FD, JSON.stringify(await runAttempt(process.argv.slice(3), input, deps)))
+} else process.exitCode = await run(process.argv.slice(2), deps)

@@ -15,10 +15,11 @@ import { withServiceSuggestion } from './suggest.ts'
 export interface CliDeps
   extends Pick<CommandContext, 'env' | 'clock' | 'random' | 'interrupt' | 'version' | 'programDir'>,
     Pick<CommandContext, 'readFile' | 'readFileSync' | 'findPath' | 'writePrivateFile' | 'ask'>,
-    Pick<CommandContext, 'decryptionEnv'> {
+    Pick<CommandContext, 'attempt' | 'decryptionEnv'> {
   readonly stdout: Stream
   readonly stderr: Stream
   readonly stdio: CommandContext['stdio']
+  readonly onFailure?: (failure: Failure) => void
   runProgram(
     name: string,
     args: readonly string[],
@@ -101,6 +102,7 @@ export async function run(argv: readonly string[], deps: CliDeps): Promise<numbe
     const plain = failureOf(thrown, called)
     if (plain === undefined) return Exit.DONE
     const failure = target?.saved ? withLoginAdvice(plain, target.saved, deps.clock.now()) : plain
+    deps.onFailure?.(failure)
     // After an interrupt, print nothing unless work continues in the background. A plan that
     // contains changes is not reported as an error either.
     const isKnown = failure.exit === Exit.INTERRUPTED || failure.exit === Exit.CHANGES

@@ -23,6 +23,8 @@ export interface ServerTrust {
   readonly verify: 'cluster' | 'hostname'
   /** The trusted CA certificates (PEM). By default, the public CAs are trusted. */
   readonly ca?: string | undefined
+  /** Whether `ca` is the server's own chain, which may lack a root and the address. */
+  readonly isPinned?: boolean
 }
 
 export interface PresentedChain {
@@ -37,14 +39,17 @@ export interface PresentedChain {
 /** Returns the TLS options that enforce `trust` on a connection to `address`. */
 export function tlsOptions(
   address: string,
-  { verify, ca }: ServerTrust,
+  { verify, ca, isPinned }: ServerTrust,
 ): {
   readonly ca?: string
+  readonly allowPartialTrustChain?: boolean
   readonly checkServerIdentity: (name: string, certificate: PeerCertificate) => Error | undefined
 } {
   return {
     ...(ca !== undefined && { ca }),
+    ...(isPinned && { allowPartialTrustChain: true }),
     checkServerIdentity: (_name, certificate) => {
+      if (isPinned) return undefined
       if (verify === 'hostname') return checkServerIdentity(splitAddress(address).host, certificate)
       return isManagerCertificate(certificate)
         ? undefined

@@ -19,11 +19,6 @@ export function inBuildOrder(
   readFile: (path: string) => Uint8Array,
   optional: readonly ComposeBuild[] = [],
 ): readonly ComposeBuild[] {
-  const producers = new Map(
-    [...optional, ...builds].flatMap(build =>
-      [build.image, ...valuesOf(build, '--tag')].map(name => [shortName(name), build] as const),
-    ),
-  )
   const sorted = new Set<ComposeBuild>()
   const visit = (build: ComposeBuild, path: readonly ComposeBuild[]): void => {
     if (sorted.has(build)) return
@@ -34,14 +29,28 @@ export function inBuildOrder(
         'remove a FROM, COPY --from or additional_contexts entry that refers to one of these images',
       )
     }
-    for (const image of inputsOf(build, dockerfileOf(build, readFile))) {
-      const producer = producers.get(shortName(image))
-      if (producer && producer !== build) visit(producer, [...path, build])
-    }
+    for (const base of basesOf(build, [...optional, ...builds], readFile))
+      visit(base, [...path, build])
     sorted.add(build)
   }
   for (const build of builds) visit(build, [])
   return [...sorted]
+}
+
+/** Returns the other builds whose images a build uses. */
+export function basesOf(
+  build: ComposeBuild,
+  builds: readonly ComposeBuild[],
+  readFile: (path: string) => Uint8Array,
+): readonly ComposeBuild[] {
+  const producers = new Map(
+    builds.flatMap(each =>
+      [each.image, ...valuesOf(each, '--tag')].map(name => [shortName(name), each] as const),
+    ),
+  )
+  return inputsOf(build, dockerfileOf(build, readFile))
+    .flatMap(image => producers.get(shortName(image)) ?? [])
+    .filter(producer => producer !== build)
 }
 
 /**
@@ -76,11 +85,11 @@ function dockerfileOf(build: ComposeBuild, readFile: (path: string) => Uint8Arra
 
 const inContext = (build: ComposeBuild) => (name: string) => `${build.context}/${name}`
 
-function valuesOf({ flags }: ComposeBuild, flag: string): readonly string[] {
+export function valuesOf({ flags }: ComposeBuild, flag: string): readonly string[] {
   return flags.filter((_, index) => flags[index - 1] === flag)
 }
 
-function pairsOf(build: ComposeBuild, flag: string): ReadonlyMap<string, string> {
+export function pairsOf(build: ComposeBuild, flag: string): ReadonlyMap<string, string> {
   return new Map(
     valuesOf(build, flag).map(pair => {
       const [name = '', ...value] = pair.split('=')

@@ -9,15 +9,19 @@ import type { Api } from '../connection.ts'
 
 const LOOKUP_LIMIT_MS = 30_000
 
-/** Whether every service that uses the image is deployed with a build that some node still has. */
-export async function hasDeployedImage(api: Api, stack: Stack, image: string): Promise<boolean> {
-  const { services } = await api.control.listServices({})
+export function clusterImages(api: Api): ImageReader {
   const get = <T>(path: string): Promise<T> =>
     api.docker('GET', path, LOOKUP_LIMIT_MS).then(json) as Promise<T>
-  const cluster: ImageReader = {
+  return {
     inspect: name => get<object>(`/images/${encodeURI(name)}/json`).catch(ignoreCodes('NotFound')),
     list: () => get('/images/json'),
   }
+}
+
+/** Whether every service that uses the image is deployed with a build that some node still has. */
+export async function hasDeployedImage(api: Api, stack: Stack, image: string): Promise<boolean> {
+  const { services } = await api.control.listServices({})
+  const cluster = clusterImages(api)
   const users = [...stack.services.values()].filter(({ task }) => task?.container?.image === image)
   for (const { annotations } of users) {
     const deployed = services.find(each => nameOf(each) === annotations?.name)?.spec?.task

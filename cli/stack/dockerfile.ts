@@ -47,6 +47,21 @@ export function imagesUsedBy(dockerfile: string, options: DockerfileOptions): re
   return [...images]
 }
 
+/** Returns the patterns of the context's paths that any stage copies or mounts. `.` means all. */
+export function contextSourcesOf(dockerfile: string): readonly string[] {
+  return instructionsOf(dockerfile).flatMap(([keyword = '', ...words]) => {
+    const firstOperand = words.findIndex(word => !word.startsWith('--'))
+    const flags = words.slice(0, firstOperand)
+    if (/^RUN$/i.test(keyword))
+      return flags.some(flag => /^--mount=(?!.*(?:from=|type=(?!bind)))/.test(flag)) ? '.' : []
+    if (!/^(?:COPY|ADD)$/i.test(keyword) || flags.some(flag => flag.startsWith('--from=')))
+      return []
+    const sources = words.slice(firstOperand, -1)
+    // Variables, quotes and the JSON form are not interpreted.
+    return sources.length > 0 && sources.every(word => /^[\w./*?@+-]+$/.test(word)) ? sources : '.'
+  })
+}
+
 function stagesOf(dockerfile: string, args: ReadonlyMap<string, string>): readonly Stage[] {
   const globals = new Map<string, string>()
   const stages: Stage[] = []

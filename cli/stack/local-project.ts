@@ -3,6 +3,7 @@ import type { LocalProject } from '../../services/compose/deploy/local.ts'
 import type { LoadedProject } from '../../services/compose/deploy/project.ts'
 import { projectDirectory } from '../../services/compose/reader/path.ts'
 import { pinnedImage, withStoredAuth } from '../commands/image.ts'
+import { projectContext } from '../attempt/context.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { type BuildFlags, planBuilds, runBuilds } from './builds.ts'
@@ -38,11 +39,13 @@ export function localProject(
     },
     async planWork(located) {
       const seeds = seedsOf(located, directory, syncedPaths(located, directory, flags.sync))
-      const builds = await planBuilds(context, api, located.stack, flags)
+      const builds = await planBuilds(projectContext(context), api, located.stack, flags)
       return {
         images: new Set(builds.map(({ image }) => image)),
         hasSeeds: seeds.length > 0,
-        build: dryRun => runBuilds(context, api, builds, { dryRun, push: flags.push === true }),
+        build: dryRun =>
+          context.attempt?.builds.run(projectContext(context), api, builds) ??
+          runBuilds(context, api, builds, { dryRun, push: flags.push === true }),
         withCredentials: async spec =>
           flags.withRegistryAuth ? withStoredAuth(context, spec) : spec,
         withDigest: spec => pinnedImage(context, spec),

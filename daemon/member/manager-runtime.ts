@@ -27,6 +27,7 @@ import { Dialer } from './dialer.ts'
 import type { EngineFrames } from '../../proto/frame-stream.ts'
 import { framesToLeader } from '../engine/leader.ts'
 import { notificationSender } from '../alerts/send.ts'
+import { openGitRunner } from '../git/lazy.ts'
 import { httpsApiAddress } from '../host/api-address.ts'
 import { healthHandlers } from '../api/rpc/health.ts'
 import { managerDisk } from './manager-disk.ts'
@@ -86,6 +87,8 @@ export class ManagerRuntime {
   readonly handlers: Pick<ManagerHandlers, 'Control' | 'Logs'> & {
     readonly Access: HandlersOf<'Access'>
   }
+  /** The certificate chain that the HTTPS API presents, or '' until it listens. */
+  apiCertificatePem = ''
   readonly #options: ManagerRuntimeOptions
   readonly #server: grpc.Server
   readonly #credentials: ReplaceableCredentials
@@ -161,10 +164,11 @@ export class ManagerRuntime {
     const dialer = new Dialer(options.clientCredentials)
     const dialLeader: DialLeader = (...call) => dialer.relay(...call)
     const own = { observer: metrics.observer, save, listSaved: stateLister(clock), dialLeader }
-    const manager: Manager = await Manager.open({ ...managerOptions(options), ...own })
+    const git = await openGitRunner(config, clock, () => managing.apiCertificatePem)
+    const manager: Manager = await Manager.open({ ...managerOptions(options), ...own, git })
     metrics.show(manager.member)
     await options.keys.pruneUnused(manager.member.keysInUse())
-    const managing = new ManagerRuntime(options, manager, dialer)
+    const managing: ManagerRuntime = new ManagerRuntime(options, manager, dialer)
     try {
       await managing.#listen()
     } catch (error) {

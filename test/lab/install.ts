@@ -55,6 +55,7 @@ const PROGRAMS = {
   e2fsprogs: 'mke2fs',
   git: 'git',
   age: 'age-keygen',
+  bubblewrap: 'bwrap',
 } as const
 
 export type Package = keyof typeof PROGRAMS
@@ -76,7 +77,6 @@ const SPECIAL: readonly Package[] = [
   'postgresql',
   'prometheus-alertmanager',
   'openssh-server',
-  'openssh-client',
   'chromium',
   'chromium-headless-shell',
   'fonts-inter',
@@ -85,7 +85,6 @@ const SPECIAL: readonly Package[] = [
   'qemu-system-x86',
   'qemu-utils',
   'e2fsprogs',
-  'git',
   'age',
 ]
 

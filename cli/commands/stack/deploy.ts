@@ -6,6 +6,7 @@ import {
   RESOLVE_IMAGE_MODES,
 } from '../../../services/compose/deploy/plan.ts'
 import { planQueries } from '../../../services/compose/deploy/queries.ts'
+import { projectContext } from '../../attempt/context.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
@@ -96,8 +97,9 @@ export async function deploy(
   const isDryRun = flags.dryRun === true
   if (flags.exitCode === true && !isDryRun) throw usage('--exit-code requires --dry-run')
   requirePlanForFormat(flags)
-  const files = await composeFiles(context, paths, flags)
+  const files = await composeFiles(projectContext(context), paths, flags)
   const project = readProject(files, name)
+  for (const { source } of project.stack.hostPaths) context.attempt?.files.requireTree(source)
   const api = await context.connect()
   const notes = flags.format === undefined ? context.stdout : context.stderr
   const changed: string[] = []

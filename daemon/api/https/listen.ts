@@ -54,6 +54,7 @@ export function serveHttpsApi(node: SkeinNode, deps: HttpsListenerDeps): { close
     `cannot listen on ${address}: ${reason}; choose another address with --api-listen`
   let listener: HttpsListener | undefined
   let served = ''
+  let certificatePem = ''
   let renewAtMs = 0
   let cancel = (): void => undefined
   const reconcile = async (): Promise<number> => {
@@ -70,6 +71,7 @@ export function serveHttpsApi(node: SkeinNode, deps: HttpsListenerDeps): { close
     const inputs = [rootCa?.certificatePem, rootCa?.nextCertificatePem, spec?.proxy?.consoleHost]
     const clientNames = store.view(credentialApiNames)
     const known = [...inputs, managed?.chainPem, ...clientNames].join()
+    if (listener && membership.managing) membership.managing.apiCertificatePem = certificatePem
     if (listener && known === served && clock.monotonic() < renewAtMs) return SLOW_POLL_MS
     // Imported on demand, so that workers never load the X.509 library or the HTTPS API.
     const { httpsCertificate } = await import('./certificate.ts')
@@ -86,6 +88,8 @@ export function serveHttpsApi(node: SkeinNode, deps: HttpsListenerDeps): { close
         material: { ...material, cert: managed.chainPem, key: managed.keyPem },
       },
     )
+    certificatePem = String(material.cert)
+    if (membership.managing) membership.managing.apiCertificatePem = certificatePem
     served = known
     renewAtMs = clock.monotonic() + RENEW_MS
     return SLOW_POLL_MS

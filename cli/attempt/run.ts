@@ -1,0 +1,56 @@
+// Runs a command for a Git link, in the sandbox that the daemon has started in a checkout.
+// @see docs/design/git.md
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { hasCode } from '../../runtime/errors.ts'
+import type { AttemptInput, AttemptResult } from '../../services/git/attempt.ts'
+import { Exit, type Failure, isTransient } from '../failure.ts'
+import { type CliDeps, run } from '../run.ts'
+import { AttemptBuilds } from './builds.ts'
+import { CheckoutFiles } from './checkout.ts'
+
+/** What distinguishes the deploy of a commit from a user's deploy. */
+export interface Attempt {
+  /** Replaces the environment for interpolation. No program receives it. */
+  readonly variables: AttemptInput['variables']
+  readonly files: CheckoutFiles
+  readonly builds: AttemptBuilds
+}
+
+export async function runAttempt(
+  argv: readonly string[],
+  input: AttemptInput,
+  deps: CliDeps,
+): Promise<AttemptResult> {
+  const files = new CheckoutFiles(process.cwd(), input.submodules)
+  const builds = new AttemptBuilds(files, input.builds)
+  const dockerConfig = mkdtempSync(join(tmpdir(), 'docker-'))
+  const configFile = join(dockerConfig, 'config.json')
+  writeFileSync(configFile, onlyAuths(input.registryAuth), { mode: 0o600 })
+  process.env['DOCKER_CONFIG'] = dockerConfig
+  const trust = { verify: 'hostname', ca: input.certificatePem, isPinned: true } as const
+  const outcome = { error: '', isTransient: false }
+  const exit = await run(argv, {
+    ...deps,
+    attempt: { variables: input.variables, files, builds },
+    decryptionEnv: input.ageKey === '' ? {} : { SOPS_AGE_KEY: input.ageKey },
+    connect: (host, _access, signal) =>
+      deps.connect(host, { token: input.token, trust }, signal).catch((error: unknown) => {
+        outcome.isTransient = true
+        throw error
+      }),
+    onFailure({ message, why, cause }: Failure) {
+      outcome.error = why.length === 0 ? message : `${message}: ${why.join('; ')}`
+      outcome.isTransient ||= isTransient(cause) || hasCode(cause, 'Aborted')
+    },
+  })
+  if (exit !== Exit.DONE) outcome.error ||= `the deploy command exited with code ${exit}`
+  return { ...outcome, builds: Object.fromEntries(builds.records) }
+}
+
+/** Other keys of Docker's configuration name programs to run. */
+function onlyAuths(config: string): string {
+  const { auths = {} } = JSON.parse(config || '{}') as { readonly auths?: unknown }
+  return JSON.stringify({ auths })
+}

@@ -1,0 +1,27 @@
+// The messages between a manager's daemon and the CLI that deploys a commit for it. The input is
+// JSON on standard input, so that no credential is in an argument or an environment variable.
+
+/** The CLI's first argument. The remaining arguments are an ordinary command line. */
+export const ATTEMPT_COMMAND = '__git-attempt'
+/** The file descriptor to which the CLI writes the result. */
+export const RESULT_FD = 3
+
+export interface AttemptInput {
+  readonly token: string
+  /** The certificate chain of the manager's HTTPS API. */
+  readonly certificatePem: string
+  readonly ageKey: string
+  /** A Docker config.json, or empty. */
+  readonly registryAuth: string
+  /** Used only for interpolation. */
+  readonly variables: Readonly<Record<string, string>>
+  /** The paths of the commit's submodules, relative to the checkout. */
+  readonly submodules: readonly string[]
+  /** The images of earlier builds, by the digest of their inputs. */
+  readonly builds: Readonly<Record<string, string>>
+}
+
+export interface AttemptResult extends Pick<AttemptInput, 'builds'> {
+  readonly error: string
+  readonly isTransient: boolean
+}
