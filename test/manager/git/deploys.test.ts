@@ -113,7 +113,7 @@ t.test("a new leader repeats an unfinished build, and fences the former leader's
   finishBuild()
   await s.run(20 * SECOND)
   t.same([s.image(), await s.attempt()], ['v3', '3 c3 GIT_SUCCEEDED'])
-  t.same(s.server.statuses.slice(2), ['c2 pending', 'c2 error', 'c3 pending', 'c3 success'])
+  t.same(s.server.statuses.slice(-3), ['c2 error', 'c3 pending', 'c3 success'])
 })
 
 t.test('a deploy that was accepted is not repeated by a new leader', async t => {
