@@ -1,4 +1,4 @@
-import type { DeviceRequest, Resources, Task, TaskSpec } from '../../proto/index.ts'
+import type { DeviceRequest, Node, Resources, Task, TaskSpec } from '../../proto/index.ts'
 import { NO_RESOURCES } from './resource.ts'
 
 // Computes the resources that a task's spec requires and the resources that the task holds on its
@@ -57,4 +57,11 @@ export function needsSomeGpu(spec: TaskSpec | null): boolean {
 export function heldBy(task: Task): Resources {
   const demand = demandOf(task.spec)
   return task.assignedGeneric ? { ...demand, generic: task.assignedGeneric.generic } : demand
+}
+
+/** Whether the node would have the CPUs and memory that a task reserves, if it ran nothing else. */
+export function isLargeEnough({ description }: Node, spec: TaskSpec | null): boolean {
+  const { nanoCpus, memoryBytes } = demandOf(spec)
+  const has = description?.resources ?? NO_RESOURCES
+  return nanoCpus <= has.nanoCpus && memoryBytes <= has.memoryBytes
 }

@@ -34,7 +34,7 @@ import { backupSecrets } from '../../data/volumes/backup/secrets.ts'
 import { deleteService } from '../../workloads/revisions/history.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { resolveImages } from '../service/resolve-images.ts'
-import { requireImages } from '../git/images.ts'
+import { requireImages, requireSuitableNodes } from '../git/checks.ts'
 import {
   callingLink,
   forgetRevisions,
@@ -69,6 +69,7 @@ export async function deployStack(
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
   const link = deps.store.view(tx => callingLink(tx, caller, declared.name) ?? null)
+  if (link) deps.store.view(tx => requireSuitableNodes(tx, specs))
   // A commit changes only what it says: not even an image that another stack has pulled.
   const scope = link ? 'builds' : request.keepImages ? 'nodes' : 'registry'
   const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages)

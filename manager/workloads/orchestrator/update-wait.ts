@@ -5,7 +5,7 @@ import { isEngineDown, isReady } from '../../../services/model/node.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../services/model/update.ts'
-import { demandOf } from '../../../services/resource/demand.ts'
+import { isLargeEnough } from '../../../services/resource/demand.ts'
 import { transition } from '../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from './draft.ts'
 import { isRunning, type TaskSlot, wanted } from './slots.ts'
@@ -85,12 +85,8 @@ function awaitsMissingData(draft: PlanDraft, slot: TaskSlot): boolean {
 
 /** Whether the new task would not fit even on an empty node, as after a mistyped unit. */
 function exceedsEveryNode({ service, situation }: PlanDraft): boolean {
-  const { nanoCpus, memoryBytes } = demandOf(service.spec?.task ?? null)
-  if (nanoCpus === 0 && memoryBytes === 0) return false
-  for (const { description } of situation.nodes.values()) {
-    const has = description?.resources
-    if (has && nanoCpus <= has.nanoCpus && memoryBytes <= has.memoryBytes) return false
-  }
+  for (const node of situation.nodes.values())
+    if (isLargeEnough(node, service.spec?.task ?? null)) return false
   return true
 }
 

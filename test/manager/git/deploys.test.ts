@@ -207,6 +207,18 @@ t.test('a commit cannot abandon anonymous volumes', async t => {
   t.ok(s.service('shop_db'))
 })
 
+t.test('a mistyped constraint or reservation stops no task', async t => {
+  const s = await deployed(t)
+  for (const [id, mistake] of [
+    ['c2', { placement: { constraints: ['node.role==manger'] } }],
+    ['c3', { resources: { reservations: { memoryBytes: 2 ** 40 } } }],
+  ] as const) {
+    await s.push(id, [aSpec('shop_web', { task: { container: { image: 'v2' }, ...mistake } })])
+    t.equal(s.image(), 'v1')
+    t.match((await s.status()).link?.attempt?.message, /no node satisfies/, id)
+  }
+})
+
 t.test('a commit waits for its image, for 30 minutes or until the next commit', async t => {
   const images = new Set(['v1'])
   const openStream = async (_node: string, request: StreamRequest) => {
