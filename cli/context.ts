@@ -66,7 +66,10 @@ export interface CommandContext {
   readonly stderr: Sink
   readonly stdio: RawStdio
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Variables that only `sops` receives, in addition to the process's own environment. */
+  /**
+   * Variables that only `sops` receives, in addition to the process's own environment. If set, the
+   * files are not trusted, and `sops` cannot reach key servers such as KMS and Vault.
+   */
   readonly decryptionEnv?: Readonly<Record<string, string>>
   /** Set if the command deploys a commit for a Git link. */
   readonly attempt?: Attempt

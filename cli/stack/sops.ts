@@ -17,6 +17,13 @@ const REASON_LENGTH_MAX = 250
 /** Shorter values are too likely to be ordinary words of a message. */
 const CONCEALED_LENGTH_MIN = 5
 const EXIT_MAC_MISMATCH = 51
+/**
+ * A file names the servers that hold its key, which `sops` would contact with this machine's
+ * identity. A proxy on port 0 makes those requests fail.
+ */
+const NO_KEY_SERVERS = Object.fromEntries(
+  ['HTTP_PROXY', 'HTTPS_PROXY', 'VAULT_PROXY_ADDR'].map(name => [name, 'http://127.0.0.1:0']),
+)
 
 /** Decrypts each file once, however often a command parses it. */
 export class SopsDecryptor implements FileDecryptor {
@@ -25,8 +32,8 @@ export class SopsDecryptor implements FileDecryptor {
   /** By ciphertext. */
   readonly #plaintexts = new Map<string, Buffer>()
 
-  constructor(context: Pick<CommandContext, 'decryptionEnv'>, timeoutMs = TIMEOUT_MS) {
-    this.#env = { ...process.env, ...context.decryptionEnv }
+  constructor({ decryptionEnv }: Pick<CommandContext, 'decryptionEnv'>, timeoutMs = TIMEOUT_MS) {
+    this.#env = { ...process.env, ...(decryptionEnv && { ...NO_KEY_SERVERS, ...decryptionEnv }) }
     this.#timeoutMs = timeoutMs
   }
 

@@ -1,6 +1,8 @@
 // Goal: files that are encrypted with SOPS are decrypted wherever their content becomes a value,
 // and the plaintext is stored nowhere else.
 // Method: run the CLI against the real control API, with the real sops and age keys.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { chmodSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
@@ -132,6 +134,26 @@ t.test('ends a sops that hangs, and leaves no file behind', async t => {
   const hanging = new SopsDecryptor({ decryptionEnv: { PATH: dir } }, 1_000)
   t.throws(() => hanging.decrypt('x', Buffer.from(DOT_ENV)), /did not finish within 1 s/)
   t.notOk(existsSync(readFileSync(join(dir, 'sops.path'), 'utf8').trim()))
+})
+
+t.test("a repository's file cannot make sops contact a key server", async t => {
+  const script = `const server = require('node:http').createServer((request, response) => {
+    response.writeHead(403).end('{"errors":["reached"]}')
+  }).listen(0, '127.0.0.1', () => console.log(server.address().port))`
+  // The server has its own process, because decryption blocks this one.
+  const server = spawn(process.execPath, ['-e', script])
+  t.teardown(() => void server.kill())
+  const port = String(await once(server.stdout, 'data')).trim()
+  const { data, sops } = JSON.parse(encrypt('x', 'binary'))
+  const key = { engine_path: 'e', key_name: 'k', enc: 'x', created_at: sops.lastmodified }
+  const vault = [{ ...key, vault_address: `http://127.0.0.1:${port}` }]
+  const file = Buffer.from(JSON.stringify({ data, sops: { ...sops, age: [], hc_vault: vault } }))
+  const decrypt = (env: Record<string, string>) => () =>
+    new SopsDecryptor({
+      decryptionEnv: { ...decryptionEnv, HOME: t.testdirName, VAULT_MAX_RETRIES: '0', ...env },
+    }).decrypt('x', file)
+  t.throws(decrypt({ VAULT_PROXY_ADDR: '' }), /Code: 403/, 'the server is reachable')
+  t.throws(decrypt({}), /proxyconnect/)
 })
 
 t.test('errors and warnings do not quote decrypted values', async t => {
