@@ -18,12 +18,15 @@ export const REQUIREMENTS: Readonly<Record<string, readonly [apt: string, dnf: s
   tar: ['tar', 'tar'],
 }
 
-/** The Debian packages of the tools that routes, volume moves and backups need. */
+/** The Debian packages of the tools that routes, volume moves, backups and Git links need. */
 export const RECOMMENDED: Readonly<Record<string, string>> = {
   haproxy: 'haproxy',
   arping: 'iputils-arping',
   rsync: 'rsync',
   restic: 'restic',
+  git: 'git',
+  ssh: 'openssh-client',
+  bwrap: 'bubblewrap',
 }
 
 /** The oldest C library on which the bundled Node.js runs. */

@@ -6,8 +6,8 @@ import { run } from './run.ts'
 import { write } from './shared-files.ts'
 import { type Architecture, cacheDir, ownArchitecture } from './tree.ts'
 
-/** Packages that are omitted because only Debian maintainer scripts need them. */
-const LEFT_OUT = ['debconf', 'dpkg', 'init-system-helpers', 'perl-base', 'tar']
+/** Packages that only Debian maintainer scripts and unused Git commands need. */
+const LEFT_OUT = /^(?:adduser|debconf|dpkg|git-man|init-system-helpers|passwd|tar)$|perl/
 /** The directories under /usr/share to keep. */
 const SHARED = ['ca-certificates', 'doc', 'iproute2']
 const CERTIFICATES = 'etc/ssl/certs/ca-certificates.crt'
@@ -43,7 +43,7 @@ export function debianFiles(names: readonly string[], target: Architecture, to: 
   for (const [, name = '', version = '', architecture = ''] of planned.matchAll(
     /^Inst (\S+) \((\S+) .*\[(\w+)\]\)/gm,
   )) {
-    if (LEFT_OUT.includes(name)) continue
+    if (LEFT_OUT.test(name)) continue
     const file = join(archives, `${name}_${version.replaceAll(':', '%3a')}_${architecture}.deb`)
     const unpack = 'dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$2"'
     run(['sh', '-ec', unpack, 'sh', file, to])

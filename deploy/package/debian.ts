@@ -24,7 +24,8 @@ export const DEPENDS = [
 ]
 /**
  * Recommended packages: Docker Engine, rsync for volume moves, restic for volume backups, HAProxy
- * for routes, arping for the floating address, and openssl for SHA-crypt password hashes.
+ * for routes, arping for the floating address, openssl for SHA-crypt password hashes, and git, ssh
+ * and bubblewrap for Git links.
  */
 export const RECOMMENDS = [
   'docker-ce | docker.io | moby-engine',
@@ -33,6 +34,9 @@ export const RECOMMENDS = [
   'haproxy',
   'iputils-arping',
   'openssl',
+  'git',
+  'openssh-client',
+  'bubblewrap',
 ]
 
 const SCRIPTS = ['preinst', 'postinst', 'prerm', 'postrm']

@@ -11,11 +11,13 @@ import type { Program } from './tree.ts'
 
 /** Debian packages that provide Node's shared libraries and the tools that the daemon runs. */
 const TOOLS = [
+  'bubblewrap',
   'ca-certificates',
   'conntrack',
   'coreutils',
   'dash',
   'findutils',
+  'git',
   'haproxy',
   'iptables',
   'iproute2',
@@ -25,6 +27,7 @@ const TOOLS = [
   'libstdc++6',
   'mawk',
   'nftables',
+  'openssh-client',
   'openssl',
   'procps',
   'restic',

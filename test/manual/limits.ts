@@ -40,6 +40,8 @@ A stack can run 20 [one-off commands](../workloads/run.md) at a time, and keeps 
 Concurrent large requests are read one at a time, because each uses several times its size in a manager's memory. A request that has to wait
 for more than 5 seconds is rejected with \`Unavailable\`. The rejected request has no effect, so it is safe to retry.
 
+The payload of a Git webhook is limited to 25 MiB, and must arrive within 30 seconds.
+
 ## Log archive
 | quantity | limit |
 |---|---|
