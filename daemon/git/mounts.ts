@@ -19,7 +19,8 @@ const SYSTEM_PATHS = [
   ...['/etc/resolv.conf', '/etc/hosts'],
 ]
 const PROGRAM_DIR = '/programs'
-const PACKAGES: Readonly<Record<string, string>> = {
+/** The required programs, and their Debian packages. */
+export const PACKAGES: Readonly<Record<string, string>> = {
   bwrap: 'bubblewrap',
   git: 'git',
   prlimit: 'util-linux',

@@ -7,6 +7,7 @@ import { findingLines, type RunProgram } from '../../daemon/doctor/finding.ts'
 import { resticFailure } from '../../agent/volumes/restic/errors.ts'
 import { checkPrograms } from '../../daemon/doctor/programs.ts'
 import { parseBuild } from '../../daemon/proxy/binary.ts'
+import { type GitHostFacts, evaluateGit } from '../../daemon/doctor/git.ts'
 import { checkDisk } from '../../daemon/doctor/host.ts'
 import { checkManager, evaluateClockSkew } from '../../daemon/doctor/managers.ts'
 import { checkPortOwners, checkPorts } from '../../daemon/doctor/ports.ts'
@@ -45,6 +46,29 @@ t.test('the remedy for an old tool does not install the same version again', asy
   ])
   t.match(resticFailure('/r', 'unknown flag: --from-repo\n').message, /too old.*restic\/releases/)
   t.match(parseBuild('haproxy', 'HAProxy version 2.4.24-0ubuntu0.22.04.1').defect?.next, /ppa:/)
+})
+
+t.test('what Git links need is a fault only if a link needs it', async t => {
+  const ready = { missing: [], sandboxError: '', isApiOff: false, hasBuildx: true, hasSops: true }
+  const findings = (facts: Partial<GitHostFacts>) => evaluateGit({ ...ready, links: [], ...facts })
+  const verdicts = (facts: Partial<GitHostFacts>) => findings(facts).map(each => each.verdict)
+  const links = [{ credentials: ['token'] }]
+  const bare = { missing: ['bwrap', 'ssh', 'ssh-keygen'], hasBuildx: false, hasSops: false }
+  t.strictSame(verdicts({ links }), ['ok'])
+  t.match(findings(bare), [
+    {
+      verdict: 'note',
+      text: 'bwrap ssh ssh-keygen',
+      next: 'apt install bubblewrap openssh-client, or: dnf install bubblewrap openssh-clients',
+    },
+    { verdict: 'note', text: 'buildx' },
+    { verdict: 'note', text: 'sops' },
+  ])
+  t.strictSame(verdicts({ ...bare, links }), ['fault', 'note', 'note'])
+  t.strictSame(verdicts({ hasSops: false, links: [{ credentials: ['age-key'] }] }), ['ok', 'fault'])
+  const broken = { sandboxError: 'bwrap: Unknown option --size', isApiOff: true }
+  t.strictSame(verdicts(broken), ['note'])
+  t.strictSame(verdicts({ ...broken, links }), ['fault', 'fault'])
 })
 
 t.test('reports engines that are too old, unsupported, or have live restore disabled', async t => {
