@@ -32,8 +32,13 @@ exec "$@"`
  * is missing, the exit code is 127.
  */
 export function atLowPriority(argv: readonly string[]): readonly [string, ...string[]] {
+  return atLowNiceness(['sh', '-c', LOWER, 'sh', ...argv])
+}
+
+/** Like atLowPriority(), but the tool stays in the daemon's systemd unit. */
+export function atLowNiceness(argv: readonly string[]): readonly [string, ...string[]] {
   const steps = String(Math.max(0, NICENESS - getPriority()))
-  return ['setsid', '--wait', 'nice', '-n', steps, 'sh', '-c', LOWER, 'sh', ...argv]
+  return ['setsid', '--wait', 'nice', '-n', steps, ...argv]
 }
 
 /**

@@ -57,9 +57,13 @@ export async function inputsDigest(
   const paths = given.length > 0 ? given : [`${context}/Dockerfile`, `${context}/dockerfile`]
   const dockerfile = build.dockerfile ?? read(...paths)
   const ownIgnores = build.dockerfile === undefined ? paths.map(path => `${path}.dockerignore`) : []
+  const sources = contextSourcesOf(dockerfile)
+  // A path below a submodule does not exist, so the walk would not find it.
+  for (const path of sources.map(source => join(context, source)))
+    if (files.contains(path)) files.require(path)
   await hashContext(hash, files, context, {
     isIgnored: ignoredBy(read(...ownIgnores, `${context}/.dockerignore`)),
-    sources: contextSourcesOf(dockerfile).map(pathPattern),
+    sources: sources.map(pathPattern),
   })
   const isFetched = named.some(each => isRemoteSource(each) && !each.startsWith('docker-image:'))
   if (isFetched || bases.includes(undefined)) return undefined

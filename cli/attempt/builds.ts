@@ -1,7 +1,9 @@
 // Runs the builds of a Git link. A build is not reproducible once its cache is gone or its base tag
 // has moved, so the image of an earlier build with the same inputs is reused.
-import { StatusError, messageOf } from '../../runtime/errors.ts'
+import { type Node, NodeState } from '../../proto/index.ts'
+import { StatusError, ignoreCodes, messageOf } from '../../runtime/errors.ts'
 import type { ComposeBuild } from '../../services/compose/stack.ts'
+import { builderNode } from '../../services/docker/images/builder.ts'
 import { contentOf } from '../../services/docker/images/content.ts'
 import { findVersion } from '../../services/docker/images/version.ts'
 import { withTag } from '../../services/spec/image.ts'
@@ -54,11 +56,7 @@ export class AttemptBuilds {
     for (const each of plan.values()) {
       const { build, digest } = each
       if (!needed.has(build)) continue
-      await runBuilds(context, api, [build], { dryRun: false, push: false }).catch(
-        async (cause: unknown) => {
-          throw await buildFailure(context, build, cause)
-        },
-      )
+      await runBuild(context, api, build)
       const image = reused.has(each) ? undefined : await images.inspect(build.image)
       if (digest && image?.Id) this.records.set(digest, `${image.Id} ${contentOf(image)}`)
     }
@@ -110,23 +108,32 @@ async function tag(api: Api, source: string, name: string): Promise<void> {
   const full = withTag(name)
   const at = full.lastIndexOf(':')
   const query = new URLSearchParams({ repo: full.slice(0, at), tag: full.slice(at + 1) })
-  const response = await api.docker('POST', `/images/${encodeURI(source)}/tag?${query}`)
+  const response = await api.docker('POST', `/images/${encodeURI(source)}/tag?${query.toString()}`)
   response.resume()
 }
 
-async function buildFailure(
-  context: CommandContext,
-  { service }: ComposeBuild,
-  cause: unknown,
-): Promise<Failure> {
-  const hasBuildx = await context.runProgram('docker', ['buildx', 'version'], '').then(
-    () => true,
-    () => false,
-  )
-  return new Failure(
-    hasBuildx
-      ? `the build of service ${service} failed; the link's logs have its output`
-      : `cannot build service ${service}, because docker buildx is not installed on the leader; install the docker-buildx-plugin or docker-buildx package on every manager`,
-    { cause },
-  )
+/** @throws StatusError Unavailable if the builder was lost, otherwise Failure */
+async function runBuild(context: CommandContext, api: Api, build: ComposeBuild): Promise<void> {
+  const builderId = (): Promise<string | undefined> =>
+    api.control
+      .listNodes({})
+      .then(({ nodes }) => builderNode(nodes.filter(isReady))?.id, ignoreCodes('PermissionDenied'))
+  const before = await builderId()
+  try {
+    await runBuilds(context, api, [build], { dryRun: false, push: false })
+  } catch (cause) {
+    const { service } = build
+    if ((await builderId()) !== before)
+      throw new StatusError('Unavailable', `the node that was building service ${service} was lost`)
+    await context.runProgram('docker', ['buildx', 'version'], '').catch(() => {
+      throw new Failure(
+        `cannot build service ${service}, because docker buildx is not installed on the leader; install the docker-buildx-plugin or docker-buildx package on every manager`,
+      )
+    })
+    throw new Failure(`the build of service ${service} failed; the link's logs have its output`, {
+      cause,
+    })
+  }
 }
+
+const isReady = ({ status }: Node): boolean => status?.state === NodeState.NODE_READY

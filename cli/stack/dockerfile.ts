@@ -49,17 +49,20 @@ export function imagesUsedBy(dockerfile: string, options: DockerfileOptions): re
 
 /** Returns the patterns of the context's paths that any stage copies or mounts. `.` means all. */
 export function contextSourcesOf(dockerfile: string): readonly string[] {
-  return instructionsOf(dockerfile).flatMap(([keyword = '', ...words]) => {
+  const sources = instructionsOf(dockerfile).flatMap(([keyword = '', ...words]) => {
     const firstOperand = words.findIndex(word => !word.startsWith('--'))
     const flags = words.slice(0, firstOperand)
     if (/^RUN$/i.test(keyword))
-      return flags.some(flag => /^--mount=(?!.*(?:from=|type=(?!bind)))/.test(flag)) ? '.' : []
+      return flags
+        .filter(flag => /^--mount=(?!.*\b(?:from=|type=(?:cache|secret|ssh|tmpfs)))/.test(flag))
+        .map(flag => /[=,](?:source|src)=([^,]+)/.exec(flag)?.[1] ?? '.')
     if (!/^(?:COPY|ADD)$/i.test(keyword) || flags.some(flag => flag.startsWith('--from=')))
       return []
-    const sources = words.slice(firstOperand, -1)
-    // Variables, quotes and the JSON form are not interpreted.
-    return sources.length > 0 && sources.every(word => /^[\w./*?@+-]+$/.test(word)) ? sources : '.'
+    const operands = words.slice(firstOperand, -1)
+    return operands.length > 0 ? operands.filter(word => !/^(?:<<|https?:\/\/)/.test(word)) : '.'
   })
+  // Variables, quotes and the JSON form are not interpreted.
+  return sources.map(source => (/^[\w./*?@+-]+$/.test(source) ? source : '.'))
 }
 
 function stagesOf(dockerfile: string, args: ReadonlyMap<string, string>): readonly Stage[] {

@@ -39,6 +39,7 @@ export function localProject(
     },
     async planWork(located) {
       const seeds = seedsOf(located, directory, syncedPaths(located, directory, flags.sync))
+      for (const { source } of seeds) context.attempt?.files.require(source)
       const builds = await planBuilds(projectContext(context), api, located.stack, flags)
       return {
         images: new Set(builds.map(({ image }) => image)),

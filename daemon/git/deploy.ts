@@ -47,7 +47,10 @@ export async function deployCheckout(
   const { token, ageKey, registryAuth, variables, builds } = request
   const argv = ['node', '--', `${DIST_MOUNT}/cli/main.js`, ATTEMPT_COMMAND, hostFlag(deps)]
   const input: AttemptInput = {
-    ...{ token, ageKey, registryAuth, builds },
+    token,
+    ageKey,
+    registryAuth,
+    builds,
     certificatePem: deps.apiCertificate(),
     variables: { ...variables, SKEIN_COMMIT: checkout.commit },
     submodules: checkout.submodules,
@@ -56,7 +59,8 @@ export async function deployCheckout(
     [token, ageKey, ...registrySecrets(registryAuth)],
     Object.values(variables),
   )
-  const clean = (line: string): string => scrub(line).slice(0, limits.lineCharacters)
+  const clean = (line: string): string =>
+    scrub(line).replaceAll(`${checkout.root}/`, '').slice(0, limits.lineCharacters)
   try {
     const { result } = await runSandboxed(deps, {
       title: 'the deploy',
@@ -106,10 +110,10 @@ function hostFlag({ apiListen, apiCertificate }: DeployDeps): string {
 
 function deployArguments(request: GitDeployRequest): readonly string[] {
   return [
-    ...['--progress=plain', 'deploy', `--name=${request.stack}`, `--message=${request.message}`],
-    ...['--atomic', '--prune', '--build', '--resolve-image=never', '--detach'],
+    ['--progress=plain', 'deploy', `--name=${request.stack}`, `--message=${request.message}`],
+    ['--atomic', '--prune', '--build', '--resolve-image=never', '--detach'],
     ...request.files.map(file => `--file=${file}`),
     ...request.profiles.map(profile => `--profile=${profile}`),
     ...(request.registryAuth === '' ? [] : ['--with-registry-auth']),
-  ]
+  ].flat()
 }

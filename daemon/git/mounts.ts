@@ -13,11 +13,11 @@ export const FIRST_FILE_FD = 4
 
 /** Programs, libraries, CA roots and resolver files. There is no /proc. */
 const SYSTEM_PATHS = [
-  ...['/usr', '/bin', '/sbin', '/lib', '/lib64', '/etc/alternatives', '/etc/ld.so.cache'],
-  ...['/etc/ssl/certs', '/etc/ssl/cert.pem', '/etc/pki/tls/certs', '/etc/pki/ca-trust/extracted'],
-  ...['/etc/ca-certificates/extracted', '/var/lib/ca-certificates', '/etc/crypto-policies'],
-  ...['/etc/resolv.conf', '/etc/hosts'],
-]
+  ['/usr', '/bin', '/sbin', '/lib', '/lib64', '/etc/alternatives', '/etc/ld.so.cache'],
+  ['/etc/ssl/certs', '/etc/ssl/cert.pem', '/etc/pki/tls/certs', '/etc/pki/ca-trust/extracted'],
+  ['/etc/ca-certificates/extracted', '/var/lib/ca-certificates', '/etc/crypto-policies'],
+  ['/etc/resolv.conf', '/etc/hosts'],
+].flat()
 const PROGRAM_DIR = '/programs'
 /** The required programs, and their Debian packages. */
 export const PACKAGES: Readonly<Record<string, string>> = {
@@ -75,10 +75,10 @@ export function sandboxCommand(spec: SandboxSpec, limits: GitLimits): readonly s
   const targets = [...SYSTEM_PATHS, ...mounts.map(({ target }) => target)]
   return [
     bwrap,
-    ...['--die-with-parent', '--unshare-pid', '--unshare-ipc', '--dev', '/dev'],
-    ...['--cap-drop', 'ALL', '--cap-add', 'CAP_SETUID', '--cap-add', 'CAP_SETGID'],
+    ['--die-with-parent', '--unshare-pid', '--unshare-ipc', '--dev', '/dev'],
+    ['--cap-drop', 'ALL', '--cap-add', 'CAP_SETUID', '--cap-add', 'CAP_SETGID'],
     // The directory cannot be listed, so only a program that created a file can find it.
-    ...['--perms', '1733', '--size', String(limits.temporaryBytes), '--tmpfs', '/tmp'],
+    ['--perms', '1733', '--size', String(limits.temporaryBytes), '--tmpfs', '/tmp'],
     // Otherwise only root could enter the parent of a mount point.
     ...[PROGRAM_DIR, ...new Set(targets.map(dirname))].flatMap(path => ['--dir', path]),
     ...SYSTEM_PATHS.flatMap(path => ['--ro-bind-try', path, path]),
@@ -89,11 +89,11 @@ export function sandboxCommand(spec: SandboxSpec, limits: GitLimits): readonly s
     ...Object.keys(files).flatMap((path, index) => {
       return ['--perms', '0444', '--file', String(FIRST_FILE_FD + index), path]
     }),
-    ...['--chdir', cwd, '--setenv', 'PATH', `${PROGRAM_DIR}:/usr/bin:/bin`, '--'],
-    ...['setpriv', `--reuid=${SANDBOX_ID}`, `--regid=${SANDBOX_ID}`, '--clear-groups'],
-    ...['--inh-caps=-all', '--no-new-privs', '--'],
-    ...['prlimit', `--data=${limits.memoryBytes}`, `--fsize=${fileBytes}`, '--core=0', '--'],
+    ['--chdir', cwd, '--setenv', 'PATH', `${PROGRAM_DIR}:/usr/bin:/bin`, '--'],
+    ['setpriv', `--reuid=${SANDBOX_ID}`, `--regid=${SANDBOX_ID}`, '--clear-groups'],
+    ['--inh-caps=-all', '--no-new-privs', '--'],
+    ['prlimit', `--data=${limits.memoryBytes}`, `--fsize=${fileBytes}`, '--core=0', '--'],
     // File modes are part of a service's spec, so they must not depend on the daemon's umask.
-    ...['sh', '-c', 'umask 022 && exec "$@"', 'sh', ...spec.argv],
-  ]
+    ['sh', '-c', 'umask 022 && exec "$@"', 'sh', ...spec.argv],
+  ].flat()
 }

@@ -14,6 +14,7 @@ export function sandboxedGit(deps: GitRunnerDeps): GitRunner {
       const listing = await runRemote(deps, remote, {
         title: 'reading the branches',
         limitMs: deps.limits.queryMs,
+        isFrequent: true,
         argv: ['git', 'ls-remote', '--', remote.url, ...branches.map(refOf)],
         signal,
       })
@@ -30,7 +31,9 @@ export function sandboxedGit(deps: GitRunnerDeps): GitRunner {
       const checkout = await checkOut(deps, remote, request, signal)
       const { commit, subject, digest, source } = checkout
       return {
-        ...{ commit, subject, digest },
+        commit,
+        subject,
+        digest,
         deploy: (...call) => deployCheckout(deps, checkout, ...call),
         remove: () => removeTree(source),
       }

@@ -3,10 +3,11 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Duplex, Readable } from 'node:stream'
-import { atLowPriority, dropOomProtection } from '../../agent/tools/priority.ts'
+import { atLowNiceness, atLowPriority, dropOomProtection } from '../../agent/tools/priority.ts'
 import { onAbort } from '../../runtime/abort.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
+import { sanitizeLine } from '../../runtime/text.ts'
 import { RESULT_FD } from '../../services/git/attempt.ts'
 import { type GitLimits, mebibytes } from './limits.ts'
 import { FIRST_FILE_FD, SYSTEM_FILES, type SandboxSpec, sandboxCommand } from './mounts.ts'
@@ -20,6 +21,8 @@ export interface SandboxRun extends SandboxSpec {
   /** The subject of an error message, such as `the fetch`. */
   readonly title: string
   readonly limitMs: number
+  /** A frequent, light command gets no systemd scope, because each one is logged in the journal. */
+  readonly isFrequent?: boolean
   readonly signal?: AbortSignal
   readonly env?: Readonly<Record<string, string>>
   readonly input?: string
@@ -76,14 +79,18 @@ export async function runSandboxed(deps: SandboxDeps, run: SandboxRun): Promise<
   const text = (chunks: readonly Buffer[] = []): string => Buffer.concat(chunks).toString()
   const [setupError] = /^(?:bwrap|setpriv|prlimit): .*/.exec(text(stderr)) ?? []
   if (code !== 0 && setupError !== undefined)
-    throw new StatusError('FailedPrecondition', `the leader cannot start a sandbox: ${setupError}`)
+    throw new StatusError(
+      'FailedPrecondition',
+      `the leader cannot start a sandbox: ${sanitizeLine(setupError)}`,
+    )
   return { isSuccess: code === 0, stdout: text(stdout), stderr: text(stderr), result: text(result) }
 }
 
 function start(run: SandboxRun, limits: GitLimits): ChildProcess {
   const files = { ...SYSTEM_FILES, ...run.files }
   const contents = Object.values(files)
-  const [program, ...args] = atLowPriority(sandboxCommand({ ...run, files }, limits))
+  const lowered = run.isFrequent ? atLowNiceness : atLowPriority
+  const [program, ...args] = lowered(sandboxCommand({ ...run, files }, limits))
   const child = spawn(program, args, {
     cwd: '/',
     env: { ...run.env, PATH: process.env['PATH'] },

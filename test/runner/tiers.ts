@@ -29,6 +29,7 @@ export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/examples/tomcat.test.ts',
   'test/e2e/examples/wordpress-local.test.ts',
   'test/e2e/examples/wordpress.test.ts',
+  'test/e2e/git-builds.test.ts',
   'test/e2e/hosts.test.ts',
   'test/e2e/install.test.ts',
   'test/e2e/run-repeated.test.ts',

@@ -1,13 +1,15 @@
 // Goal: the runner reads repositories within its limits, names the cause of each failure, and keeps
 // the host's files and the link's credentials from a repository.
 // Method: real git, OpenSSH, bubblewrap and the built CLI, against servers on the loopback address.
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { GIT_LIMITS, type GitLimits } from '../../../daemon/git/limits.ts'
+import { sandboxCommand } from '../../../daemon/git/mounts.ts'
 import { type GitRunnerDeps, sandboxedGit } from '../../../daemon/git/runner.ts'
 import { runSandboxed } from '../../../daemon/git/sandbox.ts'
 import type { GitCheckout, GitRemote, GitRunner } from '../../../manager/git/runner.ts'
@@ -26,7 +28,11 @@ const { signal } = new AbortController()
 const repository = new LocalRepository(join(base, 'shop'))
 const origin = await httpsServer(t, repository.handle)
 const remote: GitRemote = {
-  ...{ url: `${origin}/shop`, token: TOKEN, username: '', sshKey: '', hostKeys: [] },
+  url: `${origin}/shop`,
+  token: TOKEN,
+  username: '',
+  sshKey: '',
+  hostKeys: [],
   caPem: certificate.rootPem,
 }
 /** Stands in for the HTTPS API. These deploys fail before they send a request. */
@@ -34,7 +40,10 @@ const api = await httpsServer(t, (_request, response) => void response.writeHead
 
 function runner(limits: Partial<GitLimits> = {}, deps: Partial<GitRunnerDeps> = {}): GitRunner {
   return sandboxedGit({
-    ...{ clock, directory, minFreeBytes: 0, limits: { ...GIT_LIMITS, ...limits } },
+    clock,
+    directory,
+    minFreeBytes: 0,
+    limits: { ...GIT_LIMITS, ...limits },
     apiListen: new URL(api).host,
     apiCertificate: () => certificate.certificatePem,
     ...deps,
@@ -156,6 +165,15 @@ t.test("a sandbox has no privileges and none of the host's files or variables", 
   await t.rejects(runSandboxed({ clock, limits }, { ...run, argv: ['yes'] }), /more than 1 MiB/)
 })
 
+t.test('a sandbox ends with the process that started it', async t => {
+  const spec = { programs: {}, argv: ['sh', '-c', 'sleep 600 & echo started; wait'] }
+  const command = sandboxCommand(spec, GIT_LIMITS)
+  const parent = spawn('sh', ['-c', '"$@"; :', 'sh', ...command])
+  await once(parent.stdout, 'data')
+  parent.kill('SIGKILL')
+  await t.resolves(once(parent, 'close'), 'no process holds its output open')
+})
+
 t.test('a deploy reads nothing outside the checkout', async t => {
   const service = (settings: string): string => `services:\n  web: { image: web, ${settings} }\n`
   const outside = /is outside the repository/
@@ -177,8 +195,14 @@ t.test('a deploy reads nothing outside the checkout', async t => {
   })
   const lines: string[] = []
   const request = {
-    ...{ stack: 'shop', files: [], profiles: [], message: '', builds: { kept: 'image' } },
-    ...{ token: 'SKNUSR-attempt', ageKey: 'AGE-SECRET-KEY-1', registryAuth: '' },
+    stack: 'shop',
+    files: [],
+    profiles: [],
+    message: '',
+    builds: { kept: 'image' },
+    token: 'SKNUSR-attempt',
+    ageKey: 'AGE-SECRET-KEY-1',
+    registryAuth: '',
     variables: { NODE_OPTIONS: '--no-such-option', PATH: '/none', SKEIN_PROGRESS: 'none' },
     onLine: (line: string) => void lines.push(line),
   }
