@@ -1,9 +1,9 @@
 import type { Readable, Writable } from 'node:stream'
 import type { Clock } from '../runtime/clock.ts'
 import type { Random } from '../runtime/random.ts'
-import type { Attempt } from './attempt/run.ts'
+import type { CheckoutFiles } from './attempt/checkout.ts'
 import type { Api } from './connection.ts'
-import type { FoundPath } from '../services/compose/stack.ts'
+import type { ComposeBuild, FoundPath } from '../services/compose/stack.ts'
 import type { Paint } from './output/color.ts'
 import type { RemoteAccess } from './remote.ts'
 import type { Scope } from './scope.ts'
@@ -55,6 +55,16 @@ export type ProgressMode = 'auto' | 'tty' | 'plain' | 'quiet'
 export interface DaemonSelection {
   readonly host: string | undefined
   readonly context: string | undefined
+}
+
+/** What distinguishes the deploy of a commit for a Git link from a user's deploy. */
+export interface Attempt {
+  /** Replaces the environment for interpolation. No program receives it. */
+  readonly variables: Readonly<Record<string, string>>
+  readonly files: CheckoutFiles
+  readonly builds: {
+    run(context: CommandContext, api: Api, builds: readonly ComposeBuild[]): Promise<void>
+  }
 }
 
 /**

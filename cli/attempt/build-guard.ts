@@ -7,8 +7,16 @@ import type { CheckoutFiles } from './checkout.ts'
 
 /** Flags whose values do not refer to anything on the client. */
 const PLAIN_FLAGS = new Set([
-  ...['--add-host', '--allow', '--build-arg', '--label', '--network', '--no-cache-filter'],
-  ...['--platform', '--shm-size', '--tag', '--target'],
+  '--add-host',
+  '--allow',
+  '--build-arg',
+  '--label',
+  '--network',
+  '--no-cache-filter',
+  '--platform',
+  '--shm-size',
+  '--tag',
+  '--target',
 ])
 const SWITCHES = new Set(['--no-cache', '--pull'])
 // Buildx reads these values as CSV, so a comma or a quote could add a field.

@@ -127,7 +127,7 @@ async function runBuild(context: CommandContext, api: Api, build: ComposeBuild):
       throw new StatusError('Unavailable', `the node that was building service ${service} was lost`)
     await context.runProgram('docker', ['buildx', 'version'], '').catch(() => {
       throw new Failure(
-        `cannot build service ${service}, because docker buildx is not installed on the leader; install the docker-buildx-plugin or docker-buildx package on every manager`,
+        `cannot build service ${service}, because the leader lacks Docker's Buildx plugin; install the docker-buildx-plugin or docker-buildx package on every manager`,
       )
     })
     throw new Failure(`the build of service ${service} failed; the link's logs have its output`, {

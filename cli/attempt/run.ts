@@ -10,14 +10,6 @@ import { type CliDeps, run } from '../run.ts'
 import { AttemptBuilds } from './builds.ts'
 import { CheckoutFiles } from './checkout.ts'
 
-/** What distinguishes the deploy of a commit from a user's deploy. */
-export interface Attempt {
-  /** Replaces the environment for interpolation. No program receives it. */
-  readonly variables: AttemptInput['variables']
-  readonly files: CheckoutFiles
-  readonly builds: AttemptBuilds
-}
-
 export async function runAttempt(
   argv: readonly string[],
   input: AttemptInput,

@@ -1,4 +1,4 @@
-// Reads the listing of a commit's files, before any of them is written. This module performs no I/O.
+// Checks a commit's files before any of them is written. This module performs no I/O.
 import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
@@ -16,7 +16,7 @@ export interface CommitTree {
 }
 
 /**
- * @param listing the output of `git ls-tree -r -t -l -z`, in which a directory's ID covers its files
+ * @param listing the output of `git ls-tree -r -t -l -z`. A directory's ID covers its files.
  * @param paths if empty, the whole repository
  * @throws StatusError InvalidArgument if the commit exceeds a limit
  */

@@ -1,6 +1,6 @@
 // Goal: a Git link builds in its sandbox, and a commit that changes no input of a build replaces no
 // task, whatever has happened to the build cache, the base image or the image's name.
-// Method: one manager with a real engine and a custom API certificate, and Gitea on the client host.
+// Method: one manager with a real engine and a custom API certificate, and a real Gitea.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'

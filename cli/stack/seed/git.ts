@@ -12,7 +12,7 @@ import type { SeedSource } from './walk.ts'
 const TIMEOUT_MS = 60_000
 const HISTORY = { commits: 200, versionsPerFile: 10 } as const
 
-export interface GitCheckout {
+export interface GitWorkTree {
   /** The keys of the tracked files and of the directories above them. */
   readonly tracked: ReadonlySet<string>
   /** The object IDs of the files in the current commit, by key. */
@@ -28,7 +28,7 @@ export interface GitCheckout {
 export async function readCheckout(
   { env, interrupt }: CommandContext,
   { source, fileName }: SeedSource,
-): Promise<GitCheckout | undefined> {
+): Promise<GitWorkTree | undefined> {
   const path = realpathSync.native(source)
   const cwd = fileName === '' ? path : dirname(path)
   const top = workTreeOf(cwd)

@@ -2,7 +2,7 @@
 // checks that depend on the volume's contents.
 import { type SeedEntry, SeedMode } from '../../../proto/index.ts'
 import { isKeyWithin, pathKey } from '../../../services/model/seed.ts'
-import type { GitCheckout } from './git.ts'
+import type { GitWorkTree } from './git.ts'
 
 const { SEED_UNTIL_WRITTEN, SEED_TRACKED, SEED_SYNC, SEED_FORCE } = SeedMode
 
@@ -28,7 +28,7 @@ export interface SeedPolicy {
   readonly requested?: readonly string[]
   /** Whether a running container mounts the volume. */
   readonly isMounted?: boolean
-  readonly git?: GitCheckout | undefined
+  readonly git?: GitWorkTree | undefined
 }
 
 const keyOf = (path: string): string => pathKey(Buffer.from(path))

@@ -1,4 +1,4 @@
-// Goal: a build of a Git link uses only its checkout, and is repeated exactly when an input changes.
+// Goal: a build of a Git link uses only its checkout, and is repeated when an input changes.
 // Method: parses Compose files in a directory that stands for a checkout, next to a marker file.
 import { chmodSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
