@@ -81,7 +81,7 @@ export async function runSandboxed(deps: SandboxDeps, run: SandboxRun): Promise<
   if (code !== 0 && setupError !== undefined)
     throw new StatusError(
       'FailedPrecondition',
-      `the leader cannot start a sandbox: ${sanitizeLine(setupError)}`,
+      `cannot start a sandbox: ${sanitizeLine(setupError)}`,
     )
   return { isSuccess: code === 0, stdout: text(stdout), stderr: text(stderr), result: text(result) }
 }
