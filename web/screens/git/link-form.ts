@@ -44,6 +44,14 @@ export function commaList(text: string): readonly string[] {
   return text.split(',').flatMap(item => item.trim() || [])
 }
 
+/** A `$` in a password must not silently remove a part of it. */
+function variablesIn(text: string): Record<string, string> {
+  const { values, unset } = parseDotEnv(text, {})
+  if (unset.length > 0)
+    throw new Error(`the variable ${unset[0]} is not set; to keep a $, put the value in single quotes`)
+  return Object.fromEntries(values)
+}
+
 /** @throws Error if the URL, the interval or the variables are not valid */
 export function linkRequest(
   form: GitLinkForm,
@@ -74,7 +82,7 @@ export function linkRequest(
       token: form.token.trim(),
       username: form.username.trim(),
       ageKey: form.ageKey.trim(),
-      variables: Object.fromEntries(parseDotEnv(form.variables, {}).values),
+      variables: variablesIn(form.variables),
     },
     removedVariables: form.removedVariables,
     renewWebhookSecret: form.renewWebhookSecret,

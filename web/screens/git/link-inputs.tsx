@@ -48,7 +48,7 @@ export function LinkInputs({ form, fields, status }: LinkInputsProps) {
       <LinesInput
         label="Variables"
         placeholder="NAME=value"
-        hint="They are added to the stored variables, and their values are never shown again."
+        hint="As in a .env file. They are added to the link’s stored variables."
         {...fields.variables}
       />
       {stored.length > 0 && (
