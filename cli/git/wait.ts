@@ -13,6 +13,7 @@ import { Exit, Failure } from '../failure.ts'
 import { atomicFailures } from '../stack/outcome.ts'
 import { poll, waitLimitMs } from '../wait/poll.ts'
 import { readLink } from './api.ts'
+import { failedTasks } from './failed-tasks.ts'
 import { AttemptPrinter } from './printer.ts'
 
 const POLL_MS = 300
@@ -43,20 +44,39 @@ export async function waitForAttempt(
     if (!current) return undefined
     printer.printOutput(current)
     if (current.state > GitState.GIT_ROLLING_OUT) return current
-    printer.printState(current)
+    // The output is stored later than the state, and announces the rollout itself.
+    if (current.revision === 0 || current.output.length === 0) printer.printState(current)
     return (await awaitsPromotion(api, name, current)) ? current : undefined
   })
-  const { state, revision } = attempt
+  const { state } = attempt
   const commit = `commit ${shortCommit(attempt.commit)}`
   if (state === GitState.GIT_SUCCEEDED) return context.stdout.write(`${name} is up at ${commit}.\n`)
   if (state === GitState.GIT_ROLLING_OUT)
     return context.stdout.write(`${name} is awaiting promotion of ${commit}.\n`)
-  if (state === GitState.GIT_ROLLED_BACK)
-    throwLast(context, await atomicFailures(context, api, { name, revision }, new Map(), left()))
-  throw new Failure(sanitizeLine(`${commit} ${attemptResult(attempt)}`), {
-    exit: state === GitState.GIT_ROLLED_BACK ? Exit.ROLLED_BACK : Exit.FAILED,
-    next: [`skein git logs ${name}`],
-  })
+  throwLast(context, await failuresOf(context, api, name, attempt, left()))
+}
+
+/** Waits for the rollback, if there is one. The last failure has the exit code. */
+async function failuresOf(
+  context: CommandContext,
+  api: Api,
+  name: string,
+  attempt: GitAttempt,
+  flags: WaitFlags,
+): Promise<readonly Failure[]> {
+  const { commit, state, revision } = attempt
+  const isRolledBack = state === GitState.GIT_ROLLED_BACK
+  const none = new Map<string, Failure>()
+  // These details must not replace the outcome with an error of their own.
+  const causes = revision > 0 ? await failedTasks(api, name, attempt).catch(() => none) : none
+  if (isRolledBack) {
+    const all = await atomicFailures(context, api, { name, revision }, causes, flags)
+    if (all.length > causes.size) return all
+  }
+  const message = sanitizeLine(`commit ${shortCommit(commit)} ${attemptResult(attempt)}`)
+  const exit = isRolledBack ? Exit.ROLLED_BACK : Exit.FAILED
+  const next = [`push a fix, or try again with: skein git sync ${name}`]
+  return [...causes.values(), new Failure(message, { exit, next })]
 }
 
 /** A user who may deploy but not read logs gets the link without its output. */

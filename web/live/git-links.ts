@@ -7,7 +7,7 @@ import { repeat } from './repeat.ts'
 
 const PAUSE_MS = 2_000
 
-export interface GitLinks {
+export interface GitLinksQuery {
   /** Undefined until the first response. */
   readonly links?: readonly GitLinkStatus[]
   readonly error: string
@@ -18,8 +18,8 @@ export interface GitLinks {
  * Reads the links that the user may view, and polls only while there are any.
  * @param stack if set, only this stack's link
  */
-export function useGitLinks(stack?: string): GitLinks {
-  const [state, setState] = useState<Omit<GitLinks, 'reload'>>({ error: '' })
+export function useGitLinks(stack?: string): GitLinksQuery {
+  const [state, setState] = useState<Omit<GitLinksQuery, 'reload'>>({ error: '' })
   const [reloads, setReloads] = useState(0)
   useEffect(() => {
     let isCurrent = true

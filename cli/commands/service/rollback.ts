@@ -23,7 +23,7 @@ export function command(context: CommandContext): Command {
       const { to, message } = flags
       const revision = to === undefined ? {} : { revision: revisionNumber(to) }
       const api = await context.connect()
-      const service = await rollBack(api, reference, { ...revision, message })
+      const service = await rollBack(context, api, reference, { ...revision, message })
       context.stdout.write(`${reference}\n`)
       await waitForAll(context, api, [service], flags, 'rollback')
     })

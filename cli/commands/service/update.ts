@@ -42,7 +42,7 @@ export function command(context: CommandContext): Command {
       if (!isRollback && changes.length === 0) throw noSettings('service')
       const api = await context.connect()
       const service = isRollback
-        ? await rollBack(api, reference, { message: flags.text('message') })
+        ? await rollBack(context, api, reference, { message: flags.text('message') })
         : await update(context, api, reference, await withSecurityFiles(context, flags))
       context.stdout.write(`${reference}\n`)
       await waitForAll(context, api, [service], values, isRollback ? 'rollback' : 'update')
@@ -74,15 +74,17 @@ async function update(
  * @throws Failure if there is no spec to roll back to
  */
 export async function rollBack(
+  context: CommandContext,
   api: Api,
   reference: string,
   { revision, message = '' }: { readonly revision?: number; readonly message?: string | undefined },
 ): Promise<Service> {
-  const { service } = await changeService(api, reference, ({ previousSpec }) => {
+  const { service, warnings } = await changeService(api, reference, ({ previousSpec }) => {
     if (revision === undefined && previousSpec === null) {
       throw new Failure(`service ${reference} does not have a previous spec`)
     }
     return { rollback: true, message, ...(revision !== undefined && { revision }) }
   })
+  for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
   return service
 }

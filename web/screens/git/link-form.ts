@@ -1,6 +1,7 @@
 // Converts between a Git link and the fields of its dialog.
 import type { GitLink, GitLinkSpec } from '../../../proto/index.ts'
 import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
+import { SOPS_VALUE } from '../../../services/format/sops.ts'
 import { settingsKeptFor } from '../../../services/git/link-change.ts'
 import { formatDuration, parseDurationMs } from '../../../services/resource/parse.ts'
 import type { control } from '../../live/call.ts'
@@ -46,9 +47,13 @@ export function commaList(text: string): readonly string[] {
 
 /** A `$` in a password must not silently remove a part of it. */
 function variablesIn(text: string): Record<string, string> {
+  if (text.includes(SOPS_VALUE))
+    throw new Error('the variables are encrypted with SOPS; commit the file, and set an age key')
   const { values, unset } = parseDotEnv(text, {})
   if (unset.length > 0)
-    throw new Error(`the variable ${unset[0]} is not set; to keep a $, put the value in single quotes`)
+    throw new Error(
+      `the variable ${unset[0]} is not set; to keep a $, put the value in single quotes`,
+    )
   return Object.fromEntries(values)
 }
 

@@ -37,7 +37,7 @@ export function LinkInputs({ form, fields, status }: LinkInputsProps) {
       <div class="input-pair">
         <TextInput
           label="Roles"
-          hint="They limit what the repository can deploy. Builds need the images permission."
+          hint="They limit what the repository can deploy, and need view and deploy on the stack."
           required
           {...fields.roles}
         />

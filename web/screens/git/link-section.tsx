@@ -11,7 +11,7 @@ import {
 } from '../../../services/git/link-text.ts'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { control } from '../../live/call.ts'
-import type { GitLinks } from '../../live/git-links.ts'
+import type { GitLinksQuery } from '../../live/git-links.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
 import { plain } from '../../model/ansi.ts'
@@ -47,7 +47,7 @@ export function LinkOutcome({ status }: StatusProps) {
   return <Status look={LOOKS[linkState(status)]} text={linkOutcome(status)} />
 }
 
-export function LinkSection({ links: [status] = [], error, reload }: GitLinks) {
+export function LinkSection({ links: [status] = [], error, reload }: GitLinksQuery) {
   if (!status) return null
   const stack = linkedStack(status)
   return (
