@@ -1,4 +1,5 @@
 // Generates docs/reference/limits.md from the limit tables that the managers enforce.
+import { GIT_LIMITS, mebibytes } from '../../daemon/git/limits.ts'
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { COMPOSE_LIMITS } from '../../services/compose/limits.ts'
 import { BUNDLE_LIMITS } from '../../services/model/bundle.ts'
@@ -41,6 +42,20 @@ Concurrent large requests are read one at a time, because each uses several time
 for more than 5 seconds is rejected with \`Unavailable\`. The rejected request has no effect, so it is safe to retry.
 
 The payload of a Git webhook is limited to 25 MiB, and must arrive within 30 seconds.
+
+## Git checkouts
+A commit that exceeds one of these limits is not deployed.
+
+| quantity | limit |
+|---|---|
+| download of one commit, without its history | ${mebibytes(GIT_LIMITS.fetchedBytes)} |
+| files of a commit | ${mebibytes(GIT_LIMITS.checkoutBytes)} |
+| files and directories of a commit | ${GIT_LIMITS.entries.toLocaleString('en-US')} |
+| time for a poll | ${GIT_LIMITS.queryMs / 1_000} s |
+| time for the download, and for writing the files | ${GIT_LIMITS.checkoutMs / 60_000} minutes each |
+| time for builds and uploads, without the rollout | ${GIT_LIMITS.deployMs / 60_000} minutes |
+| output of a deploy; lines are cut after ${GIT_LIMITS.lineCharacters.toLocaleString('en-US')} characters | ${mebibytes(GIT_LIMITS.outputBytes)} |
+| memory of each process on the manager; builds run on the builder node | ${mebibytes(GIT_LIMITS.memoryBytes)} |
 
 ## Log archive
 | quantity | limit |
