@@ -10,8 +10,8 @@ const REPORTS: Readonly<Record<GitState, readonly [state: string, description: s
   [GitState.GIT_AWAITING_IMAGE]: ['pending', 'Waiting for an image'],
   [GitState.GIT_ROLLING_OUT]: ['pending', 'Deploying'],
   [GitState.GIT_SUCCEEDED]: ['success', 'Deployed'],
-  [GitState.GIT_REJECTED]: ['failure', 'Not deployed; see skein git logs'],
-  [GitState.GIT_FAILED]: ['failure', 'The rollout failed; see skein git logs'],
+  [GitState.GIT_REJECTED]: ['failure', 'Not deployed'],
+  [GitState.GIT_FAILED]: ['failure', 'The rollout failed'],
   [GitState.GIT_ROLLED_BACK]: ['failure', 'The rollout failed and was rolled back'],
   [GitState.GIT_CANCELLED]: ['error', 'Cancelled or superseded'],
 }

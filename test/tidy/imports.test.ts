@@ -100,6 +100,7 @@ const MANAGER_LAYERS = [
   'workloads',
   'certificates',
   'alerts',
+  'git',
   'upgrade',
   'api',
 ]

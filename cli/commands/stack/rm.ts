@@ -5,6 +5,7 @@ import { naturalCompare } from '../../../services/format/natural.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
+import { printWarnings } from '../../stack/warnings.ts'
 import { Exit, Failure, unlessMissing } from '../../failure.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { poll, type Polling } from '../../wait/poll.ts'
@@ -56,6 +57,7 @@ async function removeStack(
     for (const part of names) context.stdout.write(`Removing ${kind} ${part}\n`)
   for (const secret of removed.keptSecrets)
     context.stderr.write(`Keeping secret ${secret} because backups depend on it\n`)
+  printWarnings(context, removed.warnings)
   if (flags.detach === true) return undefined
   const left = countdown(context, flags)
   await waitUntilAllGone(context, api, services, flags)

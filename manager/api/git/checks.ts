@@ -36,7 +36,7 @@ export function requireSuitableNodes(tx: ReadTx, specs: readonly ServiceSpec[]):
     const before = tx.byName('service', specName(spec))[0]?.spec
     if (before && nodes.some(suits(before)) && !nodes.some(suits(spec)))
       throw failedPrecondition(
-        `service ${specName(spec)}: no node satisfies the new placement constraints and reservations; correct them, or add such a node and run: skein git sync`,
+        `service ${specName(spec)}: no node satisfies the new placement constraints and reservations; correct them, or add such a node and sync the link`,
       )
   }
 }

@@ -253,14 +253,14 @@ export async function removeStack(
 ): Promise<RemoveStackResponse> {
   const id = newId(deps.random)
   const removed = await deps.store.update(tx => {
-    pauseLink(tx, request.name, 'the stack was removed', deps.clock.now())
+    const warnings = pauseLink(tx, request.name, 'the stack was removed', deps.clock.now())
     forgetRevisions(tx, request.name)
-    return removeFrom(tx, request.name, id)
+    return { ...removeFrom(tx, request.name, id), warnings }
   })
   return { ...removed, services: removed.services.map(service => redact('service', service)) }
 }
 
-function removeFrom(tx: Tx, name: string, id: string): RemoveStackResponse {
+function removeFrom(tx: Tx, name: string, id: string): Omit<RemoveStackResponse, 'warnings'> {
   const stack = byName(tx, name)
   const services = partsOf(tx, 'service', name)
   const kinds = ['network', 'secret', 'config'] as const

@@ -40,7 +40,7 @@ export function checkData(
     if (commit && !isRollback)
       throw new StatusError(
         'FailedPrecondition',
-        `service ${nameOf(old)}: the commit removes this service, whose data is in anonymous volumes that neither a revert nor a rollback would bring back. ${left}. To give them up, run: skein service rm ${nameOf(old)}, then skein git sync`,
+        `service ${nameOf(old)}: the commit removes this service, whose data is in anonymous volumes that neither a revert nor a rollback would bring back. ${left}. To give them up, sync the link after you run: skein service rm ${nameOf(old)}`,
       )
     const renamed = added.filter(service => hasSameRepository(old, service))
     return [

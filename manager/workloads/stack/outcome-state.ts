@@ -3,6 +3,7 @@ import { make } from '../../../proto/codec.ts'
 import { type DeployOutcome, DeployState, type Revision, v1 } from '../../../proto/index.ts'
 import { rollbackTarget } from '../../../services/model/deploy-outcome.ts'
 import { specName } from '../../../services/model/object-names.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -49,10 +50,14 @@ export function repeatedOutcome(
   })
 }
 
-/** Returns the names of the services that were added, changed or removed after the revision. */
+/** Returns the names of the services that were added, changed, scaled or removed since. */
 export function changedServices(tx: ReadTx, { stack }: Revision): readonly string[] {
+  const isScaled = ({ deployedSpec, currentSpec }: StackService): boolean =>
+    !!deployedSpec &&
+    !!currentSpec &&
+    desiredReplicas(deployedSpec) !== desiredReplicas(currentSpec)
   return [...stackServices(tx, stack)]
-    .filter(([, each]) => !each.service?.oneOff && differs(each))
+    .filter(([, each]) => !each.service?.oneOff && (differs(each) || isScaled(each)))
     .map(([name]) => name)
 }
 

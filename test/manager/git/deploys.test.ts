@@ -5,6 +5,7 @@ import type { GitDeployRequest } from '../../../manager/git/runner.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   type GitLinkSpecInit,
+  type ServiceSpec,
   type StreamFrame,
   type StreamRequest,
   v1,
@@ -153,7 +154,8 @@ t.test('a manual rollback, stop or removal pauses the link', async t => {
     await s.push('c2', [web('v2')])
     await s.control.rollBackStack({ ...back, dryRun: true }, caller)
     t.equal((await s.status()).link?.paused, '')
-    await s.control[name]({ ...back, ...service } as never, caller)
+    const { warnings } = await s.control[name]({ ...back, ...service } as never, caller)
+    t.match(warnings?.join(), /now paused/, name)
     await s.push('c3', [web('v3')])
     t.equal(await s.attempt(), '2 c2 GIT_SUCCEEDED', name)
     await t.rejects(s.control.syncGit(SHOP, caller), /git resume shop/)
@@ -186,6 +188,10 @@ t.test('a manual change is shown, and lasts until the next deploy', async t => {
   await s.control.syncGit(SHOP, caller)
   await s.run(20 * SECOND)
   t.same([s.image(), (await s.status()).changed], ['v1', []])
+  const scaled = { ...s.service('shop_web').spec!, replicated: { replicas: 2 } } as ServiceSpec
+  const request = { id: 'shop_web', specVersion: 0, spec: scaled, rollback: false }
+  await s.control.updateService(request, caller)
+  t.same((await s.status()).changed, ['shop_web'])
 })
 
 t.test('after an unlink, a bad rollout is still rolled back, and no token remains', async t => {

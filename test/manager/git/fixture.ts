@@ -93,7 +93,11 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}) {
               ? services
               : await send(request, services).then(() => '', messageOf)
           if (server.hasStalled)
-            await abortable(new Promise(() => undefined), signal, () => new Error('killed'))
+            await abortable(
+              new Promise(() => undefined),
+              signal,
+              () => new StatusError('Cancelled', 'killed'),
+            )
           return { error, isTransient: false, builds: {} }
         },
       }

@@ -45,7 +45,8 @@ t.test('another URL or API URL discards the token', async t => {
 
 t.test('an SSH link gets a key, and pins the keys of each server once', async t => {
   const s = await start(t)
-  const { generatedKey, pinnedFingerprints = [] } = await s.link({ url: SSH_URL })
+  const { generatedKey, ...created } = await s.link({ url: SSH_URL })
+  const pinnedFingerprints = [...(created.pinnedFingerprints ?? [])]
   const hostKeys = [...(s.stored().spec?.hostKeys ?? [])]
   t.same([generatedKey, pinnedFingerprints.length, hostKeys.length], [true, 1, 1])
   t.match(await s.link({ url: SSH_URL, hostKeys, branch: 'next' }), { generatedKey: false })
