@@ -34,6 +34,10 @@ const TRIED: Readonly<Record<string, string>> = {
   'context docker': 'test/e2e/commands/remote.ts',
   'context rm': 'test/e2e/commands/remote.ts',
   'context use': 'test/e2e/commands/remote.ts',
+  'git pause': 'test/e2e/commands/git.ts',
+  'git resume': 'test/e2e/commands/git.ts',
+  'git sync': 'test/e2e/commands/git.ts',
+  'git unlink': 'test/e2e/commands/git.ts',
   'job run': 'test/e2e/commands/jobs.ts',
   login: 'test/e2e/commands/remote.ts',
   'network update': 'test/cli/advice.test.ts',
@@ -65,6 +69,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   'cluster backup': 'it needs a file; test/e2e/backup.test.ts gives one',
   'cluster restore': 'it needs a file; test/e2e/backup.test.ts gives one',
   deploy: 'users specify their own file',
+  'git link': 'users fill in the options to change',
   'host add': 'it needs SSH to another host',
   'manager repair': 'hosts of the lab need --data-dir; test/e2e/wal.test.ts gives it',
   'network create':
@@ -72,6 +77,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   'node drain': 'it repeats the command that failed',
   'node rm': 'the message does not name a node; test/e2e/wal.test.ts removes one',
   'proxy update': 'users fill in the options to change',
+  'role create': 'it needs a repository to link; the Git how-to creates such a role',
   'service resume':
     'it needs the loops of a manager; test/manager/workloads/rollout/pause.test.ts resumes updates',
   'service rm': 'it removes the service instead of fixing a problem',
