@@ -1,6 +1,6 @@
 // Turns the events of completed changes into items. An event's details may quote a container's
 // output, so they are never copied.
-import type { AlertItem, Event } from '../../proto/index.ts'
+import { type AlertItem, type Event, GitState } from '../../proto/index.ts'
 import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
@@ -50,6 +50,24 @@ const ROLLED_BACK = {
   message: 'was rolled back',
 } as const
 
+/**
+ * Whether a service's rollback is reported for its whole stack: the stack has been rolled back
+ * since it began, or a commit is being rolled out, whose failure is always reported.
+ */
+function isPartOfStackRollback(tx: ReadTx, events: readonly Event[], end: Event): boolean {
+  if (end.action !== 'rollback-complete') return false
+  if (tx.byName('link', end.owner)[0]?.attempt?.state === GitState.GIT_ROLLING_OUT) return true
+  const isBegin = ({ action, objectId, version }: Event): boolean =>
+    action === 'rollback-begin' && objectId === end.objectId && version <= end.version
+  const begin = events.findLast(isBegin) ?? end
+  return events.some(
+    ({ kind, action, name, version }) =>
+      `${kind} ${action}` === 'stack deploy-rolled-back' &&
+      name === end.owner &&
+      version >= begin.version,
+  )
+}
+
 export function changesAfter(
   tx: ReadTx,
   events: readonly Event[],
@@ -58,7 +76,7 @@ export function changesAfter(
   const start = events.findLastIndex(({ version }) => version <= afterVersion) + 1
   return events.slice(start).flatMap(event => {
     const wording = event.kind === 'task' ? undefined : wordingOf(tx, event)
-    if (!wording) return []
+    if (!wording || isPartOfStackRollback(tx, events, event)) return []
     const { version, kind, objectId: id, name, owner, atMs: sinceMs } = event
     const { code, severity, message, command } = wording
     const item: AlertItem = {

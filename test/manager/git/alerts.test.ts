@@ -1,0 +1,42 @@
+// Goal: a commit that is rolled back is one alert, however many services it has changed.
+// Method: a linked stack in virtual time, whose events are read after every step, as by a channel.
+import t from 'tap'
+import { changesAfter } from '../../../manager/alerts/changes.ts'
+import { make } from '../../../proto/codec.ts'
+import { type ServiceSpec, UpdateFailureAction, v1 } from '../../../proto/index.ts'
+import { aSpec, caller } from '../api/fixture.ts'
+import { SECOND } from '../world.ts'
+import { aLinkedStack } from './fixture.ts'
+
+for (const action of ['FAILURE_PAUSE', 'FAILURE_ROLLBACK'] as const)
+  t.test(`a stack's rollback is one alert, with ${action}`, async t => {
+    const s = await aLinkedStack(t)
+    const { store } = s.w
+    const service = (name: string, image: string): ServiceSpec =>
+      aSpec(name, {
+        task: { container: { image } },
+        update: { failureAction: UpdateFailureAction[action] },
+      })
+    let cursor = 0
+    const alerts = async (): Promise<readonly string[]> => {
+      const seen: string[] = []
+      for (let step = 0; step < 120; step++) {
+        await s.run(250, 250)
+        for (const change of store.view(tx => changesAfter(tx, store.events, cursor))) {
+          if (!change.isRoutine) seen.push(`${change.item.code} ${change.item.name}`)
+        }
+        cursor = store.view(tx => tx.version)
+      }
+      return seen
+    }
+    await s.push('c1', [service('shop_web', 'v1'), service('shop_api', 'v1')], 0)
+    await s.link()
+    await s.run(20 * SECOND)
+    await s.push('c2', [service('shop_web', 'bad'), service('shop_api', 'v2')], 0)
+    t.strictSame(await alerts(), ['rolled-back shop'])
+
+    await s.push('c3', [service('shop_web', 'v3'), service('shop_api', 'v3')])
+    const rollback = make(v1.UpdateServiceRequest, { id: 'shop_api', rollback: true })
+    await s.control.updateService(rollback, caller)
+    t.strictSame(await alerts(), ['rolled-back shop_api'], 'a later rollback has its own alert')
+  })
