@@ -90,6 +90,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'git-pushes': '10.80.251',
   'git-leaders': '10.80.252',
   'git-errors': '10.80.253',
+  'git-production': '10.80.254',
   placement: '10.80.113',
   'sick-node': '10.80.231',
 }
