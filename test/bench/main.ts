@@ -15,6 +15,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   endpoints: async () => (await import('./endpoints.ts')).endpointsBenchmark,
   fleet: async () => (await import('./fleet.ts')).fleetBenchmark,
   failover: async () => (await import('./failover.ts')).failoverBenchmark,
+  git: async () => (await import('./git.ts')).gitBenchmark,
   ingress: async () => (await import('./ingress.ts')).ingressBenchmark,
   saturation: async () => (await import('./saturation.ts')).saturationBenchmark,
   lists: async () => (await import('./lists.ts')).listsBenchmark,
