@@ -6,6 +6,7 @@ import type { Episode } from './oracle/episode.ts'
 import type { Backup, Oracle } from './oracle/oracle.ts'
 import { type Action, type App, canScaleOut, NODES, serviceOf } from './plan.ts'
 import { greetingOf } from './project.ts'
+import { push } from './push-actions.ts'
 import type { Site } from './site.ts'
 import { type Team, WAIT } from './team.ts'
 
@@ -95,6 +96,8 @@ const HANDLERS: {
     team.revisions = team.revisions.filter(({ apps }) => !apps.some(each => each.flaw))
     return rollBack(context, good)
   },
+
+  push,
 
   async 'roll-back'(context) {
     const { team, app } = context

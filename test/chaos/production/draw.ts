@@ -48,6 +48,13 @@ const PARAMETERS: {
       flaw: choose('crash', 'wrong-port', hasProjectFiles(app) ? 'bad-settings' : 'crash'),
       unnoticedSeconds: choose(0, 35, 0, 35, LONG_SECONDS),
     },
+  push({ program }, choose) {
+    const crashes = program === 'web' && choose(true, false)
+    return {
+      crashes,
+      part: program === 'web' && (crashes || choose(true, false)) ? 'code' : 'environment',
+    }
+  },
   'roll-back': () => ({}),
   restart: (_, choose) => ({ via: choose('cli', 'console') }),
   'restart-stack': () => ({}),
@@ -158,6 +165,6 @@ function drawFault(kind: FaultName, app: App, choose: Choose): Step {
     kind === 'network-pause'
       ? choose(1, 3, 5, 8, 20, 60)
       : choose(2, 8, 20, 20, 40, 2, 8, 20, 40, LONG_SECONDS)
-  const action = drawAction(choose('restart', 'edit', 'move'), app, choose)
+  const action = drawAction(choose('restart', 'edit', 'move', 'push'), app, choose)
   return { ...fault, seconds, ...(action && choose(true, false, false) && { meanwhile: action }) }
 }

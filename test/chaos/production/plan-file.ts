@@ -7,6 +7,7 @@ type Rule = 'string' | 'number' | 'boolean' | 'object' | readonly unknown[]
 type Rules<T> = Readonly<Record<keyof T, Rule>>
 
 const from = ['laptop', 'teammate', 'node']
+const part = ['code', 'settings', 'environment']
 
 const APP: Rules<Omit<App, 'flaw' | 'autoscaleTo' | 'priority'>> = {
   id: 'string',
@@ -31,12 +32,13 @@ const APP: Rules<Omit<App, 'flaw' | 'autoscaleTo' | 'priority'>> = {
 
 const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>> } = {
   deploy: { from },
-  edit: { from, part: ['code', 'settings', 'environment'] },
+  edit: { from, part },
   'edit-in-console': {},
   'run-locally': {},
   'run-command': {},
   'search-logs': {},
   'ship-bad-version': { flaw: ['crash', 'wrong-port', 'bad-settings'], unnoticedSeconds: 'number' },
+  push: { part, crashes: 'boolean' },
   'roll-back': {},
   restart: { via: ['cli', 'console'] },
   'restart-stack': {},

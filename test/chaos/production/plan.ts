@@ -52,6 +52,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'run-command' }
   | { readonly do: 'search-logs' }
   | { readonly do: 'ship-bad-version'; readonly flaw: Flaw; readonly unnoticedSeconds: number }
+  | { readonly do: 'push'; readonly part: Part; readonly crashes: boolean }
   | { readonly do: 'roll-back' }
   | { readonly do: 'restart'; readonly via: 'cli' | 'console' }
   | { readonly do: 'restart-stack' }
@@ -104,6 +105,8 @@ export interface Plan {
 }
 
 export const isFault = (step: Step): step is Fault => 'seconds' in step
+export const isPush = (step: Step): boolean =>
+  (isFault(step) ? step.meanwhile : step)?.do === 'push'
 export const serviceOf = ({ stack, name }: App): string => `${stack}_${name}`
 export const hostNameOf = ({ stack, name }: App): string => `${name}.${stack}.test`
 export const containerPortOf = ({ program }: App): number => (program === 'web' ? 8080 : 5432)

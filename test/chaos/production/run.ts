@@ -2,6 +2,7 @@
 // five promises. @see docs/contributing/production-scenario.md
 import { type Receiver, startReceiver } from '../../lab/alerts/receiver.ts'
 import { testedEngines } from '../../lab/engine-build.ts'
+import { Gitea } from '../../lab/gitea.ts'
 import { Lab } from '../../lab/lab.ts'
 import { postgresPath } from '../postgres.ts'
 import { perform } from './actions.ts'
@@ -9,8 +10,9 @@ import { inject } from './faults.ts'
 import type { Alert } from './oracle/alerts.ts'
 import { Episode } from './oracle/episode.ts'
 import { Oracle } from './oracle/oracle.ts'
-import { type App, isFault, NODES, type Plan, STACKS, type Step } from './plan.ts'
+import { type App, isFault, isPush, NODES, type Plan, STACKS, type Step } from './plan.ts'
 import { absolutePathOf } from './project.ts'
+import { link } from './push-actions.ts'
 import { describeFinding, type ProductionReport, saveEvidence, shortfallsOf } from './report.ts'
 import { Site } from './site.ts'
 import { Team } from './team.ts'
@@ -125,6 +127,11 @@ async function deployAll(
     return team.deploy(episode, apps, plan.stacks[team.stack].from)
   })
   if ((await Promise.all(deploys)).includes(false)) throw new Error('the first deploy failed')
+  const pushed = plan.steps.filter(isPush).map(({ app }) => app)
+  const linked = teams.filter(team => team.live.some(({ id }) => pushed.includes(id)))
+  if (linked.length === 0) return
+  const gitea = await Gitea.start(site.cluster.lab.client)
+  for (const team of linked) await link(site, gitea, team, episode)
 }
 
 function take(

@@ -1,6 +1,7 @@
 // The team that owns a stack: its repository, its checkouts, its limited role, and what it believes
 // to be running.
 import { dirname } from 'node:path'
+import type { Repository } from '../../lab/gitea-repository.ts'
 import type { RunResult } from '../../lab/run.ts'
 import type { Episode } from './oracle/episode.ts'
 import { type App, hasProjectFiles, type Origin, type StackName } from './plan.ts'
@@ -15,6 +16,12 @@ export interface Revision {
   readonly apps: readonly App[]
 }
 
+export interface Link {
+  readonly repository: Repository
+  /** The latest commit that was deployed successfully. */
+  goodCommit: string
+}
+
 export class Team {
   readonly stack: StackName
   /** The project directory on the laptop. */
@@ -23,12 +30,15 @@ export class Team {
   live: readonly App[] = []
   /** The revisions that were deployed successfully, oldest first. */
   revisions: Revision[] = []
+  /** Set if the plan has a push to this stack. */
+  link?: Link
   readonly #site: Site
   readonly #isGit: boolean
   #files = new Map<string, string>()
   /** The version of the code that was last built or pushed, by application. */
   readonly #built = new Map<string, number>()
   #version = 1
+  #hasNeededHost = false
 
   constructor(site: Site, stack: StackName, isGit: boolean) {
     this.#site = site
@@ -94,11 +104,30 @@ export class Team {
     return isDone
   }
 
+  /** Commits a version that `deploy` builds and deploys in another way. */
+  async deployWithBuilds(
+    episode: Episode,
+    apps: readonly App[],
+    deploy: () => Promise<boolean>,
+  ): Promise<void> {
+    await this.commit(apps)
+    const built = apps.filter(({ image }) => image === 'built')
+    for (const { id } of built) episode.changed.add(id)
+    const isDone = await this.apply(episode, apps, async () => ({ code: (await deploy()) ? 0 : 1 }))
+    for (const app of built) this.#built.set(app.id, isDone ? app.code : 0)
+  }
+
+  /** Returns the team's role, unless only an administrator may deploy the stack. */
+  async sufficientRole(): Promise<string> {
+    await this.skein('deploy --dry-run', this.dir)
+    return this.#hasNeededHost ? 'admin' : this.stack
+  }
+
   /** Runs a command that should make `apps` the stack's current revision. */
   async apply(
     episode: Episode,
     apps: readonly App[],
-    command: () => Promise<RunResult>,
+    command: () => Promise<Pick<RunResult, 'code'>>,
   ): Promise<boolean> {
     const last = this.revisions.at(-1)
     for (const app of apps) {
@@ -155,7 +184,9 @@ export class Team {
       this.#site.attempt(laptop, command(`https://${manager.address}:2443`, `$(<~/${role}.token)`))
     const result = await as(this.stack)
     const needsHost = /permission denied.*\\?"host\\?"/.test(result.stderr + result.stdout)
-    return result.code !== 0 && needsHost ? as('admin') : result
+    if (result.code === 0 || !needsHost) return result
+    this.#hasNeededHost = true
+    return as('admin')
   }
 }
 

@@ -30,6 +30,7 @@ const PAUSES: ReadonlySet<FaultName> = new Set([
 /** An entry of a webhook's payload, with the time of its arrival. */
 export interface Alert {
   readonly atMs: number
+  readonly messageId: string
   readonly state: string
   readonly code: string
   readonly kind: string
@@ -86,6 +87,7 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
   if (alert.code === 'replicas-on-one-node')
     return apps.some(app => isOnOneNode(app, alert.atMs, containers))
   if (alert.name === BATCH) return step?.do === 'evict'
+  if (alert.code === 'rolled-back' && apps.some(({ id }) => episode.crashed.has(id))) return true
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
   if (!apps.some(({ id }) => id === step?.app)) return false
   return step?.do === 'ship-bad-version' || (step?.do === 'roll-back' && alert.state === 'changed')

@@ -52,6 +52,8 @@ export class Episode {
   readonly removed = new Set<string>()
   /** The user moved or replaced the data of these applications. */
   readonly moved = new Set<string>()
+  /** The user pushed a commit that makes these applications crash. */
+  readonly crashed = new Set<string>()
   /** A deploy changed these applications, but the history shows no new revision. */
   readonly unrecorded = new Set<string>()
   /** The oracle has seen new containers of these applications. */
@@ -87,6 +89,8 @@ export const CHECKS = {
   'not-recovered': 'requests are served',
   'wrong-version': 'status is true',
   'no-revision': 'status is true',
+  'wrong-commit-outcome': 'status is true',
+  'false-link-status': 'status is true',
   'false-replicas': 'status is true',
   'unreported-failure': 'status is true',
   'outage-without-alert': 'status is true',

@@ -8,6 +8,7 @@ import { type Alert, checkCauses, checkOutages } from './alerts.ts'
 import { checkRecords, checkWriters } from './data.ts'
 import { type Container, Episode, type Request, type Violation } from './episode.ts'
 import { checkHealthyWork } from './healthy-work.ts'
+import { checkPush, type LinkRow, type PushReports } from './pushes.ts'
 import { checkRequests } from './requests.ts'
 import { checkReports, type Query } from './status.ts'
 
@@ -154,9 +155,10 @@ t.test('the oracle imports nothing from the product, directly or indirectly', as
 
 function alert(at: number, rest: Partial<Alert> = {}): Alert {
   const about = { code: 'node-down', kind: 'node', id: 'n3', name: 'h3', stack: '', message: '' }
-  return { atMs: at * 1_000, state: 'firing', ...about, ...rest }
+  return { atMs: at * 1_000, messageId: `m${at}`, state: 'firing', ...about, ...rest }
 }
 const CRASH = { code: 'crash-loop', kind: 'service', id: 's1', name: 'shop_db', stack: 'shop' }
+const ROLLBACK = { state: 'changed', code: 'rolled-back', kind: 'stack', stack: 'shop' }
 
 t.test('every long outage causes an alert', async t => {
   const missed = (seconds: number, ...alerts: Alert[]) => {
@@ -191,4 +193,32 @@ t.test('every alert has a cause', async t => {
   t.equal(unexplained(alert(140, CRASH), bad), 0)
   t.equal(unexplained(alert(140, { ...CRASH, stack: 'blog' }), bad), 1)
   t.equal(unexplained(alert(140, CRASH), new Episode({ do: 'drain', app: 'db' }, [DB], 0)), 1)
+
+  const push = new Episode({ do: 'push', app: 'db', part: 'code', crashes: true }, [DB], 100_000)
+  t.equal(unexplained(alert(140, ROLLBACK), push), 1, 'before the crashing commit')
+  push.crashed.add('db')
+  t.equal(unexplained(alert(140, ROLLBACK), push), 0)
+  t.equal(unexplained(alert(140, { ...ROLLBACK, code: 'git-deploy-failed' }), push), 1)
+})
+
+t.test('the outcome of a push is reported truly', async t => {
+  const push = { app: WEB, commit: 'bad', goodCommit: 'good', crashes: true, atMs: 100_000 }
+  const link = { Attempted: 'bad', Newest: 'bad', Deployed: 'good', Outcome: 'rolled back' }
+  const checks = (row: Partial<LinkRow>, rest: Partial<PushReports> = {}, pushed = push) => {
+    const reports = { link: { ...link, ...row } as LinkRow, status: 'failure' }
+    return checksOf(checkPush(pushed, { ...reports, alerts: [alert(140, ROLLBACK)], ...rest }))
+  }
+  const [WRONG, FALSE] = [['wrong-commit-outcome'], ['false-link-status']]
+  t.strictSame(checks({}), [])
+  t.strictSame(checks({ Outcome: 'succeeded' }), WRONG)
+  t.strictSame(checks({ Attempted: 'good' }), WRONG)
+  t.strictSame(checks({ Deployed: 'bad' }), FALSE)
+  t.strictSame(checks({}, { status: 'pending' }), FALSE)
+  t.strictSame(checks({}, { alerts: [alert(50, ROLLBACK)] }), FALSE, 'only an earlier alert')
+  t.strictSame(checks({}, { alerts: [alert(140, ROLLBACK), alert(150, ROLLBACK)] }), FALSE)
+
+  const good = { ...push, commit: 'good', crashes: false }
+  const row = { Attempted: 'good', Newest: 'good' }
+  t.strictSame(checks({ ...row, Outcome: 'succeeded' }, { status: 'success' }, good), [])
+  t.strictSame(checks(row, {}, good), WRONG)
 })

@@ -9,6 +9,7 @@ import { checkRecords, checkWriters } from './data.ts'
 import { type Episode, timeOf, type Violation } from './episode.ts'
 import { checkHealthyWork } from './healthy-work.ts'
 import { checkIsolation } from './isolation.ts'
+import { checkPush, type Push, type PushReports } from './pushes.ts'
 import { canReach, checkRequests } from './requests.ts'
 import { checkReports, differencesOf, type Query } from './status.ts'
 
@@ -84,6 +85,17 @@ export class Oracle {
     }
     this.#backups.set(volume, listed)
     return listed
+  }
+
+  /** Checks what is reported about a commit. Commit statuses and alerts may arrive later. */
+  async checkPush(push: Push, read: () => Promise<Omit<PushReports, 'alerts'>>): Promise<void> {
+    let violations: readonly Violation[] = []
+    const holds = async (): Promise<boolean> => {
+      violations = checkPush(push, { ...(await read()), alerts: this.#alerts() })
+      return violations.length === 0
+    }
+    await waitFor(holds, SETTLE_TIMEOUT_MS, 1_000)
+    this.report(...violations)
   }
 
   /** Waits for the applications to settle. @returns the violations since the previous call */
