@@ -22,6 +22,12 @@ const SSH_PORT = 2222
 /** The user who owns all repositories. */
 export const GITEA_OWNER = 'acme'
 
+/** Wraps the command that produces the content of a fetch. See `holdFetches`. */
+const PACK_OBJECTS = `#!/bin/sh
+while [ -e "\${0%/*}/hold" ]; do : > "\${0%/*}/held"; sleep 0.1; done
+exec "$@"
+`
+
 export interface GiteaOptions {
   /** The name in URLs and in the certificate. The caller makes it resolve. @default the address */
   readonly name?: string
@@ -72,6 +78,7 @@ export class Gitea {
     writeFileSync(join(dir, 'certificate.pem'), certificatePem)
     writeFileSync(join(dir, 'key.pem'), keyPem, { mode: 0o600 })
     writeFileSync(join(dir, 'app.ini'), configuration(gitea, name, port))
+    writeFileSync(join(dir, 'pack-objects'), PACK_OBJECTS, { mode: 0o755 })
     await gitea.#generateHostKey()
     await gitea.resume()
     const owner = ['--username', GITEA_OWNER, '--email', 'acme@lab.test', '--admin']
@@ -135,9 +142,17 @@ export class Gitea {
     await this.resume()
   }
 
+  /** Stalls all fetches, but neither polls nor pushes, until `release` is called. */
+  holdFetches(): { isHolding(): boolean; release(): void } {
+    const [hold, held] = [join(this.dir, 'hold'), join(this.dir, 'held')]
+    rmSync(held, { force: true })
+    writeFileSync(hold, '')
+    return { isHolding: () => existsSync(held), release: () => rmSync(hold) }
+  }
+
   async #generateHostKey(): Promise<void> {
     const file = join(this.dir, 'host-key')
-    if (existsSync(file)) rmSync(file)
+    rmSync(file, { force: true })
     await runOk(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-C', '', '-f', file])
     await runOk(['chown', '-R', `${ACCOUNT.user}:${ACCOUNT.group}`, this.dir])
   }
@@ -183,6 +198,8 @@ SSH_SERVER_HOST_KEYS = ${dir}/host-key
 [database]
 DB_TYPE = sqlite3
 SQLITE_JOURNAL_MODE = WAL
+[git.config]
+uploadpack.packObjectsHook = ${dir}/pack-objects
 [security]
 INSTALL_LOCK = true
 [service]

@@ -37,6 +37,7 @@ const PACKAGES: Readonly<Record<string, readonly Package[]>> = {
   'test/manual/site/site.': ['chromium-headless-shell'],
   'test/e2e/': [...LAB_PACKAGES, 'restic', 'rsync'],
   'test/e2e/examples/wordpress.': ['chromium', 'libnss3-tools'],
+  'test/e2e/git/production.': ['e2fsprogs', 'postgresql'],
   'test/e2e/how-to/deliver.': ['prometheus'],
   'test/e2e/production.': ['e2fsprogs', 'git', 'postgresql'],
   'test/e2e/replays.': ['e2fsprogs', 'git', 'postgresql'],
