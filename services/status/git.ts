@@ -15,12 +15,13 @@ export function linkFinding(link: GitLink): Finding | undefined {
       remedy: `check the server, the branch and the credentials, then run: skein git sync ${name}`,
       sinceMs: failingSinceMs,
     }
-  const isRejected = attempt?.state === GitState.GIT_REJECTED
-  if (!isRejected && attempt?.state !== GitState.GIT_ROLLED_BACK) return undefined
+  const hasFailed =
+    attempt?.state === GitState.GIT_REJECTED || attempt?.state === GitState.GIT_FAILED
+  if (!hasFailed && attempt?.state !== GitState.GIT_ROLLED_BACK) return undefined
   const commit = attempt.commit.slice(0, 7)
   return {
-    code: isRejected ? 'git-deploy-failed' : 'git-rolled-back',
-    message: isRejected ? `could not deploy commit ${commit}` : `rolled back commit ${commit}`,
+    code: hasFailed ? 'git-deploy-failed' : 'git-rolled-back',
+    message: hasFailed ? `could not deploy commit ${commit}` : `rolled back commit ${commit}`,
     remedy: `push a fix; for details, run: skein git logs ${name}`,
     output: attempt.message.split('\n').slice(0, 4),
     sinceMs: attempt.endedAtMs,

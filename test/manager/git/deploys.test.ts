@@ -62,6 +62,7 @@ t.test('a commit that changes nothing does not hide a failed stack', async t => 
   await s.push('c1', [web('bad')], 120 * SECOND)
   await s.push('c2', [web('bad')], 60 * SECOND)
   t.same([await s.attempt(), (await s.status()).commit], ['2 c2 GIT_FAILED', ''])
+  t.same(await s.problems(), ['git-deploy-failed'])
 })
 
 t.test('an invalid file, a missing branch or a stopped server changes nothing', async t => {
