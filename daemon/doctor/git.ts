@@ -81,7 +81,7 @@ export function evaluateGit(facts: GitHostFacts): readonly HostFinding[] {
   if (!hasBuildx)
     report(
       false,
-      'docker buildx is missing; it is needed only if a Git link builds images',
+      'buildx is missing; it is needed only if a Git link builds images',
       'install it from https://github.com/docker/buildx, or the docker-buildx-plugin package',
     )
   if (!hasSops)

@@ -181,16 +181,13 @@ t.test('an application can receive an encrypted file, without sops or a key', as
   const files = { 'compose.yml': text, key: DOT_ENV, 'mounted.env': DOT_ENV }
   const { deploy, data, skein } = await project(t, files, { PATH: '', SOPS_AGE_KEY: '' })
   t.match(await deploy(), { code: 0 })
-  t.match(await skein('secret', 'create', '--no-decrypt', 's', '/app/key'), { code: 0 })
+  t.match(await skein('secret', 'create', 's', '/app/key'), { code: 0, stderr: /stored as it is/ })
   t.strictSame([...data('secret'), ...data('config')], [DOT_ENV, DOT_ENV, DOT_ENV])
 })
 
-t.test('other commands decrypt their files too', async t => {
-  const { skein, env, data } = await project(t, { e: DOT_ENV })
-  await skein('secret', 'create', 's', '/app/e')
-  await skein('config', 'create', 'c', '/app/e')
+t.test('service create decrypts its env file too', async t => {
+  const { skein, env } = await project(t, { e: DOT_ENV })
   await skein('service', 'create', '-d', '--name', 'web', '--env-file', '/app/e', 'web:1')
-  t.strictSame([...data('secret'), ...data('config')], ['PASSWORD=hunter2\n', 'PASSWORD=hunter2\n'])
   t.strictSame(env(), ['PASSWORD=hunter2'])
 })
 

@@ -2,14 +2,13 @@
 // and labels.
 import { Command } from 'commander'
 import { checkBytes, failFor } from '../../../services/spec/check.ts'
+import { sopsFormatOf } from '../../../services/format/sops.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { pairs } from '../../flags/values.ts'
-import { SopsDecryptor } from '../../stack/sops.ts'
 
 interface CreateFlags {
-  readonly decrypt: boolean
   readonly label?: readonly string[]
   readonly templateDriver?: string
 }
@@ -28,11 +27,12 @@ export function command(context: CommandContext, kind: 'config' | 'secret'): Com
       '--template-driver <driver>',
       'template driver; "golang" expands the content as a Go template for each task',
     )
-    .option('--no-decrypt', 'store a file that is encrypted with SOPS as it is')
     .action(async (name: string, file: string, flags: CreateFlags) => {
-      const bytes = await context.readFile(file)
-      const remedy = '; to store the file as it is, add --no-decrypt'
-      const data = flags.decrypt ? new SopsDecryptor(context).decrypt(file, bytes, remedy) : bytes
+      const data = await context.readFile(file)
+      if (sopsFormatOf(data, file) !== undefined)
+        context.stderr.write(
+          'Warning: the file is encrypted with SOPS, and is stored as it is; to store its content, pipe it through sops --decrypt\n',
+        )
       // Check the size in the client, because a much larger file would exceed the request size
       // limit and fail with a less helpful error.
       checkBytes(`${kind}Bytes`, data.length, 'data', failFor(`${kind} ${name}`))
