@@ -19,7 +19,8 @@ export interface CliDeps
   readonly stdout: Stream
   readonly stderr: Stream
   readonly stdio: CommandContext['stdio']
-  readonly onFailure?: (failure: Failure) => void
+  /** Receives the command's failure, and returns the failure to print. */
+  readonly onFailure?: (failure: Failure) => Failure
   runProgram(
     name: string,
     args: readonly string[],
@@ -101,8 +102,8 @@ export async function run(argv: readonly string[], deps: CliDeps): Promise<numbe
     if (thrown instanceof RemoteExit) return thrown.exitCode
     const plain = failureOf(thrown, called)
     if (plain === undefined) return Exit.DONE
-    const failure = target?.saved ? withLoginAdvice(plain, target.saved, deps.clock.now()) : plain
-    deps.onFailure?.(failure)
+    const advised = target?.saved ? withLoginAdvice(plain, target.saved, deps.clock.now()) : plain
+    const failure = deps.onFailure?.(advised) ?? advised
     // After an interrupt, print nothing unless work continues in the background. A plan that
     // contains changes is not reported as an error either.
     const isKnown = failure.exit === Exit.INTERRUPTED || failure.exit === Exit.CHANGES

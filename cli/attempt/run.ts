@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hasCode } from '../../runtime/errors.ts'
 import type { AttemptInput, AttemptResult } from '../../services/git/attempt.ts'
-import { Exit, type Failure, isTransient } from '../failure.ts'
+import { Exit, Failure, isTransient } from '../failure.ts'
 import { type CliDeps, run } from '../run.ts'
 import { AttemptBuilds } from './builds.ts'
 import { CheckoutFiles } from './checkout.ts'
@@ -32,9 +32,13 @@ export async function runAttempt(
         outcome.isTransient = true
         throw error
       }),
-    onFailure({ message, why, cause }: Failure) {
+    onFailure(failure) {
+      const { message, why, cause } = failure
       outcome.error = why.length === 0 ? message : `${message}: ${why.join('; ')}`
       outcome.isTransient ||= isTransient(cause) || hasCode(cause, 'Aborted')
+      if (!hasCode(cause, 'PermissionDenied')) return failure
+      const next = ['change the file, or give the link a role that has this permission (--role)']
+      return new Failure(message, { why, next, cause })
     },
   })
   if (exit !== Exit.DONE) outcome.error ||= `the deploy command exited with code ${exit}`

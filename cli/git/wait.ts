@@ -13,7 +13,6 @@ import { Exit, Failure } from '../failure.ts'
 import { atomicFailures } from '../stack/outcome.ts'
 import { poll, waitLimitMs } from '../wait/poll.ts'
 import { readLink } from './api.ts'
-import { failedTasks } from './failed-tasks.ts'
 import { AttemptPrinter } from './printer.ts'
 
 const POLL_MS = 300
@@ -66,17 +65,14 @@ async function failuresOf(
 ): Promise<readonly Failure[]> {
   const { commit, state, revision } = attempt
   const isRolledBack = state === GitState.GIT_ROLLED_BACK
-  const none = new Map<string, Failure>()
-  // These details must not replace the outcome with an error of their own.
-  const causes = revision > 0 ? await failedTasks(api, name, attempt).catch(() => none) : none
   if (isRolledBack) {
-    const all = await atomicFailures(context, api, { name, revision }, causes, flags)
-    if (all.length > causes.size) return all
+    const all = await atomicFailures(context, api, { name, revision }, new Map(), flags)
+    if (all.length > 0) return all
   }
   const message = sanitizeLine(`commit ${shortCommit(commit)} ${attemptResult(attempt)}`)
   const exit = isRolledBack ? Exit.ROLLED_BACK : Exit.FAILED
   const next = [`push a fix, or try again with: skein git sync ${name}`]
-  return [...causes.values(), new Failure(message, { exit, next })]
+  return [new Failure(message, { exit, next })]
 }
 
 /** A user who may deploy but not read logs gets the link without its output. */

@@ -29,11 +29,12 @@ export function sandboxedGit(deps: GitRunnerDeps): GitRunner {
     },
     async checkOut(remote, request, signal) {
       const checkout = await checkOut(deps, remote, request, signal)
-      const { commit, subject, digest, source } = checkout
+      const { commit, subject, digest, missingPaths, source } = checkout
       return {
         commit,
         subject,
         digest,
+        missingPaths,
         deploy: (...call) => deployCheckout(deps, checkout, ...call),
         remove: () => removeTree(source),
       }

@@ -13,6 +13,7 @@ export interface CommitTree {
   readonly submodules: readonly string[]
   /** Covers the content of the given paths. */
   readonly digest: string
+  readonly missingPaths: readonly string[]
 }
 
 /**
@@ -24,6 +25,7 @@ export function readTree(listing: string, paths: readonly string[], limits: GitL
   const entries = listing.split('\0', limits.entries + 2).slice(0, -1)
   if (entries.length > limits.entries) throw tooManyFiles(limits)
   const watched = new Set(paths.map(path => posix.resolve('/', path).slice(1)))
+  const missing = new Set(watched)
   const hash = createHash('sha256')
   const submodules: string[] = []
   let bytes = 0
@@ -33,6 +35,7 @@ export function readTree(listing: string, paths: readonly string[], limits: GitL
     if (type === 'commit') submodules.push(path)
     const isCovered =
       watched.size === 0 || watched.has('') ? !path.includes('/') : watched.has(path)
+    missing.delete(path)
     if (isCovered) hash.update(`${entry}\0`)
   }
   // The size of an object that the server did not send is not a number.
@@ -41,7 +44,8 @@ export function readTree(listing: string, paths: readonly string[], limits: GitL
       'InvalidArgument',
       `the commit's files are larger than ${mebibytes(limits.checkoutBytes)}, the limit for a Git link`,
     )
-  return { diskBytes: bytes + entries.length * BLOCK_BYTES, submodules, digest: hash.digest('hex') }
+  const diskBytes = bytes + entries.length * BLOCK_BYTES
+  return { diskBytes, submodules, digest: hash.digest('hex'), missingPaths: [...missing] }
 }
 
 export function tooManyFiles({ entries }: GitLimits): StatusError {

@@ -1,8 +1,9 @@
 // Turns the events of completed changes into items. An event's details may quote a container's
 // output, so they are never copied.
-import { type AlertItem, type Event, GitState } from '../../proto/index.ts'
+import { type AlertItem, type Event, GitState, type Revision } from '../../proto/index.ts'
 import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { revisionsOf } from '../workloads/stack/history.ts'
 
 export interface CompletedChange {
   readonly version: number
@@ -25,8 +26,13 @@ function wordingOf(tx: ReadTx, { kind, action, objectId, fields }: Event): Wordi
   switch (`${kind} ${action}`) {
     case 'service rollback-complete':
       return { ...ROLLED_BACK, command: 'service history' }
-    case 'stack deploy-rolled-back':
-      return { ...ROLLED_BACK, command: 'stack history' }
+    case 'stack deploy-rolled-back': {
+      const isFailed = ({ outcome }: Revision): boolean => Boolean(outcome?.restoredRevision)
+      const { commit } = revisionsOf(tx, objectId).findLast(isFailed) ?? {}
+      if (!commit) return { ...ROLLED_BACK, command: 'stack history' }
+      const message = `was rolled back, because commit ${commit.slice(0, 7)} failed`
+      return { ...ROLLED_BACK, message, command: 'git logs' }
+    }
     case 'volume failover': {
       const message = `failed over from ${fields?.from} to ${fields?.to}; changes since its last backup are lost`
       return { code: 'failed-over', severity: 'critical', message, command: 'volume inspect' }

@@ -1,6 +1,8 @@
 // Groups problems into conditions, which are what an alert reports, and finds their causes.
 import {
   type AlertItem,
+  type GitLink,
+  GitState,
   type Node,
   NodeState,
   type Problem,
@@ -146,13 +148,21 @@ function nodesOfWorkload(tx: ReadTx, { key }: Condition): readonly string[] {
   return (task ? [task] : tx.tasksOfService(id)).map(({ nodeId }) => nodeId)
 }
 
-/** Whether a condition that is not listed may still exist, because its node is not reporting. */
+/**
+ * Whether a condition that is not listed may still exist, because its node is not reporting or its
+ * link has not deployed a commit since.
+ */
 export function isUnknown(tx: ReadTx, key: string): boolean {
   const [kind, id = '', topic] = key.split('/')
   if (topic === 'lost') return tx.get('node', id)?.status?.state === NodeState.UNKNOWN
+  if (topic === 'git-deploy-failed') return awaitsGoodCommit(tx.get('link', id))
   if (kind === 'node') return isSilent(tx.get('node', id))
   const task = tx.get('task', tx.get('container', id)?.taskId ?? '')
   return isSilent(tx.get('node', task?.nodeId ?? ''))
+}
+
+function awaitsGoodCommit(link: GitLink | undefined): boolean {
+  return link?.paused === '' && link.attempt?.state !== GitState.GIT_SUCCEEDED
 }
 
 function isSilent(node: Node | undefined): boolean {

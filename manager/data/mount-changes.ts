@@ -42,11 +42,12 @@ export function dataMounts(spec: ServiceSpec | null): readonly DataMount[] {
 export function mountChangeWarnings(tx: ReadTx, before: Service): readonly string[] {
   const after = tx.get('service', before.id)
   if (!after || after.spec === before.spec) return []
-  return [
-    ...dataLeftBehind(tx, before),
-    ...coveredVolumes(tx, before, after),
-    ...emptyReplicas(tx, before, after),
-  ]
+  return [...abandonedData(tx, before, after), ...emptyReplicas(tx, before, after)]
+}
+
+/** Describes the data that the service had before a change, and that nothing mounts afterwards. */
+export function abandonedData(tx: ReadTx, before: Service, after: Service): readonly string[] {
+  return [...dataLeftBehind(tx, before), ...coveredVolumes(tx, before, after)]
 }
 
 /**

@@ -25,6 +25,10 @@ export function isUnderway(attempt: GitAttempt | null): boolean {
   return attempt !== null && attempt.state <= GitState.GIT_ROLLING_OUT
 }
 
+export function hasFailedRollout(attempt: GitAttempt | null): boolean {
+  return attempt?.state === GitState.GIT_FAILED || attempt?.state === GitState.GIT_ROLLED_BACK
+}
+
 /** Changes the link's attempt. A commit status never quotes a message, because it may be public. */
 export function withAttempt(link: GitLink, change: Partial<GitAttempt>, nowMs: number): GitLink {
   const before = link.attempt

@@ -9,6 +9,7 @@ import {
 } from '../../proto/index.ts'
 import { outcomeLines } from '../../services/model/deploy-outcome.ts'
 import { isPreparing, withAttempt } from './attempt.ts'
+import type { GitCheckout } from './runner.ts'
 
 /** How long a new commit waits for the previous commit's rollout. */
 const ROLLOUT_WAIT_MS = 600_000
@@ -53,10 +54,20 @@ export function watchedPaths({ watch, files }: GitLinkSpec): readonly string[] {
   return [...watch, ...(first === '' ? DEFAULT_FILES : files), first.replace(/[^/]*$/, '.env')]
 }
 
+type CommitPaths = Pick<GitCheckout, 'digest' | 'missingPaths'>
+
+/** A mistyped or renamed path never changes, and must not stop all deploys. */
+export function lostPaths({ spec }: GitLink, { missingPaths }: CommitPaths): readonly string[] {
+  return spec?.watch.filter(path => missingPaths.includes(path)) ?? []
+}
+
 /** Whether a commit has the same watched content as the one that was last rolled out. */
-export function isUnwatched({ spec, attempt, generation }: GitLink, digest: string): boolean {
-  if (!spec?.watch.length || attempt?.generation !== generation) return false
-  return attempt.digest === digest && attempt.revision > 0
+export function isUnwatched(link: GitLink, commit: CommitPaths): boolean {
+  const { spec, attempt, generation } = link
+  if (!spec?.watch.length || lostPaths(link, commit).length > 0) return false
+  return (
+    attempt?.generation === generation && attempt.digest === commit.digest && attempt.revision > 0
+  )
 }
 
 /** Applies the outcome of the attempt's rollout, which is undefined if its revision is gone. */

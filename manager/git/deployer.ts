@@ -7,7 +7,10 @@ import type { LoopWriter } from '../loops/writer.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { repeatedOutcome } from '../workloads/stack/outcome-state.ts'
+import { hasFailedRollout } from './attempt.ts'
 import { isDeployDue, withOutcome } from './decide.ts'
+import { failureLines } from './failures.ts'
+import { OutputTail } from './output.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
 import { unusedTokens } from './tokens.ts'
 
@@ -73,7 +76,16 @@ function followRollout(tx: Tx, id: string, nowMs: number): void {
   const link = tx.get('link', id)
   if (!link) return
   const next = withOutcome(link, outcomeOf(tx, link, nowMs), nowMs)
-  if (!equal(next, link)) tx.update('link', next)
+  if (!equal(next, link)) tx.update('link', withFailureLines(tx, next))
+}
+
+function withFailureLines(tx: ReadTx, link: GitLink): GitLink {
+  const { attempt } = link
+  const revision = revisionOf(tx, link)
+  if (!attempt || !revision || !hasFailedRollout(attempt)) return link
+  const output = new OutputTail(attempt)
+  for (const line of failureLines(tx, revision)) output.add(line)
+  return { ...link, attempt: { ...attempt, ...output.fields } }
 }
 
 function outcomeOf(tx: ReadTx, link: GitLink, nowMs: number): DeployOutcome | undefined {

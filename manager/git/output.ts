@@ -9,7 +9,12 @@ const LINE_CHARACTERS_MAX = 1_000
 export class OutputTail {
   readonly #lines: string[] = []
   #characters = 0
-  #dropped = 0
+  #dropped: number
+
+  constructor(stored?: GitAttempt) {
+    this.#dropped = stored?.droppedLines ?? 0
+    for (const line of stored?.output ?? []) this.add(line)
+  }
 
   add(text: string): void {
     const line = sanitize(text.slice(0, LINE_CHARACTERS_MAX))

@@ -62,8 +62,7 @@ export class GitPoller {
     const links = store.view(tx => tx.list('link'))
     const ids = new Set(links.map(({ id }) => id))
     for (const id of this.#polls.keys()) if (!ids.has(id)) this.#polls.delete(id)
-    const active = links.filter(({ paused }) => paused === '')
-    const groups = [...groupBy(active, keyOf)]
+    const groups = [...groupBy(links, keyOf)]
       .map(([key, group]) => ({ key, group, dueMs: Math.min(...group.map(l => this.#dueMs(l))) }))
       .toSorted((a, b) => a.dueMs - b.dueMs || 0)
     const nowMs = clock.monotonic()
@@ -127,7 +126,11 @@ function storePoll(
   const error = 'error' in outcome ? outcome.error.message : head ? '' : missing
   const seen = { ...link, head: head ?? link.head }
   // A fetch can fail where a poll succeeds, so the pending fetch decides about the error.
-  const next = error === '' && isUntried(seen) ? seen : withCheckError(seen, error, nowMs)
-  const isNews = link.checkError === '' || error === '' || !isUntried(link)
+  const next = error === '' && willFetch(seen) ? seen : withCheckError(seen, error, nowMs)
+  const isNews = link.checkError === '' || error === '' || !willFetch(link)
   if (isNews && !equal(next, link)) tx.update('link', next)
+}
+
+function willFetch(link: GitLink): boolean {
+  return link.paused === '' && isUntried(link)
 }

@@ -9,8 +9,14 @@ import { nameOf } from '../../services/model/object-names.ts'
 import type { LoopDeps } from '../loops/loop.ts'
 import type { OperationContext } from '../loops/operations.ts'
 import type { Tx } from '../state/store/types.ts'
-import { isPreparing, isUnderway, withAttempt, withCheckError } from './attempt.ts'
-import { isUntried, isUnwatched, watchedPaths } from './decide.ts'
+import {
+  hasFailedRollout,
+  isPreparing,
+  isUnderway,
+  withAttempt,
+  withCheckError,
+} from './attempt.ts'
+import { isUntried, isUnwatched, lostPaths, watchedPaths } from './decide.ts'
 import { OutputTail } from './output.ts'
 import { remoteOf } from './remote.ts'
 import type { GitCheckout, GitDeployResult, GitRunner } from './runner.ts'
@@ -49,6 +55,10 @@ export class AttemptRun {
     if (!checkout) return
     try {
       await this.#write((link, tx) => this.#begin(tx, link, checkout))
+      for (const path of lostPaths(this.#link, checkout))
+        this.#output.add(
+          `Warning: watched path ${path} does not exist, so every commit is deployed`,
+        )
       if (this.#current()) await this.#deploy(checkout)
     } finally {
       this.#deps.missingImages.delete(this.#credential.id)
@@ -78,13 +88,14 @@ export class AttemptRun {
     }
   }
 
-  #begin(tx: Tx, stored: GitLink, { commit, subject, digest }: GitCheckout): GitLink {
+  #begin(tx: Tx, stored: GitLink, checkout: GitCheckout): GitLink {
+    const { commit, subject, digest } = checkout
     const { clock, random } = this.#deps
     // A poll may already have found a commit that is newer than this one.
     const head = stored.head === this.#link.head ? commit : stored.head
     const link = { ...withCheckError(stored, '', clock.now()), head }
     if (!isUntried({ ...link, head: commit })) return link
-    if (isUnwatched(link, digest)) return { ...link, skippedCommit: commit }
+    if (isUnwatched(link, checkout)) return { ...link, skippedCommit: commit }
     this.#credential = issueAttemptToken(tx, link, random, clock.now())
     tx.delete('credential', link.attempt?.credentialId ?? '')
     const title = sanitizeLine(subject).slice(0, SUBJECT_CHARACTERS_MAX)
@@ -121,7 +132,8 @@ export class AttemptRun {
       const message = missing ?? (error || 'the deploy command ended without deploying')
       const failure = { state: waits ? waiting : GitState.GIT_REJECTED, message }
       await this.#change(attempt => ({
-        ...this.#output.fields,
+        // A rollout that has already failed has added its own lines.
+        ...(!hasFailedRollout(attempt) && this.#output.fields),
         builds,
         ...(isPreparing(attempt) && failure),
       }))

@@ -50,6 +50,8 @@ export interface GitCheckout {
   readonly subject: string
   /** Changes when the content of `paths` changes. */
   readonly digest: string
+  /** Those of `paths` that the commit does not have. */
+  readonly missingPaths: readonly string[]
   /**
    * Runs `skein deploy` as a remote client, and returns without waiting for the rollout. May be
    * called again.

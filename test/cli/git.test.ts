@@ -2,17 +2,9 @@
 // Method: run them against the real control API, and write to the link what a leader would.
 import t, { type Test } from 'tap'
 import { make } from '../../proto/codec.ts'
-import {
-  DeployState,
-  type GitLink,
-  GitState,
-  ServiceResult,
-  TaskState,
-  v1,
-} from '../../proto/index.ts'
+import { DeployState, type GitLink, GitState, ServiceResult, v1 } from '../../proto/index.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { aService } from './builders.ts'
 import { realControl, serveControl } from './real-control.ts'
 
 const URL = 'https://git.example.com/acme/shop.git'
@@ -136,26 +128,6 @@ t.test('sync has the exit codes of deploy', async t => {
     t.match(result.stdout + result.stderr, text)
   }
   t.match(await play('git sync shop', [rolledBack], DeployState.DEPLOY_FAILED), { code: 7 })
-})
-
-t.test('sync shows why a task of the rollout failed', async t => {
-  const { play, store, clock } = await linked(t)
-  const status = {
-    state: TaskState.FAILED,
-    container: { exitCode: 3, lastLogLines: ['no such table'] },
-  }
-  await store.update(tx => {
-    tx.create('service', aService({ id: 'web', name: 'shop_web' }))
-    tx.create('task', make(v1.Task, { id: 't1', serviceId: 'web', status }))
-  })
-  const failed = (startedAtMs: number) =>
-    play('git sync shop', [attempt(GitState.GIT_ROLLED_BACK, { revision: 2, startedAtMs })])
-  t.match(await failed(clock.now()), { code: 4, stderr: /exited with code 3[^]*no such table/ })
-  t.notMatch(
-    (await failed(clock.now() + 1)).stderr,
-    'no such table',
-    'a failure before the attempt',
-  )
 })
 
 t.test('sync needs no permission to read logs', async t => {

@@ -11,9 +11,14 @@ export function command(context: CommandContext): Command {
       'Deploy the newest commit now, even if it has been tried. The exit codes are those of skein deploy',
     )
     .argument('<stack>')
-    .action((stack: string, flags: WaitFlags) =>
+    .option(
+      '--force',
+      'deploy a commit that was rejected for leaving data behind or interrupting a service',
+    )
+    .action((stack: string, flags: WaitFlags & { readonly force?: boolean }) =>
       withGitApi(context, async api => {
-        const link = (await api.control.syncGit({ stack })).status?.link
+        const request = { stack, ...(flags.force && { force: true }) }
+        const link = (await api.control.syncGit(request)).status?.link
         if (link && !flags.detach) await waitForAttempt(context, api, link, flags)
         else context.stdout.write(`${stack}\n`)
       }),

@@ -152,6 +152,6 @@ function warningsOf(tx: ReadTx, { stored, spec, secrets, isMoved }: LinkDraft): 
       'the stored token was discarded, because the URL has changed',
     !stored &&
       tx.byName('stack', name).length > 0 &&
-      `stack ${name} already exists; its services that the repository does not declare will be removed`,
+      `stack ${name} already exists; services that the repository lacks will be removed, and variables that are not in it must be given with --env-file`,
   ].filter(text => text !== false)
 }

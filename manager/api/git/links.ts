@@ -4,6 +4,7 @@ import type {
   GitLinkRequest,
   GitLinkResponse,
   ListGitLinksResponse,
+  SyncGitRequest,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
@@ -13,7 +14,10 @@ import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { linkStatus } from './status.ts'
 
-type Handler = (deps: ControlDeps, request: GitLinkRequest) => Promise<GitLinkResponse>
+type Handler<Request = GitLinkRequest> = (
+  deps: ControlDeps,
+  request: Request,
+) => Promise<GitLinkResponse>
 
 export async function listGitLinks(
   deps: ControlDeps,
@@ -35,15 +39,17 @@ export const pollGit: Handler = async (deps, { stack }) =>
     return { status: linkStatus(deps, tx, link) }
   })
 
-export const syncGit = changing((tx, link, stack) => {
+export const syncGit = changing((tx, link, { stack, force }: SyncGitRequest) => {
   if (link.paused !== '')
     throw failedPrecondition(
       `the Git link of ${stack} is paused (${link.paused}); first run: skein git resume ${shellQuote(stack)}`,
     )
-  tx.update('link', { ...link, generation: link.generation + 1 })
+  // The user has seen the risks of the rejected commit, but not those of a newer one.
+  const forcedCommit = force ? (link.attempt?.commit ?? '') : ''
+  tx.update('link', { ...link, forcedCommit, generation: link.generation + 1 })
 })
 
-export const pauseGit = changing((tx, _link, stack, nowMs) => {
+export const pauseGit = changing((tx, _link, { stack }, nowMs) => {
   pauseLink(tx, stack, 'a user paused it', nowMs)
 })
 
@@ -53,11 +59,13 @@ export const resumeGit = changing((tx, link) => {
 
 export const unlinkGit = changing((tx, link) => tx.delete('link', link.id))
 
-function changing(change: (tx: Tx, link: GitLink, stack: string, nowMs: number) => void): Handler {
-  return async (deps, { stack }) => {
+function changing<Request extends GitLinkRequest = GitLinkRequest>(
+  change: (tx: Tx, link: GitLink, request: Request, nowMs: number) => void,
+): Handler<Request> {
+  return async (deps, request) => {
     const link = await deps.store.update(tx => {
-      const before = linkOf(tx, stack)
-      change(tx, before, stack, deps.clock.now())
+      const before = linkOf(tx, request.stack)
+      change(tx, before, request, deps.clock.now())
       return tx.get('link', before.id) ?? before
     })
     deps.gitLinks?.()?.poller.request(link.id)

@@ -35,13 +35,20 @@ import { nameOf } from '../../../services/model/object-names.ts'
 const EACH_NODE = new Set(['node.id', 'node.hostname'])
 const LOOPBACK = parseCidr('127.0.0.0/8')
 
-/** Returns one warning for each setting that is valid but probably unintended. */
-export function serviceWarnings(tx: ReadTx, service: Service): readonly string[] {
+/**
+ * Returns one warning for each setting that is valid but probably unintended.
+ * @param keepsImage whether later deploys keep the version of an unchanged image name
+ */
+export function serviceWarnings(
+  tx: ReadTx,
+  service: Service,
+  keepsImage = false,
+): readonly string[] {
   const { spec } = service
   if (!spec?.task) return []
   const warnings: string[] = []
   const image = spec.task.container?.image ?? ''
-  if (!/(?:@sha256:[0-9a-f]{64}|:[^/:]+)$/.test(image)) {
+  if (!keepsImage && !/(?:@sha256:[0-9a-f]{64}|:[^/:]+)$/.test(image)) {
     warnings.push(`image ${image} has no tag: a later deploy may select a different version`)
   }
   const placement = spec.task.placement

@@ -34,7 +34,7 @@ import { backupSecrets } from '../../data/volumes/backup/secrets.ts'
 import { deleteService } from '../../workloads/revisions/history.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { resolveImages } from '../service/resolve-images.ts'
-import { requireImages, requireSuitableNodes } from '../git/checks.ts'
+import { requireImages } from '../git/images.ts'
 import {
   callingLink,
   forgetRevisions,
@@ -69,7 +69,6 @@ export async function deployStack(
   const declared = declaredStack(request, about, () => newId(deps.random))
   const specs = declared.services.map(({ spec }) => spec)
   const link = deps.store.view(tx => callingLink(tx, caller, declared.name) ?? null)
-  if (link) deps.store.view(tx => requireSuitableNodes(tx, specs))
   // A commit changes only what it says: not even an image that another stack has pulled.
   const scope = link ? 'builds' : request.keepImages ? 'nodes' : 'registry'
   const resolution = await resolveImages(deps, specs, scope, !request.avoidEarlierImages)
@@ -87,6 +86,7 @@ export async function deployStack(
     nowMs: deps.clock.now(),
     images: resolution.images,
     commit: link?.attempt?.commit,
+    isUnattended: link !== null && link.forcedCommit !== link.attempt?.commit,
     ...(isAtomic && { atomic: { credentialId } }),
   }
   const response = await applyStack(deps, request, caller, specs, () => whole)
@@ -154,12 +154,15 @@ async function applyStack(
     await releaseEmptyVolumes(deps, split)
   }
   return deps.store.view(tx => {
+    const keepsImages = tx.byName('link', name)[0]?.paused === ''
     const written = deployed.services.flatMap(id => tx.get('service', id) ?? [])
     const warnings = [
       ...deployed.warnings,
       ...copyWarnings(specs),
       ...written.flatMap(service =>
-        serviceWarnings(tx, service).map(text => `service ${nameOf(service)}: ${text}`),
+        serviceWarnings(tx, service, keepsImages).map(
+          text => `service ${nameOf(service)}: ${text}`,
+        ),
       ),
     ]
     const services = written.map(service => redact('service', service))

@@ -12,20 +12,18 @@ import { imageOf } from '../../nodes/engines/image-id.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { reap } from '../orchestrator/reaper.ts'
-import type { DeclaredStack } from './declared.ts'
 
 /**
  * Checks a deploy whose services have been written to `tx`, and returns warnings for its plan.
  * @param earlier all services of the stack before the deploy
  * @param declared the declared services as they were before the deploy, by ID
- * @throws StatusError FailedPrecondition if a service was renamed and the old one would stay, or
- * if a commit would abandon anonymous volumes, because nobody reads the warnings of its deploy
+ * @throws StatusError FailedPrecondition if a service was renamed and the old one would stay
  */
 export function checkData(
   tx: Tx,
   earlier: readonly Service[],
   declared: ReadonlyMap<string, Service | undefined>,
-  { nowMs, commit, isRollback }: Pick<DeclaredStack, 'nowMs' | 'commit' | 'isRollback'>,
+  nowMs: number,
 ): readonly string[] {
   const added = [...declared].flatMap(([id, before]) =>
     before ? [] : (tx.get('service', id) ?? []),
@@ -37,11 +35,6 @@ export function checkData(
     if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
     const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
     if (left === '') return []
-    if (commit && !isRollback)
-      throw new StatusError(
-        'FailedPrecondition',
-        `service ${nameOf(old)}: the commit removes this service, whose data is in anonymous volumes that neither a revert nor a rollback would bring back. ${left}. To give them up, sync the link after you run: skein service rm ${nameOf(old)}`,
-      )
     const renamed = added.filter(service => hasSameRepository(old, service))
     return [
       `service ${nameOf(old)}: no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`,
@@ -69,7 +62,7 @@ function hasSameRepository(a: Service, b: Service): boolean {
   return repositoryOf(imageOf(a.spec)) === repositoryOf(imageOf(b.spec))
 }
 
-function isServer({ spec }: Service): boolean {
+export function isServer({ spec }: Service): boolean {
   return spec !== null && !isJob(spec) && desiredReplicas(spec) !== 0
 }
 

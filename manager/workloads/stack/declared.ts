@@ -79,6 +79,8 @@ export interface DeclaredStack {
   readonly atomic?: { readonly credentialId: string }
   /** The commit that this content comes from, if a Git link deployed it. */
   readonly commit?: string | undefined
+  /** Whether nobody is there to read a warning. */
+  readonly isUnattended?: boolean
   /** Whether the plan is for a user without the `secrets` permission. */
   readonly hidesValues?: boolean
   /** The current time in Unix ms, used as the start time of jobs. */

@@ -48,6 +48,7 @@ import { deploySeededFiles } from './seeded-files.ts'
 import { checkSize, fits } from './size.ts'
 import { recordSource } from './source.ts'
 import { startServices } from './stop.ts'
+import { checkUnattended } from './unattended.ts'
 import { withStoredOrder } from './stored-order.ts'
 import { withStoredIds } from './stored-references.ts'
 import {
@@ -133,8 +134,9 @@ class Deploy {
     for (const part of this.#declared.volumes) errors.run(() => this.#volume(part, applySettings))
     errors.throwAny()
     checkBackedUpVolumes(this.#tx, this.#before)
+    if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
-      ...checkData(this.#tx, earlier, this.#before, this.#declared),
+      ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
     this.#record(leaving)

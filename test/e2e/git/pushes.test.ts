@@ -169,9 +169,15 @@ t.test('no commit removes data', LONG, async t => {
   }
   const unmounted = compose({ ...services, anonymous: IDLE, named: IDLE }, volumes)
   const commit = await vault.repository.push('Remove the mounts', unmounted)
-  await vault.outcome(commit)
+  t.match(await vault.outcome(commit), { message: /vault_records is no longer mounted/ })
   await vault.deployed(await vault.repository.revert(commit))
   t.strictSame(await stored(), names, 'mounts that are removed and restored have their data')
+
+  const moved = { ...services, directory: { ...IDLE, volumes: ['./media:/data'] } }
+  const rename = await vault.repository.push('Rename a directory', compose(moved, volumes))
+  t.match(await vault.outcome(rename), { message: /left behind[^]*git sync vault --force/ })
+  t.equal((await vault.git('sync', '--force')).code, 0)
+  t.equal(await site.inside('vault_directory', 'cat /data/state || echo empty'), 'empty')
 })
 
 t.test('a manual rollback pauses the link', LONG, async t => {

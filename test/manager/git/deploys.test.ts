@@ -1,16 +1,19 @@
 // Goal: the newest commit is deployed exactly once, whatever fails, and its outcome is reported.
 // Method: run the leader's loops and the Control API in virtual time, with a scripted repository.
 import t, { type Test } from 'tap'
+import { isUnknown } from '../../../manager/alerts/conditions.ts'
 import type { GitDeployRequest } from '../../../manager/git/runner.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   type GitLinkSpecInit,
+  MountType,
   type ServiceSpec,
   type StreamFrame,
   type StreamRequest,
   v1,
 } from '../../../proto/index.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
+import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, SHOP, web } from './fixture.ts'
@@ -50,6 +53,7 @@ t.test('a bad commit is rolled back once, and a revert makes the link healthy', 
   t.same([s.image(), await s.attempt()], ['v1', '2 c2 GIT_ROLLED_BACK'])
   t.same([s.server.statuses.at(-1), (await s.status()).commit], ['c2 failure', 'c1'])
   t.same(await s.problems(), ['git-rolled-back'])
+  t.match((await s.status()).link?.attempt?.output.at(-1), /^Task shop_web.1.* failed/)
   t.same((await s.control.listAlerts({}, caller)).alerts, [], 'the rollback is its only alert')
   await s.push('c3', [web('v1')])
   t.same([await s.attempt(), (await s.status()).commit], ['3 c3 GIT_SUCCEEDED', 'c3'])
@@ -70,7 +74,14 @@ t.test('an invalid file, a missing branch or a stopped server changes nothing', 
   await s.push('c2', 'compose.yaml:3: unknown key', 70 * SECOND)
   t.same([await s.attempt(), s.server.deploys.length], ['2 c2 GIT_REJECTED', 2])
   t.same(await s.problems(), ['git-deploy-failed'])
+  const key = `link/${(await s.status()).link?.id}/git-deploy-failed`
+  await s.push('c2b', [web('bad')], 60 * SECOND)
+  t.ok(
+    s.w.store.view(tx => isUnknown(tx, key)),
+    'a rollback does not resolve the alert',
+  )
   await s.push('c3', [web('v1')])
+  t.notOk(s.w.store.view(tx => isUnknown(tx, key)))
   const { head } = s.server
   for (const [change, error] of [
     [{ isDown: true }, /refused/],
@@ -88,7 +99,7 @@ t.test('an invalid file, a missing branch or a stopped server changes nothing', 
     )
     Object.assign(s.server, { isDown: false, head })
     await s.run(35 * SECOND)
-    t.same([await s.problems(), s.image(), s.server.deploys.length], [[], 'v1', 3])
+    t.same([await s.problems(), s.image(), s.server.deploys.length], [[], 'v1', 4])
   }
 })
 
@@ -145,6 +156,11 @@ t.test('only a change of the watched paths is deployed', async t => {
   t.same([s.image(), await s.attempt()], ['v1', '1 c1 GIT_SUCCEEDED'])
   await s.push('c3', [web('v3')])
   t.equal(s.image(), 'v3')
+  await s.link({ watch: ['gone'] })
+  await s.run(5 * SECOND)
+  await s.push('c4', [web('v4')], 20 * SECOND, 'c3')
+  t.equal(s.image(), 'v4', 'a path that does not exist filters nothing')
+  t.match((await s.status()).link?.attempt?.output, [/watched path gone does not exist/])
 })
 
 t.test('a manual rollback, stop or removal pauses the link', async t => {
@@ -159,6 +175,7 @@ t.test('a manual rollback, stop or removal pauses the link', async t => {
     t.match(warnings?.join(), /now paused/, name)
     await s.push('c3', [web('v3')])
     t.equal(await s.attempt(), '2 c2 GIT_SUCCEEDED', name)
+    t.equal((await s.status()).link?.head, 'c3')
     await t.rejects(s.control.syncGit(SHOP, caller), /git resume shop/)
     await s.control.resumeGit(SHOP, caller)
     await s.run(20 * SECOND)
@@ -210,8 +227,35 @@ t.test('a commit cannot abandon anonymous volumes', async t => {
   const keptVolumes = make(v1.KeptVolumes, { slots })
   await s.w.store.update(tx => tx.update('service', { ...s.service('shop_db'), keptVolumes }))
   await s.push('c3', [web('v1')])
-  t.match((await s.status()).link?.attempt?.message, /a1b2 \(\/data\).*service rm shop_db/)
+  t.match((await s.status()).link?.attempt?.message, /a1b2 \(\/data\)[^]*git sync shop --force/)
   t.ok(s.service('shop_db'))
+})
+
+t.test('a renamed volume or service is deployed only when that commit is forced', async t => {
+  const withVolume = (name: string, source: string) => {
+    const volumeLabels = { [STACK_LABEL]: 'shop' }
+    const mounts = [
+      { type: MountType.VOLUME, source: `shop_${source}`, target: '/data', volumeLabels },
+    ]
+    return aSpec(name, { task: { container: { image: 'v1', mounts } } })
+  }
+  for (const [renamed, message] of [
+    [withVolume('shop_web', 'other'), /volume shop_data is no longer mounted/],
+    [withVolume('shop_app', 'data'), /removed at once/],
+  ] as const) {
+    const s = await deployed(t)
+    await s.push('c2', [withVolume('shop_web', 'data')])
+    await s.push('c3', [renamed])
+    t.match((await s.status()).link?.attempt?.message, message)
+    await s.control.syncGit(SHOP, caller)
+    await s.run(5 * SECOND)
+    t.equal(await s.attempt(), '4 c3 GIT_REJECTED')
+    await s.control.syncGit({ ...SHOP, force: true }, caller)
+    await s.run(20 * SECOND)
+    t.equal(await s.attempt(), '5 c3 GIT_SUCCEEDED')
+    await s.push('c4', [withVolume('shop_third', 'data')])
+    t.equal(await s.attempt(), '6 c4 GIT_REJECTED')
+  }
 })
 
 t.test('a mistyped constraint or reservation stops no task', async t => {

@@ -82,6 +82,7 @@ export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}) {
         commit: head.id,
         subject: `subject of ${head.id}`,
         digest: head.digest,
+        missingPaths: ['gone'],
         remove: async () => void server.checkouts--,
         async deploy(request, signal) {
           server.deploys.push(request)
