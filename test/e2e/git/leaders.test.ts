@@ -1,7 +1,7 @@
 // Goal: if the leader is killed or frozen in any phase of a deploy from Git, the newest commit ends
 // up deployed, and no hook runs twice.
-// Method: three managers. Gitea holds the fetch, and the build and the hook take a few seconds. A
-// frozen leader continues only after the next commit is deployed. Hooks call a recording server.
+// Method: three managers. Gitea holds the fetch, and the build and the hook take a few seconds. The
+// leader returns only after the next commit has gone as far as it can. Hooks call a server.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { GitState } from '../../../proto/index.ts'
@@ -54,6 +54,17 @@ async function pushUntil(phase: Phase, version: string): Promise<() => void> {
   return () => hold?.release()
 }
 
+/** An update waits for a frozen daemon whose host may still send requests to the old task. */
+async function untilEndedOrHeld(commit: string): Promise<void> {
+  const why = async (): Promise<string> => (await cluster.skein(site.via, 'why', 'shop_web')).stdout
+  const isOver = async (): Promise<boolean> => {
+    const { attempt } = (await shop.status()).link ?? {}
+    if (attempt?.commit === commit && attempt.endedAtMs > 0) return true
+    return (await why()).includes('waiting for a node whose daemon is not running')
+  }
+  await until(isOver, 45_000, async () => `${await site.skein('git', 'ls')}\n${await why()}`)
+}
+
 for (const fault of ['killed', 'frozen'] as const)
   for (const phase of PHASES)
     t.test(`the leader is ${fault} during the ${phase}`, { timeout: 0 }, async t => {
@@ -61,16 +72,18 @@ for (const fault of ['killed', 'frozen'] as const)
       const [older, newest] = [`${fault}-${phase}-older`, `${fault}-${phase}-newest`]
       const release = await pushUntil(phase, older)
       const pid = cluster.daemonPid(leader)
-      if (fault === 'killed') await cluster.stopDaemon(leader, 'SIGKILL')
+      if (fault === 'killed') await leader.kill()
       else process.kill(pid, 'SIGSTOP')
       release()
       let commit = ''
       try {
-        commit = await shop.deploy(newest, files(newest))
+        commit = await shop.repository.push(newest, files(newest))
+        await untilEndedOrHeld(commit)
       } finally {
-        if (fault === 'killed') await cluster.startDaemon(leader)
+        if (fault === 'killed') await leader.start().then(() => cluster.startDaemon(leader))
         else process.kill(pid, 'SIGCONT')
       }
+      await shop.deployed(commit)
       const revision = (await shop.history())[0]?.['Revision']
       await site.untilNodesReady()
       await sleep(AFTERMATH_MS)

@@ -122,6 +122,8 @@ export class Linked {
 
   async #describe(): Promise<string> {
     const { stdout, stderr } = await this.git('logs')
-    return `${JSON.stringify(await this.status())}\n${stdout}${stderr}`
+    const { cluster, via } = this.#site
+    const status = await cluster.skein(via, 'status')
+    return `${await this.#site.skein('git', 'ls')}\n${stdout}${stderr}${status.stdout}`
   }
 }
