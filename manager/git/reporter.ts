@@ -42,9 +42,9 @@ function operationOf(
   return {
     key: [link.id, link.meta?.specVersion, report.commit, report.description].join('/'),
     subject: { kind: 'link', id: link.id },
-    run: ({ signal, write }) =>
-      send(deps, link, report, signal).catch(async (error: unknown) => {
-        await write(tx => update(tx, messageOf(error), false))
+    run: context =>
+      send(deps, link, report, context.signal).catch(async (error: unknown) => {
+        await context.write(tx => update(tx, messageOf(error), false))
         throw error
       }),
     retryInMs: () => RETRY_MS,
