@@ -4,12 +4,11 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { serverCertificate } from '../support/server-certificate.ts'
-import { condaPackage } from './conda.ts'
 import { LabError } from './errors.ts'
+import { giteaProgram } from './gitea-program.ts'
 import { Repository } from './gitea-repository.ts'
 import { tail } from './holder.ts'
 import type { Host } from './host.ts'
-import { ensurePackages } from './install.ts'
 import { isRunning, identify, type ProcessId } from './processes.ts'
 import { runOk } from './run.ts'
 import { waitFor } from './wait.ts'
@@ -33,12 +32,6 @@ export interface GiteaOptions {
   readonly name?: string
   /** The HTTPS port. @default 3000 */
   readonly port?: number
-}
-
-/** Installs Gitea and its clients, and returns the path of its program. */
-export async function giteaProgram(log: (line: string) => void): Promise<string> {
-  await ensurePackages(['git', 'openssh-client', 'curl'], log)
-  return join(await condaPackage('gitea=1.25', log), 'bin/gitea')
 }
 
 export class Gitea {
