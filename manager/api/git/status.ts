@@ -1,10 +1,11 @@
 // Describes a link for users, without its credentials and the values of its variables.
-import { DeployState, type GitLink, type GitLinkStatus } from '../../../proto/index.ts'
+import { DeployState, type GitLink, type GitLinkStatus, GitState } from '../../../proto/index.ts'
 import { NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { revisionsOf } from '../../workloads/stack/history.ts'
+import { waitReason } from '../../workloads/orchestrator/update-wait.ts'
+import { revisionsOf, servicesOf } from '../../workloads/stack/history.ts'
 import { changedServices } from '../../workloads/stack/outcome-state.ts'
 import type { ControlDeps } from '../deps.ts'
 
@@ -22,7 +23,11 @@ export function linkStatus(
   )
   const { token, sshKey, ageKey, registryAuth, variables } = link.secrets ?? NO_GIT_SECRETS
   const stored = { token, 'ssh-key': sshKey, 'age-key': ageKey, 'registry-auth': registryAuth }
-  const attempt = link.attempt && { ...link.attempt, ...(!withOutput && { output: [] }) }
+  const attempt = link.attempt && {
+    ...link.attempt,
+    message: link.attempt.message || rolloutObstacle(tx, link),
+    ...(!withOutput && { output: [] }),
+  }
   return {
     link: redact('link', { ...link, attempt }),
     checkedAtMs: gitLinks?.()?.poller.checkedAtMs(link.id) ?? 0,
@@ -37,4 +42,11 @@ export function linkStatus(
 /** A commit that changes nothing in the stack has no revision of its own. */
 function isDeployed({ deployedRevision }: GitLink, revision: number | undefined): boolean {
   return deployedRevision > 0 && revision === deployedRevision
+}
+
+/** Returns why the attempt's rollout is waiting, if it is. */
+function rolloutObstacle(tx: ReadTx, link: GitLink): string {
+  if (link.attempt?.state !== GitState.GIT_ROLLING_OUT) return ''
+  const waiting = servicesOf(tx, nameOf(link)).find(service => waitReason(service) !== '')
+  return waiting ? `is in progress; ${nameOf(waiting)} is ${waitReason(waiting)}` : ''
 }

@@ -1,6 +1,6 @@
 // An update does not stop a running task if the replacement could not start, or would lose data or
 // requests. It waits instead, and shows the reason.
-import { RolloutCode, NodeAvailability, type Task } from '../../../proto/index.ts'
+import { RolloutCode, NodeAvailability, type Service, type Task } from '../../../proto/index.ts'
 import { isEngineDown, isReady } from '../../../services/model/node.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
@@ -126,13 +126,17 @@ function fitsSuccessor(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   return draft.situation.roomFor(withKeptVolumes(successor, draft.service), wanted(slot)) !== 'none'
 }
 
+/** Returns the reason that the service's update shows for waiting, or ''. */
+export function waitReason(service: Service): string {
+  const current = rolloutOf(service).updateReason?.detail
+  return Object.values(WAITING).find(text => text === current) ?? ''
+}
+
 /** Shows or clears the reason in the update's status. A rollback keeps the reason for it. */
 export function reportWait(draft: PlanDraft, detail: string): void {
   const { service, nowMs } = draft
   if (detail !== '') draft.due(nowMs + RECHECK_MS)
-  const current = rolloutOf(service).updateReason?.detail
-  const shown = Object.values(WAITING).find(text => text === current) ?? ''
-  if (isRollback(service) || detail === shown) return
+  if (isRollback(service) || detail === waitReason(service)) return
   const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
   draft.setService(
     transition(service, { kind: 'replace', ...(detail !== '' && { reason }) }, nowMs),
