@@ -1,7 +1,6 @@
 // Field declarations for Git links.
 import type * as P from '../../proto/index.ts'
-import { NO_GIT_SECRETS } from '../git/secrets.ts'
-import { message, plain, secret, status } from './field.ts'
+import { each, message, plain, secret, status } from './field.ts'
 import { ANNOTATIONS } from './specs.ts'
 
 export const GIT_LINK = message<P.GitLink>({
@@ -12,5 +11,8 @@ export const GIT_LINK = message<P.GitLink>({
     annotations: ANNOTATIONS,
     ...plain('url branch files profiles roles everyMs watch status apiUrl hostKeys caPem'),
   }),
-  secrets: secret<P.GitSecrets>(NO_GIT_SECRETS),
+  secrets: message<P.GitSecrets>({
+    ...each('token username sshKey ageKey registryAuth webhookSecret', secret('')),
+    variables: secret<P.GitSecrets['variables']>({}),
+  }),
 })
