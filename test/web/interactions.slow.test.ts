@@ -63,7 +63,7 @@ t.test('the editor shows errors and a plan, and deploys the stack', async t => {
   await write('name: note\nservices:\n  pad:\n    image: pad:1\n')
   await page.getByRole('button', { name: 'Plan' }).click()
   await page.getByText('note_pad').waitFor()
-  await page.getByRole('button', { name: 'Deploy' }).click()
+  await page.getByRole('button', { name: 'Deploy', exact: true }).click()
   await page.getByRole('heading', { name: 'note', exact: true }).waitFor()
   await page.getByText('running').first().waitFor()
   t.same(faults, [])
