@@ -17,8 +17,8 @@ interface LinkChange {
 }
 
 /**
- * Whoever chooses the branch, the files or the variables decides what the link's roles deploy, and
- * so needs their permissions. Choosing where the managers connect needs `cluster` as well.
+ * The branch, the files and the variables determine what the link's roles deploy, so changing them
+ * requires those roles' permissions. Changing the server or credentials also requires `cluster`.
  * @throws StatusError PermissionDenied, NotFound (role) or InvalidArgument
  */
 export function requireLinkAccess(

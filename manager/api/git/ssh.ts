@@ -7,7 +7,7 @@ import type { GitRunner } from '../../git/runner.ts'
 
 export interface SshSetup {
   readonly hostKeys: readonly string[]
-  /** The fingerprints of keys that nobody has confirmed. */
+  /** The fingerprints of keys that were pinned without the user's confirmation. */
   readonly pinned: readonly string[]
   readonly privateKey: string
   readonly publicKey: string

@@ -79,7 +79,7 @@ export interface DeclaredStack {
   readonly atomic?: { readonly credentialId: string }
   /** The commit that this content comes from, if a Git link deployed it. */
   readonly commit?: string | undefined
-  /** Whether nobody is there to read a warning. */
+  /** Whether the deploy is automatic, so that risky changes are errors instead of warnings. */
   readonly isUnattended?: boolean
   /** Whether the plan is for a user without the `secrets` permission. */
   readonly hidesValues?: boolean

@@ -1,5 +1,5 @@
-// Changes that a user may intend, and is warned about in a manual deploy. Nobody watches the deploy
-// of a commit, so it rejects them until a user confirms.
+// Changes that only cause a warning in a manual deploy. The deploy of a commit is automatic, so it
+// rejects them until a user confirms.
 import type { Node, Service } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
