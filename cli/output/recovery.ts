@@ -49,5 +49,8 @@ export function restoredText(restored: RestoreResponse, nowMs: number): string {
     objects['volume']
       ? 'Services cannot start while their volumes are on a lost node. Make sure that host is powered off, then run: skein volume restore VOLUME --force\n'
       : '',
+    objects['link']
+      ? 'Git links are paused. When the nodes and volumes are back, run: skein git resume STACK\n'
+      : '',
   ].join('')
 }

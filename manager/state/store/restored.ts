@@ -1,6 +1,13 @@
 // Turns a backup into the initial state of a new cluster. All objects are retained, but the manager
 // and the addresses are new.
-import { NodeRole, NodeState, type Cluster, type Node } from '../../../proto/index.ts'
+import {
+  type Cluster,
+  type GitLink,
+  GitState,
+  type Node,
+  NodeRole,
+  NodeState,
+} from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { withDelayedBackup, withLatestSnapshots } from './restored-backups.ts'
 import { type StoreState, encodeSnapshot, capture, decodeSnapshot } from './snapshot.ts'
@@ -41,6 +48,7 @@ export function restoredState(
   for (const volume of tables.of('volume').list()) tables.put('volume', withLatestSnapshots(volume))
   for (const cluster of tables.of('cluster').list())
     tables.put('cluster', withDelayedBackup(cluster, nowMs))
+  for (const link of tables.of('link').list()) tables.put('link', pausedLink(link, nowMs))
   const meta = { version, specVersion: version, createdAtMs: nowMs, updatedAtMs: nowMs }
   const former = tables.of('node').get(self.id)
   tables.put('node', former ? returned(former, { ...self, meta }) : { ...self, meta })
@@ -58,6 +66,17 @@ function returned({ spec, description, meta }: Node, self: Node): Node {
     spec: self.spec && { ...self.spec, annotations: spec?.annotations ?? self.spec.annotations },
     description,
   }
+}
+
+/**
+ * A link must not deploy before the nodes and volumes are back, or report an attempt that the former
+ * cluster may have finished. A resumed link repeats that attempt.
+ */
+function pausedLink(link: GitLink, nowMs: number): GitLink {
+  const message = 'the cluster was restored from a backup'
+  const cancelled = { state: GitState.GIT_CANCELLED, revision: 0, message, endedAtMs: nowMs }
+  const attempt = link.attempt?.endedAtMs === 0 ? { ...link.attempt, ...cancelled } : link.attempt
+  return { ...link, attempt, reports: [], paused: link.paused || message }
 }
 
 function leftBehind(node: Node, version: number, nowMs: number): Node {
