@@ -5,7 +5,7 @@ import {
   type LoadedProject,
   loadProject,
 } from '../../services/compose/deploy/project.ts'
-import type { ComposeVariables } from '../../services/compose/file/interpolate.ts'
+import { type ComposeVariables, unsetWarning } from '../../services/compose/file/interpolate.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
 import { composeTree, parseProject } from '../../services/compose/parse.ts'
 import { normalizeProjectName } from '../../services/compose/file/project-name.ts'
@@ -14,6 +14,7 @@ import type { ComposeNode } from '../../services/compose/file/tree.ts'
 import { sopsFormatOf } from '../../services/format/sops.ts'
 import { decodeText } from '../../services/format/text-file.ts'
 import { isObjectName } from '../../services/model/names.ts'
+import { requireVariables } from '../attempt/variables.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { posixPath } from '../local-files.ts'
@@ -82,7 +83,9 @@ export async function composeFiles(
   const fileName = files[0]?.fileName ?? ''
   const directory = fileName === '-' ? posixPath('.') : posix.dirname(fileName)
   const { env, legacyEnv, warnings } = await variables(reader, directory, flags.envFile)
-  for (const warning of warnings) context.stderr.write(`Warning: ${decryptor.conceal(warning)}\n`)
+  const shown = warnings.map(warning => decryptor.conceal(warning))
+  if (context.attempt) requireVariables(shown)
+  for (const warning of shown) context.stderr.write(`Warning: ${warning}\n`)
   const profiles = flags.profile ?? (env['COMPOSE_PROFILES'] ?? '').split(',').filter(Boolean)
   const { readFileSync: readFile, findPath } = context
   const options = { fileName, env, directory, profiles, readFile, findPath, decryptor }
@@ -113,10 +116,7 @@ async function variables(
     texts.push(text)
     try {
       const { values, unset } = parseDotEnv(text, context.env, loaded)
-      for (const variable of unset)
-        warnings.push(
-          `${name}: the "${variable}" variable is not set; defaulting to an empty string`,
-        )
+      for (const variable of unset) warnings.push(`${name}: ${unsetWarning(variable)}`)
       for (const [key, value] of values) loaded.set(key, value)
     } catch (error) {
       throw new Failure(`${name}: ${decryptor.conceal(messageOf(error))}`)

@@ -7,6 +7,7 @@ import {
 } from '../../../services/compose/deploy/plan.ts'
 import { planQueries } from '../../../services/compose/deploy/queries.ts'
 import { projectContext } from '../../attempt/context.ts'
+import { requireVariables } from '../../attempt/variables.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
@@ -99,6 +100,7 @@ export async function deploy(
   requirePlanForFormat(flags)
   const files = await composeFiles(projectContext(context), paths, flags)
   const project = readProject(files, name)
+  if (context.attempt) requireVariables(project.stack.warnings)
   for (const { source } of project.stack.hostPaths) context.attempt?.files.requireTree(source)
   const api = await context.connect()
   const notes = flags.format === undefined ? context.stdout : context.stderr

@@ -23,6 +23,10 @@ export interface Interpolation {
   readonly unset: readonly string[]
 }
 
+const UNSET = 'variable is not set; defaulting to an empty string'
+export const unsetWarning = (name: string): string => `the "${name}" ${UNSET}`
+export const isUnsetWarning = (warning: string): boolean => warning.endsWith(UNSET)
+
 const NAME = /[_a-zA-Z][_a-zA-Z0-9]*/y
 const DEPTH_MAX = 10
 

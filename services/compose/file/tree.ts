@@ -3,7 +3,7 @@ import { messageOf } from '../../../runtime/errors.ts'
 import type { ComposeLimit } from '../limits.ts'
 import { unicodeSpaceError, type ParsedYamlFile, parseYaml } from './document.ts'
 import type { ComposeDiagnostics } from './diagnostics.ts'
-import { interpolate, type ComposeVariables } from './interpolate.ts'
+import { type ComposeVariables, interpolate, unsetWarning } from './interpolate.ts'
 import { plainValue, type YamlScalarValue } from './plain-value.ts'
 import { withProjectName } from './project-name.ts'
 import type { ComposeOptions, ComposeText } from '../stack.ts'
@@ -302,7 +302,7 @@ class TreeBuilder {
       for (const name of unset)
         if (!this.#warned.has(name)) {
           this.#warned.add(name)
-          this.#source.warn(pos, `the "${name}" variable is not set; defaulting to an empty string`)
+          this.#source.warn(pos, unsetWarning(name))
         }
       return out
     } catch (error) {

@@ -106,11 +106,12 @@ t.test('each error changes nothing and sends one alert', LONG, async t => {
   const branch = await Linked.prepare(site, 'branch', files)
   await branch.repository.git('push', '--quiet', 'origin', 'HEAD:release')
   await branch.link('--branch', 'release', '--every', '2s')
-  const [invalid, missing] = [
+  const [invalid, missing, unset] = [
     await Linked.prepare(site, 'invalid', files),
     await Linked.prepare(site, 'missing', files),
+    await Linked.prepare(site, 'unset', files),
   ]
-  for (const linked of [invalid, missing]) await linked.link('--every', '2s')
+  for (const linked of [invalid, missing, unset]) await linked.link('--every', '2s')
 
   const sealed = await Linked.prepare(site, 'sealed', {
     ...compose({ app: { ...IDLE, env_file: 'app.env' } }),
@@ -126,7 +127,7 @@ t.test('each error changes nothing and sends one alert', LONG, async t => {
   t.match(await ssh.git('sync'), { code: 0 }, 'a generated deploy key reads the repository')
   t.strictSame((await ssh.status()).link?.spec?.hostKeys, [gitea.hostKey()])
 
-  const all = [branch, invalid, missing, sealed, ssh]
+  const all = [branch, invalid, missing, unset, sealed, ssh]
   const state = (): Promise<unknown> =>
     Promise.all(
       all.map(async it => [await site.containerIds(it.name), (await it.history()).length]),
@@ -138,6 +139,7 @@ t.test('each error changes nothing and sends one alert', LONG, async t => {
   for (const [linked, changes, reason] of [
     [invalid, { 'compose.yml': 'services:\n  app:\n    ports: [\n' }, /compose\.yml/],
     [missing, { 'compose.yml': null, 'README.md': 'moved' }, /compose/i],
+    [unset, compose({ app: { ...IDLE, environment: ['PASSWORD=${DB}'] } }), /"DB" .* not set/],
     [sealed, { 'app.env': otherKey.encrypt('PASSWORD=second\n', 'dotenv') }, /app\.env/],
   ] as const) {
     const commit = await linked.repository.push('Break the stack', changes)
@@ -150,13 +152,15 @@ t.test('each error changes nothing and sends one alert', LONG, async t => {
   t.strictSame(await state(), before)
   t.strictSame(
     all.map(({ name }) => site.alerts(name).map(({ code }) => code)),
-    ['check', 'deploy', 'deploy', 'deploy', 'check'].map(step => [`git-${step}-failed`]),
+    ['check', 'deploy', 'deploy', 'deploy', 'deploy', 'check'].map(step => [`git-${step}-failed`]),
   )
 
   t.match(await ssh.git('link', '--host-key', gitea.hostKey()), { code: 0 })
   t.equal((await ssh.status()).commit, unseen, 'the new host key works once it is pinned')
   t.match(await sealed.git('link', '--age-key-file', site.file(otherKey.ageKey)), { code: 0 })
   t.equal(await site.inside('sealed_app', 'echo $PASSWORD'), 'second', 'so does the right age key')
+  t.match(await unset.git('link', '--env', 'DB=third'), { code: 0 })
+  t.equal(await site.inside('unset_app', 'echo $PASSWORD'), 'third', 'and a stored variable')
   for (const linked of all) await linked.git('unlink')
 })
 
