@@ -18,7 +18,7 @@ const SERVERS = [
 /** `/` uses the encrypted network. `/?plain` uses the other network. */
 const RELAY = `#!/bin/sh
 case $QUERY_STRING in plain*) host=$PEER-plain ;; *) host=$PEER-secure ;; esac
-if page=$(wget -qO- "http://$host/name?$QUERY_STRING" 2>&1); then status='200 OK'; else status='502 Failed'; fi
+if page=$(wget -qO- "http://$host/name?$QUERY_STRING" 2>&1); then status='200 OK'; else status='502 Failed'; echo "$page" >&2; fi
 printf 'HTTP/1.0 %s\\r\\n\\r\\n%s reached %s\\n' "$status" "$NAME" "$page"
 `
 

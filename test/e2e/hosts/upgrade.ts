@@ -50,6 +50,7 @@ export async function upgradeStep(t: Test, site: Site): Promise<void> {
     t.same(failures.slice(0, 20), [], `${failures.length} of ${sent} requests failed`)
     t.ok(sent >= 5, 'requests were sent')
   }
+  if (!t.passing()) t.comment(await site.journals(), ...(await site.both(serverErrors)))
   const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
   t.same(await site.both(runningVersion), [version, version], 'this build is running')
   t.same(await site.both(containers), before, 'no container was replaced or restarted')
@@ -59,6 +60,10 @@ export async function upgradeStep(t: Test, site: Site): Promise<void> {
 async function runningVersion(machine: Machine): Promise<string | undefined> {
   const log = await machine.sh('journalctl -u skein -o cat')
   return [...log.matchAll(/"version":"([^"]+)","socket"/g)].at(-1)?.[1]
+}
+
+function serverErrors(machine: Machine): Promise<string> {
+  return machine.sh('docker logs --timestamps --tail 20 $(docker ps -q) 2>&1')
 }
 
 function containers(machine: Machine): Promise<string> {
