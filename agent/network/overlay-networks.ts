@@ -120,13 +120,14 @@ export class OverlayNetworks implements NodeNetworks {
     const { dns, firewall, holder } = this.#deps
     const { removed, added } = movedAddresses(this.#state, state)
     const stranded = newlyStranded(this.#state, state)
-    firewall.gone([...removed].filter(address => !stranded.lost.has(address)))
+    const ended = [...removed].filter(address => !stranded.lost.has(address))
+    this.#generation += 1
+    firewall.gone(ended, this.#generation)
     holder.gone(removed)
     holder.serve(relayedPorts(meshMembers(state.networks, state.nodeId), state.nodeId))
     for (const address of added) firewall.returned(address)
     if (state.networks.size > (this.#state?.networks.size ?? 0)) this.#firewallLoop.trigger()
     this.#state = state
-    this.#generation += 1
     this.#stranded.add(stranded, this.#generation)
     // Update DNS immediately, so that a draining task is removed from DNS answers without waiting
     // for the kernel update.
@@ -238,7 +239,7 @@ export class OverlayNetworks implements NodeNetworks {
       // stopped receiving new connections.
       this.#passes.notify()
       this.#stranded.programmed(generation)
-      this.#conntrackErrors = await this.#deps.firewall.cut()
+      this.#conntrackErrors = await this.#deps.firewall.cut(generation)
     } catch (error) {
       this.#failure = `network: ${messageOf(error)}`
       throw error

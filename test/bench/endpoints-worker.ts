@@ -112,7 +112,8 @@ let last: NetworkState | undefined
 async function timed(state: NetworkState): Promise<number> {
   const beganMs = performance.now()
   const rows = (of?: NetworkState) => of?.networks.get(table.networkId)?.endpoints ?? []
-  firewall.gone(rowChanges(rows(last), rows(state)).removed.map(({ address }) => address))
+  const removed = rowChanges(rows(last), rows(state)).removed.map(({ address }) => address)
+  firewall.gone(removed, state.revision)
   last = state
   dns.setTables(state.nodeId, state.networks.values())
   const { problems, programmed } = await pass.run(state)
@@ -147,7 +148,7 @@ for (let i = 0; i < CHANGES; i++) {
   }
   const before = cpuMs()
   changes.push(await timed(stateOf(i + 2, gone)))
-  await firewall.cut()
+  await firewall.cut(i + 2)
   changeCpuMs += cpuMs() - before
 }
 const figures: EndpointFigures = {

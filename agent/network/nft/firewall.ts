@@ -59,7 +59,8 @@ export class Firewall {
   readonly #commands: Commands
   readonly #ip: ManagedNftTable
   readonly #bridge: ManagedNftTable
-  readonly #pendingFlushes = new Set<string>()
+  /** For each address, the generation of the first network state that no longer has it. */
+  readonly #pendingFlushes = new Map<string, number>()
   /** The iptables accept rules that the most recently applied nftables tables require. */
   #exceptions: readonly Exceptions[] = []
 
@@ -164,13 +165,11 @@ export class Firewall {
     return missing
   }
 
-  /**
-   * Queues the addresses of removed endpoints. The next call to `cut` deletes their conntrack
-   * entries.
-   */
-  gone(addresses: Iterable<string>): void {
+  /** Queues the addresses that a generation of the network state has removed, for `cut`. */
+  gone(addresses: Iterable<string>, generation: number): void {
     for (const address of addresses)
-      if (this.#pendingFlushes.size < MAX_PENDING_FLUSHES) this.#pendingFlushes.add(address)
+      if (this.#pendingFlushes.size < MAX_PENDING_FLUSHES)
+        this.#pendingFlushes.set(address, generation)
   }
 
   /** Cancels the pending conntrack cleanup for an address that is in use again. */
@@ -182,11 +181,14 @@ export class Firewall {
    * Deletes the conntrack entries of removed endpoints, with one attempt per address. Otherwise a
    * UDP client that keeps sending stays pinned to a dead task, and TCP clients of a dead host hang
    * while retransmitting.
+   * @param programmed the generation in the kernel. Later removals stay queued, because the kernel
+   * would create their entries again.
    * @returns error messages
    */
-  async cut(): Promise<readonly string[]> {
+  async cut(programmed: number): Promise<readonly string[]> {
     const problems = new Set<string>()
-    for (const address of this.#pendingFlushes) {
+    for (const [address, generation] of this.#pendingFlushes) {
+      if (generation > programmed) continue
       this.#pendingFlushes.delete(address)
       try {
         await flushConntrack(this.#commands, address)

@@ -87,9 +87,9 @@ t.test('drops the connections of an address once, unless the address is reused',
     `tcp      6 119 ${state} src=10.1.0.9 dst=10.1.0.5 sport=${port} dport=80 src=10.1.0.2 dst=10.1.0.9 sport=80 dport=${port} [ASSURED] mark=0 use=1\n`
   kernel.flows = `${tcp('ESTABLISHED', 1)}${tcp('TIME_WAIT', 2)}${tcp('ESTABLISHED', 3)}${tcp('SYN_SENT', 4)}
 udp      17 29 src=10.1.0.9 dst=10.1.0.5 sport=5 dport=53 src=10.1.0.2 dst=10.1.0.9 sport=53 dport=5 mark=0 use=1\n`
-  firewall.gone(['10.1.0.2', '10.1.0.3'])
+  firewall.gone(['10.1.0.2', '10.1.0.3'], 1)
   firewall.returned('10.1.0.3')
-  t.strictSame(await firewall.cut(), [])
+  t.strictSame(await firewall.cut(1), [])
   t.strictSame(
     kernel.ran,
     [
@@ -100,11 +100,11 @@ udp      17 29 src=10.1.0.9 dst=10.1.0.5 sport=5 dport=53 src=10.1.0.2 dst=10.1.
     ].map(line => `${line} --reply-src 10.1.0.2`),
     'closed connections are skipped, because their port may have been reused',
   )
-  await firewall.cut()
+  await firewall.cut(1)
   t.equal(kernel.ran.length, 4)
   kernel.missing.add('conntrack')
-  firewall.gone(['10.1.0.4'])
-  t.match(await firewall.cut(), [
+  firewall.gone(['10.1.0.4'], 1)
+  t.match(await firewall.cut(1), [
     /conntrack entries of removed endpoints: conntrack is not installed/,
   ])
 })

@@ -38,3 +38,28 @@ t.test('drops the connections of a removed task once', async t => {
   )
   await w.networks.stop()
 })
+
+for (const busy of ['nft', 'conntrack'])
+  t.test(`a removal that arrives while ${busy} runs is applied before its cleanup`, async t => {
+    const w = new World()
+    const tasks = ['2', '3', '4'].map(last => aTask(last, `10.5.0.${last}`, 'h2'))
+    const state = (revision: number) =>
+      aState([aTable(5, ['h1'], { endpoints: tasks.slice(0, 4 - revision) })], revision)
+    const cleanups: string[] = []
+    const run = w.kernel.run.bind(w.kernel)
+    let hasArrived = false
+    w.kernel.run = (argv, input) => {
+      if (argv[0] === 'conntrack')
+        cleanups.push(`${argv.at(-1)} at revision ${w.networks.applied().revision}`)
+      if (argv[0] === busy && !hasArrived) {
+        hasArrived = true
+        w.networks.update(state(3))
+      }
+      return run(argv, input)
+    }
+    w.networks.update(state(1))
+    w.networks.update(state(2))
+    await w.pass(1_000)
+    t.strictSame(cleanups, ['10.5.0.4 at revision 2', '10.5.0.3 at revision 3'])
+    await w.networks.stop()
+  })
