@@ -53,7 +53,7 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.DEPENDENCIES_SKIPPED]: () => 'a user skipped the wait for dependencies',
   [RolloutCode.HOOK_NAME_IN_USE]: r => `a service named ${r.name} already exists`,
   [RolloutCode.HOOK_QUEUED]: r =>
-    `waiting for the "${hookKind(r)}" hook of an earlier revision to finish`,
+    `waiting for the "${hookKind(r)}" hook of an earlier revision to finish${cause(r.detail)}`,
   [RolloutCode.HOOK_RUNNING]: r =>
     `running the "${hookKind(r)}" hook as ${r.name}${cause(r.detail)}`,
   [RolloutCode.HOOK_SUCCEEDED]: r => `done in ${time(r)}`,

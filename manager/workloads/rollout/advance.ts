@@ -15,7 +15,7 @@ import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
 import { unmetCondition } from './dependencies.ts'
-import { type HookKind, hookJob, hookName, hookResult, mayBeRunning } from './hook.ts'
+import { downNodeText, type HookKind, hookJob, hookName, hookResult, mayBeRunning } from './hook.ts'
 import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
 
@@ -126,12 +126,13 @@ function runHook(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked
   const job = find(name)
   if (job && job.service.rollout?.hookOf !== service.id)
     return { kind: 'fail', reason: reasonOf(RolloutCode.HOOK_NAME_IN_USE, { name }) }
-  if (job?.service.rollout?.number === rollout.number) return hookResult(job, hook, nowMs)
+  const detail = job ? downNodeText(job, input.nodes) : ''
+  if (job?.service.rollout?.number === rollout.number) return hookResult(job, hook, nowMs, detail)
   if (job && mayBeRunning(job)) {
     // The hook from an earlier rollout is still running. Enforce its timeout here, because that
     // rollout may have ended.
     const earlier = hookResult(job, hook, nowMs)
-    return { ...earlier, kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED) }
+    return { ...earlier, kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED, { detail }) }
   }
   return {
     kind: 'wait',

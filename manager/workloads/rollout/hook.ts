@@ -1,6 +1,8 @@
 import { make } from '../../../proto/codec.ts'
 import {
   EndpointMode,
+  type Node,
+  NodeState,
   RestartCondition,
   RolloutCode,
   type RolloutHook,
@@ -11,9 +13,10 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
+import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { OBJECT_NAME_MAX } from '../../../services/model/names.ts'
-import { displayName, nameOf } from '../../../services/model/object-names.ts'
+import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { HOOK_LIMIT_MS } from '../../../services/model/rollout.ts'
 import { isRunnable, isTerminal, observedState } from '../../../services/model/task.ts'
@@ -107,11 +110,13 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
 
 /**
  * Returns the status of a hook's run. If the hook has timed out, `stop` lists the tasks to stop.
+ * @param obstacle why the run cannot end, if that is known
  */
 export function hookResult(
   job: ServiceTasks,
   { command, timeoutMs }: RolloutHook,
   nowMs: number,
+  obstacle = '',
 ): RolloutStep & { readonly stop?: readonly Task[] } {
   const { service, tasks } = job
   const startedAtMs = service.rollout?.startedAtMs ?? 0
@@ -129,13 +134,24 @@ export function hookResult(
     return { kind: 'fail', reason, logLines: container?.lastLogLines }
   }
   const durationMs = timeoutMs || HOOK_LIMIT_MS
-  const detail = own[0]?.status?.error ?? ''
+  const detail = obstacle || (own[0]?.status?.error ?? '')
   if (nowMs < startedAtMs + durationMs) {
     const reason = reasonOf(RolloutCode.HOOK_RUNNING, { name: displayName(service), detail })
     return { kind: 'wait', reason, dueAtMs: startedAtMs + durationMs }
   }
   const reason = reasonOf(RolloutCode.HOOK_TIMED_OUT, { command, durationMs, detail })
   return { kind: 'fail', reason, stop: own.filter(isRunnable) }
+}
+
+/** Returns why the end of a hook cannot be known, or '' if none of its tasks is on a Down node. */
+export function downNodeText({ tasks }: ServiceTasks, nodes: ReadonlyMap<string, Node>): string {
+  const down = tasks
+    .filter(task => !isTerminal(observedState(task)))
+    .map(task => nodes.get(task.nodeId))
+    .find(node => node?.status?.state === NodeState.DOWN)
+  if (!down) return ''
+  const name = shellQuote(nodeName(down))
+  return `its node ${name} is down; if it is lost for good, run: skein node rm ${name}`
 }
 
 /** Whether any task of the job may still be running. */

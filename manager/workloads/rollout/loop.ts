@@ -76,6 +76,12 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
       }
       return open.size > 0
     }
+    if (change.kind === 'node')
+      return (
+        open.size > 0 &&
+        jobs.size > 0 &&
+        change.before?.status?.state !== change.after?.status?.state
+      )
     return open.size > 0 && change.kind === 'task' && hasNewState(change.before, change.after)
   }
 

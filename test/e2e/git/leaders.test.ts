@@ -54,13 +54,18 @@ async function pushUntil(phase: Phase, version: string): Promise<() => void> {
   return () => hold?.release()
 }
 
-/** An update waits for a frozen daemon whose host may still send requests to the old task. */
+/**
+ * An update waits for a frozen daemon whose host may still send requests to the old task, and for a
+ * hook that was running on the former leader.
+ */
 async function untilEndedOrHeld(commit: string): Promise<void> {
   const why = async (): Promise<string> => (await cluster.skein(site.via, 'why', 'shop_web')).stdout
   const isOver = async (): Promise<boolean> => {
     const { attempt } = (await shop.status()).link ?? {}
     if (attempt?.commit === commit && attempt.endedAtMs > 0) return true
-    return (await why()).includes('waiting for a node whose daemon is not running')
+    return /waiting for a node whose daemon is not running|hook .*its node \S+ is down/.test(
+      await why(),
+    )
   }
   await until(isOver, 45_000, async () => `${await site.skein('git', 'ls')}\n${await why()}`)
 }
