@@ -69,8 +69,8 @@ function returned({ spec, description, meta }: Node, self: Node): Node {
 }
 
 /**
- * A link must not deploy before the nodes and volumes are back, or report an attempt that the former
- * cluster may have finished. A resumed link repeats that attempt.
+ * A link must not deploy before the nodes and volumes are back, or report an attempt that the
+ * former cluster may have finished. A resumed link repeats that attempt.
  */
 function pausedLink(link: GitLink, nowMs: number): GitLink {
   const message = 'the cluster was restored from a backup'
