@@ -32,7 +32,7 @@ const ARCHIVED_LOG = /^agent\/logs(\/(\w+\.gz|evictions\.json))?$/
  * The agent creates these directories on first use and never removes them. Only their contents are
  * compared.
  */
-const PERMANENT = /^(agent\/files|files|git-checkouts|volumes)$/
+const PERMANENT = /^(agent\/files|files|git-checkouts|held-backups|volumes)$/
 
 export async function hostObjects(daemon: Daemon): Promise<Inventory> {
   const { host, pid } = daemon
