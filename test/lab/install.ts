@@ -56,6 +56,7 @@ const PROGRAMS = {
   git: 'git',
   age: 'age-keygen',
   bubblewrap: 'bwrap',
+  strace: 'strace',
 } as const
 
 export type Package = keyof typeof PROGRAMS
@@ -86,6 +87,7 @@ const SPECIAL: readonly Package[] = [
   'qemu-utils',
   'e2fsprogs',
   'age',
+  'strace',
 ]
 
 /** Packages to install from backports, because their newer versions are several times faster. */

@@ -7,6 +7,6 @@ import { ensurePackages, programPath } from './install.ts'
  * which Debian 13 ships.
  */
 export async function resticDirectories(log: (line: string) => void): Promise<readonly string[]> {
-  await ensurePackages(['restic', 'python3'], log)
+  await ensurePackages(['restic', 'python3', 'strace'], log)
   return [dirname(programPath('restic') ?? ''), join(await condaPackage('restic=0.18', log), 'bin')]
 }

@@ -1,5 +1,6 @@
 // Interprets the error output of restic 0.14 to 0.18. These versions differ in exit codes, wording
 // and format.
+import { join } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
 import { tryParseJson } from '../../../runtime/json.ts'
 import { StatusError } from '../../../runtime/errors.ts'
@@ -60,6 +61,17 @@ export function readErrorsOf(stderr: string): readonly ReadError[] {
     const errno = typeof error?.Err === 'number' ? getSystemErrorMap().get(-error.Err)?.[1] : ''
     return [{ path: item, reason: error?.message?.split(': ').at(-1) ?? errno ?? '' }]
   })
+}
+
+/**
+ * Returns the paths of the symbolic links that a restore into `target` could not create because
+ * they point to nothing. Since 0.17, restic stores such a link if it is deleted while being read.
+ */
+export function emptyLinksOf(stderr: string, target: string): readonly string[] {
+  const errors = stderr.matchAll(
+    /^ignoring error for (\/(?:(?!^ignoring error for ).)*?): (?:Symlink: )?symlink {2}(.*?): no such file or directory$/gms,
+  )
+  return [...errors].flatMap(([, path = '', link]) => (link === join(target, path) ? [path] : []))
 }
 
 /** Builds an error that reports the cause found in restic's output. */

@@ -1,3 +1,4 @@
+import { emptyLinksOf } from './errors.ts'
 import { REQUEST_MS, type ResticProcess } from './process.ts'
 import {
   ATTRIBUTES_TAG,
@@ -54,16 +55,32 @@ async function restoreFiles(
   const sparse = help.includes('--sparse') ? ['--sparse'] : []
   const args = ['restore', id, '--target', directory, '--verify', ...sparse]
   // Restoring without a lock needs no write access, and neither waits for backups nor delays them.
-  const first = await restic.attempt([...args, '--no-lock'])
-  if (first.code !== 0) {
-    const failure = restic.failure(first.stderr)
-    if (!/<(data|index)\/|\/(data|index)\/[0-9a-f]{2}|not found in/.test(first.stderr))
-      throw failure
-    // A concurrent prune may have moved the data. Retry with a repository lock, which blocks
-    // pruning.
+  let flags: readonly string[] = ['--no-lock']
+  let failure: Error | undefined
+  for (;;) {
+    const { code, stderr } = await restic.attempt([...args, ...flags])
+    if (code === 0) break
+    failure ??= restic.failure(stderr)
+    const next = flagsForRetry(flags, stderr, directory)
+    if (next.join() === flags.join()) throw failure
+    flags = next
     await restic.script('clearing the directory', 'find "$1" -mindepth 1 -delete', [directory])
-    if ((await restic.attempt(args)).code !== 0) throw failure
   }
   if (!isSolid && sparse.length === 0)
     await restic.script('making files sparse', DIG_HOLES, [directory])
+}
+
+/** Returns `flags` unchanged if no flag can prevent the errors in `stderr`. */
+function flagsForRetry(
+  flags: readonly string[],
+  stderr: string,
+  directory: string,
+): readonly string[] {
+  // A concurrent prune may have moved the data. A repository lock blocks pruning.
+  const needsLock = /<(data|index)\/|\/(data|index)\/[0-9a-f]{2}|not found in/.test(stderr)
+  // These errors cannot just be ignored, because restic skips --verify after any error.
+  const excluded = emptyLinksOf(stderr, directory).map(
+    path => `--exclude=${path.replace(/[\\*?[]/g, '\\$&')}`,
+  )
+  return [...new Set([...flags, ...excluded])].filter(flag => !(needsLock && flag === '--no-lock'))
 }

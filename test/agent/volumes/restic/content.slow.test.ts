@@ -10,6 +10,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   truncateSync,
   utimesSync,
   writeFileSync,
@@ -116,6 +117,25 @@ await withEachRestic(t, t => {
     await f.backup(restic, 2)
     t.equal((await restic.list())[0]?.id, snapshot, 'failed backups do not count towards retention')
     t.equal(stored(f), 2, 'the next backup removes failed backups')
+  })
+
+  t.test('restores a backup during which symbolic links were deleted', async t => {
+    const f = new Fixture(t)
+    const names = ['*', 'a: [b]\\?\nc']
+    for (const name of [...names, 'kept']) symlinkSync('file', join(f.data, name))
+    // strace makes the links disappear after restic finds them, but before it reads their targets.
+    const trace = ['strace', '-f', '-o', '/dev/null', '-e', 'inject=readlinkat:error=ENOENT']
+    const paths = names.flatMap(name => ['-P', name])
+    const commands: Commands = {
+      async run(argv, ...rest) {
+        if (!argv.includes('backup')) return hostCommands.run(argv, ...rest)
+        const result = await hostCommands.run([...trace, ...paths, ...argv], ...rest)
+        for (const name of names) rmSync(join(f.data, name))
+        return result
+      },
+    }
+    await f.backup(f.restic({ commands }))
+    t.strictSame(readdirSync(await f.restored()).sort(), ['file', 'kept'])
   })
 
   t.test('keeps the recorded backup, and never marks a damaged one', async t => {
