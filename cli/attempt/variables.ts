@@ -1,13 +1,12 @@
-import { isUnsetWarning } from '../../services/compose/file/interpolate.ts'
 import { Failure } from '../failure.ts'
 
 /**
  * Rejects a commit that uses a variable without a value or a default. No user sees the warning of
  * an automatic deploy, which would restart a service with an empty password or host name.
+ * @param why a message for each such variable
  * @throws Failure
  */
-export function requireVariables(warnings: readonly string[]): void {
-  const why = warnings.filter(isUnsetWarning).map(text => text.slice(0, text.lastIndexOf(';')))
+export function requireVariables(why: readonly string[]): void {
   if (why.length === 0) return
   const next = [
     'store its value: skein git link STACK --env NAME=VALUE',

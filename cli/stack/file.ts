@@ -5,7 +5,11 @@ import {
   type LoadedProject,
   loadProject,
 } from '../../services/compose/deploy/project.ts'
-import { type ComposeVariables, unsetWarning } from '../../services/compose/file/interpolate.ts'
+import {
+  type ComposeVariables,
+  unsetMessage,
+  unsetWarning,
+} from '../../services/compose/file/interpolate.ts'
 import { parseDotEnv } from '../../services/compose/file/dotenv.ts'
 import { composeTree, parseProject } from '../../services/compose/parse.ts'
 import { normalizeProjectName } from '../../services/compose/file/project-name.ts'
@@ -82,10 +86,10 @@ export async function composeFiles(
   }
   const fileName = files[0]?.fileName ?? ''
   const directory = fileName === '-' ? posixPath('.') : posix.dirname(fileName)
-  const { env, legacyEnv, warnings } = await variables(reader, directory, flags.envFile)
-  const shown = warnings.map(warning => decryptor.conceal(warning))
+  const { env, legacyEnv, unsetVariables } = await variables(reader, directory, flags.envFile)
+  const shown = unsetVariables.map(message => decryptor.conceal(message))
   if (context.attempt) requireVariables(shown)
-  for (const warning of shown) context.stderr.write(`Warning: ${warning}\n`)
+  for (const message of shown) context.stderr.write(`Warning: ${unsetWarning(message)}\n`)
   const profiles = flags.profile ?? (env['COMPOSE_PROFILES'] ?? '').split(',').filter(Boolean)
   const { readFileSync: readFile, findPath } = context
   const options = { fileName, env, directory, profiles, readFile, findPath, decryptor }
@@ -103,20 +107,20 @@ async function variables(
 ): Promise<{
   readonly env: ComposeVariables
   readonly legacyEnv: ComposeVariables
-  readonly warnings: readonly string[]
+  readonly unsetVariables: readonly string[]
 }> {
   const { context, decryptor } = reader
   const defaultEnvFile = posix.join(directory, '.env')
   const hasDefaultEnvFile = named === undefined && context.findPath(defaultEnvFile)?.kind === 'file'
   const loaded = new Map<string, string>()
   const texts: string[] = []
-  const warnings: string[] = []
+  const unsetVariables: string[] = []
   for (const name of hasDefaultEnvFile ? [defaultEnvFile] : (named ?? [])) {
     const text = await reader.read(name)
     texts.push(text)
     try {
       const { values, unset } = parseDotEnv(text, context.env, loaded)
-      for (const variable of unset) warnings.push(`${name}: ${unsetWarning(variable)}`)
+      for (const variable of unset) unsetVariables.push(`${name}: ${unsetMessage(variable)}`)
       for (const [key, value] of values) loaded.set(key, value)
     } catch (error) {
       throw new Failure(`${name}: ${decryptor.conceal(messageOf(error))}`)
@@ -126,7 +130,7 @@ async function variables(
   return {
     env,
     legacyEnv: texts.length > 1 ? (parseIndependently(texts, context.env) ?? env) : env,
-    warnings,
+    unsetVariables,
   }
 }
 

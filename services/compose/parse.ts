@@ -67,7 +67,8 @@ export function parseProject(
   findings.assertNoErrors()
   if (read === undefined)
     throw new StatusError('Internal', 'parsing was aborted, but no error was recorded')
-  return { stack: { ...read, warnings: findings.warnings }, tree }
+  const { warnings, unsetVariables } = findings
+  return { stack: { ...read, warnings, unsetVariables }, tree }
 }
 
 function diagnosticsFor({ decryptor }: ComposeOptions): ComposeDiagnostics {
@@ -92,7 +93,7 @@ function readStack(
   projectName: string | undefined,
   options: ComposeOptions,
   findings: ComposeDiagnostics,
-): Omit<Stack, 'warnings'> {
+): Omit<Stack, 'warnings' | 'unsetVariables'> {
   assertNotVersion1(root)
   root.only(FILE)
   const version = root.get('version')

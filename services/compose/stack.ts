@@ -157,6 +157,8 @@ export interface Stack {
    * …`.
    */
   readonly warnings: readonly string[]
+  /** A message for each variable that was replaced with an empty string, formatted likewise. */
+  readonly unsetVariables: readonly string[]
 }
 
 /** One of the files to merge. */

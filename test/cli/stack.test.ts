@@ -142,6 +142,7 @@ t.test('rejects an oversized stack and reports its size and a workaround', async
       hostPaths: [],
       pathSettings: new Map(),
       warnings: [],
+      unsetVariables: [],
     }
   }
   const options = { prune: false, dryRun: false }

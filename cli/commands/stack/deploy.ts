@@ -100,7 +100,7 @@ export async function deploy(
   requirePlanForFormat(flags)
   const files = await composeFiles(projectContext(context), paths, flags)
   const project = readProject(files, name)
-  if (context.attempt) requireVariables(project.stack.warnings)
+  if (context.attempt) requireVariables(project.stack.unsetVariables)
   for (const { source } of project.stack.hostPaths) context.attempt?.files.requireTree(source)
   const api = await context.connect()
   const notes = flags.format === undefined ? context.stdout : context.stderr

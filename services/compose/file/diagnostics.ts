@@ -1,5 +1,6 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import { COMPOSE_LIMITS, type ComposeLimit, limitExceededMessage } from '../limits.ts'
+import { unsetWarning } from './interpolate.ts'
 
 /** Maximum number of errors to show. A user is unlikely to fix more than this in one pass. */
 const SHOWN_MAX = 50
@@ -27,6 +28,7 @@ export class ComposeDiagnostics {
   /** Whether a service was skipped because none of its profiles is active. */
   hasInactiveServices = false
   readonly #warnings = new Set<string>()
+  readonly #unsetVariables = new Set<string>()
   readonly #files: string[] = []
   readonly #errorCount = new Map<string, FilePosition>()
   readonly #spent = new Map<ComposeLimit, number>()
@@ -39,6 +41,10 @@ export class ComposeDiagnostics {
 
   get warnings(): readonly string[] {
     return [...this.#warnings]
+  }
+
+  get unsetVariables(): readonly string[] {
+    return [...this.#unsetVariables]
   }
 
   get errorCount(): number {
@@ -64,6 +70,12 @@ export class ComposeDiagnostics {
 
   warn(position: FilePosition, message: string): void {
     this.#warnings.add(at(position, this.#conceal(message)))
+  }
+
+  /** Records the use of a variable that has no value, and warns about it. */
+  warnUnset(position: FilePosition, message: string): void {
+    this.#unsetVariables.add(at(position, this.#conceal(message)))
+    this.warn(position, unsetWarning(message))
   }
 
   /** Aborts the parsing of the current value. The caller must have recorded an error first. */

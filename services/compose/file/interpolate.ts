@@ -23,9 +23,9 @@ export interface Interpolation {
   readonly unset: readonly string[]
 }
 
-const UNSET = 'variable is not set; defaulting to an empty string'
-export const unsetWarning = (name: string): string => `the "${name}" ${UNSET}`
-export const isUnsetWarning = (warning: string): boolean => warning.endsWith(UNSET)
+export const unsetMessage = (name: string): string => `the "${name}" variable is not set`
+/** @param message an unsetMessage(), with the place where the variable is used */
+export const unsetWarning = (message: string): string => `${message}; defaulting to an empty string`
 
 const NAME = /[_a-zA-Z][_a-zA-Z0-9]*/y
 const DEPTH_MAX = 10

@@ -3,7 +3,7 @@ import { messageOf } from '../../../runtime/errors.ts'
 import type { ComposeLimit } from '../limits.ts'
 import { unicodeSpaceError, type ParsedYamlFile, parseYaml } from './document.ts'
 import type { ComposeDiagnostics } from './diagnostics.ts'
-import { type ComposeVariables, interpolate, unsetWarning } from './interpolate.ts'
+import { type ComposeVariables, interpolate, unsetMessage } from './interpolate.ts'
 import { plainValue, type YamlScalarValue } from './plain-value.ts'
 import { withProjectName } from './project-name.ts'
 import type { ComposeOptions, ComposeText } from '../stack.ts'
@@ -60,6 +60,7 @@ export interface ComposeSource {
   readonly findings: ComposeDiagnostics
   readonly reportError: (pos: number, message: string) => void
   readonly warn: (pos: number, message: string) => void
+  readonly warnUnset: (pos: number, message: string) => void
   /** See ComposeDiagnostics.spend(). */
   readonly spend: (pos: number, limit: ComposeLimit, amount: number) => void
   /** Formats an offset as `file:line:column`. */
@@ -105,6 +106,7 @@ export function treesOf(
     findings,
     reportError: (pos, message) => findings.reportError(position(pos), message),
     warn: (pos, message) => findings.warn(position(pos), message),
+    warnUnset: (pos, message) => findings.warnUnset(position(pos), message),
     spend: (pos, limit, amount) => findings.spend(limit, amount, () => position(pos)),
     show: pos => {
       const { fileName, line, column } = position(pos)
@@ -302,7 +304,7 @@ class TreeBuilder {
       for (const name of unset)
         if (!this.#warned.has(name)) {
           this.#warned.add(name)
-          this.#source.warn(pos, unsetWarning(name))
+          this.#source.warnUnset(pos, unsetMessage(name))
         }
       return out
     } catch (error) {

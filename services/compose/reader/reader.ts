@@ -90,6 +90,12 @@ export class ComposeReader {
     source.warn(pos, `${this.#path}: ${message}`)
   }
 
+  /** See ComposeDiagnostics.warnUnset(). */
+  warnUnset(message: string): void {
+    const { source, pos } = this.#tree.at
+    source.warnUnset(pos, `${this.#path}: ${message}`)
+  }
+
   /** Counts the work done for this value against a limit. See ComposeDiagnostics.spend(). */
   spend(limit: ComposeLimit, amount: number): void {
     const { source, pos } = this.#tree.at

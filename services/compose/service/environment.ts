@@ -1,5 +1,5 @@
 import { type DotEnv, parseDotEnv, parseRawEnv } from '../file/dotenv.ts'
-import { unsetWarning, type VariableLookup, variableOf } from '../file/interpolate.ts'
+import { unsetMessage, type VariableLookup, variableOf } from '../file/interpolate.ts'
 import { ENV_FILE } from '../keys.ts'
 import { readNamedText, resolvePath } from '../reader/path.ts'
 import type { ComposeReader } from '../reader/reader.ts'
@@ -90,6 +90,6 @@ function readFile(
   const parse = (): DotEnv => (isRaw ? parseRawEnv(text, outer) : parseDotEnv(text, outer, earlier))
   const { values, unset } = name.tried(parse, `${path}: `)
   name.spendOnFile(text, values)
-  for (const variable of unset) name.warn(`${path}: ${unsetWarning(variable)}`)
+  for (const variable of unset) name.warnUnset(`${path}: ${unsetMessage(variable)}`)
   return values
 }
