@@ -26,6 +26,7 @@ export const MAIN_SCENARIOS: readonly string[] = [
 export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/alerts/causes.test.ts',
   'test/e2e/autoscale/cycle.test.ts',
+  'test/e2e/docker/image-stores.test.ts',
   'test/e2e/examples/tomcat.test.ts',
   'test/e2e/examples/wordpress-local.test.ts',
   'test/e2e/examples/wordpress.test.ts',
@@ -36,6 +37,8 @@ export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/git/pushes.test.ts',
   'test/e2e/hosts.test.ts',
   'test/e2e/install.test.ts',
+  'test/e2e/remote.test.ts',
+  'test/e2e/replays.test.ts',
   'test/e2e/run-repeated.test.ts',
   'test/e2e/logs/ten-updates.test.ts',
 ]
