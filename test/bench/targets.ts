@@ -33,7 +33,7 @@ export const MARGIN = {
 
 const MIB = 1_048_576
 
-/** Reference values measured on the machine described in docs/reference/performance.md. */
+/** Reference values measured on the machine that recorded the baselines. */
 const RECORDED: References = {
   workSeconds: 0.85,
   idleNodeBytes: 51 * MIB,
@@ -80,7 +80,7 @@ export function rateVsPeer(ratio: number, margin: number = MARGIN.time): Target 
 /**
  * Returns a target for a measurement that has no other system to compare against. Memory is
  * compared with an idle Node process, and times and rates are compared with the reference workload.
- * @param recorded the value measured on the machine described in docs/reference/performance.md
+ * @param recorded the value measured on the machine that recorded the baselines
  */
 export function vsReference(recorded: number, unit: Row['unit'], margin?: number): Target {
   const base = unit in BYTES ? 'idle Node' : 'reference work'
