@@ -1,6 +1,6 @@
 import type { StandaloneContainer, Task } from '../../proto/index.ts'
 import { ownerOf } from '../state/owner.ts'
-import type { ReadTx } from '../state/store/types.ts'
+import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import { declaredAccess, joinedAccess } from './admission.ts'
 import { hostVolumes } from './references.ts'
 
@@ -22,9 +22,11 @@ export function containerAccessOf(
   if (!given) return { stack: '', hostAccess: [] }
   // Prefer the stored object, because API responses omit some fields that grant host access.
   const object = tx.get(kind, given.id) ?? given
+  return { stack: ownerOf(tx, kind, object), hostAccess: hostAccessOf(tx, kind, object) }
+}
+
+/** Describes the host access that a workload has through its spec, volumes and namespaces. */
+export function hostAccessOf(tx: ReadTx, kind: Kind, object: StoreObject): readonly string[] {
   const { hostAccess, references } = declaredAccess(kind, object)
-  return {
-    stack: ownerOf(tx, kind, object),
-    hostAccess: [...hostAccess, ...hostVolumes(tx, references), ...joinedAccess(tx, kind, object)],
-  }
+  return [...hostAccess, ...hostVolumes(tx, references), ...joinedAccess(tx, kind, object)]
 }

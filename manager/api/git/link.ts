@@ -12,16 +12,19 @@ import type { Caller } from '../../../proto/service.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
+import { namesText } from '../../../services/format/counted.ts'
 import { gitSecretsIn, mergeGitSecrets, NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { normalizeGitSpec } from '../../../services/git/spec.ts'
 import { parseGitUrl } from '../../../services/git/url.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
+import { hostAccessOf } from '../../access/container-access.ts'
 import { newSecret } from '../../access/credentials.ts'
 import { requireLinkAccess, requireUnmountedSource } from '../../access/git-links.ts'
-import { userOf } from '../../access/principal.ts'
+import { permissionsOf, userOf } from '../../access/principal.ts'
 import { withoutPreparation } from '../../git/attempt.ts'
 import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { servicesOf } from '../../workloads/stack/history.ts'
 import type { ControlDeps } from '../deps.ts'
 import { checkSequence, failedPrecondition } from '../sequence.ts'
 import { type SshSetup, setUpSsh } from './ssh.ts'
@@ -145,6 +148,10 @@ async function sshOf(
 
 function warningsOf(tx: ReadTx, { stored, spec, secrets, isMoved }: LinkDraft): readonly string[] {
   const name = specName(spec)
+  // Unchanged services need no permission, so the first deploy would not reveal this.
+  const denied = permissionsOf(tx, spec.roles).allows('host', name)
+    ? []
+    : servicesOf(tx, name).filter(service => hostAccessOf(tx, 'service', service).length > 0)
   return [
     isMoved &&
       !!stored?.secrets?.token &&
@@ -153,5 +160,7 @@ function warningsOf(tx: ReadTx, { stored, spec, secrets, isMoved }: LinkDraft): 
     !stored &&
       tx.byName('stack', name).length > 0 &&
       `stack ${name} already exists; services that the repository lacks will be removed, and variables that are not in it must be given with --env-file`,
+    denied.length > 0 &&
+      `commits that change ${namesText(denied.map(nameOf))} will be rejected, because host access requires the "host" permission; give the link a role that has it (--role)`,
   ].filter(text => text !== false)
 }

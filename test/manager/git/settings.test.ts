@@ -43,6 +43,18 @@ t.test('another URL or API URL discards the token', async t => {
   }
 })
 
+t.test('linking warns about services that the roles cannot change', async t => {
+  const s = await start(t)
+  const privileged = aSpec('shop_vpn', { task: { container: { image: 'v1', privileged: true } } })
+  await s.link({ roles: ['admin'] })
+  await s.push('c1', [web('v1')])
+  t.strictSame((await s.link()).warnings, [])
+  await s.link({ roles: ['admin'] })
+  await s.push('c2', [web('v1'), privileged])
+  t.strictSame((await s.link({ roles: ['admin'] })).warnings, [])
+  t.match((await s.link()).warnings, [/commits that change shop_vpn will be rejected.*"host"/])
+})
+
 t.test('an SSH link gets a key, and pins the keys of each server once', async t => {
   const s = await start(t)
   const { generatedKey, ...created } = await s.link({ url: SSH_URL })
