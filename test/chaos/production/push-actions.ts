@@ -7,7 +7,7 @@ import type { Episode } from './oracle/episode.ts'
 import { expectedOutcome, type LinkRow, type Push } from './oracle/pushes.ts'
 import type { App, Part } from './plan.ts'
 import type { Site } from './site.ts'
-import { type Team, WAIT } from './team.ts'
+import { needsHost, type Team, WAIT } from './team.ts'
 
 /** How long a commit may take, counted from the end of any fault. */
 const OUTCOME_TIMEOUT_MS = 180_000
@@ -79,16 +79,24 @@ async function pushVersion(context: StepContext, apps: readonly App[]): Promise<
   return isExpected
 }
 
-/** Waits for the end of a commit's attempt, and resumes a link that an earlier step has paused. */
+/**
+ * Waits for the end of a commit's attempt. Resumes a link that an earlier step has paused, and has
+ * an administrator change the link's role if the commit changes a service with host paths.
+ */
 async function outcomeOf(
   { site, team, episode }: StepContext,
-  { commit, atMs }: Push,
+  { app, commit, atMs }: Push,
   wasPaused: boolean,
 ): Promise<string | undefined> {
   let outcome: string | undefined
   const isOver = async (): Promise<boolean> => {
     const row = await rowOf(site, team)
     if (wasPaused && row?.Outcome === 'paused') await team.skein(`git resume ${team.stack}`)
+    if (row?.Attempted === commit && needsHost(row.Message) && !episode.denied.has(app.id)) {
+      episode.denied.add(app.id)
+      await site.attempt(site.manager, `skein git link ${team.stack} --role admin ${WAIT}`)
+      return false
+    }
     if (row?.Attempted === commit && FINAL.includes(row.Outcome)) outcome = row.Outcome
     const endMs = Math.max(atMs, episode.fault?.toMs ?? 0) + OUTCOME_TIMEOUT_MS
     return outcome !== undefined || Date.now() > endMs

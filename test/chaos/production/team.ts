@@ -183,12 +183,13 @@ export class Team {
     const as = (role: string): Promise<RunResult> =>
       this.#site.attempt(laptop, command(`https://${manager.address}:2443`, `$(<~/${role}.token)`))
     const result = await as(this.stack)
-    const needsHost = /permission denied.*\\?"host\\?"/.test(result.stderr + result.stdout)
-    if (result.code === 0 || !needsHost) return result
+    if (result.code === 0 || !needsHost(result.stderr + result.stdout)) return result
     this.#hasNeededHost = true
     return as('admin')
   }
 }
+
+export const needsHost = (error: string): boolean => /permission denied.*\\?"host\\?"/.test(error)
 
 const versionOf = (app: App): string =>
   [app.code, app.environment, hasProjectFiles(app) && app.settings].join()

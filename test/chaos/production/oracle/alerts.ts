@@ -88,6 +88,8 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
     return apps.some(app => isOnOneNode(app, alert.atMs, containers))
   if (alert.name === BATCH) return step?.do === 'evict'
   if (alert.code === 'rolled-back' && apps.some(({ id }) => episode.crashed.has(id))) return true
+  if (alert.code === 'git-deploy-failed' && apps.some(({ id }) => episode.denied.has(id)))
+    return true
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
   if (!apps.some(({ id }) => id === step?.app)) return false
   return step?.do === 'ship-bad-version' || (step?.do === 'roll-back' && alert.state === 'changed')

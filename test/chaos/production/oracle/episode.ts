@@ -54,6 +54,8 @@ export class Episode {
   readonly moved = new Set<string>()
   /** The user pushed a commit that makes these applications crash. */
   readonly crashed = new Set<string>()
+  /** The user pushed a commit for these applications that the link's role does not permit. */
+  readonly denied = new Set<string>()
   /** A deploy changed these applications, but the history shows no new revision. */
   readonly unrecorded = new Set<string>()
   /** The oracle has seen new containers of these applications. */

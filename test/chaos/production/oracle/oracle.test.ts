@@ -199,6 +199,8 @@ t.test('every alert has a cause', async t => {
   push.crashed.add('db')
   t.equal(unexplained(alert(140, ROLLBACK), push), 0)
   t.equal(unexplained(alert(140, { ...ROLLBACK, code: 'git-deploy-failed' }), push), 1)
+  push.denied.add('db')
+  t.equal(unexplained(alert(140, { ...ROLLBACK, code: 'git-deploy-failed' }), push), 0)
 })
 
 t.test('the outcome of a push is reported truly', async t => {
