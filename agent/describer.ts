@@ -7,6 +7,7 @@ import { type NodeDescription, v1 } from '../proto/index.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop, type LoopContext } from '../runtime/loop.ts'
+import type { HostDescription } from '../services/model/host-description.ts'
 import type { NodeProxy } from './proxy/types.ts'
 import type { Executor } from './executor/types.ts'
 
@@ -17,28 +18,6 @@ const DESCRIBE_MS = 20_000
  * engine hangs.
  */
 const FIRST_MS = 5_000
-
-/** The parts of the node's description that do not come from the engine. */
-export type HostDescription = Pick<
-  NodeDescription,
-  | 'hostname'
-  | 'skeinVersion'
-  | 'skeinBuild'
-  | 'dataPathAddress'
-  | 'metricsAddress'
-  | 'wireguardPublicKey'
-  | 'underlayMtu'
-  | 'hostRoutes'
-  | 'policyRoutes'
-  | 'ipv6'
-  | 'apiAddress'
-  | 'certificateIssuer'
-  | 'trustedRoots'
-  | 'logFormat'
-  | 'diskPressure'
-  | 'listeners'
-  | 'sshPorts'
->
 
 /** The parts of the node's description that the agent itself determines. */
 type AgentDescription = Pick<

@@ -8,6 +8,7 @@ import {
   type NodeDescription,
 } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { hostDescriptionOf } from '../../../services/model/host-description.ts'
 import { nodeHostName } from '../../../services/model/hostname.ts'
 import { connectedState } from '../../../services/model/node.ts'
 import { rootsOf } from '../ca/rotation.ts'
@@ -75,7 +76,7 @@ export function register(
   registrations: SharedWrites,
   clock: Clock,
   session: DispatcherSession,
-  description: NodeDescription,
+  reported: NodeDescription,
 ): Promise<Node> {
   return registrations.add(session.nodeId, tx => {
     const node = tx.get('node', session.nodeId)
@@ -84,11 +85,12 @@ export function register(
         'NotFound',
         `node ${session.nodeId} is not in the cluster; if it was removed, it must join the cluster again`,
       )
+    const description = withHostFacts(withEngineFacts(reported, node.description), node.description)
     const { state } = connectedState(description)
     const isSame = node.status?.state === state
     const registered = withMessage(tx, {
       ...node,
-      description: withEngineFacts(description, node.description),
+      description,
       status: {
         ...remarksOf(node.status, { relayedBy: session.relayedBy }),
         state,
@@ -117,6 +119,17 @@ function withEngineFacts(
   if (description.engine || description.resources || !stored) return description
   const { engine, platform, resources, emulation } = stored
   return { ...description, engine, platform, resources, emulation }
+}
+
+/**
+ * On a busy host, an agent can connect before it has read the host information. Without the stored
+ * name, address and key, constrained tasks would be evicted and the others would be unreachable.
+ */
+function withHostFacts(
+  description: NodeDescription,
+  stored: NodeDescription | null,
+): NodeDescription {
+  return { ...description, ...(hostDescriptionOf(description) ?? hostDescriptionOf(stored)) }
 }
 
 /**

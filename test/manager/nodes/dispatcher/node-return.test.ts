@@ -53,6 +53,25 @@ t.test('a node whose engine has not responded yet keeps its stored engine inform
   t.equal(stored()?.resources?.memoryBytes, 7)
 })
 
+t.test('a node that has not read its host yet keeps its name, address and key', async t => {
+  const { w, connect } = await setUp(t)
+  const ofHost = {
+    hostname: 'db1',
+    skeinVersion: '0.4.0',
+    dataPathAddress: '10.1.1.1',
+    wireguardPublicKey: 'key',
+  }
+  const stored = () => w.store.view(tx => tx.get('node', 'n1')?.description)
+  await connect('10.1.1.1:99', { ...ofHost, engine: { version: '27' }, leaseReleased: true })
+  await connect('10.1.1.1:99', {})
+  t.match(stored(), { ...ofHost, engine: { version: '27' } })
+  t.notOk(stored()?.leaseReleased)
+  await connect('10.1.1.1:99', { hostname: 'of-engine', engine: { version: '28' } })
+  t.match(stored(), { ...ofHost, engine: { version: '28' } })
+  await connect('10.1.1.1:99', { ...ofHost, hostname: 'renamed' })
+  t.equal(stored()?.hostname, 'renamed')
+})
+
 t.test('a new session closes followed logs; a new address closes all streams', async t => {
   const { w, connect, open } = await setUp(t)
   await connect('10.1.1.1:99')
