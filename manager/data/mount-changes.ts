@@ -1,5 +1,12 @@
 // Warns about changes to a service that separate its tasks from existing data.
-import { type Mount, MountType, type Service, type ServiceSpec, v1 } from '../../proto/index.ts'
+import {
+  type Mount,
+  MountType,
+  type Node,
+  type Service,
+  type ServiceSpec,
+  v1,
+} from '../../proto/index.ts'
 import { volumeOfMount } from '../../services/model/bound-volume.ts'
 import {
   isSystemPath,
@@ -10,6 +17,7 @@ import {
 import { hasExplicitMount, hasKeptVolumes } from '../../services/model/kept-volumes.ts'
 import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
 import { desiredReplicas } from '../../services/model/service.ts'
+import { satisfies } from '../../services/model/task-constraints.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { volumeOfBind } from './volumes/directories/mounts.ts'
 import { homeOf } from './volumes/home.ts'
@@ -42,12 +50,20 @@ export function dataMounts(spec: ServiceSpec | null): readonly DataMount[] {
 export function mountChangeWarnings(tx: ReadTx, before: Service): readonly string[] {
   const after = tx.get('service', before.id)
   if (!after || after.spec === before.spec) return []
-  return [...abandonedData(tx, before, after), ...emptyReplicas(tx, before, after)]
+  return [
+    ...abandonedData(tx, before, after),
+    ...emptyCopies(tx, before, after),
+    ...emptyKeptVolumes(before, after),
+  ]
 }
 
-/** Describes the data that the service had before a change, and that nothing mounts afterwards. */
+/** Describes the data that the service had before a change, and no longer finds in its place. */
 export function abandonedData(tx: ReadTx, before: Service, after: Service): readonly string[] {
-  return [...dataLeftBehind(tx, before), ...coveredVolumes(tx, before, after)]
+  return [
+    ...dataLeftBehind(tx, before),
+    ...movedMounts(tx, before, after),
+    ...coveredVolumes(tx, before, after),
+  ]
 }
 
 /**
@@ -66,9 +82,27 @@ function dataLeftBehind(tx: ReadTx, { id, spec }: Service): readonly string[] {
       )
     const nodes = holdersOf(tx, mount)
     if (nodes.length === 0 || tx.list('service').some(mountsIt)) return []
-    const what = mount.type === MountType.VOLUME ? `volume ${location}` : location
-    return leftBehind(tx, what, mount.target, nodes)
+    return leftBehind(tx, dataName({ mount, location }), mount.target, nodes)
   })
+}
+
+/** Describes the data that the service used to write, and now mounts only at other targets. */
+function movedMounts(tx: ReadTx, before: Service, after: Service): readonly string[] {
+  const own = dataMounts(after.spec)
+  return dataMounts(before.spec).flatMap(data => {
+    const { mount, location } = data
+    const from = normalPath(mount.target)
+    const to = own.flatMap(each =>
+      each.location === location ? normalPath(each.mount.target) : [],
+    )
+    if (mount.readOnly || isVolatile(location) || to.length === 0 || to.includes(from)) return []
+    if (holdersOf(tx, mount).length === 0) return []
+    return `${dataName(data)} is mounted at ${to.join(', ')} instead of ${from}, so a program that still uses ${from} starts without its data`
+  })
+}
+
+function dataName({ mount, location }: DataMount): string {
+  return mount.type === MountType.VOLUME ? `volume ${location}` : location
 }
 
 function holdersOf(tx: ReadTx, mount: Mount): readonly string[] {
@@ -104,14 +138,25 @@ function leftBehind(tx: ReadTx, what: string, target: string, nodeIds: readonly 
   return `${what} is no longer mounted at ${target}; its data is left behind on ${nodes.join(', ')} and is not copied`
 }
 
-function emptyReplicas(tx: ReadTx, before: Service, after: Service): readonly string[] {
+/** Returns the new number of replicas if it has grown, and otherwise 0. */
+function grownReplicas(before: Service, after: Service): number {
   const [had = 0, slots = 0] = [before, after].map(({ spec, scaling }) =>
     spec ? desiredReplicas(spec, scaling) : 0,
   )
-  if (slots <= had) return []
-  const warnings = [...new Set(serviceVolumes(after.spec))].flatMap(name => {
+  return slots > had ? slots : 0
+}
+
+/** Describes the named volumes of which an added replica may get an empty copy. */
+export function emptyCopies(tx: ReadTx, before: Service, after: Service): readonly string[] {
+  const slots = grownReplicas(before, after)
+  if (slots === 0) return []
+  const constraints = after.spec?.task?.placement?.constraints ?? []
+  return [...new Set(serviceVolumes(after.spec))].flatMap(name => {
     const [volume] = tx.byName('volume', name)
     if (!volume?.copies.length) return []
+    const isEmptyOn = (node: Node): boolean =>
+      satisfies(constraints, node) && !volume.copies.some(({ nodeId }) => nodeId === node.id)
+    if (!tx.list('node').some(isEmptyOn)) return []
     const isAlone = tx
       .list('service')
       .every(other => other.id === after.id || !serviceVolumes(other.spec).includes(name))
@@ -125,7 +170,11 @@ function emptyReplicas(tx: ReadTx, before: Service, after: Service): readonly st
     const nodes = [...new Set(volume.copies.map(({ nodeId }) => nodeNameOf(tx, nodeId)))].toSorted()
     return `volume ${name} has data on ${nodes.join(', ')}, so new replicas on other nodes start with an empty copy; to share one copy, add a constraint that selects its node`
   })
-  if (hasKeptVolumes(after) && !after.keptVolumes?.slots.some(({ slot }) => slot === slots))
-    warnings.push('each new replica starts with its own, empty anonymous volumes')
-  return warnings
+}
+
+function emptyKeptVolumes(before: Service, after: Service): readonly string[] {
+  const slots = grownReplicas(before, after)
+  if (slots === 0 || !hasKeptVolumes(after)) return []
+  if (after.keptVolumes?.slots.some(({ slot }) => slot === slots)) return []
+  return ['each new replica starts with its own, empty anonymous volumes']
 }

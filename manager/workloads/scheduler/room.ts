@@ -1,4 +1,4 @@
-import type { Task } from '../../../proto/index.ts'
+import type { Task, TaskSpec } from '../../../proto/index.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { ClusterView } from './cluster-view.ts'
@@ -24,6 +24,20 @@ export function capacityOutlook(
   if (fitsNow()) return 'soon'
   for (const { id } of predecessors) view.removeTask(id)
   return fitsNow() ? 'instead' : 'none'
+}
+
+/** Returns the first of the running tasks for which no node could run a task with this placement. */
+export function firstUnplaceable(
+  tasks: readonly Task[],
+  placement: TaskSpec['placement'],
+  state: ReadTx,
+): Task | undefined {
+  if (tasks.length === 0) return undefined
+  const view = ClusterView.of(state)
+  return tasks.find(task => {
+    view.removeTask(task.id)
+    return !fitsIn(view, { ...task, nodeId: '', spec: task.spec && { ...task.spec, placement } })
+  })
 }
 
 /**

@@ -1,13 +1,16 @@
 // Changes that only cause a warning in a manual deploy. The deploy of a commit is automatic, so it
 // rejects them until a user confirms.
-import type { Node, Service } from '../../../proto/index.ts'
+import { type Node, type Service, TaskState } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { namesText } from '../../../services/format/counted.ts'
+import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import { isDesired, observedState, taskName } from '../../../services/model/task.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
 import { isLargeEnough } from '../../../services/resource/demand.ts'
 import { leftVolumesText } from '../../data/left-volumes.ts'
-import { abandonedData } from '../../data/mount-changes.ts'
+import { abandonedData, emptyCopies } from '../../data/mount-changes.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { firstUnplaceable } from '../scheduler/room.ts'
 import { isServer } from './data-checks.ts'
 import { servicesOf } from './history.ts'
 
@@ -18,18 +21,26 @@ import { servicesOf } from './history.ts'
  */
 export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Service[]): void {
   const known = new Set(earlier.map(({ id }) => id))
-  const added = servicesOf(tx, stack).filter(each => !known.has(each.id) && isServer(each))
+  const all = servicesOf(tx, stack)
+  const added = all.filter(each => !known.has(each.id) && isServer(each))
   const risks = earlier.flatMap(old => {
     const current = tx.get('service', old.id)
-    const texts = current ? changeRisks(tx, old, current) : removalRisks(tx, old, added)
+    const texts = current
+      ? [
+          ...abandonedData(tx, old, current),
+          ...emptyCopies(tx, old, current),
+          ...placementRisks(tx, old, current),
+          ...routeRisks(old, current, all),
+        ]
+      : removalRisks(tx, old, added)
     return texts.map(text => `service ${nameOf(old)}: ${text}`)
   })
   if (risks.length === 0) return
   const advice = `if you intend this, run: skein git sync ${stack} --force`
-  throw new StatusError('FailedPrecondition', [...risks, advice].join('\n'))
+  throw new StatusError('FailedPrecondition', `${risks.join('\n')}; ${advice}`)
 }
 
-function changeRisks(tx: ReadTx, old: Service, current: Service): readonly string[] {
+function placementRisks(tx: ReadTx, old: Service, current: Service): readonly string[] {
   const nodes = tx.list('node')
   const hasNode = ({ spec }: Service): boolean => {
     const task = spec?.task ?? null
@@ -37,10 +48,30 @@ function changeRisks(tx: ReadTx, old: Service, current: Service): readonly strin
       satisfies(task?.placement?.constraints ?? [], node) && isLargeEnough(node, task)
     return nodes.some(suits)
   }
-  const risks = [...abandonedData(tx, old, current)]
   if (hasNode(old) && !hasNode(current))
-    risks.push('no node satisfies its new placement constraints and reservations')
-  return risks
+    return ['no node satisfies its new placement constraints and reservations']
+  const placement = current.spec?.task?.placement ?? null
+  const displaced = tx.tasksOfService(old.id).filter(task => {
+    const node = tx.get('node', task.nodeId)
+    const isRunning = isDesired(task) && observedState(task) === TaskState.RUNNING
+    return isRunning && task.slot > 0 && node && !satisfies(placement?.constraints ?? [], node)
+  })
+  const task = firstUnplaceable(displaced, placement, tx)
+  if (!task) return []
+  return [
+    `its new constraints exclude node ${nodeNameOf(tx, task.nodeId)}, and no other node can run ${taskName(task)}; if its data is there, move it first (skein volume move VOLUME --to NODE)`,
+  ]
+}
+
+/** A misspelled or misplaced `x-skein` key is a valid extension, and removes all routes. */
+function routeRisks(old: Service, current: Service, all: readonly Service[]): readonly string[] {
+  const hostsOf = ({ spec }: Service): readonly string[] =>
+    spec?.routes.map(({ host }) => host) ?? []
+  if (hostsOf(old).length === 0 || hostsOf(current).length > 0) return []
+  const served = new Set(all.flatMap(hostsOf))
+  const lost = [...new Set(hostsOf(old))].filter(host => !served.has(host))
+  if (lost.length === 0) return []
+  return [`it has no routes left, so the stack stops serving ${namesText(lost)}`]
 }
 
 function removalRisks(tx: ReadTx, old: Service, added: readonly Service[]): readonly string[] {

@@ -35,8 +35,8 @@ interface Commit {
   readonly digest: string
 }
 
-export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}) {
-  const cluster = await aCluster(t, ['n1'])
+export async function aLinkedStack(t: Test, more: Partial<ControlDeps> = {}, nodes = ['n1']) {
+  const cluster = await aCluster(t, nodes)
   const { w } = cluster
   for (const agent of w.agents.values()) {
     const usual = agent.outcome
