@@ -86,3 +86,15 @@ export function withOutcome(
   if (state !== GitState.GIT_SUCCEEDED) return next
   return { ...next, deployedCommit: attempt.commit, deployedRevision: attempt.revision }
 }
+
+/** A deploy counts as rolled back when its rollback starts. Corrects that if the rollback fails. */
+export function withRollback(
+  link: GitLink,
+  outcome: DeployOutcome | undefined,
+  rollback: DeployOutcome | undefined,
+  nowMs: number,
+): GitLink {
+  if (!outcome || rollback?.state !== DeployState.DEPLOY_FAILED) return link
+  const message = `failed, and the rollback to revision ${outcome.restoredRevision} ${outcomeLines(rollback).join('\n')}`
+  return withAttempt(link, { state: GitState.GIT_FAILED, message }, nowMs)
+}

@@ -1,6 +1,13 @@
 // Runs at most one attempt for each link, follows its rollout, and removes unused tokens.
-import { type DeployOutcome, type GitLink, GitState, type Revision } from '../../proto/index.ts'
+import {
+  type DeployOutcome,
+  DeployState,
+  type GitLink,
+  GitState,
+  type Revision,
+} from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
+import { isUndecided } from '../../services/model/deploy-outcome.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { type LeaderOperation, type OperationPlan, OperationRunner } from '../loops/operations.ts'
 import type { LoopWriter } from '../loops/writer.ts'
@@ -8,7 +15,7 @@ import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { repeatedOutcome } from '../workloads/stack/outcome-state.ts'
 import { hasFailedRollout } from './attempt.ts'
-import { isDeployDue, withOutcome } from './decide.ts'
+import { isDeployDue, withOutcome, withRollback } from './decide.ts'
 import { failureLines } from './failures.ts'
 import { OutputTail } from './output.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
@@ -22,18 +29,25 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
   /** The key of each link's latest operation, by link ID and spec version. */
   let keys = new Map<string, string>()
   let hasWork = false
+  const runs = new Set<AttemptRun>()
 
   const operationOf = (link: GitLink): LeaderOperation<void> => ({
     key: `${link.id}/${link.generation}/${link.head}`,
     subject: { kind: 'link', id: link.id },
-    run: context => new AttemptRun(deps, context, link).run(),
+    run: context => {
+      const run = new AttemptRun(deps, context, link)
+      runs.add(run)
+      return run.run().finally(() => runs.delete(run))
+    },
     retryInMs: () => Math.min(link.spec?.everyMs ?? Infinity, FETCH_RETRY_MAX_MS),
   })
 
   const tidy = async (writer: LoopWriter): Promise<void> => {
-    for (const { id, attempt } of store.view(tx => tx.list('link')))
-      if (attempt?.state === GitState.GIT_ROLLING_OUT)
-        await writer.one({ kind: 'link', id }, tx => followRollout(tx, id, clock.now()))
+    for (const link of store.view(followedLinks)) {
+      const { id } = link
+      const isRunning = [...runs].some(run => run.isOwn(link))
+      await writer.one({ kind: 'link', id }, tx => followRollout(tx, id, isRunning, clock.now()))
+    }
     for (const { id } of store.view(unusedTokens))
       await writer.one({ kind: 'credential', id }, tx => {
         if (unusedTokens(tx).some(each => each.id === id)) tx.delete('credential', id)
@@ -54,7 +68,7 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
       if (operation) keys.set(settings, operation.key)
       return operation ?? []
     })
-    hasWork = links.some(({ attempt }) => attempt?.state === GitState.GIT_ROLLING_OUT)
+    hasWork = store.view(followedLinks).length > 0
     return { operations, dueMs: hasWork ? clock.now() + RECHECK_MS : undefined }
   }
 
@@ -67,15 +81,38 @@ export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
   return runner
 }
 
-function revisionOf(tx: ReadTx, link: GitLink): Revision | undefined {
-  const [stack] = tx.byName('stack', nameOf(link))
-  return stack && tx.get('revision', revisionId(stack.id, link.attempt?.revision ?? 0))
+/** Returns the links whose rollout or rollback has yet to be recorded in their attempt. */
+function followedLinks(tx: ReadTx): readonly GitLink[] {
+  return tx.list('link').filter(link => {
+    const rollback = rollbackOf(tx, link)
+    if (rollback) return isUndecided(rollback) || rollback.state === DeployState.DEPLOY_FAILED
+    return link.attempt?.state === GitState.GIT_ROLLING_OUT
+  })
 }
 
-function followRollout(tx: Tx, id: string, nowMs: number): void {
+/** An automatic rollback is the revision after the one that failed. */
+function rollbackOf(tx: ReadTx, link: GitLink): DeployOutcome | undefined {
+  if (link.attempt?.state !== GitState.GIT_ROLLED_BACK) return undefined
+  return revisionOf(tx, link, link.attempt.revision + 1)?.outcome ?? undefined
+}
+
+function revisionOf(
+  tx: ReadTx,
+  link: GitLink,
+  number = link.attempt?.revision ?? 0,
+): Revision | undefined {
+  const [stack] = tx.byName('stack', nameOf(link))
+  return stack && tx.get('revision', revisionId(stack.id, number))
+}
+
+/** @param isRunning whether the attempt's deploy command is still running */
+function followRollout(tx: Tx, id: string, isRunning: boolean, nowMs: number): void {
   const link = tx.get('link', id)
   if (!link) return
-  const next = withOutcome(link, outcomeOf(tx, link, nowMs), nowMs)
+  const outcome = outcomeOf(tx, link, nowMs)
+  // The command still needs its token, and has not stored the end of its output.
+  if (isRunning && outcome?.state === DeployState.DEPLOY_SUCCEEDED) return
+  const next = withRollback(withOutcome(link, outcome, nowMs), outcome, rollbackOf(tx, link), nowMs)
   if (!equal(next, link)) tx.update('link', withFailureLines(tx, next))
 }
 

@@ -171,24 +171,25 @@ export class AttemptRun {
     this.#output.add(line)
     this.#context.progress(tx => {
       const link = tx.get('link', this.#link.id)
-      if (this.#isOwn(link)) tx.update('link', withAttempt(link, this.#output.fields, 0))
+      if (this.isOwn(link)) tx.update('link', withAttempt(link, this.#output.fields, 0))
     })
   }
 
-  #isOwn(link: GitLink | undefined): link is GitLink {
+  /** Whether the link's latest attempt is this one. */
+  isOwn(link: GitLink | undefined): link is GitLink {
     return this.#credential.id !== '' && link?.attempt?.credentialId === this.#credential.id
   }
 
   /** Returns the link, as long as its latest attempt is this one. */
   #current(): GitLink | undefined {
     const link = this.#deps.store.view(tx => tx.get('link', this.#link.id) ?? null) ?? undefined
-    return this.#isOwn(link) ? link : undefined
+    return this.isOwn(link) ? link : undefined
   }
 
   #change(change: (attempt: GitAttempt | null) => Partial<GitAttempt>): Promise<void> {
     const nowMs = this.#deps.clock.now()
     return this.#write(link =>
-      this.#isOwn(link) ? withAttempt(link, change(link.attempt), nowMs) : link,
+      this.isOwn(link) ? withAttempt(link, change(link.attempt), nowMs) : link,
     )
   }
 

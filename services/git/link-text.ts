@@ -57,7 +57,8 @@ export function attemptResult({ state, revision, message }: GitAttempt): string 
 }
 
 /** Lists the reasons why the stack may not be running the newest commit, and other failures. */
-export function linkFindings({ link, changed }: GitLinkStatus): readonly string[] {
+export function linkFindings(status: GitLinkStatus): readonly string[] {
+  const { link, changed } = status
   if (!link) return []
   const { paused, checkError, attempt, head, skippedCommit, reportError } = link
   return [
@@ -65,9 +66,20 @@ export function linkFindings({ link, changed }: GitLinkStatus): readonly string[
     checkError && `cannot read the repository: ${checkError}`,
     attempt?.message && `commit ${shortCommit(attempt.commit)} ${attemptResult(attempt)}`,
     head === skippedCommit && head && `commit ${shortCommit(head)} changes no watched path`,
+    !paused && syncAdvice(status),
     changed.length > 0 && `changed by hand until the next deploy: ${namesText(changed)}`,
     reportError && `the commit status was not accepted: ${reportError}`,
   ].filter((text): text is string => Boolean(text))
+}
+
+function syncAdvice(status: GitLinkStatus): string {
+  const { attempt, head = '' } = status.link ?? {}
+  const sync = `run: skein git sync ${linkedStack(status)}`
+  if (attempt?.state === GitState.GIT_ROLLING_OUT && head !== '' && head !== attempt.commit)
+    return `commit ${shortCommit(head)} is waiting for the previous rollout; to deploy it now, ${sync}`
+  if (attempt?.state === GitState.GIT_SUCCEEDED && ![attempt.commit, ''].includes(status.commit))
+    return `rolled back to commit ${shortCommit(status.commit)}; to deploy the newest commit again, ${sync}`
+  return ''
 }
 
 /**

@@ -10,9 +10,11 @@ import {
   type ServiceSpec,
   type StreamFrame,
   type StreamRequest,
+  TaskState,
   v1,
 } from '../../../proto/index.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
+import { linkFindings } from '../../../services/git/link-text.ts'
 import { STACK_LABEL } from '../../../services/model/compose-project.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
@@ -58,6 +60,36 @@ t.test('a bad commit is rolled back once, and a revert makes the link healthy', 
   await s.push('c3', [web('v1')])
   t.same([await s.attempt(), (await s.status()).commit], ['3 c3 GIT_SUCCEEDED', 'c3'])
   t.same(await s.problems(), [])
+})
+
+t.test('a rollback that fails is not reported as rolled back', async t => {
+  const s = await deployed(t)
+  for (const agent of s.w.agents.values()) agent.outcome = () => TaskState.FAILED
+  await s.push('c2', [web('v2')], 180 * SECOND)
+  t.same([await s.attempt(), await s.problems()], ['2 c2 GIT_FAILED', ['git-deploy-failed']])
+  t.match((await s.status()).link?.attempt?.message, /rollback to revision 1 failed: shop_web/)
+})
+
+t.test('an attempt that changes nothing keeps its token until its command has ended', async t => {
+  const s = await deployed(t)
+  s.server.hasStalled = true
+  await s.push('c2', [web('v1')], 2 * SECOND)
+  t.same([await s.attempt(), s.tokens()], ['2 c2 GIT_ROLLING_OUT', 2])
+  await s.changeLeader()
+  await s.run(2 * SECOND)
+  t.same([await s.attempt(), s.tokens()], ['2 c2 GIT_SUCCEEDED', 1])
+})
+
+t.test('the link says why its newest commit is not running', async t => {
+  const s = await deployed(t)
+  for (const id of ['c2', 'c3']) await s.push(id, [web(id)], 2 * SECOND)
+  t.match(linkFindings(await s.status()), [/c3 is waiting for the previous rollout.*git sync shop/])
+  await s.run(40 * SECOND)
+  t.strictSame(linkFindings(await s.status()), [])
+  await s.control.rollBackStack({ name: 'shop', revision: 1, dryRun: false, message: '' }, caller)
+  await s.control.resumeGit(SHOP, caller)
+  await s.run(20 * SECOND)
+  t.match(linkFindings(await s.status()), [/rolled back to commit c1.*git sync shop/])
 })
 
 t.test('a commit that changes nothing does not hide a failed stack', async t => {
