@@ -4,13 +4,14 @@ import type { LoadedProject } from '../../services/compose/deploy/project.ts'
 import { projectDirectory } from '../../services/compose/reader/path.ts'
 import { pinnedImage, withStoredAuth } from '../commands/image.ts'
 import { projectContext } from '../attempt/context.ts'
+import { requireMountedPaths } from '../attempt/missing-paths.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { type BuildFlags, planBuilds, runBuilds } from './builds.ts'
 import { packBundle } from './bundle/pack.ts'
 import { uploadBundle } from './bundle/upload.ts'
 import { compareSeed } from './seed/compare.ts'
-import { seedWarnings, withSeeded } from './seed/report.ts'
+import { directoryWarnings, seedWarnings, withSeeded } from './seed/report.ts'
 import { seedVolumes } from './seed/seed-volumes.ts'
 import { seedsOf, syncedPaths } from './seed/seeds.ts'
 
@@ -38,6 +39,8 @@ export function localProject(
       return seed === undefined || (await compareSeed(context, api, seed)) === 'changed'
     },
     async planWork(located) {
+      if (context.attempt)
+        await requireMountedPaths(context, located, context.attempt.files.root, directory)
       const seeds = seedsOf(located, directory, syncedPaths(located, directory, flags.sync))
       for (const { source } of seeds) context.attempt?.files.require(source)
       const builds = await planBuilds(projectContext(context), api, located.stack, flags)
@@ -52,8 +55,17 @@ export function localProject(
         withDigest: spec => pinnedImage(context, spec),
         upload: bundle => uploadBundle(context, api, located.stack.name, bundle),
         async seed(paths, dryRun) {
-          const seeded = await seedVolumes(context, api, seeds, { dryRun, onChanged })
-          return { steps: withSeeded(paths, seeded), warnings: seedWarnings(seeds, seeded) }
+          const changed: string[] = []
+          const seeded = await seedVolumes(context, api, seeds, {
+            dryRun,
+            onChanged: path => changed.push(path),
+          })
+          for (const path of changed) onChanged(path)
+          const warnings = [
+            ...seedWarnings(seeds, seeded),
+            ...(context.attempt ? directoryWarnings(located, changed) : []),
+          ]
+          return { steps: withSeeded(paths, seeded), warnings }
         },
       }
     },

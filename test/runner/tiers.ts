@@ -32,6 +32,7 @@ export const RELEASE_SCENARIOS: readonly string[] = [
   'test/e2e/examples/wordpress.test.ts',
   'test/e2e/git/builds.test.ts',
   'test/e2e/git/errors.test.ts',
+  'test/e2e/git/files.test.ts',
   'test/e2e/git/leaders.test.ts',
   'test/e2e/git/production.test.ts',
   'test/e2e/git/pushes.test.ts',

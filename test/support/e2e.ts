@@ -86,6 +86,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'logs-updates': '10.80.245',
   autoscale: '10.80.246',
   'autoscale-cycle': '10.80.247',
+  'git-files': '10.80.248',
   'git-how-to': '10.80.250',
   'git-pushes': '10.80.251',
   'git-leaders': '10.80.252',

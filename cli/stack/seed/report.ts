@@ -1,5 +1,8 @@
 import { StackChange, type StackStep } from '../../../proto/index.ts'
+import { groupBy } from '../../../runtime/collections.ts'
+import type { LocatedStack } from '../../../services/compose/request/locate.ts'
 import { pluralize } from '../../../services/format/counted.ts'
+import { locationOf } from '../../../services/model/project-path.ts'
 import { Exit, Failure } from '../../failure.ts'
 import { SKIP_REASONS } from './policy.ts'
 import type { Seed, SeedResult } from './seed-volumes.ts'
@@ -50,6 +53,18 @@ export function seedWarnings(
       )
     return warnings.map(warning => `${name}: ${warning}`)
   })
+}
+
+/** Lists the files that a commit changed without a rollout: those not mounted individually. */
+export function directoryWarnings(
+  { paths, locations }: LocatedStack,
+  changed: readonly string[],
+): readonly string[] {
+  const inside = changed.filter(file => !paths.some(({ name }) => name === file))
+  return [...groupBy(inside, file => locationOf(file, locations)?.location.name)].map(
+    ([name, files]) =>
+      `${name}: changed ${describeFiles(files)}, but changes in a data directory restart no tasks; if containers only read it, mount it with :ro and set "kind: files" in x-skein.paths to roll out its changes`,
+  )
 }
 
 /** Adds the changed files to a deploy's failure, because a service's rollback leaves them. */

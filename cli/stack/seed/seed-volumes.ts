@@ -61,8 +61,10 @@ export async function seedVolumes(
   seeds: readonly Seed[],
   options: Pick<SeedRun, 'dryRun' | 'onChanged'>,
 ): Promise<ReadonlyMap<string, SeedResult>> {
-  // A rejected sync must not leave the paths before it changed.
-  const checked = options.dryRun ? [] : seeds.slice(1).filter(({ synced }) => synced?.length)
+  // A rejected sync or commit must not leave the paths before the rejected one changed.
+  const checked = options.dryRun
+    ? []
+    : seeds.slice(1).filter(({ synced }) => context.attempt ?? synced?.length)
   if (checked.length > 0) await seedVolumes(context, api, checked, { dryRun: true })
   const results = new Map<string, SeedResult>()
   for (const seed of seeds) {
@@ -116,8 +118,13 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
     : withoutPartialUpdate(proposed, planned, seed.mountedFiles)
   let plan = safe
   const isChange = !dryRun && !policy.isFirstCopy && changesFiles(plan)
+  const mountedFiles = context.attempt
+    ? changedFiles(plan).filter(path => seed.mountedFiles?.includes(path))
+    : []
   const begun =
-    isChange && !isOld ? await api.control.prepareSeed({ ...home, beginsChange: true }) : undefined
+    isChange && !isOld
+      ? await api.control.prepareSeed({ ...home, beginsChange: true, mountedFiles })
+      : undefined
   if (!dryRun && (recorded?.isUnfinished || effectiveChanges(plan).length > 0))
     plan = await applyChanges({ files, volume, progress }, found, plan)
   for (const path of begun?.version ? changedFiles(plan) : [])

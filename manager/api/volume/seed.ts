@@ -36,7 +36,8 @@ export async function prepareSeed(
   await discoverVolumes(deps, [name])
   return deps.store.update(tx => {
     const [volume] = tx.byName('volume', name)
-    if (volume?.copies.length) return request.beginsChange ? beginChange(tx, volume) : {}
+    if (volume?.copies.length)
+      return request.beginsChange ? beginChange(tx, volume, request.mountedFiles) : {}
     homeVolume(tx, spec, tx.resolve('node', request.nodeId).id, fresh)
     return {}
   })

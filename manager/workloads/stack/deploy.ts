@@ -43,8 +43,8 @@ import { recordStackRevision } from './history.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from './labels.ts'
 import { requireOwnedByStack, requireExternalExists } from './ownership.ts'
 import { deployPayload, type PayloadKind, withVersions } from './payloads.ts'
-import { restartDependents } from './restarts.ts'
-import { deploySeededFiles } from './seeded-files.ts'
+import { nextForceUpdate, restartDependents } from './restarts.ts'
+import { changedFileTargets, deploySeededFiles } from './seeded-files.ts'
 import { checkSize, fits } from './size.ts'
 import { recordSource } from './source.ts'
 import { startServices } from './stop.ts'
@@ -253,7 +253,11 @@ class Deploy {
       !this.#declared.isRollback &&
       next.rollout !== found.rollout &&
       next.rollout?.startedAtMs === this.#declared.nowMs
-    this.#steps.push(changeStep(found, next, isRollout, this.#declared.hidesValues))
+    const step = changeStep(found, next, isRollout, this.#declared.hidesValues)
+    const causes = changedFileTargets(tx, this.#declared, found).map(
+      target => `restarts because ${target} changes`,
+    )
+    this.#steps.push({ ...step, details: [...causes, ...step.details] })
   }
 
   /** Whether deploying the declared service would replace the stored service's tasks. */
@@ -272,7 +276,9 @@ class Deploy {
     const task = requested.task && {
       ...requested.task,
       forceUpdate:
-        (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
+        changedFileTargets(this.#tx, this.#declared, stored).length > 0
+          ? nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
+          : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
     }
     return this.#changed(stored, { ...requested, task }, updatedWithoutRestart)
   }

@@ -3,9 +3,16 @@ import {
   type ServiceSpec,
   StackChange,
   type StackStep,
+  type Task,
 } from '../../../proto/index.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import type { Tx } from '../../state/store/types.ts'
+
+/** Returns a force-update counter that replaces every task, even one of a reverted update. */
+export function nextForceUpdate({ spec, previousSpec }: Service, tasks: readonly Task[]): number {
+  const specs = [spec?.task, previousSpec?.task, ...tasks.map(task => task.spec)]
+  return specs.reduce((highest, each) => Math.max(highest, each?.forceUpdate ?? 0), 0) + 1
+}
 
 /**
  * Restarts the dependents of services whose tasks were replaced by the deploy, if their

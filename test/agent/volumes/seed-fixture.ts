@@ -88,7 +88,8 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
   const { control } = manager
   const api = {
     control: {
-      prepareSeed: (request: never) => control.prepareSeed(request, caller),
+      prepareSeed: (request: never) =>
+        control.prepareSeed(make(v1.PrepareSeedRequest, request), caller),
       listVolumes: (request: never) => control.listVolumes(request, caller),
       listServices: () => control.listServices(make(v1.ListServicesRequest, {}), caller),
       readSeed: (request: never) => control.readSeed(make(v1.ReadSeedRequest, request), caller),

@@ -1,4 +1,4 @@
-// Three managers, and an outside host with Gitea, a registry and a receiver for alerts.
+// A cluster of managers, and an outside host with Gitea, a registry and a receiver for alerts.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -30,8 +30,8 @@ export class GitSite {
     this.via = cluster.firstHost()
   }
 
-  static async up(t: Test, labName: string): Promise<GitSite> {
-    const cluster = await clusterFor(t, labName)
+  static async up(t: Test, labName: string, hosts = 3): Promise<GitSite> {
+    const cluster = await clusterFor(t, labName, { hosts })
     const { client } = cluster.lab
     const receiver = await startReceiver(client)
     t.teardown(() => receiver.stop())

@@ -66,7 +66,13 @@ function revert(deps: NodeLoopDeps, { id, seed }: Volume): LeaderOperation<SeedR
     store(tx, outcome) {
       const now = tx.get('volume', id)
       if (now?.seed?.version !== version) return false
-      const result = { version, problem: problemOf(outcome), failed: 'error' in outcome }
+      const { fileVersions } = now.seed
+      const result = {
+        version,
+        fileVersions,
+        problem: problemOf(outcome),
+        failed: 'error' in outcome,
+      }
       tx.update('volume', { ...now, seed: make(v1.SeedHistory, result) })
       return true
     },

@@ -4,6 +4,7 @@ import { make } from '../../../../proto/codec.ts'
 import { type ServiceSpec, type Volume, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { isReverting } from '../../../../services/model/seed.ts'
 import { mayWrite } from '../../../state/store/log-format.ts'
@@ -24,9 +25,14 @@ export function versionedVolumes(
 
 /**
  * Starts a new version, unless the cluster upgrade is unfinished.
+ * @param mountedFiles the changed files whose services the commit's deploy must restart
  * @throws StatusError FailedPrecondition during a rollback
  */
-export function beginChange(tx: Tx, volume: Volume): { readonly version?: number } {
+export function beginChange(
+  tx: Tx,
+  volume: Volume,
+  mountedFiles: readonly string[] = [],
+): { readonly version?: number } {
   if (!mayWrite(tx, 'seedVersions')) return {}
   if (isReverting(volume.seed))
     throw new StatusError(
@@ -34,13 +40,24 @@ export function beginChange(tx: Tx, volume: Volume): { readonly version?: number
       `volume ${nameOf(volume)} is being rolled back; deploy again`,
     )
   const version = nextVersion(tx, volume)
-  tx.update('volume', { ...volume, seed: make(v1.SeedHistory, { version }) })
+  const versions = new Map(Object.entries(volume.seed?.fileVersions ?? {}))
+  for (const file of mountedFiles) versions.set(file, version)
+  const mounted = mountedSubpaths(tx, volume)
+  const fileVersions = Object.fromEntries([...versions].filter(([file]) => mounted.has(file)))
+  tx.update('volume', { ...volume, seed: make(v1.SeedHistory, { version, fileVersions }) })
   return { version }
 }
 
 /** Starts a new version that restores the files of an earlier one. */
 export function beginRevert(tx: Tx, volume: Volume, revertTo: number): void {
-  const seed = make(v1.SeedHistory, { version: nextVersion(tx, volume), revertTo })
+  const version = nextVersion(tx, volume)
+  const fileVersions = Object.fromEntries(
+    Object.entries(volume.seed?.fileVersions ?? {}).map(([file, changed]) => [
+      file,
+      changed > revertTo ? version : changed,
+    ]),
+  )
+  const seed = make(v1.SeedHistory, { version, revertTo, fileVersions })
   tx.update('volume', { ...volume, seed })
 }
 
@@ -63,6 +80,12 @@ function retainedVersions(tx: ReadTx, volume: Volume): readonly number[] {
     const specs = stack.services.map(spec => withDirectoryVolumes(tx, spec))
     return stack.seedVersions[name] ?? (specs.flatMap(serviceVolumes).includes(name) ? 0 : [])
   })
+}
+
+function mountedSubpaths(tx: ReadTx, volume: Volume): ReadonlySet<string> {
+  const mounts = tx.list('service').flatMap(({ spec }) => spec?.task?.container?.mounts ?? [])
+  const uses = mounts.flatMap(mount => volumeOfMount(mount) ?? [])
+  return new Set(uses.filter(({ name }) => name === nameOf(volume)).map(({ subpath }) => subpath))
 }
 
 function stackOf({ spec }: Volume): string | undefined {
