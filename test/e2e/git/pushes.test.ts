@@ -140,7 +140,10 @@ t.test('no commit removes data', LONG, async t => {
   const stored = (): Promise<string[]> =>
     Promise.all(names.map(name => site.inside(`vault_${name}`, 'cat /data/state || echo lost')))
 
-  const deletion = await vault.deploy('Delete the files', { uploads: null, 'state.db': null })
+  const deleted = { uploads: null, 'state.db': null }
+  const deletion = await vault.repository.push('Delete the files', deleted)
+  t.match(await vault.outcome(deletion), { message: /state.db is missing.*gitignore/ })
+  await vault.deploy('Ignore the database', { '.gitignore': '/state.db\n' })
   t.strictSame(await stored(), names, 'a commit that deletes seeded files keeps the data')
   await vault.deployed(await vault.repository.revert(deletion))
   t.strictSame(await stored(), names, 'so does its revert')
