@@ -103,7 +103,17 @@ export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number
     ofPlacement(goal, service, missing, stuckMs) ??
     ofSettling(memory, slots, service, nowMs)
   const isOpen = service.rollout !== null && isRolloutInProgress(service.rollout)
-  return isOpen && outcome.kind === 'done' ? { kind: 'waiting' } : outcome
+  return (isOpen || hasOpenRun(service)) && outcome.kind === 'done' ? { kind: 'waiting' } : outcome
+}
+
+/**
+ * The managers end a run shortly after its last task, and reject `skein job run` until then. Other
+ * jobs are not awaited: a schedule starts further runs, and a global job may wait for a lost node.
+ */
+function hasOpenRun(service: Service): boolean {
+  const { spec, runs } = service
+  if (spec?.mode !== 'replicatedJob' || spec.schedule || isRolloutHeld(service)) return false
+  return Boolean(runs?.current)
 }
 
 /**

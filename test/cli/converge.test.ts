@@ -266,6 +266,12 @@ t.test('a job is done when all tasks of its current run are complete', async t =
   t.equal(watch(GOAL, [[0, snapshot(job, [done(0)])]]).outcome.kind, 'waiting')
   t.equal(watch(GOAL, [[0, snapshot(job, [done(0), done(1, 7)])]]).outcome.kind, 'waiting')
   t.equal(watch(GOAL, [[0, snapshot(job, [done(0), done(1)])]]).outcome.kind, 'done')
+  const open = { ...job, runs: make(v1.JobRuns, { current: {} }) }
+  t.equal(
+    watch(GOAL, [[0, snapshot(open, [done(0), done(1)])]]).outcome.kind,
+    'waiting',
+    'the managers have yet to record the end of the run',
+  )
 })
 
 t.test('removal waits only for tasks on reachable nodes', async t => {
