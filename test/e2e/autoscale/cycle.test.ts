@@ -1,5 +1,5 @@
 // Goal: with 20, 150 and 20 clients, the count goes 2, 8, 2, with no failed request or revision.
-// Method: two hosts with proxies, a server that waits 100 ms, and the real five-minute window.
+// Method: two hosts with proxies, a server that waits 500 ms, and the real five-minute window.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { clusterFor } from '../../support/e2e.ts'
@@ -9,7 +9,7 @@ t.setTimeout(900_000)
 const cluster = await clusterFor(t, 'autoscale-cycle', { hosts: 2, managers: 1 })
 
 t.test('the count follows the clients', { timeout: 800_000 }, async t => {
-  const web = await autoscaledWeb(t, cluster, 'min=2,max=10,requests=20', 100)
+  const web = await autoscaledWeb(t, cluster, 'min=2,max=10,requests=20', 500)
   web.setClients(20)
   await sleep(10_000)
   const stepMs = Date.now()
