@@ -3,6 +3,7 @@
 import { createServer, request as send } from 'node:http'
 import { duplexPair as socketPair, Readable } from 'node:stream'
 import { text as readAll } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { resolveConfig } from '../../../../../daemon/config.ts'
 import { consoleSite } from '../../../../../daemon/api/console/site.ts'
 import type { EngineCalls } from '../../../../../daemon/engine/calls.ts'
@@ -95,9 +96,13 @@ export class TestCluster extends World {
 
   override async stop(): Promise<void> {
     this.#close()
-    // A pass that is waiting for a timer needs the clock to finish.
+    // A pass that is waiting for a timer needs the virtual clock to finish, and one that is
+    // generating a key needs real time.
     const stopped = super.stop().then(() => true)
-    for (let attempt = 0; attempt < 10; attempt++) if (await this.#wait(stopped)) return
+    for (let attempt = 0; attempt < 1_000; attempt++) {
+      if (await this.#wait(stopped)) return
+      await sleep(10)
+    }
     throw new Error('the control loops did not stop')
   }
 
