@@ -152,7 +152,9 @@ t.test('removing a node also removes its containers', async t => {
   )
   const where = () => docker(`inspect -f '{{.State.Status}} {{.Node.Name}}' web`)
   await until(async () => /^running h[12]$/.test(await where()), 20_000, where)
-  t.equal(await docker(`ps -aq --filter name=plain --filter name=db --filter name=bound`), '')
+  const names = '--filter name=plain --filter name=db --filter name=bound'
+  const left = () => docker(`ps -a --format '{{.Names}} {{.Status}}' ${names}`)
+  await until(async () => (await left()) === '', 20_000, left)
   await docker('network rm own')
   await docker(`create --name plain ${IMAGE} true`)
   const again = await tryDocker(`run -d --name db -v data:/data ${IMAGE} sleep 1000`)
