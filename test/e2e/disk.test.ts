@@ -141,7 +141,7 @@ t.test('a database restarts on a nearly full disk, and moves off a full one', as
       30_000,
       () => skein('node', 'ls'),
     )
-  const container = (): Promise<string> => h2.docker('ps', '-q', '--filter', 'name=db.1')
+  const container = (): Promise<string> => h2.docker('ps', '-q', '--filter', 'name=db[.]1')
   const options = '--name db --stop-signal KILL --restart-delay 0s --mount src=data,dst=/data'
   const onH2 = 'node.hostname==h2'
   await skein(
@@ -193,7 +193,7 @@ t.test('a database restarts on a nearly full disk, and moves off a full one', as
   await untilRunning('db', 1)
   await skein('service', 'rm', 'db')
   await until(
-    async () => (await h1.docker('ps', '-aq', '--filter', 'name=db.1')) === '',
+    async () => (await h1.docker('ps', '-aq', '--filter', 'name=db[.]1')) === '',
     20_000,
     () => 'the container of db was not removed',
   )

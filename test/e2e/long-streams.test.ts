@@ -152,7 +152,8 @@ t.test('removing a node also removes its containers', async t => {
   )
   const where = () => docker(`inspect -f '{{.State.Status}} {{.Node.Name}}' web`)
   await until(async () => /^running h[12]$/.test(await where()), 20_000, where)
-  const names = '--filter name=plain --filter name=db --filter name=bound'
+  // Without anchors, `db` would also match the random IDs in the names of tasks.
+  const names = `--filter 'name=^/?(plain|db|bound)$'`
   const left = () => docker(`ps -a --format '{{.Names}} {{.Status}}' ${names}`)
   await until(async () => (await left()) === '', 20_000, left)
   await docker('network rm own')
