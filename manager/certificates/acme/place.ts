@@ -1,6 +1,5 @@
 // Places an order exactly once, even if an earlier attempt's response was lost.
 import { asList, asObject, asString } from '../../../runtime/json.ts'
-import type { AcmeResponse } from './client.ts'
 import { type AcmeStepContext, type CertificateEdit, signed } from './context.ts'
 import { AcmeFailure, isProblem, isRejection } from './failure.ts'
 import { renewalIdOf } from './renewal.ts'
@@ -15,27 +14,37 @@ export async function place(
   isFirstAttempt: boolean,
 ): Promise<CertificateEdit> {
   const found = isFirstAttempt ? undefined : await findOpenOrder(context)
-  const url = found ?? (await newOrder(context)).location
+  const url = found ?? (await newOrder(context))
   if (url === '') throw new AcmeFailure('rejected', 'the authority returned no URL for the order')
   return stored => ({ ...stored, order: stored.order && { ...stored.order, url } })
 }
 
-async function newOrder(context: AcmeStepContext): Promise<AcmeResponse> {
+/** Returns the URL of the order. */
+async function newOrder(context: AcmeStepContext): Promise<string> {
   const { client, settings, certificate, signal } = context
   const directory = await client.directory(signal)
-  const payload = {
-    identifiers: [{ type: 'dns', value: certificate.id }],
-    profile: settings.profile || undefined,
+  const send = async (replaces?: string): Promise<string> => {
+    const identifiers = [{ type: 'dns', value: certificate.id }]
+    const payload = { identifiers, profile: settings.profile || undefined, replaces }
+    return (await signed(context, directory.newOrder, payload)).location
   }
   const replaces = directory.renewalInfo === '' ? undefined : renewalIdOf(context)
   try {
-    return await signed(context, directory.newOrder, { ...payload, replaces })
+    return await send(replaces)
   } catch (error) {
+    if (replaces === undefined || isProblem(error, 'accountDoesNotExist')) throw error
     // A certificate can be replaced only once, and only by the account that ordered it.
-    if (replaces === undefined || !isRejection(error) || isProblem(error, 'accountDoesNotExist'))
-      throw error
-    return signed(context, directory.newOrder, payload)
+    if (isRejection(error)) return send()
+    // An authority that cannot find the certificate may respond with a server error every time.
+    // Unlike a rejection, that does not prove that no order was created.
+    if (isServerError(error)) return (await findOpenOrder(context)) ?? send()
+    throw error
   }
+}
+
+/** An overloaded authority, which says when to try again, does not count. */
+function isServerError(error: unknown): boolean {
+  return error instanceof AcmeFailure && isProblem(error, 'serverInternal') && !error.retryInMs
 }
 
 /**

@@ -52,6 +52,8 @@ export class FakeAuthority {
   /** Like Let's Encrypt, which returns an open order again, or like pebble, which lists orders. */
   recovery: 'reuses' | 'lists' = 'reuses'
   offersAri = true
+  /** When an order that names the certificate it replaces fails with a server error. */
+  failsToReplace: 'before storing' | 'after storing' | undefined
   /** Whether a challenge stays pending after a failed validation. */
   keepsPending = false
   lifetimeMs = 90 * DAY
@@ -127,6 +129,8 @@ export class FakeAuthority {
     const live = this.orders.filter(each => this.#statusOf(each) !== 'invalid')
     if (replaces && live.some(each => each.replaces === replaces))
       return problem(409, 'alreadyReplaced', 'the certificate already has a replacement order')
+    const fails = replaces && this.failsToReplace
+    if (fails === 'before storing') return problem(500, 'serverInternal', 'unknown serial number')
     const isOpen = (each: Order): boolean =>
       each.name === name && each.account === account && each.status !== 'valid'
     let order = this.recovery === 'reuses' ? live.find(isOpen) : undefined
@@ -135,6 +139,7 @@ export class FakeAuthority {
       order = { name, account, atMs: this.#clock.now(), token, replaces, status: 'pending' }
       this.orders.push(order)
     }
+    if (fails === 'after storing') return problem(500, 'serverInternal', 'database timeout')
     const location = `${origin}/order/${this.orders.indexOf(order)}`
     return json(this.#describe(origin, order), { location })
   }

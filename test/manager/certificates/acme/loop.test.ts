@@ -195,6 +195,20 @@ t.test('the authority can move a renewal forward, and is asked twice a day', asy
   t.match(authority.orders[1], { replaces: id, status: 'valid' })
 })
 
+for (const isStored of [false, true])
+  t.test(`renewal survives a server error for "replaces" (order stored: ${isStored})`, async t => {
+    const sim = new AcmeSimulation(t)
+    const { authority, cluster } = sim
+    authority.recovery = 'lists'
+    await sim.start()
+    const { fingerprint } = cluster.certificate(NAME)
+    authority.failsToReplace = isStored ? 'after storing' : 'before storing'
+    await cluster.renew(NAME)
+    await sim.run(HOUR)
+    t.not(cluster.certificate(NAME).fingerprint, fingerprint)
+    t.equal(authority.orders.length, 2)
+  })
+
 t.test('without ARI, renewal is at two thirds, or half of a short lifetime', async t => {
   for (const [lifetimeDays, expectedDays] of [
     [90, 60],

@@ -46,10 +46,10 @@ async function setUp(t: Test, options: PebbleOptions) {
     async request(request) {
       const response = await internetClient.request(request)
       if (request.url.includes('renewalInfo')) seen.renewalInfo.push(response.status)
-      if (request.url.endsWith('/order-plz') && response.status === 201) {
+      if (request.url.endsWith('/order-plz')) {
         const { payload } = JSON.parse(request.body ?? '') as { payload: string }
         seen.orders.push(Buffer.from(payload, 'base64url').toString())
-        seen.onOrder()
+        if (response.status === 201) seen.onOrder()
       }
       return response
     },
@@ -85,7 +85,12 @@ for (const version of PEBBLE_VERSIONS)
     const second = await until(NAME, ({ fingerprint }) => fingerprint !== first.fingerprint)
     t.not(second.keyPem, first.keyPem)
     t.equal(pebble.orders(), 2)
-    t.equal(seen.orders[1]?.includes('"replaces"'), version === '2.6')
+    // Pebble cannot find a serial number whose top bit is set, which is about one in 256. The
+    // order is then placed without the field.
+    const isNamed = seen.orders.some(order => order.includes('"replaces"'))
+    t.equal(isNamed, version === '2.6')
+    const isFound = isNamed && /^[0-7]/.test(leaf?.serialNumber ?? '')
+    t.equal(seen.orders.at(-1)?.includes('"replaces"'), isFound)
     t.notMatch(JSON.stringify(cluster.log.lines), /PRIVATE KEY/)
   })
 
