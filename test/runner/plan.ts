@@ -33,9 +33,10 @@ const WAITING_UNITS = /^test\/(daemon|cli)\//
 
 /**
  * Test files that must run alone. They inject faults and expect the cluster to recover within its
- * default timeouts, except for `hosts`, whose two emulated machines use a core each.
+ * default timeouts, except for `hosts`, whose two emulated machines use a core each, and
+ * `autoscale/cycle`, whose proxies count only the requests that they have had the CPU to accept.
  */
-const RUN_ALONE = ['production', 'upgrade', 'failure', 'hosts']
+const RUN_ALONE = ['production', 'upgrade', 'failure', 'hosts', 'autoscale/cycle']
 /**
  * Test files that run only two at a time, because each keeps one core busy. Those that count failed
  * requests come first, so that they do not run alongside the heavier ones.
