@@ -1,16 +1,17 @@
-// What the previous release lacks. Only that release can run in a cluster with this one, so all
-// differences between nodes, and between clusters before and after `skein upgrade --finish`, are in
-// one table. Older state is converted by manager/upgrade/convert.ts.
+// What the previous log format lacks. All differences between nodes, and between clusters before
+// and after `skein upgrade --finish`, are in one table. Older state is converted by
+// manager/upgrade/convert.ts.
 // @see docs/design/store.md#managers-of-different-releases
 
 /** The log format of this release. Nodes report it when they join, and in their descriptions. */
 export const LOG_FORMAT = 6
 
-export const PREVIOUS_RELEASE = { version: '0.3.0', logFormat: 5 } as const
+/** The format before LOG_FORMAT, and the release that introduced it. */
+export const PREVIOUS_FORMAT = { version: '0.3.0', logFormat: 5 } as const
 
 /**
- * Everything that the previous release would reject, drop or ignore, with the plural noun that
- * error messages use for it.
+ * Everything that a reader of the previous format would reject, drop or ignore, with the plural
+ * noun that error messages use for it.
  */
 export const NEW_FEATURES = {
   accessLogs: 'access logs',
@@ -60,7 +61,7 @@ export function supports(reader: FormatReader | null | undefined, _feature: NewF
   return (reader?.logFormat ?? 0) >= LOG_FORMAT
 }
 
-/** Whether a cluster's format or a node is older than the previous release. */
+/** Whether a cluster's format or a node is older than the previous format. */
 export function isTooOld(reader: FormatReader | null | undefined): boolean {
-  return (reader?.logFormat ?? LOG_FORMAT) < PREVIOUS_RELEASE.logFormat
+  return (reader?.logFormat ?? LOG_FORMAT) < PREVIOUS_FORMAT.logFormat
 }

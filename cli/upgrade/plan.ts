@@ -86,7 +86,7 @@ export function checkUpgrade(
     )
   if (group.UpgradeToFinish && nodes.some(node => !isWorker(node) && versionOf(node) !== version))
     notes.push(
-      'the previous upgrade was never finished; this upgrade finishes it, after which you can downgrade by only one version',
+      'the previous upgrade was never finished; its features remain unavailable until you run skein upgrade --finish',
     )
   for (const { spec, move } of volumes)
     if (move) faults.push(`volume ${specName(spec)} is being moved; wait for the move to finish`)

@@ -1,10 +1,10 @@
-// Converts state that is older than the previous release's log format: the data of an older
+// Converts state that is older than the previous log format: the data of an older
 // release, a restored backup, or a cluster whose last upgrade was never finished. A new leader does
 // this before it starts its control loops, so no other code sees such state. The conversion goes
 // through the log, which keeps all replicas identical, and it changes no spec and no task.
 // @see docs/design/store.md#older-state
 import type { ManagerFacts, Node, Stack } from '../../proto/index.ts'
-import { isTooOld, PREVIOUS_RELEASE } from '../../proto/log-format.ts'
+import { isTooOld, PREVIOUS_FORMAT } from '../../proto/log-format.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import type { ManagerGroupMember } from '../state/group.ts'
@@ -23,7 +23,7 @@ export function needsConversion(tx: ReadTx): boolean {
 }
 
 /**
- * Converts the state to the previous release's format, so a downgrade to that release remains
+ * Converts the state to the previous format, so a downgrade to the previous release remains
  * possible. The format is raised last, so the next leader repeats an interrupted conversion.
  * @throws StatusError FailedPrecondition if a running manager could not read the result, after
  * handing the leadership to that manager
@@ -35,7 +35,7 @@ export async function convertState(deps: ConversionDeps): Promise<void> {
   await store.batch(store.view(orphanedRevisions), (tx, id) => tx.delete('revision', id), options)
   await store.batch(store.view(stacksWithoutRevision), recordFirstRevision, options)
   await store.update(tx => {
-    const { logFormat, version: logRelease } = PREVIOUS_RELEASE
+    const { logFormat, version: logRelease } = PREVIOUS_FORMAT
     if (needsConversion(tx)) tx.update('cluster', { ...tx.cluster(), logFormat, logRelease })
   }, options)
 }
@@ -54,7 +54,7 @@ async function requireReader({ nodeId, member, ask }: ConversionDeps, node: Node
   await member.transferLeadership(node.manager.raftId).catch(() => undefined)
   throw new StatusError(
     'FailedPrecondition',
-    `manager ${nodeName(node)} runs a release before ${PREVIOUS_RELEASE.version}, which cannot work with this one; upgrade it`,
+    `manager ${nodeName(node)} runs a release before ${PREVIOUS_FORMAT.version}, which cannot work with this one; upgrade it`,
   )
 }
 

@@ -1,14 +1,14 @@
 // Goal: stacks keep their data, files and images through an upgrade, careless deploys, a pruned
 // volume, an unmounted disk and the loss of a host.
-// Method: three managers with real engines start on the previous release, whose CLI deploys one
-// stack from the external client and one on a node. The subtests build on each other.
-import { join } from 'node:path'
+// Method: three managers with real engines start on release 0.3, which stored files and volumes
+// differently, and are upgraded one release at a time. Its CLI deploys one stack from the external
+// client and one on a node. The subtests build on each other.
 import t from 'tap'
 import { ensurePackages } from '../lab/install.ts'
 import type { Host } from '../lab/lab.ts'
-import { runOk } from '../lab/run.ts'
 import { containersOf, untilReady } from '../load/upgrade.ts'
-import { PREVIOUS_RELEASE, releaseFile } from '../released/releases.ts'
+import { unpackProgram } from '../released/program.ts'
+import { PREVIOUS_RELEASE, RELEASE_0_3 } from '../released/releases.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
 import { IMAGE, LabProject, pages, sleeper } from './kept-data/project.ts'
@@ -16,8 +16,8 @@ import { IMAGE, LabProject, pages, sleeper } from './kept-data/project.ts'
 await ensurePackages(['restic'])
 const lab = await labFor(t, 'kept-data')
 const [h1, h2, h3] = lab.hosts as readonly [Host, Host, Host]
-await runOk(['tar', '-xf', releaseFile(PREVIOUS_RELEASE.commit, 'program.tar.xz'), '-C', h1.dir])
-const released = join(h1.dir, 'deploy/skein')
+const released = await unpackProgram(RELEASE_0_3, h1.dir)
+const previous = await unpackProgram(PREVIOUS_RELEASE, h1.dir)
 const cluster = await Cluster.up(lab, { launcher: released })
 const skein = (...args: string[]): Promise<string> => cluster.run(h1, ...args)
 await cluster.untilHttpsListens(h1)
@@ -58,7 +58,7 @@ function untilWaiting(project: LabProject, service: string): Promise<string> {
   )
 }
 
-await t.test('the previous release deploys every kind of mount', async t => {
+await t.test('release 0.3 deploys every kind of mount', async t => {
   shop.define({
     web: sleeper(on(h1), { volumes: ['./conf:/conf:ro', './pages:/pages:ro'] }),
     db: sleeper(on(h3), { volumes: ['./data:/data'] }),
@@ -93,12 +93,13 @@ await t.test('the previous release deploys every kind of mount', async t => {
 await t.test('an upgrade and unchanged deploys restart no container', async t => {
   const before = await containers()
   t.equal(before.filter(line => / \/(shop|blog)_/.test(line)).length, 5)
-  for (const host of [h3, h2, h1]) {
-    await cluster.stopDaemon(host)
-    cluster.install(host)
-    await cluster.startDaemon(host)
-    await untilReady(cluster, host, lab.hosts)
-  }
+  for (const launcher of [previous, undefined])
+    for (const host of [h3, h2, h1]) {
+      await cluster.stopDaemon(host)
+      cluster.install(host, launcher)
+      await cluster.startDaemon(host)
+      await untilReady(cluster, host, lab.hosts)
+    }
   await cluster.untilHttpsListens(h1)
   await Promise.all([shop.deploy(), blog.deploy()])
   t.same(await containers(), before, 'before the upgrade is finished')

@@ -25,7 +25,7 @@ import {
   TaskState,
   v1,
 } from '../../proto/index.ts'
-import { LOG_FORMAT, PREVIOUS_RELEASE } from '../../proto/log-format.ts'
+import { LOG_FORMAT, PREVIOUS_FORMAT } from '../../proto/log-format.ts'
 import { isStandalone } from '../../services/model/task.ts'
 
 export const SECOND = 1_000
@@ -48,7 +48,7 @@ export function aDescription(hostname: string): InitOf<typeof v1.NodeDescription
     resources: { nanoCpus: 4e9, memoryBytes: 8 * 2 ** 30 },
     dataPathAddress: `192.168.0.${1 + (Number(hostname.replace(/\D/g, '')) % 250)}`,
     engine: { version: '28.5.2' },
-    logFormat: PREVIOUS_RELEASE.logFormat,
+    logFormat: PREVIOUS_FORMAT.logFormat,
   }
 }
 

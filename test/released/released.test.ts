@@ -3,10 +3,9 @@
 // code as the daemon.
 import { execFileSync } from 'node:child_process'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { hostCommands } from '../../agent/tools/commands.ts'
 import { Restic } from '../../agent/volumes/restic/restic.ts'
 import { VERSION } from '../../daemon/version.ts'
@@ -16,6 +15,7 @@ import { ensurePackages } from '../lab/install.ts'
 import { readDataDir, readRestored } from './open.ts'
 import { losses, plain } from './plain.ts'
 import { PREVIOUS_RELEASE, RELEASES, releaseFile } from './releases.ts'
+import { directory, unpackState } from './state.ts'
 import { surface } from './surface.ts'
 
 interface StoredRecord {
@@ -46,21 +46,6 @@ const REWORDED: readonly (readonly [RegExp, string])[] = [
 const afterRestore = (volume: StoredRecord): object =>
   volume.backup?.setId ? { ...volume, backup: { ...volume.backup, snapshot: 'latest' } } : volume
 
-function directory(t: Test): string {
-  const path = mkdtempSync(join(tmpdir(), 'skein-released-'))
-  t.teardown(() => rmSync(path, { recursive: true }))
-  return path
-}
-
-function unpackState(t: Test, release: string): string {
-  const dataDir = directory(t)
-  // Each archive has one top-level directory: `.` or `skein`.
-  const archive =
-    readdirSync(releaseFile(release, '.')).find(name => name.startsWith('state.tar.')) ?? ''
-  execFileSync('tar', ['-xf', releaseFile(release, archive), '--strip-components=1', '-C', dataDir])
-  return dataDir
-}
-
 t.test('every recorded release is listed, and this build is the next minor version', async t => {
   const recorded = readdirSync(import.meta.dirname, { withFileTypes: true })
     .filter(entry => entry.isDirectory())
@@ -70,7 +55,7 @@ t.test('every recorded release is listed, and this build is the next minor versi
   t.ok(VERSION.startsWith(`${major}.${Number(minor) + 1}.`), VERSION)
 })
 
-for (const { commit: release } of RELEASES) {
+for (const { commit: release, logFormat } of RELEASES) {
   const path = (name: string): string => releaseFile(release, name)
   const recorded = JSON.parse(readFileSync(path('objects.json'), 'utf8')) as Objects
   const events = REWORDED.reduce(
@@ -89,7 +74,10 @@ for (const { commit: release } of RELEASES) {
     ) as Objects
     const [cluster] = stored.store['cluster'] ?? []
     const { meta: _, ...rest } = cluster as StoredRecord & { readonly meta: unknown }
-    const converted = { ...rest, logFormat: 5, logRelease: PREVIOUS_RELEASE.version }
+    const converted = {
+      ...rest,
+      ...(logFormat < 5 ? { logFormat: 5, logRelease: '0.3.0' } : { logFormat }),
+    }
     const revision = stored.store['revision'] ?? store['revision']
     t.same(losses({ ...stored.store, revision, cluster: [converted] }, store), [])
   })
@@ -120,26 +108,34 @@ for (const { commit: release } of RELEASES) {
   })
 }
 
-t.test('the routes of cc283915 reach the proxies with their certificates and users', async t => {
-  const backup = readFileSync(releaseFile('cc283915', 'cluster.backup'))
-  const opened = await readDataDir(unpackState(t, 'cc283915'))
-  for (const state of [opened, await readRestored(backup, directory(t))]) {
-    const { routes, certificates } = (state as { readonly proxy: ProxyEntries }).proxy
-    t.strictSame(
-      routes.map(({ route, ownerName }) => [route?.host, ownerName, route?.basicAuth?.users]),
-      [
-        ['web.test', 'web', undefined],
-        ['staff.test', 'web', ['ada:$apr1$hqFFioTc$j/JLen1P9DEaeApCm21KJ/']],
-      ],
-    )
-    t.strictSame(certificates.map(({ name }) => name).toSorted(), ['staff.test', 'web.test'])
-    for (const { name, pem } of certificates) {
-      const certificate = new X509Certificate(pem)
-      t.equal(certificate.checkHost(name), name)
-      t.ok(certificate.checkPrivateKey(createPrivateKey(pem)), `the key of ${name} matches`)
+for (const [commit, user, ...fallback] of [
+  ['cc283915', 'ada:$apr1$hqFFioTc$j/JLen1P9DEaeApCm21KJ/'],
+  ['40e7ca2e', 'ada:$apr1$kwwoGDZh$Hk1vQAKkXM66mLJ/wcxX81', 'fallback.skein.invalid'],
+] as const)
+  t.test(`the routes of ${commit} reach the proxies with their certificates and users`, async t => {
+    const backup = readFileSync(releaseFile(commit, 'cluster.backup'))
+    const opened = await readDataDir(unpackState(t, commit))
+    for (const state of [opened, await readRestored(backup, directory(t))]) {
+      const { routes, certificates } = (state as { readonly proxy: ProxyEntries }).proxy
+      t.strictSame(
+        routes.map(({ route, ownerName }) => [route?.host, ownerName, route?.basicAuth?.users]),
+        [
+          ['web.test', 'web', undefined],
+          ['staff.test', 'web', [user]],
+        ],
+      )
+      t.strictSame(certificates.map(({ name }) => name).toSorted(), [
+        ...fallback,
+        'staff.test',
+        'web.test',
+      ])
+      for (const { name, pem } of certificates) {
+        const certificate = new X509Certificate(pem)
+        t.equal(certificate.checkHost(name), name)
+        t.ok(certificate.checkPrivateKey(createPrivateKey(pem)), `the key of ${name} matches`)
+      }
     }
-  }
-})
+  })
 
 // The first release had no volume backups.
 for (const { commit } of RELEASES.slice(1))

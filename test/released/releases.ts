@@ -4,17 +4,26 @@ export interface RecordedRelease {
   readonly version: string
   /** The ID of the released commit, which is also the name of its directory in test/released. */
   readonly commit: string
+  /** The log format of a cluster that the release created, or 0 if it stored none. */
+  readonly logFormat: number
 }
 
-export const FIRST_RELEASE: RecordedRelease = { version: '0.1.0', commit: '3f04f90' }
+export const FIRST_RELEASE: RecordedRelease = { version: '0.1.0', commit: '3f04f90', logFormat: 0 }
+export const RELEASE_0_2: RecordedRelease = { version: '0.2.0', commit: '4986d8ef', logFormat: 4 }
+export const RELEASE_0_3: RecordedRelease = { version: '0.3.0', commit: 'cc283915', logFormat: 5 }
 
 /** The only release that can run in the same cluster as this build. */
-export const PREVIOUS_RELEASE: RecordedRelease = { version: '0.3.0', commit: 'cc283915' }
+export const PREVIOUS_RELEASE: RecordedRelease = {
+  version: '0.4.0',
+  commit: '40e7ca2e',
+  logFormat: 6,
+}
 
 /** All releases, oldest first. */
 export const RELEASES: readonly RecordedRelease[] = [
   FIRST_RELEASE,
-  { version: '0.2.0', commit: '4986d8ef' },
+  RELEASE_0_2,
+  RELEASE_0_3,
   PREVIOUS_RELEASE,
 ]
 

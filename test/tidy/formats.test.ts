@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { NEW_FEATURES, PREVIOUS_RELEASE } from '../../proto/log-format.ts'
+import { LOG_FORMAT, NEW_FEATURES, PREVIOUS_FORMAT } from '../../proto/log-format.ts'
 import { RELEASES } from '../released/releases.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -40,7 +40,7 @@ t.test('features ask the table instead of comparing formats', async t => {
   t.strictSame(matching(COMPARISON), NEGOTIATORS)
 })
 
-t.test('no feature has a branch for a format before the previous release', async t => {
+t.test('no feature has a branch for a format before the previous one', async t => {
   t.strictSame(
     matching(/\bisTooOld\b/),
     [
@@ -53,8 +53,9 @@ t.test('no feature has a branch for a format before the previous release', async
   )
 })
 
-t.test('the table describes the latest recorded release, and every row is used', async t => {
-  t.equal(PREVIOUS_RELEASE.version, RELEASES.at(-1)?.version)
+t.test('the table describes the previous released format, and every row is used', async t => {
+  const previous = RELEASES.find(({ logFormat }) => logFormat === LOG_FORMAT - 1)
+  t.has(previous, PREVIOUS_FORMAT)
   const isUsed = (feature: string): boolean =>
     matching(new RegExp(`(supports|mayWrite|requireFeature)\\([^']*'${feature}'`)).length > 0
   t.strictSame(

@@ -35,7 +35,7 @@ import type { AgentPeer } from './session.ts'
 import { SessionRegistry } from './session-registry.ts'
 import { StatusQueue } from './status-queue.ts'
 import { StreamRendezvous, type DispatcherFrameStream } from './streams.ts'
-import { isTooOld, PREVIOUS_RELEASE } from '../../../proto/log-format.ts'
+import { isTooOld, PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 
 /** How often a new leader counts the nodes that have not reconnected yet. */
 const RETURN_CHECK_MS = 50
@@ -189,7 +189,7 @@ export class Dispatcher implements LeaderLoop {
     if (!session?.open)
       return Promise.reject(new StatusError('Unavailable', `node ${name} is not connected`))
     if (request.kind === 'volume' && isTooOld(node?.description)) {
-      const message = `node ${name} runs a release before ${PREVIOUS_RELEASE.version}; upgrade it`
+      const message = `node ${name} runs a release before ${PREVIOUS_FORMAT.version}; upgrade it`
       return Promise.reject(new StatusError('FailedPrecondition', message))
     }
     const id = request.id || newId(this.#deps.random)

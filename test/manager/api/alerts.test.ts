@@ -3,7 +3,7 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { type AlertChannelSpecInit, v1 } from '../../../proto/index.ts'
-import { PREVIOUS_RELEASE } from '../../../proto/log-format.ts'
+import { PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 import { DeliveryError } from '../../../services/alerts/notification.ts'
 import { type Bench, bench, caller } from './fixture.ts'
 
@@ -63,7 +63,7 @@ t.test('invalid and surplus channels are rejected', async t => {
 
 t.test('nothing is stored until the upgrade is finished', async t => {
   const cluster = await bench()
-  const { logFormat } = PREVIOUS_RELEASE
+  const { logFormat } = PREVIOUS_FORMAT
   await cluster.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
   await t.rejects(create(cluster), /skein upgrade --finish/)
   const silence = { name: 'web', durationMs: 1_000 }

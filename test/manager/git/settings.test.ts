@@ -3,7 +3,7 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { PREVIOUS_RELEASE } from '../../../proto/log-format.ts'
+import { PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, web } from './fixture.ts'
@@ -90,7 +90,7 @@ t.test('a link needs a role that can deploy, and a finished upgrade', async t =>
   const s = await start(t)
   await t.rejects(s.link({ roles: ['viewer'] }), /"view" and "deploy" permissions on stack shop/)
   await t.rejects(s.link({ roles: ['unknown'] }), { code: 'NotFound' })
-  const { logFormat } = PREVIOUS_RELEASE
+  const { logFormat } = PREVIOUS_FORMAT
   await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
   await t.rejects(s.link(), /upgrade --finish/)
 })

@@ -5,7 +5,7 @@ import t from 'tap'
 import { convertState } from '../../../manager/upgrade/convert.ts'
 import { make } from '../../../proto/codec.ts'
 import { type ManagerFacts, TaskState, v1 } from '../../../proto/index.ts'
-import { LOG_FORMAT, PREVIOUS_RELEASE } from '../../../proto/log-format.ts'
+import { LOG_FORMAT, PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { World } from '../../sim/cluster.ts'
 import { bench } from '../api/fixture.ts'
@@ -75,7 +75,7 @@ for (const logFormat of [0, 4])
     t.equal(world.managers().length, 3)
     for (const manager of world.managers())
       manager.store.view(tx => {
-        t.equal(tx.cluster().logFormat, PREVIOUS_RELEASE.logFormat)
+        t.equal(tx.cluster().logFormat, PREVIOUS_FORMAT.logFormat)
         t.same(
           tx.list('task').map(({ id, status }) => [id, status?.state]),
           tasks,

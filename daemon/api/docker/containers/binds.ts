@@ -1,7 +1,7 @@
 // Resolves the bind mounts of a new container. Finds the nodes on which the mount sources exist,
 // and collects the small files to store with the container.
 import type { Node, Task } from '../../../../proto/index.ts'
-import { isTooOld, PREVIOUS_RELEASE } from '../../../../proto/log-format.ts'
+import { isTooOld, PREVIOUS_FORMAT } from '../../../../proto/log-format.ts'
 import type { PlacementRequirement } from '../../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../../services/docker/containers/read-run.ts'
 import { type BoundPath, boundPaths, isSystemPath } from '../../../../services/model/host-path.ts'
@@ -55,7 +55,7 @@ export async function bindsFor(
   if (isTooOld(cluster))
     throw new StatusError(
       'FailedPrecondition',
-      `bind mounts are not available until the upgrade to ${PREVIOUS_RELEASE.version} is finished; run: skein upgrade --finish`,
+      `bind mounts are not available until the upgrade to ${PREVIOUS_FORMAT.version} is finished; run: skein upgrade --finish`,
     )
   const needs: PlacementRequirement[] = []
   const files: ResolvedBinds['files'][number][] = []

@@ -22,7 +22,7 @@ import type { HostFiles } from '../../../../runtime/host-files.ts'
 import { MemoryLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
 import { bench, type Bench } from '../../../manager/api/fixture.ts'
-import { PREVIOUS_RELEASE } from '../../../../proto/log-format.ts'
+import { PREVIOUS_FORMAT } from '../../../../proto/log-format.ts'
 
 export interface Reply {
   readonly status: number
@@ -90,7 +90,7 @@ export async function dockerApi(
   } = {},
 ): Promise<DockerApi> {
   const made = await bench(options.isServed && { isServed: options.isServed })
-  const { logFormat } = PREVIOUS_RELEASE
+  const { logFormat } = PREVIOUS_FORMAT
   await made.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
   const self = { info: manager }
   const log = new MemoryLog()
