@@ -52,7 +52,10 @@ export function checkConvergence(
   if ((service.meta?.version ?? 0) < goal.version) {
     return { memory, progress: withoutSlots(displayName(service), { kind: 'waiting' }) }
   }
-  const slots = slotsOf({ ...snapshot, ...withoutUnplaced(service, snapshot.tasks) })
+  // A scheduled job is deployed once its definition is stored, even if a run is in progress.
+  const slots = service.spec?.schedule
+    ? []
+    : slotsOf({ ...snapshot, ...withoutUnplaced(service, snapshot.tasks) })
   const missing = slots.filter(slot => !slot.isDone)
   const isSteady = missing.length === 0 && !isUpdating(service) && !isPaused(service)
   // A job starts its tasks gradually, so ignore slots that have no task yet.

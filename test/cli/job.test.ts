@@ -152,3 +152,15 @@ t.test('the history shows exit code 0 only for a run that completed', async t =>
   for (const result of [JobResult.RUN_EXPIRED, JobResult.RUN_REPLACED, JobResult.RUN_FAILED])
     t.equal(code(result), '')
 })
+
+t.test('does not wait for a run of a scheduled job', async t => {
+  const service = {
+    ...replicated,
+    spec: make(v1.ServiceSpec, { ...replicated.spec, schedule: { cron: '0 3 * * *' } }),
+    runs: make(v1.JobRuns, { current: { startedAtMs: 1 } }),
+  }
+  for (const state of [TaskState.PENDING, TaskState.RUNNING, TaskState.FAILED]) {
+    const snapshot = { service, tasks: [part(replicated, 1, state)], nodes: NODES }
+    t.equal(checkConvergence(GOAL, EMPTY_WAIT_HISTORY, snapshot, 0).progress.outcome.kind, 'done')
+  }
+})

@@ -147,6 +147,8 @@ function watchUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout):
   // the service in that state.
   if (isRollback(service))
     return { kind: 'fail', reason: rollout.updateReason ?? reasonOf(RolloutCode.REASON_TEXT) }
+  // A scheduled job has no tasks to replace, and its runs are not part of the rollout.
+  if (service.spec?.schedule) return PASS
   if (rollout.stage === RolloutStage.STAGE_UPDATING) return { kind: 'wait' }
   const isOld = (task: Task): boolean => isDirty(task, service, nodes.get(task.nodeId))
   const live = tasks.filter(isRunnable)

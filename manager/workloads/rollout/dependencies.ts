@@ -7,6 +7,7 @@ import {
   TaskState,
   type UnmetDependency,
 } from '../../../proto/index.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { isRunnable, observedState } from '../../../services/model/task.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
@@ -34,6 +35,9 @@ export function unmetCondition(
   if (!found?.service.spec)
     return optional ? undefined : unmet(DependencyObstacle.OBSTACLE_NO_SERVICE)
   const { service, tasks } = found
+  // The next run of a scheduled job may be days away, so only its definition is awaited.
+  if (service.spec?.schedule)
+    return isRolloutHeld(service) ? unmet(DependencyObstacle.OBSTACLE_UPDATE) : undefined
   const wanted = desiredReplicas(found.service.spec, service.scaling)
   if (wanted === 0) return undefined
   const iteration = service.jobStatus?.iteration ?? 0

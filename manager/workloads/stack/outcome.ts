@@ -26,7 +26,7 @@ import { isDirty } from '../../../services/model/outdated.ts'
 import { isRolloutHeld, rolloutOutcome } from '../../../services/model/rollout.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
-import { isBetweenRuns, isJob, desiredReplicas } from '../../../services/model/service.ts'
+import { isJob, desiredReplicas } from '../../../services/model/service.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
 import { isPausedManually, isRollback } from '../../../services/model/update.ts'
 import { isReverting } from '../../../services/model/seed.ts'
@@ -142,10 +142,13 @@ export function differs({ deployedSpec, currentSpec }: StackService): boolean {
   )
 }
 
-/** Whether every slot has an up-to-date task that is running or has completed. */
+/**
+ * Whether every slot has an up-to-date task that is running or has completed. A scheduled job needs
+ * none, because no run of it decides a deploy's outcome.
+ */
 function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<string, Node>): boolean {
   const { spec, jobStatus } = service
-  if (!spec || isBetweenRuns(service)) return true
+  if (!spec || spec.schedule) return true
   const isOneOff = isJob(spec) || Boolean(spec.task?.restart?.condition)
   const isDone = (task: Task): boolean =>
     observedState(task) === TaskState.COMPLETE
@@ -184,6 +187,7 @@ function failStuckServices(
     if (result !== ServiceResult.SERVICE_IN_PROGRESS) continue
     if (!service || isRolloutHeld(service) || isPausedManually(service)) continue
     if (files?.some(isReverting)) return results
+    if (service.spec?.schedule) continue
     const isBackingOff = tasks.some(task => isDesired(task) && task.crashCount > 0)
     const hasRetried = tasks.some(task => hasCrashed(task) && appliedAtMs(task) > lastStartMs)
     if (isBackingOff && !hasRetried) return results

@@ -8,6 +8,7 @@ import {
   type DeployStackRequestInit,
   DeployState,
   type Revision,
+  RolloutStage,
   type ServiceSpecInit,
   TaskState,
   v1,
@@ -19,6 +20,8 @@ import {
   rollbackTarget,
 } from '../../../../services/model/deploy-outcome.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
+import { recordOf } from '../../../../services/model/rollout-record.ts'
+import { outcomeNow } from '../../../../manager/workloads/stack/outcome-state.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
 import { SECOND, settle as drain } from '../../world.ts'
 import { aCluster } from '../rollout/cluster.ts'
@@ -261,4 +264,61 @@ t.test('an automatic rollback has only the permissions of the deploy’s author'
   await s.deploy(bad, ATOMIC, ci)
   t.match(s.results().at(-1), /^failed: shop_web failed.*\nnot rolled back: .*host/s)
   t.equal(s.running()['shop_api'], 'v2', 'no part of the rollback is applied')
+})
+
+const NIGHTLY = { replicatedJob: {}, schedule: { cron: '0 3 * * *' } }
+const AFTER_API = { ...NIGHTLY, rollout: { dependsOn: [{ service: 'api' }] } }
+
+t.test('a scheduled job is deployed before its first run', async t => {
+  const s = await aStack(t)
+  await s.deploy([spec('api', 'v1')])
+  await s.deploy([spec('api', 'v2'), spec('job', 'bad', AFTER_API)], ATOMIC)
+  t.same(s.results(), ['succeeded', 'succeeded'])
+  await s.control.runJob({ id: 'job' }, caller)
+  await s.run(60 * SECOND)
+  t.match(s.running(), { api: 'v2' })
+})
+
+t.test('a run that fails during a deploy does not decide its outcome', async t => {
+  const s = await aStack(t)
+  const job = spec('job', 'bad', { ...NIGHTLY, task: { restart: { maxAttempts: 0, delayMs: 1 } } })
+  await s.deploy([spec('api', 'v1')])
+  await s.start([spec('api', 'v2'), job], ATOMIC)
+  await s.control.runJob({ id: 'job' }, caller)
+  await s.settle()
+  t.same(s.results(), ['succeeded', 'succeeded'])
+})
+
+t.test('a dependency on a scheduled job waits for its definition, not for a run', async t => {
+  const s = await aStack(t)
+  const dependents = [0, 1, 2].map(condition =>
+    spec(`web${condition}`, 'v1', { rollout: { dependsOn: [{ service: 'job', condition }] } }),
+  )
+  const services = [spec('job', 'bad', AFTER_API), ...dependents]
+  await s.start([spec('api', 'bad', HOOK), ...services])
+  await s.run(5 * SECOND)
+  t.match(s.running(), { web0: /^$/ }, 'the job is still waiting for its own dependency')
+  await s.deploy([spec('api', 'v1'), ...services])
+  t.equal(s.results().at(-1), 'succeeded')
+})
+
+t.test('a deploy that 0.4 left open succeeds, even after a failed run', async t => {
+  const s = await aStack(t)
+  await s.deploy([spec('api', 'v1')])
+  await s.start([spec('api', 'v2'), spec('job', 'bad', AFTER_API)], ATOMIC)
+  const { id, outcome } = s.revisions()[1] as Revision
+  const open = { ...s.service('job').rollout, stage: RolloutStage.STAGE_IDLE }
+  await s.settle()
+  await s.control.runJob({ id: 'job' }, caller)
+  await s.run(60 * SECOND)
+  const job = { ...s.service('job'), ...recordOf(make(v1.Rollout, open)) }
+  const revision = s.revisions()[1] as Revision
+  await s.w.store.update(tx => {
+    tx.update('service', job)
+    tx.update('revision', { ...revision, id, outcome })
+    const early = outcome && outcomeNow(tx, revision, outcome, s.w.clock.now())
+    t.equal(early?.restoredRevision, 0, 'even if the deploys loop runs before the rollouts loop')
+  })
+  await s.settle()
+  t.same(s.results(), ['succeeded', 'succeeded'])
 })
