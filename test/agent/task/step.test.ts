@@ -160,6 +160,28 @@ const table: readonly (readonly [string, Partial<TaskStepInput>, string])[] = [
     'wait',
   ],
   [
+    'a draining task stops as soon as it is fenced',
+    {
+      state: TaskState.RUNNING,
+      desired: TaskState.SHUTDOWN,
+      seen: running,
+      lingers: true,
+      fenceError: 'fenced',
+    },
+    'stop',
+  ],
+  [
+    'a draining task of a removed service stops as soon as it is fenced',
+    {
+      state: TaskState.RUNNING,
+      desired: TaskState.REMOVE,
+      seen: running,
+      lingers: true,
+      fenceError: 'fenced',
+    },
+    'stop',
+  ],
+  [
     'an unhealthy task is not drained',
     {
       state: TaskState.RUNNING,

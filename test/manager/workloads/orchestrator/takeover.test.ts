@@ -167,6 +167,19 @@ t.test('an update of a stateless service does not wait for a frozen engine', asy
   })
 })
 
+t.test('an exclusive replacement waits for a predecessor whose engine is frozen', async t => {
+  const replacing = (service: Service, state: TaskState) => {
+    const [original, standby] = lose(service)
+    const stopping = { ...moved(original, state), desiredState: SHUTDOWN }
+    const meta = make(v1.Meta, { createdAtMs: NOW })
+    return desired(service, [stopping, { ...moved(standby, READY, 'n1'), meta }], FROZEN)
+  }
+  for (const service of [DB, FIXED]) {
+    t.strictSame(replacing(service, RUNNING), [SHUTDOWN, READY])
+    t.strictSame(replacing(service, SHUTDOWN), [SHUTDOWN, RUNNING])
+  }
+})
+
 t.test('scaling down removes the slot on the lost node first', async t => {
   const tasks = [aTask(WEB, { nodeId: 'n3' }), aTask(WEB, { slot: 2 })]
   t.strictSame(desired(WEB, tasks, DOWN), [REMOVE, RUNNING])
