@@ -14,6 +14,7 @@ import { Failure, usage } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import type { ContainerClient } from './client.ts'
 import { didYouMean } from '../suggest.ts'
+import { requireUnambiguousService } from './service-name.ts'
 
 export const TARGET_HELP = 'service (web), slot (db.1), or the name or ID of a task or container'
 
@@ -50,7 +51,10 @@ export async function findTarget(
   if (service && nameOf(service) === serviceName) {
     const isWhole = serviceName === reference
     const tasks = (await tasksOf(service.id)).filter(task => isWhole || isNamed(task))
-    if (isWhole || tasks.length > 0) return select(nodes, tasks, reference, state)
+    if (isWhole || tasks.length > 0) {
+      await requireUnambiguousService(api, service, reference)
+      return select(nodes, tasks, reference, state)
+    }
   }
   const container = await client
     .json('GET', `/containers/${encodeURIComponent(reference)}/json`)

@@ -1,15 +1,13 @@
 import type { Node } from '../../proto/index.ts'
+import { identifies, SHORT_ID_LENGTH } from '../../services/model/id-reference.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { isUnreachable } from '../../services/status/replicas.ts'
 import { Failure } from '../failure.ts'
 import { didYouMean } from '../suggest.ts'
 
-/** Length of a shortened ID in listings. */
-const SHORT_ID = 12
-
 /** Shortens an ID for listings. */
 export function shortId(id: string, noTrunc = false): string {
-  return noTrunc ? id : id.slice(0, SHORT_ID)
+  return noTrunc ? id : id.slice(0, SHORT_ID_LENGTH)
 }
 
 /** Maps node IDs to names. A removed node is shown by its shortened ID. */
@@ -38,7 +36,8 @@ export interface NamedObject {
 }
 
 /**
- * Finds one of `candidates` by ID, name or unambiguous ID prefix, in that order.
+ * Finds one of `candidates` by ID, name or unambiguous ID prefix, in that order. A name that is
+ * also the short ID of another candidate is ambiguous.
  * @throws Failure that lists the ambiguous matches or suggests the closest name
  */
 export function find<T extends NamedObject>(
@@ -46,12 +45,14 @@ export function find<T extends NamedObject>(
   reference: string,
   kind: string,
 ): T {
+  const isId = candidates.some(({ id }) => identifies(reference, id))
   const exact =
     candidates.find(candidate => candidate.id === reference) ??
-    candidates.find(candidate => candidate.name === reference)
+    candidates.find(candidate => !isId && candidate.name === reference)
   if (exact !== undefined) return exact
   const byPrefix = candidates.filter(
-    candidate => reference !== '' && candidate.id.startsWith(reference),
+    candidate =>
+      reference !== '' && (candidate.id.startsWith(reference) || candidate.name === reference),
   )
   const [only, second] = byPrefix
   if (only !== undefined && second === undefined) return only

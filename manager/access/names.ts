@@ -5,6 +5,7 @@ import { objectError } from '../../runtime/errors.ts'
 import { SERVICE_SPEC, STANDALONE_CONTAINER_SPEC } from '../../services/fields/specs.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { matches } from '../../services/model/permissions.ts'
+import { shadowedBy, USER_NAMED_KINDS } from '../state/generated-names.ts'
 import {
   boundOwners,
   hasExpectedOwner,
@@ -12,12 +13,12 @@ import {
   type ReferringWorkload,
   trusts,
 } from '../state/name-binding.ts'
-import { hasPrefix, type OwnedObject, storedOwner } from '../state/owner.ts'
+import { hasPrefix, type OwnedObject, ownerOf, storedOwner } from '../state/owner.ts'
 import { describe, foldName } from '../state/store/kinds.ts'
 import { mayWrite, requireFeature } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
-import { requireEverywhere } from './require.ts'
+import { permissionDenied, requireEverywhere } from './require.ts'
 
 /**
  * Checks the names that an authorized write takes or refers to, and returns the object to store.
@@ -31,6 +32,12 @@ export function admitNames(
   requested: StoreObject,
 ): StoreObject {
   const owned = requested as OwnedObject
+  if (
+    user &&
+    USER_NAMED_KINDS.includes(kind) &&
+    nameOf(owned) !== nameOf(stored as OwnedObject | undefined)
+  )
+    requireNoShadowing(tx, user, kind, nameOf(owned))
   if (kind === 'secret' && !stored && user) requireUnreservedSecret(tx, user, nameOf(owned))
   if (kind === 'volume' && !stored) requireUnclaimedVolume(tx, nameOf(owned), storedOwner(owned))
   if (kind !== 'service' && kind !== 'container') return requested
@@ -72,6 +79,15 @@ function withBoundNames(
   if (!mayWrite(tx, 'boundNames')) return after
   const referenceOwners = boundOwners(tx, { ...after, referenceOwners: Object.fromEntries(owners) })
   return { ...after, referenceOwners }
+}
+
+function requireNoShadowing(tx: ReadTx, user: Principal, kind: Kind, name: string): void {
+  for (const other of shadowedBy(tx, kind, name)) {
+    const stack = ownerOf(tx, other.kind, other.object)
+    if (user.rights.allows('deploy', stack)) continue
+    const hint = `it refers to a ${other.kind} of that stack, so choose another name`
+    throw permissionDenied(user, 'deploy', `the ${kind} name ${name}`, stack, hint)
+  }
 }
 
 /** The cluster's settings refer to these secrets by name, even after they have been removed. */

@@ -6,6 +6,7 @@ import type { Permission } from '../../services/model/permissions.ts'
 import { withoutSetId } from '../../services/model/seed.ts'
 import { splitTargets, wantsHistory } from '../nodes/logbroker/named-targets.ts'
 import { requireTargetCount, resolveTargets, workloadsOf } from '../nodes/logbroker/targets.ts'
+import type { StackVisibility } from '../state/generated-names.ts'
 import { ownerOf } from '../state/owner.ts'
 import { findContainer } from '../state/resolve-container.ts'
 import { resolveTask } from '../state/resolve-task.ts'
@@ -125,7 +126,7 @@ function existing(kind: Kind): <R extends ById>(call: TargetContext, request: R)
 }
 
 function container(call: TargetContext, request: ById): ById {
-  const { container, task } = findContainer(call.tx, request.id)
+  const { container, task } = findContainer(call.tx, request.id, visibilityOf(call))
   const object = (container ?? task) as StoreObject
   authorizeObject(call, container ? 'container' : 'task', object, `container ${request.id}`)
   return { ...request, id: container?.id ?? request.id }
@@ -135,7 +136,7 @@ function container(call: TargetContext, request: ById): ById {
 function logs(call: TargetContext, request: P.LogsRequest): P.LogsRequest {
   const { tx, person: user, right: permission } = call
   const authorize = (target: string, isResumed = false): readonly string[] => {
-    const { serviceIds, taskIds } = resolveTargets(tx, [target], isResumed)
+    const { serviceIds, taskIds } = resolveTargets(tx, [target], isResumed, visibilityOf(call))
     const [kind, ids] =
       serviceIds.size > 0 ? ['service' as const, serviceIds] : ['task' as const, taskIds]
     return [...ids].map(id =>
@@ -158,6 +159,10 @@ function logs(call: TargetContext, request: P.LogsRequest): P.LogsRequest {
   // allows() records each pattern, so the stream ends if one of them is revoked.
   const owners = names.length > 0 ? patterns.filter(allows) : patterns
   return { ...request, targets: ids, grant: { names, owners } }
+}
+
+function visibilityOf({ person: user }: TargetContext): StackVisibility {
+  return stack => user.rights.allows('view', stack)
 }
 
 function viewedNetwork(call: TargetContext, { network }: ByNetwork): ById {

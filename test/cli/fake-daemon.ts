@@ -166,6 +166,9 @@ export class FakeDaemon {
             (nodeId === '' || task.nodeId === nodeId),
         ),
       })),
+      getContainer: this.#answer('getContainer', ({ id }) => {
+        throw new StatusError('NotFound', `No such container: ${id}`)
+      }),
       getTask: this.#answer('getTask', ({ id }) => {
         const task = this.tasks.get(id) ?? [...this.tasks.values()].find(t => t.id.startsWith(id))
         if (task === undefined) throw new StatusError('NotFound', `task ${id} not found`)

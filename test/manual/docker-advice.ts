@@ -14,6 +14,7 @@ const COMMANDS: Readonly<Record<string, DockerCommand>> = {
   inspect: { needs: 1, flags: [] },
   login: PLAIN,
   pull: { needs: 1, flags: [] },
+  rename: { needs: 2, flags: [] },
   'buildx build': { needs: 1, flags: [] },
   rm: { needs: 1, flags: [] },
   run: { needs: 1, flags: [] },

@@ -74,6 +74,14 @@ t.test('each container is listed once, with its state', async t => {
   t.equal(containerPath({ name: 'new', id: 'id-new' }), '/containers/id-new')
 })
 
+t.test("a name does not hide another container's ID", async t => {
+  const name = 'c'.repeat(12)
+  const named = { name, id: 'id-a', task: { id: 'task-a', containerId: 'a'.repeat(64) } }
+  const other = { name: 'b', id: 'id-b', task: { id: 'task-b', containerId: 'c'.repeat(64) } }
+  t.equal(containerByReference([named, other] as never, name)?.id, 'id-b')
+  t.equal(containerPath(named), '/containers/id-a')
+})
+
 t.test('a project starts in dependency order', async t => {
   const list = views(
     row('app', { state: 'exited' }, compose('app', 'db:service_healthy:false,absent')),

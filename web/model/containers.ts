@@ -4,6 +4,7 @@ import { type Node, TaskState } from '../../proto/index.ts'
 import { addTo } from '../../runtime/collections.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { type DisplayState, displayStateOf, isWanted, taskStatusLabel } from './display-state.ts'
+import { identifies } from '../../services/model/id-reference.ts'
 
 export interface ContainerView extends ConsoleContainerDetails {
   readonly name: string
@@ -52,19 +53,24 @@ function stateText(task: ConsoleTaskRow, look: DisplayState): string {
   return label === 'exited' ? `exited (${task.exitCode})` : label
 }
 
-/** Finds a container by name, by ID, by task ID, or by an unambiguous prefix of its engine ID. */
+/** Finds a container by ID, by task ID, by name, or by an unambiguous prefix of its engine ID. */
 export function containerByReference(
   views: readonly ContainerView[],
   reference: string,
 ): ContainerView | undefined {
-  const exact = views.find(({ name, id, task }) => [name, id, task.id].includes(reference))
+  const exact =
+    views.find(
+      ({ id, task }) =>
+        [id, task.id].includes(reference) || identifies(reference, task.containerId),
+    ) ?? views.find(({ name }) => name === reference)
   const prefixed = views.filter(({ task }) => task.containerId.startsWith(reference))
   return exact ?? (prefixed.length === 1 ? prefixed[0] : undefined)
 }
 
 /** The path of a container's page. It uses the name, which is kept when a container is recreated. */
 export function containerPath({ name, id }: Pick<ContainerView, 'name' | 'id'>): string {
-  return `/containers/${name === 'new' ? id : encodeURIComponent(name)}`
+  const isAmbiguous = /^(?:new|[0-9a-f]{12,}|[0-9a-z]{25})$/i.test(name)
+  return `/containers/${isAmbiguous ? id : encodeURIComponent(name)}`
 }
 
 export const projectPath = (name: string): string => `/projects/${encodeURIComponent(name)}`

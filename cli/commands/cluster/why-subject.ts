@@ -2,9 +2,11 @@
 import type { ListRoutesResponse, Service, Task } from '../../../proto/index.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { claimedRoutes } from '../../../services/routes/claims.ts'
+import { isChancePrefix } from '../../../services/model/id-reference.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isStandalone, ownerId, taskName } from '../../../services/model/task.ts'
 import type { Api } from '../../connection.ts'
+import { requireUnambiguousService } from '../../container/service-name.ts'
 import { unlessMissing } from '../../failure.ts'
 import { newestFirst } from '../../wait/view.ts'
 import { getService } from '../get.ts'
@@ -26,7 +28,7 @@ const unlessUnknown = ignoreCodes('NotFound', 'InvalidArgument')
  */
 export async function findSubject(api: Api, reference: string): Promise<WhySubject> {
   const task = await findTask(api, reference)
-  if (task) return ofTask(api, task)
+  if (task) return ofTask(api, (await namedContainer(api, reference, task.id)) ?? task)
   let service: Service
   try {
     service = await getService(api, reference, 'service or task')
@@ -35,8 +37,20 @@ export async function findSubject(api: Api, reference: string): Promise<WhySubje
     if (other) return other
     throw error
   }
+  if (nameOf(service) === reference) await requireUnambiguousService(api, service, reference)
+  else {
+    const named = await namedContainer(api, reference, service.id)
+    if (named) return ofTask(api, named)
+  }
   if (claimedRoutes(service).length === 0) return { service, routes: NONE }
   return { service, routes: await api.control.listRoutes({ ownerIds: [service.id], ...CHECKS }) }
+}
+
+/** A short container name such as "db" takes precedence over an ID that starts with it. */
+async function namedContainer(api: Api, reference: string, id: string): Promise<Task | undefined> {
+  if (!isChancePrefix(reference, id)) return undefined
+  const task = (await api.control.getContainer({ id: reference }).catch(unlessUnknown))?.task
+  return task && taskName(task) === reference ? task : undefined
 }
 
 async function findOther(api: Api, reference: string): Promise<WhySubject | undefined> {

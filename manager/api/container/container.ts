@@ -92,8 +92,8 @@ export async function createContainer(
 /**
  * Returns the container's state. If `seen` shows that the client already has the current state, the
  * call first waits for the next change.
- * @throws StatusError NotFound ("No such container: x"), or InvalidArgument for an ambiguous ID
- * prefix
+ * @throws StatusError NotFound ("No such container: x"), or InvalidArgument for an ambiguous name
+ * or ID prefix
  */
 export async function getContainer(
   deps: ControlDeps,
@@ -112,10 +112,11 @@ export async function getContainer(
 }
 
 function stateOf(
-  { store, isServed }: ControlDeps,
+  { store, isServed, permits }: ControlDeps,
   id: string,
 ): ResolvedContainer & { readonly served: boolean; readonly mark: string } {
-  const { container, task } = store.view(tx => findContainer(tx, id))
+  const isVisible = (stack: string): boolean => permits?.('view', stack) ?? true
+  const { container, task } = store.view(tx => findContainer(tx, id, isVisible))
   const served = task !== undefined && (isServed?.(task) ?? true)
   return { container, task, served, mark: `${task?.meta?.version ?? 0} ${served}` }
 }

@@ -3,6 +3,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type LogSelector, type LogsRequest, v1 } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
+import { hasIdForm } from '../../../services/model/id-reference.ts'
 import { ALL_STACKS, matches } from '../../../services/model/permissions.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { nameOf } from '../../state/store/kinds.ts'
@@ -24,7 +25,7 @@ export const wantsHistory = ({ history, stacks, query }: LogsRequest): boolean =
 
 /**
  * Separates the targets that `resolve` finds from the remaining names. A service or container takes
- * precedence over a stack of the same name, and a stack over an ID prefix.
+ * precedence over a stack of the same name, and any name over an ID prefix.
  * @param resolve returns the target's IDs, and throws StatusError NotFound if there is none
  */
 export function splitTargets(
@@ -38,9 +39,12 @@ export function splitTargets(
   const ids: string[] = []
   const names: string[] = []
   for (const target of targets) {
-    const isWorkload = tx.byName('service', target)[0] ?? tx.byName('container', target)[0]
+    const isName =
+      tx.byName('container', target).length > 0
+        ? !hasIdForm(target) && !target.includes('.')
+        : workloadsOf(tx, [target]).length > 0
     try {
-      if (!isWorkload && workloadsOf(tx, [target]).length > 0) names.push(target)
+      if (isName && tx.byName('service', target).length === 0) names.push(target)
       else ids.push(...resolve(target))
     } catch (error) {
       if (!hasCode(error, 'NotFound')) throw error

@@ -4,6 +4,7 @@ import { NodeState, TaskState, type Node, type Task } from '../../../proto/index
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { isDesired, keepsLog, observedState, taskName } from '../../../services/model/task.ts'
+import { requireUnambiguousName, type StackVisibility } from '../../state/generated-names.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -39,15 +40,20 @@ export function resolveTargets(
   tx: ReadTx,
   references: readonly string[],
   isResumed = false,
+  isVisible?: StackVisibility,
 ): LogTargets {
   requireTargetCount(references.length, isResumed)
   const serviceIds = new Set<string>()
   const taskIds = new Set<string>()
   for (const reference of references) {
     const [service] = tx.byName('service', reference)
-    if (service) serviceIds.add(service.id)
-    else if (tx.get('service', reference)) serviceIds.add(reference)
-    else {
+    // Full IDs come first, because authorization replaces each target with its ID.
+    if (tx.get('service', reference)) serviceIds.add(reference)
+    else if (tx.get('task', reference)) taskIds.add(reference)
+    else if (service) {
+      requireUnambiguousName(tx, { kind: 'service', object: service }, reference, isVisible)
+      serviceIds.add(service.id)
+    } else {
       try {
         resolveTaskOrPrefix(tx, reference, serviceIds, taskIds)
       } catch (error) {

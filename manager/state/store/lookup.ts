@@ -1,5 +1,6 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Task } from '../../../proto/index.ts'
+import { hasIdForm, identifies } from '../../../services/model/id-reference.ts'
 import { describe } from './kinds.ts'
 import type { Kind, ReadTx, Tables } from './types.ts'
 
@@ -7,7 +8,8 @@ import type { Kind, ReadTx, Tables } from './types.ts'
 const CANDIDATES = 5
 
 /**
- * Finds an object by ID, exact name or unambiguous ID prefix, in that order.
+ * Finds an object by ID, exact name or unambiguous ID prefix, in that order. A name that is also
+ * the short ID of another object is ambiguous.
  * @throws StatusError NotFound, or InvalidArgument with a list of candidates if the reference is
  * ambiguous
  */
@@ -22,13 +24,12 @@ export function resolve<K extends Kind>(
   const byId = view.get(kind, reference)
   if (byId !== undefined) return byId
   const named = view.byName(kind, reference)
-  if (named.length === 1 && named[0] !== undefined) return named[0]
-  if (named.length > 1)
-    throw ambiguous(
-      kind,
-      reference,
-      named.map(object => object.id),
-    )
+  if (named[0] !== undefined) {
+    const meant = new Set(named.map(object => object.id))
+    if (hasIdForm(reference)) for (const id of ids()) if (identifies(reference, id)) meant.add(id)
+    if (meant.size > 1) throw ambiguous(kind, reference, [...meant])
+    return named[0]
+  }
   const matches: string[] = []
   for (const id of ids()) {
     if (id.startsWith(reference) && matches.push(id) > CANDIDATES) break

@@ -133,6 +133,21 @@ await t.test('a label cannot claim the volume of a stack that is deployed later'
   fails(t, await team.deploy(file('shop-claim')), /crm_data/)
 })
 
+await t.test("a container cannot take the name of another stack's task", async t => {
+  const create = (name: string) =>
+    team.http(`POST /containers/create?name=${name}`, { Image: IMAGE, Cmd: IDLE.command })
+  const enter = () => admin.exec('erp_web.1', 'echo "stack=$STACK"')
+  t.equal((await create('erp_web.1')).status, 201, 'the service does not exist yet')
+  t.equal((await team.http('POST /containers/erp_web.1/start')).status, 204)
+  const web = { ...IDLE, environment: { STACK: 'erp' } }
+  succeeds(t, await admin.deploy({ name: 'erp', services: { web } }))
+  t.match(await enter(), { status: 400, text: /is ambiguous/ })
+  t.equal((await team.http('DELETE /containers/erp_web.1?force=1')).status, 204)
+  for (const name of ['erp_web.1', 'erp_web.2', await containerOf('erp_web')])
+    t.match(await create(name), { status: 403, text: /choose another name/ }, name)
+  t.match((await enter()).text, /stack=erp/)
+})
+
 await t.test('fromSrc in a form body cannot replace an image', async t => {
   await host.docker('tag', IMAGE, 'bank/app:1')
   const idOf = () => host.docker('image', 'inspect', '--format', '{{.Id}}', 'bank/app:1')

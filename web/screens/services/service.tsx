@@ -30,7 +30,8 @@ const ABOVE = [['Services', '#/services']] as const
 
 export function ServicePage({ id }: { readonly id: string }) {
   useDays()
-  const view = services.value.find(each => each.id === id || each.name === id)
+  const view =
+    services.value.find(each => each.id === id) ?? services.value.find(each => each.name === id)
   if (!view)
     return (
       <Page title="Service not found" above={ABOVE}>

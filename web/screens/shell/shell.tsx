@@ -45,7 +45,8 @@ export function Shell({ id }: { readonly id: string }) {
 
 /** A shell in one of a service's running tasks, or in a new container with its settings. */
 export function ServiceShell({ id }: { readonly id: string }) {
-  const view = services.value.find(each => each.id === id || each.name === id)
+  const view =
+    services.value.find(each => each.id === id) ?? services.value.find(each => each.name === id)
   const above = [
     ['Services', '#/services'],
     ...(view ? [[view.name, `#/services/${view.id}`] as const] : []),

@@ -1,11 +1,13 @@
 import type { Node, StandaloneContainer, Task } from '../../../../proto/index.ts'
 import { StatusError, hasCode, ignoreCodes } from '../../../../runtime/errors.ts'
+import { asObject } from '../../../../runtime/json.ts'
 import {
   describeUnreachableNode,
   removedNode,
 } from '../../../../services/docker/containers/lost.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
-import { isUp, findOnNodes } from '../engines/request.ts'
+import { hasIdForm, isChancePrefix } from '../../../../services/model/id-reference.ts'
+import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
+import { isUp, findOnNodes, type NodeResponse } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { findSlotTask } from './slot.ts'
@@ -76,13 +78,36 @@ export async function getManagedContainer(
   reference: string,
 ): Promise<{ readonly container: StandaloneContainer | null; readonly task: Task | null }> {
   try {
-    return await backend.control.getContainer({ id: reference })
+    const found = await backend.control.getContainer({ id: reference })
+    const id = found.task?.status?.container?.containerId ?? ''
+    if (isChancePrefix(reference, id) && nameOf(found.container).toLowerCase() !== reference)
+      await requireNoUnmanagedName(backend, call, reference)
+    return found
   } catch (error) {
+    if (hasCode(error, 'InvalidArgument') && /^[0-9a-f]+$/.test(reference) && !hasIdForm(reference))
+      await requireNoUnmanagedName(backend, call, reference)
     const task = hasCode(error, 'NotFound') && (await findSlotTask(backend, call, reference))
     if (!task) throw error
     return { container: null, task }
   }
 }
+
+/**
+ * A name such as `db` takes precedence over an ID prefix, even if only an engine has that name.
+ * @throws StatusError NotFound if the name belongs to a container that the cluster does not manage
+ */
+async function requireNoUnmanagedName(
+  backend: Backend,
+  call: DockerApiCall,
+  name: string,
+): Promise<void> {
+  if (call.scope.hidesForeign) return
+  const found = await findOnNodes(backend, call, `/containers/${name}/json`)
+  if (found.some(each => hasName(each, name))) throw noContainer(name)
+}
+
+const hasName = ({ json }: NodeResponse, name: string): boolean =>
+  asObject(json)['Name'] === `/${name}`
 
 /**
  * Returns the task's node. A node that was removed from the cluster is represented by
@@ -99,11 +124,13 @@ async function locateUnmanagedContainer(
   reference: string,
 ): Promise<ContainerLocation> {
   if (call.scope.hidesForeign) throw noContainer(reference)
-  const found = await findOnNodes(
+  const matches = await findOnNodes(
     backend,
     call,
     `/containers/${encodeURIComponent(reference)}/json`,
   )
+  const named = hasIdForm(reference) ? [] : matches.filter(each => hasName(each, reference))
+  const found = named.length > 0 ? named : matches
   const [only] = found
   if (!only) throw noContainer(reference)
   if (found.length > 1) {

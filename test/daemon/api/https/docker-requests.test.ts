@@ -210,8 +210,8 @@ t.test("a reference is resolved once, among the user's containers", async t => {
     'GET /containers/cc/json': { Id: FOREIGN },
     [`GET /exec/${SESSION}/json`]: { ContainerID: OWN, ProcessConfig: { privileged: true } },
   })
-  const create = (name: string) =>
-    call(dev.token, 'Control', 'createContainer', {
+  const create = (name: string, { token } = dev) =>
+    call(token, 'Control', 'createContainer', {
       spec: {
         annotations: { name, labels: labelsOf('shop') },
         task: { container: { image: 'x' } },
@@ -222,7 +222,7 @@ t.test("a reference is resolved once, among the user's containers", async t => {
   await create('cc')
   t.match(await dev('POST /containers/cc/exec', { Cmd: ['sh'] }), /^404 /)
   t.strictSame(received.splice(0), [])
-  await create(OTHER)
+  await create(OTHER, admin)
   await admin(`POST /containers/${OTHER}/kill`)
   t.strictSame(
     received.splice(0),
