@@ -53,7 +53,7 @@ export function requireUnambiguousName(
     const stack = ownerOf(tx, other.kind, other.object)
     if (trusts(tx.list('role'), stack, owner) || !isVisible(owner) || !isVisible(stack)) continue
     const remedy =
-      kind === 'container' ? `docker rename ${object.id} NEW_NAME` : `skein ${kind} rm ${object.id}`
+      kind === 'container' ? `docker rename ${object.id} NAME` : `skein ${kind} rm ${object.id}`
     throw new StatusError(
       'InvalidArgument',
       `${name} is ambiguous: it is the name of a ${kind} in stack ${owner}, and also refers to ${describe(other.kind, other.object)} in stack ${stack}; use a full ID, or free the name with: ${remedy}`,
