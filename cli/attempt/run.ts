@@ -4,6 +4,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hasCode } from '../../runtime/errors.ts'
+import { isObject, tryParseJson } from '../../runtime/json.ts'
 import type { AttemptInput, AttemptResult } from '../../services/git/attempt.ts'
 import { Exit, Failure, isTransient } from '../failure.ts'
 import { type CliDeps, run } from '../run.ts'
@@ -15,11 +16,17 @@ export async function runAttempt(
   input: AttemptInput,
   deps: CliDeps,
 ): Promise<AttemptResult> {
+  const auths = onlyAuths(input.registryAuth)
+  if (auths === undefined) {
+    const error =
+      "the link's registry credentials are not a JSON object; correct DOCKER_AUTH_CONFIG in its secret, or use --with-registry-auth"
+    return { error, isTransient: false, builds: input.builds }
+  }
   const files = new CheckoutFiles(process.cwd(), input.submodules)
   const builds = new AttemptBuilds(files, input.builds)
   const dockerConfig = mkdtempSync(join(tmpdir(), 'docker-'))
   const configFile = join(dockerConfig, 'config.json')
-  writeFileSync(configFile, onlyAuths(input.registryAuth), { mode: 0o600 })
+  writeFileSync(configFile, auths, { mode: 0o600 })
   process.env['DOCKER_CONFIG'] = dockerConfig
   const trust = { verify: 'hostname', ca: input.certificatePem, isPinned: true } as const
   const outcome = { error: '', isTransient: false }
@@ -45,8 +52,11 @@ export async function runAttempt(
   return { ...outcome, builds: Object.fromEntries(builds.records) }
 }
 
-/** Other keys of Docker's configuration name programs to run. */
-function onlyAuths(config: string): string {
-  const { auths = {} } = JSON.parse(config || '{}') as { readonly auths?: unknown }
-  return JSON.stringify({ auths })
+/**
+ * Other keys of Docker's configuration name programs to run.
+ * @returns undefined if the configuration is not a JSON object
+ */
+function onlyAuths(config: string): string | undefined {
+  const parsed = tryParseJson(config || '{}')
+  return isObject(parsed) ? JSON.stringify({ auths: parsed['auths'] ?? {} }) : undefined
 }

@@ -92,9 +92,11 @@ async function variables(
   const sops = new SopsDecryptor(context)
   const loaded = new Map<string, string>()
   for (const path of envFile) {
-    const bytes = sops.decrypt(path, await context.readFile(path))
+    const stored = await context.readFile(path)
+    const bytes = sops.decrypt(path, stored)
+    const options = { earlier: loaded, quotesInput: bytes === stored }
     try {
-      const { values, unset } = parseDotEnv(decodeText(bytes), context.env, loaded)
+      const { values, unset } = parseDotEnv(decodeText(bytes, options), context.env, options)
       for (const [name, value] of values) loaded.set(name, value)
       for (const name of unset)
         context.stderr.write(`Warning: ${path}: ${name} is not set, and is left empty\n`)

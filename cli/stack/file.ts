@@ -119,7 +119,10 @@ async function variables(
     const text = await reader.read(name)
     texts.push(text)
     try {
-      const { values, unset } = parseDotEnv(text, context.env, loaded)
+      const { values, unset } = parseDotEnv(text, context.env, {
+        earlier: loaded,
+        quotesInput: true,
+      })
       for (const variable of unset) unsetVariables.push(`${name}: ${unsetMessage(variable)}`)
       for (const [key, value] of values) loaded.set(key, value)
     } catch (error) {
@@ -202,7 +205,7 @@ class TextReader {
     const bytes = this.decryptor.decrypt(path, stored)
     this.hasDecrypted ||= bytes !== stored
     try {
-      return decodeText(bytes, bytes !== stored)
+      return decodeText(bytes, { quotesInput: bytes === stored })
     } catch (error) {
       const name = path === '-' ? 'standard input' : path
       throw new Failure(`${name}: ${messageOf(error)}`, { cause: error })

@@ -62,10 +62,11 @@ export class SopsDecryptor implements FileDecryptor {
       const plaintext = bytes.toString('utf8')
       const isSecret = (part: string): boolean =>
         plaintext.includes(part) && !ciphertext.includes(part)
-      // A message may quote a part of a line, or contain a whole value.
-      shown = shown.replaceAll(/"([^"]+)"/g, (all, part: string) =>
-        isSecret(part) ? `"${HIDDEN}"` : all,
-      )
+      // A message may quote a part of a line, which may contain quotes, or a whole value.
+      for (const quoted of [/"(.+)"(?=: )/gs, /"(.+)"/gs, /"([^"]+)"/g])
+        shown = shown.replaceAll(quoted, (all, part: string) =>
+          isSecret(part) ? `"${HIDDEN}"` : all,
+        )
       for (const value of valuesIn(plaintext))
         if (shown.includes(value) && isSecret(value)) shown = shown.replaceAll(value, HIDDEN)
     }

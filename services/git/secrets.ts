@@ -2,7 +2,8 @@
 import { make } from '../../proto/codec.ts'
 import { type GitSecrets, v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { DotEnvError, parseDotEnv } from '../compose/file/dotenv.ts'
+import { parseDotEnv } from '../compose/file/dotenv.ts'
+import { ParseError } from '../format/parse-error.ts'
 import { decodeText } from '../format/text-file.ts'
 
 /** The variables of a secret that are credentials. A Compose file never sees them. */
@@ -23,10 +24,18 @@ export const NO_GIT_SECRETS: GitSecrets = make(v1.GitSecrets, {})
  * @throws StatusError InvalidArgument
  */
 export function gitSecretsIn(name: string, data: Uint8Array): GitSecrets {
-  const text = decodeText(data).trim()
+  try {
+    return parseSecrets(decodeText(data).trim())
+  } catch (error) {
+    const place = error instanceof ParseError ? ` (line ${error.line})` : ''
+    throw invalid(`secret ${name} is not a token, a private key or a valid env file${place}`)
+  }
+}
+
+function parseSecrets(text: string): GitSecrets {
   if (text.startsWith('-----BEGIN')) return { ...NO_GIT_SECRETS, sshKey: text }
   if (/^[^\s=]+=*$/.test(text)) return { ...NO_GIT_SECRETS, token: text }
-  const variables = new Map(variablesIn(name, text))
+  const variables = new Map(parseDotEnv(text, {}).values)
   const credentials = Object.entries(CREDENTIALS).map(([variable, field]) => {
     const value = variables.get(variable) ?? ''
     variables.delete(variable)
@@ -34,16 +43,6 @@ export function gitSecretsIn(name: string, data: Uint8Array): GitSecrets {
   })
   const found = { ...Object.fromEntries(credentials), variables: Object.fromEntries(variables) }
   return { ...NO_GIT_SECRETS, ...found }
-}
-
-function variablesIn(name: string, text: string): ReadonlyMap<string, string> {
-  try {
-    return parseDotEnv(text, {}).values
-  } catch (error) {
-    // The parser's message may quote a value.
-    const place = error instanceof DotEnvError ? ` (line ${error.line})` : ''
-    throw invalid(`secret ${name} is not a token, a private key or a valid env file${place}`)
-  }
 }
 
 /**

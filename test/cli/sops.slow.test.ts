@@ -162,6 +162,7 @@ t.test('errors and warnings do not quote decrypted values', async t => {
     { 'compose.yml': WEB, '.env': encrypt('A=x$hunter2\n', 'dotenv') },
     { 'compose.yml': WEB, '.env': encrypt('A=hunter2${\n', 'dotenv') },
     { 'compose.yml': `${WEB}    env_file: e\n`, e: encrypt('hunter2 and more\n', 'binary') },
+    { 'compose.yml': `${WEB}    env_file: e\n`, e: encrypt('a b"hunter2 c"d e\n', 'binary') },
   ]
   for (const files of cases) {
     const { stderr } = await (await project(t, files)).deploy()
@@ -170,7 +171,7 @@ t.test('errors and warnings do not quote decrypted values', async t => {
   }
   const e = encrypt(Buffer.from('A=hunter2\u00e9', 'latin1'), 'binary')
   const { deploy } = await project(t, { 'compose.yml': `${WEB}    env_file: e\n`, e })
-  t.match((await deploy()).stderr, /e: the content is not valid UTF-8\n/)
+  t.match((await deploy()).stderr, /e: line 1 is not valid UTF-8; save/)
 })
 
 t.test('an application can receive an encrypted file, without sops or a key', async t => {

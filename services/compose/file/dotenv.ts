@@ -2,6 +2,7 @@
 // comments, `export`, spaces around `=`, `${VAR:-x}`, escapes, multi-line values. `docker run
 // --env-file` has different rules.
 import { messageOf } from '../../../runtime/errors.ts'
+import { ParseError, type QuotingOptions } from '../../format/parse-error.ts'
 import { COMPOSE_LIMITS, limitExceededMessage } from '../limits.ts'
 import { interpolate, type VariableLookup, lookupIn, type ComposeVariables } from './interpolate.ts'
 
@@ -29,27 +30,21 @@ export interface DotEnv {
   readonly unset: readonly string[]
 }
 
-/** A syntax error. The message may quote a value. */
-export class DotEnvError extends Error {
-  readonly line: number
-
-  constructor(line: number, problem: string, options?: ErrorOptions) {
-    super(`line ${line}: ${problem}`, options)
-    this.line = line
-  }
+export interface DotEnvOptions extends QuotingOptions {
+  /** Values from earlier files, which have the lowest precedence in `${VAR}`. */
+  readonly earlier?: ReadonlyMap<string, string>
 }
 
 /**
  * Parses an env file.
  * @param outer variables that take precedence over the file's own variables in `${VAR}`, and that
  * supply the value for keys listed without one
- * @param earlier values from earlier files, which have the lowest precedence in `${VAR}`
- * @throws DotEnvError, or Error if a limit is exceeded
+ * @throws ParseError, or Error if a limit is exceeded
  */
 export function parseDotEnv(
   text: string,
   outer: ComposeVariables | VariableLookup,
-  earlier: ReadonlyMap<string, string> = new Map(),
+  { earlier = new Map(), quotesInput = false }: DotEnvOptions = {},
 ): DotEnv {
   if (text.length > COMPOSE_LIMITS.fileBytes.most)
     throw new Error(limitExceededMessage('fileBytes'))
@@ -67,7 +62,10 @@ export function parseDotEnv(
     return expanded.text
   }
   let at = 0
-  const lineAt = (): number => text.slice(0, at).split('\n').length
+  const invalid = (problem: string, withInput: string): ParseError => {
+    const line = text.slice(0, at).split('\n').length
+    return new ParseError(line, `line ${line}: ${quotesInput ? withInput : problem}`)
+  }
   for (;;) {
     for (BLANK.lastIndex = at; BLANK.test(text); ) at = BLANK.lastIndex
     if (at >= text.length) return { values, unset: [...unset] }
@@ -76,7 +74,7 @@ export function parseDotEnv(
     const key = KEY.exec(text)
     if (key === null) {
       const [line = ''] = text.slice(at).split('\n')
-      throw new DotEnvError(lineAt(), `expected KEY=value, got "${line.slice(0, 60)}"`)
+      throw invalid('expected KEY=value', `expected KEY=value, got "${line.slice(0, 60)}"`)
     }
     const [head, name = ''] = key
     try {
@@ -86,7 +84,11 @@ export function parseDotEnv(
       if (given !== undefined) values.set(name, given)
       at = value.end
     } catch (error) {
-      throw new DotEnvError(lineAt(), `${name}: ${messageOf(error)}`, { cause: error })
+      const problem =
+        expandedLength > COMPOSE_LIMITS.textBytes.most
+          ? limitExceededMessage('textBytes')
+          : 'invalid value; check its quotes and variables, and write $$ for a dollar sign'
+      throw invalid(problem, `${name}: ${messageOf(error)}`)
     }
   }
 }

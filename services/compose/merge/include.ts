@@ -143,7 +143,9 @@ function variablesOf(
   const added = new Map<string, string>()
   for (const { name, at } of files) {
     const text = readNamedText(name, options, at)
-    const { values } = at.tried(() => parseDotEnv(text, outer, added))
+    const { values } = at.tried(() =>
+      parseDotEnv(text, outer, { earlier: added, quotesInput: true }),
+    )
     at.spendOnFile(text, values)
     for (const [key, value] of values)
       if (!Object.hasOwn(outer, key) && !(options.legacy === true && added.has(key)))

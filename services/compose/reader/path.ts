@@ -78,7 +78,7 @@ export function readNamedText(
 ): string {
   const stored = readNamedFile(path, options, reader)
   const bytes = reader.tried(() => options.decryptor?.decrypt(path, stored) ?? stored)
-  return reader.tried(() => decodeText(bytes, bytes !== stored), `${path}: `)
+  return reader.tried(() => decodeText(bytes, { quotesInput: bytes === stored }), `${path}: `)
 }
 
 /** Normalizes a container path as Compose does, removing any trailing slash. */

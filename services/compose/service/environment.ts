@@ -87,7 +87,8 @@ function readFile(
   }
   const text = readNamedText(path, context.options, name)
   const isRaw = reader.peek('format')?.text() === 'raw'
-  const parse = (): DotEnv => (isRaw ? parseRawEnv(text, outer) : parseDotEnv(text, outer, earlier))
+  const parse = (): DotEnv =>
+    isRaw ? parseRawEnv(text, outer) : parseDotEnv(text, outer, { earlier, quotesInput: true })
   const { values, unset } = name.tried(parse, `${path}: `)
   name.spendOnFile(text, values)
   for (const variable of unset) name.warnUnset(`${path}: ${unsetMessage(variable)}`)

@@ -2,9 +2,11 @@
 // Method: check each rule against the value that Compose 2.40 prints.
 import t from 'tap'
 import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
+import { decodeText } from '../../../services/format/text-file.ts'
 
 const OUTER = { HOST: 'h', NAME: 'outer' }
-const read = (text: string) => Object.fromEntries(parseDotEnv(text, OUTER).values)
+const read = (text: string) =>
+  Object.fromEntries(parseDotEnv(text, OUTER, { quotesInput: true }).values)
 
 t.test('values', async t => {
   const table: readonly (readonly [string, Record<string, string>])[] = [
@@ -29,4 +31,11 @@ t.test('errors include the line number', async t => {
   t.throws(() => read('A=1\nno value here'), /line 2: expected KEY=value, got "no value here"/)
   t.throws(() => read('A=1\n\nB="x'), /line 3: B: missing closing quote \("\)/)
   t.throws(() => read('A=${B:?say B}'), /line 1: A: required variable B is missing a value: say B/)
+})
+
+t.test('errors do not quote the input by default', async t => {
+  for (const line of ['hunter2 x', 'hunter2="', 'B=hunter2${', 'B=${C:?$A}', 'B=hunter2\xff']) {
+    const bytes = Buffer.from(`A=hunter2\n${line}`, 'latin1')
+    t.throws(() => parseDotEnv(decodeText(bytes), {}), { message: /^line 2(?!.*hunter2)/s })
+  }
 })

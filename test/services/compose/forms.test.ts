@@ -10,7 +10,9 @@ import { decodeText } from '../../../services/format/text-file.ts'
 
 const TEXT = 'services:\n  web:\n    image: x\n    environment:\n      CITY: Köln\n'
 const read = (bytes: Uint8Array | string): string => {
-  const text = decodeText(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)
+  const text = decodeText(typeof bytes === 'string' ? Buffer.from(bytes) : bytes, {
+    quotesInput: true,
+  })
   const stack = parseCompose(text, { fileName: 'c.yml', env: {}, projectName: 'app' })
   return (stack.services.get('web')?.task?.container?.env ?? []).join()
 }

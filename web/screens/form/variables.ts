@@ -9,7 +9,11 @@ export function withDotEnv(
   rows: readonly VariableFormRow[],
   text: string,
 ): readonly VariableFormRow[] {
-  const { values, unset } = parseDotEnv(text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n'), {})
+  const { values, unset } = parseDotEnv(
+    text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n'),
+    {},
+    { quotesInput: true },
+  )
   // Otherwise, a password that contains a dollar sign would be truncated without notice.
   if (unset.length > 0)
     throw new Error(

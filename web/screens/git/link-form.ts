@@ -49,7 +49,7 @@ export function commaList(text: string): readonly string[] {
 function variablesIn(text: string): Record<string, string> {
   if (text.includes(SOPS_VALUE))
     throw new Error('the variables are encrypted with SOPS; commit the file, and set an age key')
-  const { values, unset } = parseDotEnv(text, {})
+  const { values, unset } = parseDotEnv(text, {}, { quotesInput: true })
   if (unset.length > 0)
     throw new Error(
       `the variable ${unset[0]} is not set; to keep a $, put the value in single quotes`,

@@ -53,7 +53,7 @@ export async function readUploads(
       if (key in texts) throw new Error('the editor holds one compose file and one .env file')
       if (file.size > COMPOSE_LIMITS.fileBytes.most)
         throw new Error(limitExceededMessage('fileBytes'))
-      texts[key] = decodeText(new Uint8Array(await file.arrayBuffer()))
+      texts[key] = decodeText(new Uint8Array(await file.arrayBuffer()), { quotesInput: true })
     } catch (error) {
       throw new Error(`${file.name}: ${messageOf(error)}`, { cause: error })
     }

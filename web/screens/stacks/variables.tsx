@@ -1,7 +1,8 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { messageOf } from '../../../runtime/errors.ts'
-import { DotEnvError, parseDotEnv } from '../../../services/compose/file/dotenv.ts'
+import { parseDotEnv } from '../../../services/compose/file/dotenv.ts'
+import { ParseError } from '../../../services/format/parse-error.ts'
 import { MASK } from '../../model/masking.ts'
 import { RevealButton } from '../../parts/environment.tsx'
 import { Section } from '../../parts/section.tsx'
@@ -57,7 +58,7 @@ function Masked({ text }: { readonly text: string }) {
     return <pre>{names.map(name => `${name}=${MASK}`).join('\n') || 'No variables'}</pre>
   } catch (error) {
     const problem =
-      error instanceof DotEnvError
+      error instanceof ParseError
         ? `line ${error.line} is not a valid NAME=value`
         : messageOf(error)
     return <p class="error">The variables cannot be read: {problem}.</p>
