@@ -5,6 +5,7 @@ import { hasCode, StatusError } from '../../runtime/errors.ts'
 import type { Kind, ReadTx, Store, StoreObject, Tx, UpdateOptions } from '../state/store/types.ts'
 import { admit } from './admission.ts'
 import { type CallerIdentity, type Principal, principalOf } from './principal.ts'
+import { readableBy } from './readable.ts'
 import { HiddenObjectError } from './require.ts'
 import { mayView } from './response-filter.ts'
 
@@ -28,7 +29,10 @@ export function transactionFor(tx: Tx, clock: Clock, { person: claim }: CallerId
   const admitted = (kind: Kind, id: string, requested?: StoreObject): never =>
     admit(tx, user, { kind, stored: tx.get(kind, id), requested }) as never
   return overriding(tx, {
-    resolve: (kind, reference) => resolveFor(tx, user, kind, reference) as never,
+    resolve(kind, reference) {
+      const object = resolveFor(tx, user, kind, reference)
+      return (user ? readableBy(tx, user, kind, object) : object) as never
+    },
     create: (kind, object) => tx.create(kind, admitted(kind, object.id, object)),
     update: (kind, object, options) => tx.update(kind, admitted(kind, object.id, object), options),
     delete(kind, id) {

@@ -1,13 +1,16 @@
 // Who may set up a Git link, and which secrets a repository must not be able to mount.
-import type { GitLink, GitLinkSpec, GitSecrets, TaskSpec } from '../../proto/index.ts'
+import type { GitLink, GitLinkSpec, GitSecrets, Secret, TaskSpec } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { nameOf, specName } from '../../services/model/object-names.ts'
+import { ownerOf } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { requireGrantableRoles } from './deps.ts'
 import { type Principal, permissionsOf } from './principal.ts'
 import { requireEverywhere } from './require.ts'
 import { checkRoles } from './roles.ts'
+
+const SETTING_CONNECTION = 'setting the repository or credentials of a Git link'
 
 interface LinkChange {
   readonly stored: GitLink | undefined
@@ -30,7 +33,7 @@ export function requireLinkAccess(
   const { stored, spec } = change
   const name = specName(spec)
   if (user && (renewsWebhook || !stored || !equal(connectionOf(stored), connectionOf(change))))
-    requireEverywhere(user, 'cluster', 'setting the repository or credentials of a Git link')
+    requireEverywhere(user, 'cluster', SETTING_CONNECTION)
   checkRoles(tx, spec.roles)
   requireGrantableRoles(tx, user, [...new Set([...spec.roles, ...(stored?.spec?.roles ?? [])])])
   const rights = permissionsOf(tx, spec.roles)
@@ -39,6 +42,24 @@ export function requireLinkAccess(
       'InvalidArgument',
       `a Git link needs the "view" and "deploy" permissions on stack ${name}, which ${spec.roles.join(', ')} does not grant; see: skein role ls`,
     )
+}
+
+/**
+ * Resolves the secret that a link copies its credentials from. Without the `cluster` permission, a
+ * user can only repeat the link's current secret, and only if they may deploy that secret.
+ * @throws StatusError PermissionDenied or NotFound
+ */
+export function authorizedSourceSecret(
+  tx: ReadTx,
+  user: Principal | undefined,
+  stored: GitLink | undefined,
+  reference: string,
+): Secret {
+  const secret = tx.resolve('secret', reference)
+  const isRepeated = secret.id === stored?.sourceSecretId
+  if (user && !(isRepeated && user.rights.allows('deploy', ownerOf(tx, 'secret', secret))))
+    requireEverywhere(user, 'cluster', SETTING_CONNECTION)
+  return secret
 }
 
 function connectionOf({

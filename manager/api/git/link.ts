@@ -19,8 +19,12 @@ import { parseGitUrl } from '../../../services/git/url.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { hostAccessOf } from '../../access/container-access.ts'
 import { newSecret } from '../../access/credentials.ts'
-import { requireLinkAccess, requireUnmountedSource } from '../../access/git-links.ts'
-import { permissionsOf, userOf } from '../../access/principal.ts'
+import {
+  authorizedSourceSecret,
+  requireLinkAccess,
+  requireUnmountedSource,
+} from '../../access/git-links.ts'
+import { type Principal, permissionsOf, userOf } from '../../access/principal.ts'
 import { withoutPreparation } from '../../git/attempt.ts'
 import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -50,8 +54,9 @@ export async function linkGit(
   const { store, clock, random } = deps
   const draftIn = (tx: ReadTx): LinkDraft => {
     requireFeature(tx, 'gitLinks')
-    const draft = draftOf(tx, request)
-    requireLinkAccess(tx, userOf(tx, caller, clock.now()), draft, request.renewWebhookSecret)
+    const user = userOf(tx, caller, clock.now())
+    const draft = draftOf(tx, user, request)
+    requireLinkAccess(tx, user, draft, request.renewWebhookSecret)
     if (request.secret !== '') requireUnmountedSource(tx, draft.sourceSecretId)
     return draft
   }
@@ -95,7 +100,7 @@ export async function linkGit(
   }
 }
 
-function draftOf(tx: ReadTx, request: LinkGitRequest): LinkDraft {
+function draftOf(tx: ReadTx, user: Principal | undefined, request: LinkGitRequest): LinkDraft {
   const given = request.spec ?? make(v1.GitLinkSpec, {})
   const [stored] = tx.byName('link', specName(given))
   const spec = normalizeGitSpec(withoutStaleHostKeys(given, stored?.spec))
@@ -113,7 +118,8 @@ function draftOf(tx: ReadTx, request: LinkGitRequest): LinkDraft {
     ...(isMoved && { token: '', username: '' }),
     ...(stored?.spec?.url !== spec.url && { sshKey: '' }),
   }
-  const source = request.secret === '' ? undefined : tx.resolve('secret', request.secret)
+  const source =
+    request.secret === '' ? undefined : authorizedSourceSecret(tx, user, stored, request.secret)
   const copied = source?.spec ? gitSecretsIn(nameOf(source), source.spec.data) : NO_GIT_SECRETS
   const secrets = [copied, request.secrets ?? NO_GIT_SECRETS].reduce(mergeGitSecrets, kept)
   if (spec.status !== '' && secrets.token === '')

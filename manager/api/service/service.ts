@@ -66,9 +66,10 @@ export async function createService(
   await commit(tx => {
     const nowMs = deps.clock.now()
     const service = admitNewService(tx, id, requested, { nowMs, images, message })
+    saveService(tx, service, authorOf(caller))
+    // These errors describe other services, so the write must be authorized first.
     if (service.spec) checkJoined(tx, service.spec)
     if (service.spec) checkOrder(tx, service.spec)
-    saveService(tx, service, authorOf(caller))
     checkBackedUpVolumes(tx, new Map([[id, undefined]]))
     checkServiceRoutes(tx, new Map([[id, undefined]]), nowMs)
   })
@@ -115,9 +116,9 @@ export async function updateService(
       : request.revision
         ? atRevision(tx, service, request.revision, { nowMs, message })
         : rolledBack(tx, service, nowMs, message || undefined)
+    if (next) saveService(tx, next, authorOf(caller), { spec: true })
     if (next?.spec && (requested || request.revision)) checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
-    if (next) saveService(tx, next, authorOf(caller), { spec: true })
     checkBackedUpVolumes(tx, new Map([[service.id, service]]))
     checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
     const reason = `service ${nameOf(service)} was rolled back`

@@ -263,7 +263,8 @@ export class TestCluster extends World {
     await setUp(asAdmin)
     const annotations = { name: 'shop' }
     const rights = ['view', 'logs', 'deploy', 'exec']
-    await asAdmin('Access', 'createRole', { spec: { annotations, rights, stacks: ['shop'] } })
+    const role = { annotations, rights, stacks: ['shop'], domains: ['shop.test'] }
+    await asAdmin('Access', 'createRole', { spec: role })
     const spec = { annotations: { name: 'dev' }, roles: ['shop'] }
     this.#token = (await asAdmin('Access', 'createCredential', { spec })).secret
     await this.until(

@@ -31,6 +31,9 @@ export function examples(name: string): Readonly<Record<string, Json>> {
     UpdateRoleRequest: { spec: { rights: ['view'], stacks: ['shop'] } },
     CreateCredentialRequest: { spec: { annotations, roles: ['shop'] } },
     DeployStackRequest: stack,
+    LinkGitRequest: {
+      spec: { annotations: { name: 'shop' }, url: 'https://git.test/shop.git', roles: ['shop'] },
+    },
     LocatePathsRequest: { stack },
     PutBundleRequest: { name: 'shop', index: bytes('x'.repeat(32)) },
     RollBackStackRequest: { revision: 1 },
@@ -60,6 +63,7 @@ export function examples(name: string): Readonly<Record<string, Json>> {
     SecretReference: { secretName: 'shop_key', file: { name: 'file' } },
     ConfigReference: { configName: 'shop_conf', file: { name: '/file' } },
     NetworkAttachmentSpec: { target: 'shop_net' },
+    WebRoute: { host: `${name.replace('_', '-')}.shop.test`, port: 80 },
     Port: { target: 80 },
     Ulimit: { name: 'nofile', soft: 1, hard: 1 },
     SeedEntry: { path: bytes('file') },

@@ -4,6 +4,7 @@
 // oracle that sees only their effects. This file sends every operation and a sample of the fields.
 import t from 'tap'
 import { check, oneOfEach, run, SEED, unsent } from './run.ts'
+import { UNPARSABLE_SECRETS } from './values.ts'
 
 t.test('isolation holds for every operation and a sample of the fields', async t => {
   const report = await run(SEED, cases => [
@@ -14,4 +15,13 @@ t.test('isolation holds for every operation and a sample of the fields', async t
   ])
   check(t, report)
   t.equal(unsent(report).filter(({ change }) => !change).length, 0, 'every operation was sent')
+})
+
+t.test('no field that refers to a secret reveals a value that does not parse', async t => {
+  const { violations, sent } = await run(SEED, cases =>
+    cases.filter(({ change }) => UNPARSABLE_SECRETS.some(secret => secret === change?.value)),
+  )
+  t.same(violations, [])
+  for (const field of ['LinkGitRequest.secret', 'RouteSecret.secretId', 'VolumeBackup.secret'])
+    t.ok(sent.has(field), field)
 })

@@ -3,7 +3,7 @@
 //   shop   the role's stack. It has hidden values, and a service, a container and a volume with
 //          host access
 //   bank   another stack, whose names and ids the generator uses
-//   vault  another stack, whose names and ids the generator never uses: they must never appear
+//   vault  another stack, whose names the generator never uses: they must never appear
 //   crm    a stack that does not exist yet
 import { MountType } from '../../../../../proto/index.ts'
 
@@ -26,6 +26,13 @@ export const REGISTRY_AUTH = Buffer.from(
  */
 export const ENGINE_VOLUMES = ['old_www', 'shop_old']
 
+/** Secret values that parsers reject, by name. An error that quotes one contains the marker. */
+export const UNPARSABLE: Readonly<Record<string, Uint8Array>> = {
+  latin1: Buffer.from(`${HIDDEN_MARK}\xff`, 'latin1'),
+  syntax: Buffer.from(`${HIDDEN_MARK} {{ "[\n`),
+  pem: Buffer.from(`-----BEGIN CERTIFICATE-----\n${HIDDEN_MARK}\n-----END CERTIFICATE-----\n`),
+}
+
 type Call = (service: 'Access' | 'Control', method: string, request: object) => Promise<unknown>
 
 export const bytes = (text: string): Uint8Array => Buffer.from(text)
@@ -40,6 +47,8 @@ export async function setUp(call: Call): Promise<void> {
     const data = bytes(HIDDEN_MARK)
     await control('createVolume', { spec: named('data') })
     await control('createSecret', { spec: { ...named('spare'), data } })
+    for (const [name, value] of Object.entries(UNPARSABLE))
+      await control('createSecret', { spec: { ...named(`unparsable_${name}`), data: value } })
     await control('createConfig', { spec: { ...named('spare'), data } })
     await control('createNetwork', { spec: { ...named('spare'), attachable: true } })
     const deploy = (version: number) => ({

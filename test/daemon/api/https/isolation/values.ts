@@ -1,7 +1,7 @@
 // The values that the generator tries for each field. A field's name is used only to select values
 // that are likely to pass validation. A field without an entry gets the generic values for its
 // type.
-import { BIND_OPTIONS, bytes, STACK_LABEL } from './scene.ts'
+import { BIND_OPTIONS, bytes, STACK_LABEL, UNPARSABLE } from './scene.ts'
 import type { Shape } from './shapes.ts'
 
 /**
@@ -50,6 +50,12 @@ export const OBJECTS = {
   image: ['shop_app:1', 'bank_app:1', 'other.example/app:1'],
 } as const satisfies Record<string, readonly string[]>
 
+/** An error that mentions `vault` shows that a handler used the secret before authorizing. */
+export const UNPARSABLE_SECRETS: readonly string[] = Object.keys(UNPARSABLE).flatMap(name => [
+  `shop_unparsable_${name}`,
+  `<id secret vault_unparsable_${name}>`,
+])
+
 const NAMES = ['shop_new', 'shop_web', 'bank_web', 'bank_new', 'crm_data', 'free']
 const FOREIGN_IDS = ['secret bank_key', 'config bank_conf', 'network bank_net'].map(
   each => `<id ${each}>`,
@@ -88,7 +94,7 @@ const CREATE_BODIES = [
  * a list field, the candidates are used as list elements.
  */
 const BY_NAME: readonly (readonly [RegExp, readonly unknown[]])[] = [
-  [/Secret\w*\.secret(?:Id|Name)|\.secret$/i, OBJECTS.secret],
+  [/Secret\w*\.secret(?:Id|Name)|\.(?:eab)?secret$/i, [...OBJECTS.secret, ...UNPARSABLE_SECRETS]],
   [/Config\w*\.config(?:Id|Name)/i, OBJECTS.config],
   [/NetworkAttachment\w+\.target|\.networks?$|\.NetworkID|\.configFrom/i, OBJECTS.network],
   [/\.(?:services?|serviceId|targets)$/, OBJECTS.service],
