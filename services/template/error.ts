@@ -1,5 +1,16 @@
 import { StatusError } from '../../runtime/errors.ts'
 
+/** The message may quote the template and the values that it uses. */
+export class TemplateError extends StatusError {
+  /** `name:line` or `name:line:column`. */
+  readonly place: string
+
+  constructor(place: string, problem: string, cause?: unknown) {
+    super('InvalidArgument', `template: ${place}: ${problem}`, cause === undefined ? {} : { cause })
+    this.place = place
+  }
+}
+
 /**
  * Creates a syntax error in the format of Go's text/template: `template: name:line: problem`. `pos`
  * is an offset into `source`.
@@ -10,7 +21,7 @@ export function syntaxError(
   pos: number,
   problem: string,
 ): StatusError {
-  return new StatusError('InvalidArgument', `template: ${name}:${lineOf(source, pos)}: ${problem}`)
+  return new TemplateError(`${name}:${lineOf(source, pos)}`, problem)
 }
 
 export function lineOf(source: string, pos: number): number {

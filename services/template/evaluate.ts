@@ -1,4 +1,4 @@
-import { messageOf, StatusError } from '../../runtime/errors.ts'
+import { messageOf } from '../../runtime/errors.ts'
 import type { TemplatePosition, Command, Operand, Pipeline, Statement, Template } from './ast.ts'
 import {
   TEMPLATE_OUTPUT_MAX,
@@ -7,7 +7,7 @@ import {
   templateBudget,
   valueSteps,
 } from './budget.ts'
-import { lineOf } from './error.ts'
+import { lineOf, TemplateError } from './error.ts'
 import { BUILTINS } from './functions.ts'
 import { type TemplateFunction, entriesOf, format, isTrue, lookUp, typeName } from './value.ts'
 
@@ -74,10 +74,10 @@ class Execution {
     const { name, source } = this.#template
     const column = node.pos - (source.lastIndexOf('\n', node.pos - 1) + 1)
     const place = `${name}:${lineOf(source, node.pos)}:${column}`
-    throw new StatusError(
-      'InvalidArgument',
-      `template: ${place}: executing ${JSON.stringify(this.#executing)} at <${node.text}>: ${problem}`,
-      cause === undefined ? {} : { cause },
+    throw new TemplateError(
+      place,
+      `executing ${JSON.stringify(this.#executing)} at <${node.text}>: ${problem}`,
+      cause,
     )
   }
 

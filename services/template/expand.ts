@@ -7,8 +7,10 @@ import type {
   Task,
   TaskSpec,
 } from '../../proto/index.ts'
+import type { QuotingOptions } from '../format/parse-error.ts'
 import { taskName } from '../model/task.ts'
 import { type TemplateBudget, templateBudget } from './budget.ts'
+import { TemplateError } from './error.ts'
 import { execute } from './evaluate.ts'
 import { type TemplateDataShape, usesOnly } from './fields.ts'
 import { isTemplate, parseTemplate } from './parser.ts'
@@ -112,7 +114,8 @@ export function expandTask(task: Task, node: Node): TaskSpec {
 
 /**
  * Expands the templates in the data of a secret or config. Other secrets and configs that it
- * includes are inserted verbatim.
+ * includes are inserted verbatim. Errors become the task's status, so once the template has looked
+ * up a value, they give only a position, even with `quotesInput`.
  * @throws StatusError InvalidArgument that includes `name`; the task must then be rejected
  */
 export function expandPayload(
@@ -121,6 +124,7 @@ export function expandPayload(
   task: Task,
   node: Node,
   sources: PayloadSources,
+  { quotesInput = false }: QuotingOptions = {},
 ): string {
   assertSpec(task)
   const env = new Map<string, string>()
@@ -128,17 +132,35 @@ export function expandPayload(
     const at = entry.indexOf('=')
     if (at !== -1) env.set(entry.slice(0, at), entry.slice(at + 1))
   }
+  let mayQuote = quotesInput
+  let problem = 'invalid template'
   const found = (kind: string, key: unknown, value: string | undefined): string => {
-    if (value === undefined) throw new Error(`${kind} target ${String(key)} not found`)
+    if (value === undefined) {
+      problem = `${kind} target not found`
+      throw new Error(`${kind} target ${String(key)} not found`)
+    }
+    mayQuote = false
     return value
   }
   const functions = {
     ...TASK_FUNCTIONS,
-    env: (key: unknown) => env.get(String(key)) ?? '',
+    env: (key: unknown) => found('env', key, env.get(String(key)) ?? ''),
     secret: (key: unknown) => found('secret', key, sources.secret(String(key))),
     config: (key: unknown) => found('config', key, sources.config(String(key))),
   }
-  return run(name, text, templateData(task, node), functions, templateBudget(EXTRA_STEPS.payload))
+  const budget = templateBudget(EXTRA_STEPS.payload)
+  try {
+    return run(name, text, templateData(task, node), functions, budget)
+  } catch (error) {
+    if (mayQuote) throw error
+    const { cause } = error as Error
+    const place = cause instanceof TemplateError ? `template: ${cause.place}: ` : ''
+    if (budget.spent > budget.limit) problem = 'execution exceeded the step limit'
+    throw new StatusError(
+      'InvalidArgument',
+      `expanding ${name} failed: ${place}${problem} (details are omitted, because they could contain a secret)`,
+    )
+  }
 }
 
 /**

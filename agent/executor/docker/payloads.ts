@@ -1,4 +1,5 @@
 import type { Config, Secret, Task } from '../../../proto/index.ts'
+import type { QuotingOptions } from '../../../services/format/parse-error.ts'
 import { type PayloadSources, expandPayload } from '../../../services/template/expand.ts'
 import { plainFile, referencedFile } from '../files.ts'
 import type { TaskFile } from '../task-file.ts'
@@ -44,10 +45,17 @@ export function payloadFiles(task: Task, objects: TaskObjects): readonly TaskFil
     secret: target => text(secretData.get(target)?.spec?.data),
     config: target => text(configData.get(target)?.spec?.data),
   }
-  const expand = (name: string, object: Secret | Config): Uint8Array => {
+  const expand = (name: string, object: Secret | Config, options?: QuotingOptions): Uint8Array => {
     const data = object.spec?.data ?? new Uint8Array()
     if (!isTemplate(object)) return data
-    const expanded = expandPayload(name, decoder.decode(data), task, objects.node(), sources)
+    const expanded = expandPayload(
+      name,
+      decoder.decode(data),
+      task,
+      objects.node(),
+      sources,
+      options,
+    )
     return new TextEncoder().encode(expanded)
   }
   return [
@@ -59,7 +67,8 @@ export function payloadFiles(task: Task, objects: TaskObjects): readonly TaskFil
     ...(container?.configs ?? []).flatMap(({ configId, configName, file }) => {
       const config = objects.config(configId)
       if (!config) return []
-      const placed = referencedFile(file, configName, '/', expand(`config ${configName}`, config))
+      const data = expand(`config ${configName}`, config, { quotesInput: true })
+      const placed = referencedFile(file, configName, '/', data)
       return [{ ...placed, isPlainConfig: !isTemplate(config) }]
     }),
   ]

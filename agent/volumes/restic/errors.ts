@@ -12,6 +12,9 @@ export const RESTIC_UPGRADE =
   'download restic from https://github.com/restic/restic/releases, unpack it with bunzip2, and run: install restic_* /usr/local/bin/restic'
 
 const MAX_REASON_LENGTH = 500
+const CREDENTIAL_VARIABLE = /(PASS|PASSWORD|SECRET|KEY|TOKEN|SAS)$/
+/** Shorter values, such as the default password, also occur in ordinary output. */
+const MIN_CREDENTIAL_LENGTH = 8
 /**
  * Before 0.17, restic prints "Is there a repository …?" after any error, so match the underlying
  * cause instead.
@@ -74,9 +77,17 @@ export function emptyLinksOf(stderr: string, target: string): readonly string[] 
   return [...errors].flatMap(([, path = '', link]) => (link === join(target, path) ? [path] : []))
 }
 
-/** Builds an error that reports the cause found in restic's output. */
-export function resticFailure(repository: string, stderr: string): StatusError {
-  const reason = withoutPassword(reasonOf(stderr)).slice(0, MAX_REASON_LENGTH)
+/** Builds an error that reports the cause found in restic's output, with credentials masked. */
+export function resticFailure(
+  repository: string,
+  stderr: string,
+  environment: Readonly<Record<string, string>> = {},
+): StatusError {
+  const unmasked = reasonOf(stderr)
+  const reason = withoutPassword(withoutCredentials(unmasked, environment)).slice(
+    0,
+    MAX_REASON_LENGTH,
+  )
   const where = withoutPassword(repository)
   const failed = (message: string): StatusError => new StatusError('FailedPrecondition', message)
   if (/^unknown (flag|command)/m.test(stderr))
@@ -85,7 +96,7 @@ export function resticFailure(repository: string, stderr: string): StatusError {
     )
   if (MISSING.test(stderr))
     return new StatusError('NotFound', `there is no backup repository at ${where}`)
-  if (/wrong password/i.test(reason))
+  if (/wrong password/i.test(unmasked))
     return failed(
       `wrong password for ${where}; check RESTIC_PASSWORD in the secret (--secret or --secret-file)`,
     )
@@ -99,6 +110,15 @@ export function resticFailure(repository: string, stderr: string): StatusError {
 
 export function withoutPassword(text: string): string {
   return text.replace(/(:\/\/[^/:@\s]*):[^/@\s]*@/g, '$1:***@')
+}
+
+/** restic passes on the errors of storage servers and libraries, which may quote a request. */
+function withoutCredentials(text: string, environment: Readonly<Record<string, string>>): string {
+  return Object.entries(environment)
+    .flatMap(([name, value]) => (CREDENTIAL_VARIABLE.test(name) ? value : []))
+    .filter(({ length }) => length >= MIN_CREDENTIAL_LENGTH)
+    .toSorted((a, b) => b.length - a.length)
+    .reduce((masked, value) => masked.replaceAll(value, '***'), text)
 }
 
 function reasonOf(stderr: string): string {

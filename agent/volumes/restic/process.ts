@@ -163,7 +163,7 @@ export class ResticProcess {
   }
 
   failure(stderr: string): StatusError {
-    return resticFailure(this.repository, stderr)
+    return resticFailure(this.repository, stderr, this.#environment)
   }
 
   /**

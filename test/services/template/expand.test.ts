@@ -96,10 +96,24 @@ t.test('payload templates can read environment, secrets and configs of their tas
     ),
     'web  n1/web.2.t9 hunter{{2}} conf',
   )
-  t.throws(() => expandPayload('cfg', '{{secret "no"}}', task, node, sources), {
-    message:
-      'expanding cfg failed: template: expansion:1:2: executing "expansion" at <secret "no">: error calling secret: secret target no not found',
-  })
+  t.throws(
+    () => expandPayload('cfg', '{{secret "no"}}', task, node, sources, { quotesInput: true }),
+    {
+      message:
+        'expanding cfg failed: template: expansion:1:2: executing "expansion" at <secret "no">: error calling secret: secret target no not found',
+    },
+  )
+})
+
+t.test("errors quote neither a secret's template nor a value that was looked up", async t => {
+  const sources = { secret: () => 'hunter2', config: () => undefined }
+  const message = /^expanding x failed: template: expansion:1(?!.*hunter2)/s
+  for (const text of ['{{hunter2}}', '{{.hunter2}}', '{{config "hunter2"}}'])
+    t.throws(() => expandPayload('x', text, task, node, sources), { message })
+  for (const text of ['{{add 1 (secret "pw")}}', '{{config (secret "pw")}}'])
+    t.throws(() => expandPayload('x', text, task, node, sources, { quotesInput: true }), {
+      message,
+    })
 })
 
 t.test('each slot has its address', async t => {

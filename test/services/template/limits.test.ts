@@ -32,7 +32,10 @@ for (const [title, text] of Object.entries(EXPENSIVE))
   t.test(`rejects ${title}`, async t => {
     t.throws(() => expandTask(taskWith(text), node), /the limit of/)
     t.throws(() => addressFor({ addresses: [text] }, 1), /the limit of/)
-    t.throws(() => expandPayload('config', text, taskWith(''), node, sources), /the limit of/)
+    t.throws(
+      () => expandPayload('config', text, taskWith(''), node, sources, { quotesInput: true }),
+      /the limit of/,
+    )
   })
 
 t.test("a task's templates share one limit", async t => {
