@@ -1,10 +1,10 @@
 // Goal: no assertion uses a pattern that matches every array or every object.
 // Method: parse every test source file. Use samples to show that the rule finds such patterns and
 // nothing else.
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { repositoryFiles } from '../support/repository-files.ts'
 import { emptyPatternLines } from './empty-patterns.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -43,12 +43,7 @@ t.test('the rule accepts exact comparisons and patterns with content', async t =
 })
 
 t.test('no test has an empty pattern', async t => {
-  const files = execFileSync('git', ['ls-files', 'test/*.ts', 'packages/*/test/*.ts'], {
-    cwd: ROOT,
-  })
-    .toString()
-    .trim()
-    .split('\n')
+  const files = repositoryFiles().filter(file => /^(packages\/[^/]+\/)?test\/.*\.ts$/.test(file))
   t.ok(files.length > 500, `${files.length} files`)
   const found = files.flatMap(file => {
     const source = readFileSync(join(ROOT, file), 'utf8')

@@ -1,20 +1,18 @@
 // Goal: comments are readable without horizontal scrolling.
-// Method: check that no comment line in a tracked source file is longer than 100 columns.
-import { execFileSync } from 'node:child_process'
+// Method: check that no comment line in a source file is longer than 100 columns.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { repositoryFiles } from '../support/repository-files.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const COLUMNS = 100
 const COMMENT = /^\s*(\/\/|\/\*|\*)\s/
 
 t.test('comments wrap at 100 columns', async t => {
-  const files = execFileSync('git', ['ls-files', '*.ts', '*.tsx', '*.mjs'], { cwd: ROOT })
-    .toString()
-    .trim()
-    .split('\n')
-    .filter(file => !file.startsWith('test/released/'))
+  const files = repositoryFiles().filter(
+    file => /\.(tsx?|mjs)$/.test(file) && !file.startsWith('test/released/'),
+  )
   t.ok(files.length > 1_000, `${files.length} files`)
   const long = files.flatMap(file =>
     readFileSync(join(ROOT, file), 'utf8')

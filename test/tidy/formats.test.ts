@@ -1,11 +1,11 @@
 // Goal: differences between releases stay in the table in proto/log-format.ts.
 // Method: search the source for format numbers and comparisons, and for the table's rows.
-import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { LOG_FORMAT, NEW_FEATURES, PREVIOUS_FORMAT } from '../../proto/log-format.ts'
 import { RELEASES } from '../released/releases.ts'
+import { repositoryFiles } from '../support/repository-files.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const SOURCES = ['agent', 'cli', 'daemon', 'manager', 'proto', 'runtime', 'services', 'web']
@@ -24,9 +24,8 @@ const CONSTANT = /\b[A-Z_]+_FORMAT = \d/
 const COMPARISON =
   /[lL]ogFormat(?: \?\? \d+\))? (?:[<>]=? |[=!]== \d)| [<>]=? [\w.?(]*(?:logFormat|LOG_FORMAT)/
 
-const sources = execFileSync('git', ['ls-files', ...SOURCES], { cwd: ROOT })
-  .toString()
-  .split('\n')
+const sources = repositoryFiles()
+  .filter(file => SOURCES.some(dir => file.startsWith(`${dir}/`)))
   .filter(file => /\.tsx?$/.test(file) && file !== TABLE)
   .map(file => ({ file, text: readFileSync(join(ROOT, file), 'utf8') }))
 
