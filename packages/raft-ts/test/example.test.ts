@@ -2,11 +2,14 @@
 // killed, and accepts a fourth member.
 // Method: run real processes with TLS. Set EXAMPLE=/somewhere/kv.mjs to run an installed copy, or
 // NODE=/somewhere/node to use another Node binary.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import 'reflect-metadata'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import * as x509 from '@peculiar/x509'
 import { build } from 'esbuild'
 import t from 'tap'
 
@@ -21,7 +24,7 @@ interface Service {
 
 t.test('acknowledged writes survive killed leaders', { timeout: 600_000 }, async t => {
   const dir = t.testdir()
-  certify(dir)
+  await certify(dir)
   const program = process.env['EXAMPLE'] ?? (await bundled(dir))
   const ports = await freePorts(8)
   const addressOf = (id: number): string => `127.0.0.1:${ports[id]}`
@@ -118,15 +121,19 @@ async function bundled(dir: string): Promise<string> {
 }
 
 /** Creates one self-signed certificate for all members. */
-function certify(dir: string): void {
-  const [key, cert] = [`${dir}/key.pem`, `${dir}/cert.pem`]
-  const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes']
-  const name = ['-subj', '/CN=members', '-addext', 'subjectAltName=DNS:members']
-  const files = ['-keyout', key, '-out', cert]
-  execFileSync('openssl', ['req', '-x509', '-days', '30', ...curve, ...name, ...files], {
-    stdio: 'ignore',
+async function certify(dir: string): Promise<void> {
+  const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
+  const keys = await crypto.subtle.generateKey(signingAlgorithm, true, ['sign', 'verify'])
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    name: 'CN=members',
+    keys,
+    signingAlgorithm,
+    extensions: [new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: 'members' }])],
   })
-  execFileSync('cp', [cert, `${dir}/ca.pem`])
+  const key = await crypto.subtle.exportKey('pkcs8', keys.privateKey)
+  await writeFile(`${dir}/key.pem`, x509.PemConverter.encode(key, 'PRIVATE KEY'))
+  for (const name of ['cert', 'ca'])
+    await writeFile(`${dir}/${name}.pem`, certificate.toString('pem'))
 }
 
 async function freePorts(count: number): Promise<readonly number[]> {
