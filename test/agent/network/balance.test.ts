@@ -1,69 +1,11 @@
-// Goal: only READY tasks receive new connections on virtual IPs and published ports, and nft
-// accepts the generated tables.
-// Method: use small handwritten states. If nft is installed, use it to validate the tables.
+// Goal: only READY tasks receive new connections on virtual IPs and published ports.
+// Method: use small handwritten states.
 import t from 'tap'
-import { spawnSync } from 'node:child_process'
-import fc from 'fast-check'
 import { nftTables } from '../../../agent/network/nft/tables.ts'
-import { tableText } from '../../../agent/network/nft/text.ts'
-import { planNetworks, type DataPlanePlan } from '../../../agent/network/plan/plan.ts'
-import {
-  ClientIp,
-  EndpointState,
-  PortProtocol,
-  PublishMode,
-  type NetworkTable,
-} from '../../../proto/index.ts'
+import { planNetworks } from '../../../agent/network/plan/plan.ts'
+import { EndpointState } from '../../../proto/index.ts'
 import { aState, aTable, aTask } from './builders.ts'
-
-const plan = (...tables: readonly NetworkTable[]): DataPlanePlan =>
-  planNetworks(aState(tables), 1500)
-/** Renders the ip and bridge tables as strings. */
-const textsOf = (...tables: readonly NetworkTable[]): { ip: string; bridge: string } => {
-  const { ip, bridge } = nftTables(plan(...tables))
-  return { ip: ip ? tableText(ip) : '', bridge: bridge ? tableText(bridge) : '' }
-}
-const { ENDPOINT_DRAINING, ENDPOINT_READY, ENDPOINT_STARTING } = EndpointState
-const web = { serviceId: 'web' }
-
-const vipTable = aTable(5, ['h1', 'h2'], {
-  services: [
-    { serviceId: 'web', name: 'web', virtualIp: '10.5.0.200' },
-    { serviceId: 'idle', name: 'idle', virtualIp: '10.5.0.199' },
-    { serviceId: 'rr', name: 'rr' },
-  ],
-  endpoints: [
-    aTask('a', '10.5.0.2', 'h1', web),
-    aTask('b', '10.5.0.3', 'h2', web),
-    aTask('c', '10.5.0.4', 'h2', { ...web, state: ENDPOINT_DRAINING }),
-    aTask('d', '10.5.0.5', 'h1', { serviceId: 'idle', state: ENDPOINT_STARTING }),
-    aTask('e', '10.5.0.6', 'h1', { serviceId: 'rr' }),
-  ],
-})
-const ingressTable = aTable(7, ['h1', 'h2', 'h3'], {
-  ingress: true,
-  services: [
-    {
-      serviceId: 'web',
-      name: 'web',
-      ports: [
-        { target: 80, published: 8080 },
-        { target: 53, published: 53, protocol: PortProtocol.UDP, hostIp: '192.0.2.1' },
-        { target: 81, published: 8081, mode: PublishMode.LOCAL },
-        { target: 83, published: 8083, clientIp: ClientIp.MASQUERADE },
-        { target: 84, published: 8084, clientIp: ClientIp.PROXY_PROTOCOL },
-        { target: 82, published: 8082, mode: PublishMode.HOST },
-        { target: 99, published: 99, protocol: PortProtocol.SCTP },
-      ],
-    },
-    { serviceId: 'idle', name: 'idle', ports: [{ target: 9, published: 9000 }] },
-  ],
-  endpoints: [
-    aTask('a', '10.7.0.2', 'h1', web),
-    aTask('b', '10.7.0.3', 'h2', web),
-    aTask('c', '10.7.0.4', 'h2', { ...web, state: ENDPOINT_DRAINING }),
-  ],
-})
+import { plan, textsOf, web, vipTable, ingressTable } from './balance-fixture.ts'
 
 t.test('a node uses unreplaced tasks instead of refusing connections', t => {
   const unreplaced = { ...web, state: EndpointState.ENDPOINT_UNREPLACED }
@@ -195,47 +137,4 @@ t.test('the tables contain backends, reject rules, masquerading and return paths
   t.match(ip, 'icmp type redirect oifname "ovb*" drop', 'ICMP redirects to tasks are dropped')
   t.equal(nftTables(plan(vipTable)).bridge, undefined)
   t.end()
-})
-
-const hasNft = spawnSync('nft', ['--version']).status === 0
-
-t.test('nft accepts every table', { skip: hasNft ? false : 'nft is not installed' }, async t => {
-  const state = fc.constantFrom(ENDPOINT_DRAINING, ENDPOINT_READY, ENDPOINT_STARTING)
-  const table = (k: number, ingress: boolean) =>
-    fc
-      .record({
-        tasks: fc.array(fc.record({ state, node: fc.constantFrom('h1', 'h2') }), { maxLength: 4 }),
-        protocol: fc.constantFrom(PortProtocol.TCP, PortProtocol.UDP, PortProtocol.SCTP),
-        hostIp: fc.constantFrom('', '192.0.2.1'),
-        mode: fc.constantFrom(PublishMode.INGRESS, PublishMode.LOCAL),
-        clientIp: fc.constantFrom(0, 1, 2),
-        nodes: fc.constantFrom(['h1'], ['h1', 'h2', 'h3']),
-        vip: fc.boolean(),
-      })
-      .map(({ tasks, protocol, hostIp, mode, clientIp, nodes, vip }) =>
-        aTable(k, nodes, {
-          ingress,
-          services: [
-            {
-              ...web,
-              name: 'web',
-              virtualIp: vip && !ingress ? `10.${k}.0.200` : '',
-              ports: [{ target: 80, published: 8080, protocol, hostIp, mode, clientIp }],
-            },
-          ],
-          endpoints: tasks.map((task, i) =>
-            aTask(`t${i}`, `10.${k}.0.${i + 2}`, task.node, { ...web, state: task.state }),
-          ),
-        }),
-      )
-  const states = fc.tuple(table(5, false), table(6, false), table(7, true))
-  const check = (tables: readonly NetworkTable[]): void => {
-    const { ip, bridge } = textsOf(...tables)
-    const { status, stderr } = spawnSync('nft', ['-c', '-f', '-'], { input: ip + bridge })
-    // nft cannot validate the tables without permission to read the kernel's ruleset.
-    if (String(stderr).includes('Operation not permitted')) return
-    t.equal(status, 0, String(stderr).slice(0, 400))
-  }
-  check([vipTable, ingressTable])
-  for (const sample of fc.sample(states, { numRuns: 15, seed: 4790 })) check(sample)
 })

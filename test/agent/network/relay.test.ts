@@ -2,83 +2,16 @@
 // may half-close first, a slow receiver applies backpressure, an unresponsive task is skipped, and
 // a draining task keeps its connections.
 // Method: use real local sockets, with servers on loopback addresses as tasks.
-import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
-import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { Registry } from 'prom-client'
-import { aPool } from '../../support/resources.ts'
-import type { MeshPort } from '../../../agent/network/plan/balance.ts'
-import { relayDatagrams } from '../../../agent/network/ports/datagrams.ts'
-import { PortHolder, systemPortSockets } from '../../../agent/network/ports/hold.ts'
 import { proxyHeader } from '../../../agent/network/ports/proxy-header.ts'
-import { Relay, type RelayResult } from '../../../agent/network/ports/relay.ts'
-import { ClientIp } from '../../../proto/index.ts'
-import { SimClock, systemClock } from '../../../runtime/clock.ts'
+import { task, portOf, published, answered, firstWord } from './relay-fixture.ts'
 
 const SIGNATURE = '0d0a0d0a000d0a515549540a'
 const HEADER_BYTES = 28
-
-/** Starts a server on one loopback address to act as a task. */
-async function task(address: string, port: number, serve: (socket: Socket) => void) {
-  const server = createServer({ allowHalfOpen: true }, socket => {
-    socket.on('error', () => undefined)
-    t.teardown(() => socket.destroy())
-    serve(socket)
-  })
-  server.listen({ host: address, port })
-  await once(server, 'listening')
-  t.teardown(() => server.close())
-  return server
-}
-
-const portOf = (server: Server): number => (server.address() as AddressInfo).port
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const port = portOf(server)
-  server.close()
-  return port
-}
-
-/**
- * Publishes a local port. Its backends are tasks that all listen on the same port, each on a
- * different address.
- */
-async function published(target: number, most?: number, hostIp = '127.0.0.1') {
-  const results: RelayResult[] = []
-  const relayed = (result: RelayResult): void => void results.push(result)
-  const relay = new Relay({
-    registry: new Registry(),
-    clock: systemClock,
-    relayed,
-    ...(most !== undefined && { most }),
-  })
-  const holder = new PortHolder(systemPortSockets, relay)
-  const port = await freePort()
-  const to = (...tasks: readonly string[]): Promise<unknown> => {
-    const mesh: MeshPort = {
-      protocol: 'tcp',
-      published: port,
-      hostIp,
-      clientIp: ClientIp.PROXY_PROTOCOL,
-      backends: tasks.map(address => ({ address, target })),
-    }
-    holder.serve([mesh])
-    return holder.hold([mesh])
-  }
-  t.teardown(() => holder.stop())
-  const ask = async (host = '127.0.0.1'): Promise<Socket> => {
-    const client = connect({ host, port, allowHalfOpen: true })
-    t.teardown(() => client.destroy())
-    await once(client, 'connect')
-    return client
-  }
-  return { ask, to, holder, port, results }
-}
 
 /** Responds to the PROXY header with a name, then echoes all further data. */
 const says = (name: string) => (socket: Socket) => {
@@ -87,9 +20,6 @@ const says = (name: string) => (socket: Socket) => {
     socket.on('data', data => socket.write(data))
   })
 }
-const answered = async (asked: Promise<Socket>): Promise<string> => firstWord(await asked)
-const firstWord = async (client: Socket): Promise<string> => String((await once(client, 'data'))[0])
-
 t.test('the header follows the PROXY protocol format', async t => {
   const header = proxyHeader(
     { address: '203.0.113.7', port: 51_000 },
@@ -101,65 +31,14 @@ t.test('the header follows the PROXY protocol format', async t => {
   t.equal(ipv6.toString('hex'), `${SIGNATURE}21210024${addresses}c7380050`)
 })
 
-t.test('a port published on all addresses also accepts IPv6 and sends an IPv6 header', async t => {
-  const server = await task('127.0.0.2', 0, socket => {
-    socket.once('data', data => socket.end(data))
-  })
-  const { ask, to, port } = await published(portOf(server), undefined, '')
-  t.same(await to('127.0.0.2'), new Map())
-  const client = await ask('::1')
-  const own = { address: '::1', port: client.localPort ?? 0 }
-  t.same(await buffer(client), proxyHeader(own, { address: '::1', port }))
-})
-
-t.test('does not take over a port that another program has bound on IPv6 only', async t => {
-  const { to, port, ask } = await published(1, undefined, '')
-  const other = createServer(socket => socket.end('another program'))
-  other.listen({ host: '::', port, ipv6Only: true })
-  await once(other, 'listening')
-  t.teardown(() => other.close())
-  t.same(await to(), new Map([[`[::]:${port}/tcp`, 'the port is in use by another process']]))
-  t.equal(await answered(ask('::1')), 'another program')
-})
-
-t.test('relays IPv6 datagrams to the port’s IPv4 side and returns the replies', async t => {
-  const [server, ipv6, client] = [createSocket('udp4'), createSocket('udp6'), createSocket('udp6')]
-  t.teardown(() => [server, client].forEach(socket => socket.close()))
-  const senders = new Set<number>()
-  server.on('message', (data, { port, address }) => {
-    senders.add(port)
-    server.send(`${String(data)} back`, port, address)
-  })
-  server.bind(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address()
-  ipv6.bind(port, '::1')
-  await once(ipv6, 'listening')
-  const clock = new SimClock()
-  relayDatagrams(clock, ipv6, aPool('port_flows'))
-  const asked = async (word: string): Promise<string> => {
-    client.send(word, port, '::1')
-    return String((await once(client, 'message'))[0])
-  }
-  t.equal(await asked('there'), 'there back')
-  t.equal(await asked('again'), 'again back')
-  t.equal(senders.size, 1, 'a client keeps its port')
-  clock.advance(180_000)
-  t.equal(clock.nextDueMs(), undefined, 'no timer remains for an idle client')
-  t.equal(await asked('later'), 'later back')
-  ipv6.close()
-  await once(ipv6, 'close')
-  t.equal(clock.nextDueMs(), undefined)
-})
-
 t.test(
   'the task receives the client’s address and all data, and can still respond afterwards',
   async t => {
-    const server = await task('127.0.0.2', 0, socket => {
+    const server = await task(t, '127.0.0.2', 0, socket => {
       const heard: Buffer[] = []
       socket.on('data', data => heard.push(data)).on('end', () => socket.end(Buffer.concat(heard)))
     })
-    const { ask, to, port } = await published(portOf(server))
+    const { ask, to, port } = await published(t, portOf(server))
     await to('127.0.0.2')
     const client = await ask()
     const own = { address: '127.0.0.1', port: client.localPort ?? 0 }
@@ -173,8 +52,8 @@ t.test(
 t.test(
   'skips a task that refuses connections, and refuses the connection if all tasks do',
   async t => {
-    const server = await task('127.0.0.3', 0, says('three'))
-    const { ask, to, results } = await published(portOf(server))
+    const server = await task(t, '127.0.0.3', 0, says('three'))
+    const { ask, to, results } = await published(t, portOf(server))
     await to('127.0.0.2', '127.0.0.3')
     for (let i = 0; i < 4; i++) {
       const client = await ask()
@@ -188,9 +67,9 @@ t.test(
 )
 
 t.test('a draining task keeps its connections, which are reset when the task is gone', async t => {
-  const server = await task('127.0.0.2', 0, says('two'))
-  await task('127.0.0.3', portOf(server), says('three'))
-  const { ask, to, holder } = await published(portOf(server))
+  const server = await task(t, '127.0.0.2', 0, says('two'))
+  await task(t, '127.0.0.3', portOf(server), says('three'))
+  const { ask, to, holder } = await published(t, portOf(server))
   await to('127.0.0.2')
   const old = await ask()
   t.equal(await firstWord(old), 'two')
@@ -210,11 +89,11 @@ t.test('applies backpressure to the client while the task is not reading', async
   const total = 32 * 2 ** 20
   let take = (): void => undefined
   const taken = new Promise<number>(resolve => {
-    void task('127.0.0.4', 0, socket => {
+    void task(t, '127.0.0.4', 0, socket => {
       socket.pause()
       take = () => void buffer(socket).then(all => resolve(all.length))
     }).then(async server => {
-      const { ask, to } = await published(portOf(server))
+      const { ask, to } = await published(t, portOf(server))
       await to('127.0.0.4')
       const client = await ask()
       const piece = Buffer.alloc(2 ** 20)
@@ -230,8 +109,8 @@ t.test('applies backpressure to the client while the task is not reading', async
 })
 
 t.test('connections above the limit are refused', async t => {
-  const server = await task('127.0.0.2', 0, says('two'))
-  const { ask, to, results } = await published(portOf(server), 1)
+  const server = await task(t, '127.0.0.2', 0, says('two'))
+  const { ask, to, results } = await published(t, portOf(server), 1)
   await to('127.0.0.2')
   const client = await ask()
   await firstWord(client)

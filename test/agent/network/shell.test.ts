@@ -2,6 +2,7 @@
 // is killed, and the next command still works.
 // Method: run common system commands both directly and through a shell.
 import { readFileSync, writeFileSync } from 'node:fs'
+import { readdir, readFile } from 'node:fs/promises'
 import t from 'tap'
 import { hostCommands, type Commands } from '../../../agent/tools/commands.ts'
 import { ShellCommands } from '../../../agent/tools/shell.ts'
@@ -11,6 +12,15 @@ const LIMIT_MS = 20_000
 const shells = new ShellCommands(systemClock, hostCommands)
 const ask = (commands: Commands, argv: readonly string[], input?: string) =>
   commands.run(argv, input, LIMIT_MS).catch(({ code, message }) => ({ code, message }))
+
+async function commandLines(): Promise<readonly string[]> {
+  const pids = (await readdir('/proc')).filter(name => /^\d+$/.test(name))
+  // A process may exit after it was listed.
+  const lines = await Promise.all(
+    pids.map(pid => readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')),
+  )
+  return lines.map(line => line.replaceAll('\0', ' ').trim())
+}
 
 t.test('output, arguments, errors and exit codes are the same', async t => {
   const cases: readonly (readonly [readonly string[], string?])[] = [
@@ -48,7 +58,7 @@ t.test('a hanging command is stopped together with its child processes', async t
   await t.rejects(hangs, { code: 'DeadlineExceeded' })
   await t.rejects(shells.run(['sh', '-c', 'kill -9 $$'], undefined, LIMIT_MS), { code: 'Internal' })
   t.match(await ask(shells, ['echo', 'next']), { code: 0, stdout: 'next\n' })
-  t.match(await ask(hostCommands, ['pgrep', '-f', '^sleep 4711$']), { code: 1, stdout: '' })
+  t.notOk((await commandLines()).includes('sleep 4711'))
 })
 
 t.test("only bulk commands lose the daemon's OOM score", async t => {

@@ -1,5 +1,5 @@
-// The part of persistent-commands.test.ts that runs in a separate network namespace. It prints the
-// final state of the kernel.
+// The part of persistent-commands.e2e.test.ts that runs in a separate network namespace. It prints
+// the final state of the kernel.
 import { type CommandResult, type Commands, hostCommands } from '../../../agent/tools/commands.ts'
 import { show } from '../../../agent/network/kernel/show.ts'
 import { PersistentCommands } from '../../../agent/tools/persistent-commands.ts'

@@ -308,22 +308,6 @@ t.test('forwards a single-label name and returns NXDOMAIN if no resolver has it'
   t.equal(asked[0]?.server, 'fe80::53%eth0', 'works on a host that has only IPv6 DNS servers')
 })
 
-t.test('a resolver with an IPv6 address is queried', async t => {
-  const socket = createSocket('udp6')
-  socket.on('message', (message, { port, address }) => socket.send(message, port, address))
-  const isBound = await new Promise<boolean>(resolve => {
-    socket.on('error', () => resolve(false))
-    socket.bind({ port: 53, address: '::1' }, () => resolve(true))
-  })
-  t.teardown(() => socket.close())
-  if (!isBound) return t.comment('port 53 on ::1 is in use or cannot be bound')
-  const sent = query('a.b')
-  t.same(
-    await systemDnsSockets(systemClock, new Registry()).exchange('udp', '::1', sent, 5_000),
-    sent,
-  )
-})
-
 t.test('a missing resolver or a mismatched response results in SERVFAIL', async t => {
   const lies = (exchange: Exchange): Uint8Array => {
     const other = {

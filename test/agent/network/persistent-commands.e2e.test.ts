@@ -1,6 +1,6 @@
 // Goal: sending commands to a persistent ip or nft process gives the same results as starting a new
 // process for each command, and errors are reported.
-// Method: run the real ip and nft in a separate network namespace, if permissions allow it.
+// Method: run the real ip and nft in a separate network namespace.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -8,10 +8,6 @@ import { fileURLToPath } from 'node:url'
 const WORKER = fileURLToPath(new URL('./standing-worker.ts', import.meta.url))
 
 t.test('runs batches and transactions, and continues after a rejected command', async t => {
-  if (spawnSync('unshare', ['-n', 'nft', 'list', 'tables']).status !== 0) {
-    t.comment('nft is not installed, or permission to use it was denied')
-    return
-  }
   // The tests may run as bundles, but this file is not bundled.
   const node = [process.execPath, '--import=tsx', '--conditions=development']
   const argv = ['-n', ...node, WORKER]
