@@ -2,53 +2,15 @@
 // and never a path outside it.
 // Method: use a temporary directory as the volume, and replace `mount` with a function that records
 // its arguments.
-import { existsSync, mkdirSync, readlinkSync, realpathSync } from 'node:fs'
-import t, { type Test } from 'tap'
+import { existsSync } from 'node:fs'
+import t from 'tap'
 import type { CreateBody } from '../../../agent/executor/docker/body.ts'
 import { mountBody } from '../../../agent/executor/docker/mounts.ts'
 import {
   requireNativeSubpaths,
   withBoundSubpaths,
 } from '../../../agent/executor/docker/subpath-body.ts'
-import { Subpaths } from '../../../agent/executor/docker/subpaths.ts'
-import { make } from '../../../proto/codec.ts'
-import { type Mount, MountType, v1 } from '../../../proto/index.ts'
-import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
-
-const ROOT_ONLY = { skip: process.getuid?.() !== 0 && 'new directories belong to root' }
-
-const mountOf = (volumeSubpath: string, volumeCreateSubpath = false): Mount =>
-  make(v1.Mount, {
-    type: MountType.VOLUME,
-    source: 'v',
-    target: '/t',
-    volumeSubpath,
-    volumeCreateSubpath,
-  })
-
-function rig(t: Test, apiVersion: string, options = {}) {
-  const link = (target: string) => t.fixture('symlink', target)
-  const files = { a: { file: '', up: link('../b') }, b: { c: {} }, loop: link('loop') }
-  const root = realpathSync(
-    t.testdir({ data: { ...files, out: link('../outside'), abs: link('/') } }),
-  )
-  mkdirSync(`${root}/outside`)
-  const mounted: string[] = []
-  const subpaths = new Subpaths({
-    commands: {
-      async run(argv) {
-        mounted.push(readlinkSync(argv.at(-2) ?? '').replace(`${root}/data`, ''))
-        return { code: 0, stdout: '', stderr: '' }
-      },
-    },
-    fs: { list: async () => [] },
-    pinDirectory: systemPinDirectory,
-    directory: `${root}/points`,
-    inspectVolume: async () => ({ driver: 'local', options, path: `${root}/data` }),
-    apiVersion: async () => apiVersion,
-  })
-  return { root, mounted, provide: (...mounts: Mount[]) => subpaths.provide('t1', mounts) }
-}
+import { mountOf, rig } from './subpaths-fixture.ts'
 
 t.test('bind-mounts the subpath on an old engine and hides the rest of the volume', async t => {
   const Mounts = [{ ...mountBody(mountOf('a/file')), ReadOnly: true }, mountBody(mountOf(''))]
@@ -89,17 +51,6 @@ t.test('follows symlinks only within the volume', async t => {
   await t.rejects(provide(mountOf('b/new')), /subpath b\/new of volume v does not exist/)
   t.same([mounted.length, existsSync(`${root}/outside/new`)], [5, false])
 })
-
-t.test(
-  'creates a missing subpath on request and lets a recent engine mount it',
-  ROOT_ONLY,
-  async t => {
-    const { root, mounted, provide } = rig(t, '1.45')
-    await provide(mountOf('b/new/dir', true), mountOf('a/file', true), mountOf('other'))
-    t.same([existsSync(`${root}/data/b/new/dir`), existsSync(`${root}/data/other`)], [true, false])
-    t.same(mounted, [])
-  },
-)
 
 t.test('an old engine cannot mount a subpath of a network file system', async t => {
   const { provide } = rig(t, '1.41', { type: 'nfs', device: ':/export' })

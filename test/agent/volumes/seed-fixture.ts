@@ -1,6 +1,5 @@
 // Runs the client, a manager and an agent in one process, using directories as engine volumes.
 import assert from 'node:assert'
-import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -23,9 +22,16 @@ import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { systemRandom } from '../../../runtime/random.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { type Bench, aNode, bench, caller } from '../../manager/api/fixture.ts'
+import { type StageFiles, simulatedGit } from './seed-git.ts'
 import { type Side, directoryVolumes } from './two-nodes.ts'
 
 export const VOLUME = 'shop_data'
+/** The result of a seed without changes. */
+export const NOTHING = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
+/** Syncs the whole path, as the `sync` key in a compose file does. */
+export const SYNC_KEY = { synced: [''] }
+/** Syncs the whole path, as `--sync` does. */
+export const SYNC_FLAG = { ...SYNC_KEY, requested: [''] }
 
 export interface SeedBench {
   /** A directory for the test's other files. */
@@ -57,7 +63,10 @@ export interface SeedBench {
   readonly seed: (seed?: Partial<Seed>, dryRun?: boolean) => Promise<SeedResult>
 }
 
-export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
+export async function seedBench(
+  t: Pick<Test, 'teardown'>,
+  stage: StageFiles = simulatedGit,
+): Promise<SeedBench> {
   const root = fs.mkdtempSync(join(tmpdir(), 'skein-seed-'))
   t.teardown(() => fs.rmSync(root, { recursive: true, force: true }))
   const source = join(root, 'source')
@@ -104,7 +113,7 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
   }
   const context = {
     stderr: { write: (text: string) => stderr.push(text), isTty: false },
-    env: { PATH: process.env['PATH'] },
+    env: { PATH: `${root}/bin:${process.env['PATH']}` },
     scope: { run: () => delay(5) },
     progress: 'auto',
     clock: { ...systemClock, after },
@@ -142,15 +151,15 @@ export async function seedBench(t: Pick<Test, 'teardown'>): Promise<SeedBench> {
     seed,
     compare: () => compareSeed(context, api, whole),
     push(given, dryRun) {
-      if (!fs.existsSync(join(root, '.git'))) git(root, 'init', '--template=')
-      git(source, 'add', '--all', '.')
+      stage(root)
       return seed(given, dryRun)
     },
   }
 }
 
-export function git(cwd: string, ...args: readonly string[]): void {
-  execFileSync('git', args, { cwd, env: { PATH: process.env['PATH'] }, stdio: 'pipe' })
+export function attributes(root: string, name: string): readonly number[] {
+  const { mode, uid, gid, mtimeNs } = fs.lstatSync(join(root, name), { bigint: true })
+  return [mode & 0o7777n, uid, gid, mtimeNs / 1_000n].map(Number)
 }
 
 export function remove(root: string, ...names: readonly string[]): void {

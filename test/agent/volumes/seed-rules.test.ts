@@ -1,6 +1,6 @@
 // Goal: after the first copy, a deploy does at most what `git pull` would do on a server.
-// Method: run the client, manager and agent in one process on temporary directories, with real Git
-// checkouts. The test writes to the volume as a container would.
+// Method: run the client, manager and agent in one process on temporary directories, with simulated
+// Git checkouts. The test writes to the volume as a container would.
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -10,14 +10,13 @@ import { make } from '../../../proto/codec.ts'
 import { SeedMode, v1 } from '../../../proto/index.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
 import { caller } from '../../manager/api/fixture.ts'
-import { VOLUME, git, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
+import { SYNC_FLAG, VOLUME, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
 
 const WRITTEN = 'containers have written to this path'
 const CHANGED = 'containers also changed them'
 const CONFLICT = 'other tracked files conflict, and a partial update could corrupt the data'
 const UNTRACKED = 'Git does not track them'
 const MISSING = 'files that are missing on this machine are not removed'
-const SYNC = { synced: [''], requested: [''] }
 
 for (const via of ['seed', 'push'] as const)
   t.test(
@@ -56,38 +55,6 @@ t.test('a database that was committed by mistake is neither updated nor removed'
   writeTree(source, { 'app.conf': 'v3' })
   t.same((await push()).skipped, skipped)
   t.same(readTree(data), { ...database, 'app.conf': 'v3' }, 'only removals are withheld')
-})
-
-t.test('a fresh clone removes neither uploads nor the files of a submodule', async t => {
-  const { root, source, data, seed, push } = await seedBench(t)
-  const files = { '.gitkeep': '', 'cat.jpg': 'cat', 'module/a': 'a', indexed: 'x', ignored: 'x' }
-  writeTree(root, { '.gitignore': '*.jpg', '.gitmodules': '' })
-  writeTree(source, files)
-  await push()
-  git(source, 'rm', '--cached', 'module/a', 'ignored')
-  remove(source, 'cat.jpg', 'module/a', 'indexed')
-  t.same((await seed()).skipped, { [MISSING]: ['indexed', 'module/a'] })
-  t.same(readTree(data), files)
-})
-
-t.test('another user changes no owner or mode, even with sync', async t => {
-  const { source, data, push } = await seedBench(t)
-  writeTree(source, { old: 'v1' })
-  fs.chmodSync(source, 0o700)
-  for (const name of ['', 'old']) fs.chownSync(join(source, name), 999, 999)
-  await push()
-  for (const [index, options] of [{}, SYNC].entries()) {
-    writeTree(source, { old: `${index}`, [`${index}/new`]: 'x' })
-    const names = ['', 'old', `${index}`, `${index}/new`]
-    for (const name of names) fs.chownSync(join(source, name), 501, 20)
-    fs.chmodSync(source, 0o775)
-    t.equal((await push(options)).copied, 2)
-    t.same(
-      names.map(name => fs.statSync(join(data, name)).uid),
-      [999, 999, 999, 999],
-    )
-    t.equal(fs.statSync(data).mode & 0o777, 0o700)
-  }
 })
 
 t.test('outside Git, files are added and updated until a container writes', async t => {
@@ -150,7 +117,7 @@ t.test('neither a 0.3 record nor a matching file justifies a removal', async t =
   fs.writeFileSync(record, fs.readFileSync(record, 'utf8').replaceAll(/,"tracked":[^}]*/g, ''))
   for (const side of [source, data]) writeTree(side, { twin: 'same' })
   await push()
-  await push(SYNC)
+  await push(SYNC_FLAG)
   remove(source, 'old', 'twin')
   writeTree(source, { updated: 'v2' })
   await push()
@@ -160,16 +127,6 @@ t.test('neither a 0.3 record nor a matching file justifies a removal', async t =
     await manager.control.writeSeed(make(v1.WriteSeedRequest, request), caller)
   }
   t.same(readTree(data), { old: 'v1', twin: 'same', updated: 'v2' })
-})
-
-t.test('nothing changes if Git fails', async t => {
-  const { root, source, data, seed, push } = await seedBench(t)
-  writeTree(source, { a: 'v1', b: 'v1' })
-  await push()
-  writeTree(root, { '.git/index': 'damaged', 'source/a': 'v22' })
-  remove(source, 'b')
-  t.match(Object.keys((await seed()).skipped), [/tracked files could not be listed .*index/])
-  t.same(readTree(data), { a: 'v1', b: 'v1' })
 })
 
 t.test('an interrupted first copy is completed, unless a container uses the volume', async t => {
@@ -196,30 +153,6 @@ t.test('a volume whose data is missing is not seeded again', async t => {
   t.notOk(fs.existsSync(data))
 })
 
-t.test('a 0.3 node is sent no removals, untracked files or new owners', async t => {
-  const { root, source, push, api, orders } = await seedBench(t)
-  const { readSeed } = api.control
-  Object.assign(api.control, {
-    readSeed: async (request: never) => ({
-      report: { ...(await readSeed(request)).report, state: undefined },
-    }),
-  })
-  writeTree(root, { '.gitignore': 'rows' })
-  writeTree(source, { a: 'v1', gone: 'v1', rows: 'v1' })
-  t.equal((await push()).copied, 3)
-  writeTree(source, { a: 'v2', rows: 'v22' })
-  fs.chownSync(join(source, 'a'), 501, 20)
-  remove(source, 'gone')
-  orders.length = 0
-  t.ok((await push()).isIrreversible)
-  const sent = orders.flatMap(order => (order.kind === 'plan' ? order.plan.entries : []))
-  t.same(
-    sent.map(({ path, uid }) => [Buffer.from(path).toString(), uid]),
-    [['a', 0]],
-  )
-  await t.rejects(push(SYNC), /syncing requires Skein 0.4/)
-})
-
 t.test('a deleted file that 0.3 copied is reported only by a sync, without a hint', async t => {
   const { source, data, push } = await seedBench(t)
   writeTree(source, { old: 'v1', other: 'v1' })
@@ -228,7 +161,7 @@ t.test('a deleted file that 0.3 copied is reported only by a sync, without a hin
   fs.writeFileSync(record, fs.readFileSync(record, 'utf8').replaceAll(/,"tracked":[^}]*/g, ''))
   remove(source, 'old')
   t.same((await push()).skipped, {})
-  const warnings = seedWarnings([], new Map([['./data', await push(SYNC)]]))
+  const warnings = seedWarnings([], new Map([['./data', await push(SYNC_FLAG)]]))
   t.match(warnings[0], /old.*Skein 0.3 copied/)
   t.notMatch(warnings.join(), '--sync')
 })

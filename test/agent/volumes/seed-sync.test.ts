@@ -8,26 +8,23 @@ import { seedsOf, syncedPaths } from '../../../cli/stack/seed/seeds.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
-import { git, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
-
-const KEY = { synced: [''] }
-const FLAG = { ...KEY, requested: [''] }
+import { SYNC_FLAG, SYNC_KEY, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
 
 t.test('a database is synced only on request, and only while it is stopped', async t => {
   const { source, data, seed, volumes } = await seedBench(t)
   writeTree(source, { control: 'v1', table: 'v1', log: 'v1' })
-  await seed(KEY)
+  await seed(SYNC_KEY)
   writeTree(data, { control: 'orders' })
   remove(data, 'log')
   writeTree(source, { control: 'dev', table: 'dev', added: 'dev' })
-  await t.rejects(seed(KEY), /containers' changes to 2 files \(control, log\)/)
+  await t.rejects(seed(SYNC_KEY), /containers' changes to 2 files \(control, log\)/)
   volumes.users.add('db')
-  await t.rejects(seed(FLAG), /containers' changes/)
+  await t.rejects(seed(SYNC_FLAG), /containers' changes/)
   remove(source, 'control', 'table', 'log')
-  await t.rejects(seed(FLAG), /containers' changes to 1 file \(control\)/)
+  await t.rejects(seed(SYNC_FLAG), /containers' changes to 1 file \(control\)/)
   t.same(readTree(data), { control: 'orders', table: 'v1' })
   volumes.users.clear()
-  await seed(FLAG)
+  await seed(SYNC_FLAG)
   t.same(readTree(data), { added: 'dev' })
 })
 
@@ -42,24 +39,9 @@ t.test('unchanged, named and tracked files are synced while containers run', asy
   await seed({ synced: ['', 'b'] })
   t.same(readTree(data), { a: 'v22', b: 'v1', own: 'theirs' })
   writeTree(data, { a: 'theirs' })
-  await t.rejects(push(KEY), /containers' changes/)
-  await push(FLAG)
+  await t.rejects(push(SYNC_KEY), /containers' changes/)
+  await push(SYNC_FLAG)
   t.equal(readTree(data)['a'], 'v22')
-})
-
-t.test('in a moved directory, only files that match a commit are ever updated', async t => {
-  const { source, data, push, restartAgent } = await seedBench(t)
-  writeTree(source, { 'conf/a': 'v1', b: 'v1', rows: 'v1' })
-  await push()
-  git(source, '-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', 'commit', '-m', 'first')
-  remove(data, '../.skein-seed')
-  restartAgent()
-  for (const side of [source, data]) writeTree(side, { rows: 'orders' })
-  for (const options of [{}, KEY]) t.equal((await push(options)).copied, 0)
-  writeTree(source, { 'conf/a': 'v22', rows: 'v1', added: 'v22' })
-  remove(source, 'b')
-  await push()
-  t.same(readTree(data), { 'conf/a': 'v22', added: 'v22', b: 'v1', rows: 'orders' })
 })
 
 t.test('the directory that a move left behind is neither synced nor copied', async t => {
@@ -94,28 +76,6 @@ t.test('a dry run stores nothing on the node', async t => {
   writeTree(source, { a: 'v1' })
   t.same([(await seed({}, true)).copied, await compare()], [0, 'written'])
   t.same(fs.readdirSync(join(data, '../.skein-seed')), ['record'])
-})
-
-t.test('the first deploy after a move updates files that match an earlier commit', async t => {
-  const { source, data, push, restartAgent } = await seedBench(t)
-  const commit = (text: string): void => {
-    writeTree(source, { 'theme/a': text, rows: text })
-    git(source, '-c', 'user.name=Ann', '-c', 'user.email=ann@example.com', 'commit', '-am', text)
-  }
-  // Git never changes `state`, so a container's change to it is not a conflict.
-  writeTree(source, { 'theme/a': 'v1', rows: 'v1', state: 'idle' })
-  await push()
-  remove(data, '../.skein-seed')
-  restartAgent()
-  writeTree(data, { rows: 'orders', state: 'busy' })
-  for (const text of ['v1', 'v22', 'v333']) commit(text)
-  t.same((await push({ isOutdated: true })).skipped, {
-    "the cluster's versions match neither a deploy nor a recent commit": ['rows', 'state'],
-    'other tracked files conflict, and a partial update could corrupt the data': ['theme/a'],
-  })
-  t.same(readTree(data), { 'theme/a': 'v1', rows: 'orders', state: 'busy' })
-  await push({ isOutdated: true, synced: ['rows'] })
-  t.same(readTree(data), { 'theme/a': 'v333', rows: 'v333', state: 'busy' })
 })
 
 t.test('syncing is not suggested for files that Git ignores', async t => {

@@ -3,9 +3,7 @@
 // Method: run the client, manager and agent in one process on temporary directories. The test
 // writes to the volume as a container would.
 import { createHash, randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import * as fs from 'node:fs'
-import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
@@ -13,18 +11,20 @@ import { NodeState, type SeedOrder, type Volume, v1 } from '../../../proto/index
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { SeedKind } from '../../../services/model/seed.ts'
 import { caller } from '../../manager/api/fixture.ts'
-import { type SeedBench, VOLUME, readTree, remove, seedBench, writeTree } from './seed-fixture.ts'
+import {
+  type SeedBench,
+  NOTHING,
+  VOLUME,
+  attributes,
+  readTree,
+  remove,
+  seedBench,
+  writeTree,
+} from './seed-fixture.ts'
 
-const NOTHING = { copied: 0, copiedBytes: 0, removed: 0, skipped: {} }
 const CHANGED = 'containers also changed them'
 const CONFLICT = 'other tracked files conflict, and a partial update could corrupt the data'
-const ROOT_ONLY = { skip: process.getuid?.() !== 0 && 'changing owners requires root' }
 const MIB = 2 ** 20
-
-function attributes(root: string, name: string): readonly number[] {
-  const { mode, uid, gid, mtimeNs } = fs.lstatSync(join(root, name), { bigint: true })
-  return [mode & 0o7777n, uid, gid, mtimeNs / 1_000n].map(Number)
-}
 
 function contentBytes(orders: readonly SeedOrder[]): number {
   const parts = orders.flatMap((order): readonly { readonly data: Uint8Array }[] =>
@@ -68,22 +68,6 @@ t.test('copies contents, links, empty directories, modes and times', async t => 
     ['list'],
     'a changed mtime alone is not a change',
   )
-})
-
-t.test('copies names that are not UTF-8, and skips sockets with a warning', async t => {
-  const { source, data, push: seed, stderr, restartAgent } = await seedBench(t)
-  const odd = (root: string): Buffer => Buffer.from(`${root}/\xff\xfe`, 'latin1')
-  fs.writeFileSync(odd(source), 'odd')
-  const server = createServer().listen(join(source, 'app.sock'))
-  t.teardown(() => void server.close())
-  await once(server, 'listening')
-  await seed()
-  t.equal(fs.readFileSync(odd(data), 'utf8'), 'odd')
-  t.equal(fs.readdirSync(data).length, 1)
-  t.match(stderr.join(''), /^Warning: skipped \S+app\.sock: sockets/)
-  restartAgent()
-  fs.rmSync(odd(source))
-  t.same(await seed(), { ...NOTHING, removed: 1 })
 })
 
 t.test(
@@ -156,30 +140,6 @@ t.test('replaces files, directories and links with each other', async t => {
   t.same(planned.skipped, { [CHANGED]: ['e'] })
   t.same(readTree(data), { ...files, 'e/y': 'theirs' })
 })
-
-t.test(
-  'preserves ownership, including an owner and mode set by an entrypoint',
-  ROOT_ONLY,
-  async t => {
-    const { source, data, seed } = await seedBench(t)
-    writeTree(source, { chowned: 'v1', plain: 'v1', link: '->plain', 'dir/': '' })
-    const names = ['', 'chowned', 'plain', 'link', 'dir']
-    for (const name of names) fs.lchownSync(join(source, name), 1000, 1001)
-    await seed()
-    for (const name of names) t.same(attributes(data, name).slice(1, 3), [1000, 1001], name)
-    for (const name of ['', 'chowned']) {
-      fs.chownSync(join(data, name), 999, 999)
-      fs.chmodSync(join(data, name), 0o700)
-    }
-    writeTree(source, { chowned: 'v2' })
-    for (const name of ['', 'plain']) fs.chmodSync(join(source, name), 0o751)
-    t.same(await seed(), { ...NOTHING, copied: 2, copiedBytes: 4 })
-    t.equal(readTree(data)['chowned'], 'v2')
-    for (const name of ['', 'chowned'])
-      t.same(attributes(data, name).slice(0, 3), [0o700, 999, 999])
-    t.same(attributes(data, 'plain').slice(0, 3), [0o755, 1000, 1001])
-  },
-)
 
 t.test('does not change existing files if the volume has no seed record', async t => {
   const { source, data, push: seed } = await seedBench(t)
