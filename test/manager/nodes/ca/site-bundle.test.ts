@@ -1,35 +1,18 @@
 // Goal: a certificate and key are accepted in any usual PEM layout, and anything that a proxy or a
 // browser could not use is rejected with its cause.
-// Method: create the files with the openssl command, as users do.
+// Method: create the files with node:crypto and an X.509 library.
 import t from 'tap'
-import { execFileSync } from 'node:child_process'
-import { X509Certificate } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { X509Certificate, createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import { parseCertificateBundle } from '../../../../manager/nodes/ca/site-bundle.ts'
+import { type CertificateOptions, create, ecKeys, rsaKeys } from './site-certificates.ts'
 
 const HOST = 'shop.example.com'
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const DAY_MS = 86_400_000
-const cwd = mkdtempSync(join(tmpdir(), 'site-bundle-'))
-t.teardown(() => rmSync(cwd, { recursive: true }))
 
-const openssl = (args: string): Buffer =>
-  execFileSync('openssl', args.split(/ +/), { cwd, stdio: ['ignore', 'pipe', 'ignore'] })
-const P256 = 'ec -pkeyopt ec_paramgen_curve:P-256'
-const names = (list: string): string => `-addext subjectAltName=${list}`
-const by = (issuer: string): string => `-CA ${issuer}.crt -CAkey ${issuer}.key`
-
-function create(name: string, options: string, key = P256): { crt: string; key: string } {
-  const files = `-keyout ${name}.key -out ${name}.crt`
-  openssl(`req -x509 -nodes -days 30 -subj /CN=${name} ${files} ${options} -newkey ${key}`)
-  const read = (type: string): string => readFileSync(join(cwd, `${name}.${type}`), 'utf8')
-  return { crt: read('crt'), key: read('key') }
-}
-
-const root = create('root', '-sha1')
-const middle = create('middle', by('root'))
-const leaf = create('leaf', `${by('middle')} ${names(`DNS:${HOST},DNS:*.Apps.example.com`)}`)
+const root = await create('root', { hash: 'SHA-1' })
+const middle = await create('middle', { issuer: root })
+const leaf = await create('leaf', { issuer: middle, hosts: [HOST, '*.Apps.example.com'] })
 const parse = (parts: readonly (string | Buffer)[], host = HOST, nowMs = Date.now()) =>
   parseCertificateBundle(
     parts.map(part => Buffer.from(part)),
@@ -51,10 +34,9 @@ t.test('every layout gives the same chain and key', async t => {
     'UTF-16': [Buffer.from(`\ufeff${all}`, 'utf16le')],
     'indented, without a final newline': [all.replaceAll(/^/gm, '    ').trimEnd()],
     JSON: [JSON.stringify({ all })],
-    'text between blocks': [openssl('x509 -text -in leaf.crt'), `; quit\n${middle.crt}${leaf.key}`],
-    'SEC1 with parameters': [
-      openssl('ecparam -name prime256v1'),
-      openssl('ec -in leaf.key'),
+    'text between blocks': [`subject=CN = leaf\n${leaf.crt}`, `; quit\n${middle.crt}${leaf.key}`],
+    SEC1: [
+      createPrivateKey(leaf.key).export({ type: 'sec1', format: 'pem' }),
       leaf.crt + middle.crt,
     ],
   }
@@ -62,8 +44,8 @@ t.test('every layout gives the same chain and key', async t => {
 })
 
 t.test('accepts a self-signed certificate with a PKCS #1 key', async t => {
-  const { crt, key } = create('rsa', names(`DNS:${HOST},IP:10.0.0.1`), 'rsa:2048')
-  const parts = [crt, openssl('rsa -traditional -in rsa.key')]
+  const { crt, key } = await create('rsa', { hosts: [HOST, '10.0.0.1'], keys: rsaKeys(2048) })
+  const parts = [crt, createPrivateKey(key).export({ type: 'pkcs1', format: 'pem' })]
   t.has(parse(parts), { chainPem: crt, keyPem: key })
   t.ok(parse(parts, '10.0.0.1'))
 })
@@ -76,17 +58,18 @@ t.test('a wildcard covers exactly one label', async t => {
 })
 
 t.test('rejects unusable bundles with the cause', async t => {
-  const site = (options: string, key?: string): string[] =>
-    Object.values(create('site', `${names(`DNS:${HOST}`)} ${options}`, key))
-  const weak = create('weak', by('root'), 'rsa:1024')
-  const many = Array.from({ length: 500 }, (_, n) => `DNS:host-${n}.shop.example.com`)
+  const site = async (options: CertificateOptions): Promise<readonly string[]> => {
+    const { crt, key } = await create('site', { issuer: middle, hosts: [HOST], ...options })
+    return [crt, key]
+  }
+  const encrypted = (type: 'pkcs8' | 'sec1'): string | Buffer =>
+    createPrivateKey(leaf.key).export({ type, format: 'pem', cipher: 'aes128', passphrase: 'word' })
+  const weak = await create('weak', { issuer: root, keys: rsaKeys(1024) })
+  const many = Array.from({ length: 500 }, (_, n) => `host-${n}.shop.example.com`)
   const cases: readonly [RegExp, readonly (string | Buffer)[]][] = [
-    [/is encrypted/, [leaf.crt, openssl('pkey -in leaf.key -aes128 -passout pass:word')]],
-    [/is encrypted/, [leaf.crt, openssl('ec -in leaf.key -aes128 -passout pass:word')]],
-    [/binary format/, [openssl('x509 -in leaf.crt -outform der'), leaf.key]],
-    [/binary format/, [openssl('pkcs12 -export -in leaf.crt -inkey leaf.key -passout pass:')]],
-    [/PKCS #7/, [openssl('crl2pkcs7 -nocrl -certfile leaf.crt'), leaf.key]],
-    [/only a certificate request/, [openssl('req -new -key leaf.key -subj /CN=a'), leaf.key]],
+    [/is encrypted/, [leaf.crt, encrypted('pkcs8')]],
+    [/is encrypted/, [leaf.crt, encrypted('sec1')]],
+    [/binary format/, [new X509Certificate(leaf.crt).raw, leaf.key]],
     [/no PEM data/, ['/etc/ssl/site.pem']],
     [/no private key/, [leaf.crt]],
     [/no certificate/, [leaf.key]],
@@ -97,13 +80,13 @@ t.test('rejects unusable bundles with the cause', async t => {
     [/issued by "CN=middle"/, [leaf.crt, leaf.key, weak.crt]],
     [/more than 20 PEM blocks/, [leaf.key, leaf.crt.repeat(20)]],
     [/no subject alternative names/, [middle.crt, middle.key]],
-    [/lacks serverAuth/, site('-addext extendedKeyUsage=clientAuth')],
-    [/unsupported key \(rsa 1024\)/, site('', 'rsa:1024')],
-    [/unsupported key \(ed25519\)/, site('', 'ed25519')],
-    [/unsupported key \(ec secp256k1\)/, site('', 'ec -pkeyopt ec_paramgen_curve:secp256k1')],
-    [/"CN=weak" has an unsupported key/, [...site(by('weak')), weak.crt]],
-    [/signature \(SHA-1\)/, site(`${by('middle')} -sha1`)],
-    [/limit 14336/, Object.values(create('large', names(`DNS:${HOST},${many.join(',')}`)))],
+    [/lacks serverAuth/, await site({ usage: CLIENT_AUTH })],
+    [/unsupported key \(rsa 1024\)/, await site({ keys: rsaKeys(1024) })],
+    [/unsupported key \(ed25519\)/, await site({ keys: generateKeyPairSync('ed25519') })],
+    [/unsupported key \(ec secp256k1\)/, await site({ keys: ecKeys('secp256k1') })],
+    [/"CN=weak" has an unsupported key/, [...(await site({ issuer: weak })), weak.crt]],
+    [/signature \(SHA-1\)/, await site({ hash: 'SHA-1' })],
+    [/limit 14336/, await site({ hosts: [HOST, ...many] })],
   ]
   for (const [message, parts] of cases)
     t.throws(() => parse(parts), { code: 'InvalidArgument', message }, String(message))

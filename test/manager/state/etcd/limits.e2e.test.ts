@@ -8,14 +8,14 @@ import { systemRandom } from '../../../../runtime/random.ts'
 import { until } from '../../../daemon/node-fixture.ts'
 import { aSecret } from '../store/builders.ts'
 import { EtcdGroup } from './group.ts'
-import { EtcdServer, etcdSkipReason } from './server.ts'
+import { EtcdServer } from './server.ts'
 
 const KIB = 1024
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 const create = (member: EtcdMember, id: string, bytes = 10): Promise<void> =>
   member.store.update(tx => tx.create('secret', aSecret(id, id, bytes)))
 
-t.test('etcd limits', { skip: etcdSkipReason() }, async t => {
+t.test('etcd limits', async t => {
   const server = await EtcdServer.up(t, [
     `--max-request-bytes=${256 * KIB}`,
     `--quota-backend-bytes=${4096 * KIB}`,

@@ -3,9 +3,9 @@
 import t from 'tap'
 import { storeContract } from '../store/contract.ts'
 import { EtcdGroup } from './group.ts'
-import { EtcdServer, etcdSkipReason } from './server.ts'
+import { EtcdServer } from './server.ts'
 
-t.test('the store on etcd', { skip: etcdSkipReason() }, async t => {
+t.test('the store on etcd', async t => {
   const server = await EtcdServer.up(t)
   storeContract(t, async (t, options) => {
     const member = await new EtcdGroup(t, server).bootstrap(options && { storeLimits: options })
