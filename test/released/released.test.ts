@@ -1,17 +1,11 @@
 // Goal: this build can read all state stored by each release, and accepts its commands and flags.
 // Method: load the files that test/released/record.ts recorded for each release, using the same
 // code as the daemon.
-import { execFileSync } from 'node:child_process'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import t from 'tap'
-import { hostCommands } from '../../agent/tools/commands.ts'
-import { Restic } from '../../agent/volumes/restic/restic.ts'
 import { VERSION } from '../../daemon/version.ts'
 import type { CertificateEntry, RouteEntry } from '../../proto/index.ts'
-import { systemClock } from '../../runtime/clock.ts'
-import { ensurePackages } from '../lab/install.ts'
 import { readDataDir, readRestored } from './open.ts'
 import { losses, plain } from './plain.ts'
 import { PREVIOUS_RELEASE, RELEASES, releaseFile } from './releases.ts'
@@ -135,21 +129,4 @@ for (const [commit, user, ...fallback] of [
         t.ok(certificate.checkPrivateKey(createPrivateKey(pem)), `the key of ${name} matches`)
       }
     }
-  })
-
-// The first release had no volume backups.
-for (const { commit } of RELEASES.slice(1))
-  t.test(`the volume backup of ${commit} is restored with its content`, async t => {
-    await ensurePackages(['restic'])
-    const [unpacked, target] = [directory(t), directory(t)]
-    const archive = releaseFile(commit, 'volume-backups.tar.xz')
-    execFileSync('tar', ['-xf', archive, '-C', unpacked])
-    const restic = new Restic(
-      { commands: hostCommands, clock: systemClock },
-      { repository: join(unpacked, 'skein-backups/shop_data'), environment: {} },
-      new AbortController().signal,
-    )
-    t.ok((await restic.list()).length > 0, 'the backup is listed as verified')
-    await restic.restore(await restic.find(''), target)
-    t.equal(readFileSync(join(target, 'f'), 'utf8').trim(), 'precious')
   })

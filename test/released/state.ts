@@ -1,6 +1,6 @@
 // Temporary copies of the recorded data directories, which are modified when they are opened.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -15,8 +15,7 @@ export function directory(t: Test): string {
 export function unpackState(t: Test, release: string): string {
   const dataDir = directory(t)
   // Each archive has one top-level directory: `.` or `skein`.
-  const archive =
-    readdirSync(releaseFile(release, '.')).find(name => name.startsWith('state.tar.')) ?? ''
-  execFileSync('tar', ['-xf', releaseFile(release, archive), '--strip-components=1', '-C', dataDir])
+  const archive = releaseFile(release, 'state.tar.gz')
+  execFileSync('tar', ['-xf', archive, '--strip-components=1', '-C', dataDir])
   return dataDir
 }
