@@ -2,15 +2,18 @@
 // host, unless a nice value was already set.
 // Method: a separate process raises its priority and reports the nice value of each thread. In one
 // case it starts with a nonzero nice value.
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
+import { getPriority } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** Only root is allowed to lower a process's nice value. */
-const RAISED = process.getuid?.() === 0 ? -10 : 0
+const INHERITED = getPriority()
+/** -10 with CAP_SYS_NICE, which even root may lack in a container, and otherwise 0. */
+const PERMITTED = Number(execFileSync('nice', ['-n', '-10', 'nice'], { stdio: 'pipe' }).toString())
+const RAISED = INHERITED === 0 ? PERMITTED : INHERITED
 /** Not every kernel has autogroup scheduling. */
 const GROUP = '/proc/self/autogroup'
 const GROUPS = existsSync(GROUP)
@@ -51,7 +54,7 @@ t.test(
     t.equal(said, RAISED)
     t.ok(threads.length > 1)
     t.same(new Set(threads), new Set([RAISED]))
-    t.match(group, GROUPS ? `nice ${RAISED}` : '')
+    t.match(group, GROUPS ? `nice ${RAISED - INHERITED}` : '')
   },
 )
 
@@ -62,6 +65,7 @@ t.test('does not change a session that is shared with other processes', async t 
 
 t.test('keeps an existing niceness', async t => {
   const { said, threads } = await told(['nice', '-n', '3'])
-  t.equal(said, 3)
-  t.same(new Set(threads), new Set([3]))
+  const expected = Math.min(INHERITED + 3, 19)
+  t.equal(said, expected)
+  t.same(new Set(threads), new Set([expected]))
 })

@@ -93,6 +93,7 @@ function small(): { readonly server: grpc.Server; readonly clock: SimClock } {
 t.test('reads only four of eight requests of almost 4 MiB concurrently', async t => {
   const { working, ask } = await served(t, createRpcServer(new SimClock()))
   const asked = Array.from({ length: 8 }, () => ask(4 * MIB - 100))
+  await until(() => working.length >= 4)
   let most = 0
   for (let answered = 0; answered < 8; answered++) {
     await until(() => working.length > 0)
