@@ -189,10 +189,6 @@ t.test(
       ImagesDeleted: [{ Untagged: 'a:1' }, { Deleted: `incomplete: ${busy}` }],
       SpaceReclaimed: 2,
     })
-    t.match(await api.docker('image', 'prune', '-f'), {
-      code: 0,
-      stdout: /untagged: a:1\ndeleted: incomplete: node host-w1: a prune operation/,
-    })
 
     const problem = { part: 'engine', reason: 'Docker Engine is not responding' }
     await api.store.update(tx => {
@@ -203,9 +199,9 @@ t.test(
       tx.update('node', { ...node, description, status })
     })
     api.asked.length = 0
-    t.match(await api.docker('container', 'prune', '-f'), {
-      code: 0,
-      stdout: /incomplete: node host-w1: Docker Engine is not responding/,
+    t.match(await api.ask('POST', '/containers/prune'), {
+      status: 200,
+      json: { ContainersDeleted: [/incomplete: node host-w1: Docker Engine is not responding/] },
     })
     t.notMatch(api.asked.join(), /w1/, 'prune skips an unresponsive engine')
   },

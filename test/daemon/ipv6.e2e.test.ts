@@ -1,6 +1,6 @@
 // Goal: a cluster works normally when its managers and workers can reach each other only over IPv6.
 // Method: run real nodes without engines. The first listens on all addresses, and the others only
-// on [::1].
+// on [::1], an address that many containers lack.
 import t from 'tap'
 import { controlOf } from '../../daemon/api/local/local.ts'
 import type { SkeinNode } from '../../daemon/node/node.ts'

@@ -7,6 +7,7 @@ import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
 import { until } from '../../node-fixture.ts'
 import { aTask } from '../../../manager/api/fixture.ts'
+import { rig } from './engines.ts'
 import { type DockerApi, dockerApi } from './fixture.ts'
 
 const run = async (api: DockerApi, line: string): Promise<string> => {
@@ -214,4 +215,16 @@ t.test('log lines are prefixed with their task name', async t => {
   t.match(stderr, /web\.2\.\S+@host-m1 +\| line 1/)
   t.match(stderr, /incomplete log stream.*logs are unavailable because node w3 is down/)
   t.equal(code, 1)
+})
+
+t.test('prune commands print the engines that failed', async t => {
+  const api = await rig(t, {
+    m1: () => ({ json: { ImagesDeleted: [{ Untagged: 'a:1' }], SpaceReclaimed: 2 } }),
+    w1: () => ({ status: 409, json: { message: 'a prune operation is already running' } }),
+  })
+  t.match(
+    await run(api, 'image prune -f'),
+    /untagged: a:1\ndeleted: incomplete: node host-w1: a prune operation/,
+  )
+  t.match(await run(api, 'container prune -f'), /incomplete: node host-w1: a prune operation/)
 })
