@@ -34,6 +34,7 @@ import {
   queryRegistry,
 } from '../../nodes/engines/registry.ts'
 import { runningImages } from '../../nodes/engines/running-images.ts'
+import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
@@ -114,7 +115,10 @@ class ImageResolver {
   }
 
   async resolve(spec: ServiceSpec): Promise<ResolvedImage> {
-    const [service] = this.#deps.store.view(tx => tx.byName('service', specName(spec)))
+    // The spec is not authorized yet, so its name may select another stack's registry credentials.
+    const service = this.#deps.store
+      .view(tx => tx.byName('service', specName(spec)))
+      .find(each => this.#deps.permits?.('deploy', storedOwner(each)) ?? true)
     const [pin, running] = await Promise.all([
       this.#pin(keepCredentials(spec, service), service),
       service?.spec && !isKnownVersion(versionOf(service.spec.task?.container))

@@ -41,8 +41,11 @@ export async function createVolume(
     if (!found) requireDriver(tx, spec)
     if (!found) tx.create('volume', { ...make(v1.Volume, { id: fresh }), spec })
     const [has, requested] = [found?.spec?.driver || 'local', spec.driver || 'local']
-    if (found && has !== requested)
+    if (found && has !== requested) {
+      // Unlike byName(), this throws NotFound if the caller may not view the volume.
+      tx.resolve('volume', name)
       throw new StatusError('AlreadyExists', `volume ${name} already exists with driver ${has}`)
+    }
     return found?.id ?? fresh
   })
   return { volume: readCommitted(deps.store, 'volume', id, name) }

@@ -262,6 +262,8 @@ class Deploy {
 
   /** Whether deploying the declared service would replace the stored service's tasks. */
   #replaces(stored: Service, declared: DeclaredService): boolean {
+    // Comparing with another stack's spec would let the caller test guesses of its hidden values.
+    requireOwnedByStack(this.#declared.name, 'service', stored)
     const next = this.#updated(stored, declared)
     return !!next?.spec && !!stored.spec && replacesTasks(stored.spec, next.spec)
   }

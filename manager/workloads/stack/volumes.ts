@@ -78,6 +78,8 @@ export function deployVolume(
     )
   if (stored) requireOwn(tx, stored, stack)
   else tx.create('volume', { ...make(v1.Volume, { id: newId }), spec })
+  // This write authorizes adopting the volume, before its settings can affect an error.
+  if (stored && stored.policyStack !== stack) tx.update('volume', stored)
   const before = stored ?? tx.resolve('volume', newId)
   const scheduled = { ...withDeclared(tx, before, declared, applySettings), policyStack: stack }
   const after = {

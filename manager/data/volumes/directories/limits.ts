@@ -60,6 +60,8 @@ export function requireDirectoryBackup(
 export function requireEngineVolume(tx: ReadTx, name: string): void {
   const path = boundDirectory(tx.byName('volume', name)[0])
   if (path === undefined) return
+  // Unlike byName(), this throws NotFound if the caller may not view the volume.
+  tx.resolve('volume', name)
   throw new StatusError(
     'FailedPrecondition',
     `the data of volume ${name} is in the host path ${path}; use that path instead of the volume's name`,
