@@ -26,6 +26,16 @@ export function nameOf(object: Optional<Named>): string {
   return specName(object?.spec)
 }
 
+/** Finds an object by its full ID, or otherwise by its name, so a name cannot hide an ID. */
+export function findByIdOrName<T extends Named & { readonly id: string }>(
+  objects: readonly T[],
+  reference: string,
+): T | undefined {
+  return (
+    objects.find(({ id }) => id === reference) ?? objects.find(each => nameOf(each) === reference)
+  )
+}
+
 /** Identifies an object in messages by its name, or by its ID if it has no name. */
 export function displayName(object: Named & { readonly id: string }): string {
   return specName(object.spec) || object.id

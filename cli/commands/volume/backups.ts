@@ -5,7 +5,7 @@ import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 import { backupsByInterval, destinationName } from '../../../services/model/backup-destinations.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { findByIdOrName } from '../../../services/model/object-names.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 
 interface BackupsFlags extends ListFlags {
@@ -45,7 +45,7 @@ export function command(context: CommandContext): Command {
 
 async function noteDestinations({ stderr }: CommandContext, api: Api, id: string): Promise<void> {
   const { volumes } = await api.control.listVolumes({})
-  const volume = volumes.find(each => each.id === id || nameOf(each) === id)
+  const volume = findByIdOrName(volumes, id)
   if (!volume) return
   const [listed, ...others] = backupsByInterval(volume).map(each => destinationName(volume, each))
   if (others.length === 0) return

@@ -73,9 +73,11 @@ export function VolumeSize({ volume, details: { sizes } }: DetailProps) {
 
 export function VolumeLink({ volume }: { readonly volume: Volume }) {
   const original = setAsideFrom(volume)
+  // A name that is also an ID would open the volume with that ID.
+  const reference = tables.volume.value.has(nameOf(volume)) ? volume.id : nameOf(volume)
   return (
     <>
-      <a href={`#/volumes/${encodeURIComponent(nameOf(volume))}`}>{nameOf(volume)}</a>
+      <a href={`#/volumes/${encodeURIComponent(reference)}`}>{nameOf(volume)}</a>
       {original && <div class="soft">Previous data of {original}</div>}
     </>
   )

@@ -1,6 +1,6 @@
 import { Fragment } from 'preact'
 import type { BackupTarget, Volume, VolumeBackup } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { findByIdOrName, nameOf } from '../../../services/model/object-names.ts'
 import { failoverState } from '../../../services/model/failover-state.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
@@ -49,9 +49,7 @@ interface VolumeProps {
 const mayChange = (volume: Volume): boolean => may('deploy', stackOf(volume))
 
 export function VolumePage({ name }: { readonly name: string }) {
-  const volume = [...tables.volume.value.values()].find(
-    each => each.id === name || nameOf(each) === name,
-  )
+  const volume = findByIdOrName([...tables.volume.value.values()], name)
   if (volume) return <ExistingVolume volume={volume} />
   return (
     <Page title={name} above={ABOVE} lead="This volume does not exist.">
