@@ -1,6 +1,8 @@
 // Determines whether a service has converged, using only state snapshots and the current time.
 // Called from wait/run.ts.
 import type { Service, Task } from '../../proto/index.ts'
+import { byId } from '../../runtime/collections.ts'
+import { awaitsEligibleNode } from '../../services/model/global.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isJob } from '../../services/model/service.ts'
 import { isVacating } from '../../services/model/task.ts'
@@ -10,7 +12,7 @@ import { NodeNameLookup } from '../model/lookup.ts'
 import { type SlotProgressLine, lineOf, noteOf } from './lines.ts'
 import { type WaitHistory, updateWaitHistory } from './memory.ts'
 import { type WaitGoal, type WaitOutcome, type EvaluatedSnapshot, outcomeOf } from './outcome.ts'
-import { type ServiceSnapshot, isUnplaceable, slotsOf } from './view.ts'
+import { type ServiceSnapshot, type SlotView, isUnplaceable, slotsOf } from './view.ts'
 import { withoutUnplaced } from '../../services/model/autoscale.ts'
 
 /**
@@ -58,12 +60,11 @@ export function checkConvergence(
     : slotsOf({ ...snapshot, ...withoutUnplaced(service, snapshot.tasks) })
   const missing = slots.filter(slot => !slot.isDone)
   const isSteady = missing.length === 0 && !isUpdating(service) && !isPaused(service)
-  // A job starts its tasks gradually, so ignore slots that have no task yet.
-  const begun = isJobService(service) ? missing.filter(slot => slot.newest !== undefined) : missing
-  const isStuck =
-    begun.length > 0 &&
-    begun.every(slot => !slot.isSurplus && isUnplaceable(service, slot)) &&
-    !isFreeingResources(snapshot)
+  const begun = begunSlots(service, missing)
+  const isBlocked =
+    awaitsEligibleNode(service, snapshot.tasks, byId(snapshot.nodes)) ||
+    (begun.length > 0 && begun.every(slot => !slot.isSurplus && isUnplaceable(service, slot)))
+  const isStuck = isBlocked && !isFreeingResources(snapshot)
   const next = updateWaitHistory(memory, service, slots, { isSteady, isStuck }, nowMs)
   const stuckMs = next.stuckSinceMs === undefined ? 0 : nowMs - next.stuckSinceMs
   const { tasks, nodes } = snapshot
@@ -91,13 +92,20 @@ export function checkConvergence(
   }
 }
 
+/** Jobs and updates start their tasks gradually, so this omits slots without a new task. */
+function begunSlots(service: Service, missing: readonly SlotView[]): readonly SlotView[] {
+  if (isJobService(service)) return missing.filter(slot => slot.newest !== undefined)
+  if (!isUpdating(service) || service.blockedBy !== '') return missing
+  return missing.filter(slot => slot.current.length > 0)
+}
+
 /**
  * Whether a stopping task may still hold the port or reservation that its replacement is waiting
  * for.
  */
 function isFreeingResources({ tasks, nodes }: ServiceSnapshot): boolean {
-  const byId = new Map(nodes.map(node => [node.id, node]))
-  return tasks.some(task => isVacating(task, byId.get(task.nodeId)))
+  const known = byId(nodes)
+  return tasks.some(task => isVacating(task, known.get(task.nodeId)))
 }
 
 /** The progress of a service that has been removed, or whose snapshot predates the change. */

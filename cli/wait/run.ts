@@ -111,7 +111,7 @@ export async function waitForService(
           options.companions?.mayRecover(service.id, clock.monotonic()) === true
         if (last.outcome.kind === 'failed' && !mayRecover) {
           options.companions?.failed(service.id, last.outcome.exit)
-          throw await failed(api, last, names, name)
+          throw await failed(api, last, names, name, options.action)
         }
         const isWaiting = now?.rollout?.phase === RolloutPhase.ROLLOUT_WAITING
         const exit = options.companions?.waits(service.id, isWaiting)
@@ -178,6 +178,7 @@ async function failed(
   progress: ConvergenceProgress,
   names: NodeNameLookup,
   name: string,
+  action: WaitGoal['action'],
 ): Promise<Failure> {
   if (progress.outcome.kind !== 'failed') throw new Error('expected a failed outcome')
   const { exit, reason, task, logLines = [] } = progress.outcome
@@ -187,7 +188,12 @@ async function failed(
     return new Failure(reason, {
       exit,
       why: explanation === undefined ? [fallback] : explanationLines(explanation),
-      next: [`skein why ${name}`, `to remove the service: skein service rm ${name}`],
+      next: [
+        `skein why ${name}`,
+        action === 'update'
+          ? `to undo the change: skein service rollback ${name}`
+          : `to remove the service: skein service rm ${name}`,
+      ],
     })
   }
   return new Failure(reason, {

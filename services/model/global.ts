@@ -1,7 +1,15 @@
-import { type Node, NodeAvailability, NodeState, type Service } from '../../proto/index.ts'
+import {
+  type Node,
+  NodeAvailability,
+  NodeState,
+  type Service,
+  type Task,
+} from '../../proto/index.ts'
 import { matchesAll } from '../constraint/match.ts'
 import { parseConstraint } from '../constraint/parse.ts'
 import { platformCheck } from './platform.ts'
+import { isRolloutHeld } from './rollout.ts'
+import { isRunnable } from './task.ts'
 import { nodeMatches } from './task-constraints.ts'
 
 /** Returns the nodes on which a global service must run. */
@@ -30,4 +38,16 @@ export function globalPlatformCheck(
   const supports = platformCheck(service.spec?.task)
   for (const node of nodes) if (supports(node) && nodeMatches(service, node)) return supports
   return () => true
+}
+
+/** Whether a global service stays on excluded nodes because its new constraints leave no other. */
+export function awaitsEligibleNode(
+  service: Service,
+  tasks: readonly Task[],
+  nodes: ReadonlyMap<string, Node>,
+): boolean {
+  if (service.spec?.mode !== 'global' || isRolloutHeld(service)) return false
+  const used = tasks.filter(isRunnable).flatMap(({ nodeId }) => nodes.get(nodeId) ?? [])
+  if (used.every(node => nodeMatches(service, node))) return false
+  return eligibleNodes(service, [...nodes.values()]).length === 0
 }

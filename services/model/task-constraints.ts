@@ -1,4 +1,4 @@
-import type { Node, Service } from '../../proto/index.ts'
+import type { Node, Service, Task } from '../../proto/index.ts'
 import { matchesAll } from '../constraint/match.ts'
 import { parseConstraint } from '../constraint/parse.ts'
 
@@ -8,6 +8,19 @@ import { parseConstraint } from '../constraint/parse.ts'
  */
 export function nodeMatches(service: Service, node: Node): boolean {
   return satisfies(service.spec?.task?.placement?.constraints ?? [], node)
+}
+
+/**
+ * Whether the node satisfies the constraints of the task's own revision, except those that the
+ * service has since dropped. Constraints that were added later are applied by the rolling update.
+ */
+export function meetsOwnConstraints(task: Task, service: Service, node: Node): boolean {
+  const current = service.spec?.task?.placement?.constraints ?? []
+  const own = task.spec?.placement?.constraints ?? []
+  return satisfies(
+    own.filter(text => current.includes(text)),
+    node,
+  )
 }
 
 /** Whether the node satisfies all constraints. */

@@ -13,6 +13,7 @@ import { pluralize } from '../format/counted.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
 import { backupsOf } from '../model/backup-destinations.ts'
 import { hasCrashed, LOOP_FROM, STABLE_RUN_MS } from '../model/crash.ts'
+import { awaitsEligibleNode } from '../model/global.ts'
 import { joinedService } from '../model/joined.ts'
 import { awaitsPorts } from '../model/listening.ts'
 import { acceptsTasks } from '../model/node.ts'
@@ -86,6 +87,14 @@ export function serviceFinding(
     const message = `has ${pluralize(unhealthy, 'unhealthy task')}`
     return { code: 'unhealthy', message, remedy, tasks: unhealthy, ...counts }
   }
+  if (awaitsEligibleNode(service, tasks, nodes))
+    return {
+      code: 'blocked',
+      severity: severity ?? 'warning',
+      message: 'is stuck: its update is waiting for a node that satisfies the new constraints',
+      remedy: `correct the constraints, or run: skein service rollback ${name}`,
+      ...counts,
+    }
   // Tasks on an unreachable node are part of that node's problem, unless no other task is running.
   const missing =
     running === 0 && unknown > 0 ? desired : missingTasks(service, slots, nodes, nowMs)

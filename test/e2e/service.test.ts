@@ -42,6 +42,27 @@ t.test('scaling up and down keeps the remaining tasks spread across hosts', asyn
   t.equal(new Set(running.map(task => task.node)).size, 3)
 })
 
+t.test('a mistyped constraint stops no replica, and can be rolled back', async t => {
+  const containers = (): Promise<string[]> =>
+    Promise.all(
+      cluster.lab.hosts.map(host =>
+        host.docker('ps', '-q', '--filter', 'label=io.skein.service.name=web'),
+      ),
+    )
+  await until(
+    async () => (await containers()).every(ids => ids.trim().split('\n').length === 1),
+    20_000,
+    () => 'the surplus containers did not stop',
+  )
+  const before = await containers()
+  const typo = ['--constraint-add', 'node.role==manger']
+  const { code, stderr } = await cluster.skein(h1, 'service', 'update', ...typo, 'web')
+  t.equal(code, 6, stderr)
+  t.match(await errorsOf('web'), /no suitable node.*constraint/)
+  await cluster.run(h1, 'service', 'rollback', 'web')
+  t.same(await containers(), before)
+})
+
 t.test('an update replaces the tasks, and rm removes all containers', async t => {
   const quick = ['--update-parallelism', '3', '--update-monitor', '200ms']
   await cluster.run(h1, 'service', 'update', '--env-add', 'A=1', ...quick, 'web')

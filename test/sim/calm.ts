@@ -11,6 +11,7 @@ import {
 } from '../../proto/index.ts'
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
+import { isPaused } from '../../services/model/update.ts'
 import { isBetweenRuns, isJob } from '../../services/model/service.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import { astray } from './promises/astray.ts'
@@ -192,6 +193,9 @@ function restless(world: World, service: Service): string | undefined {
   )
   const able = waiting.find(task => feasibility.nodeFor(task) !== undefined)
   if (waiting.length > 0 && !able) return undefined
+  // A global service has no pending task if its constraints match no available node.
+  if (service.spec?.mode === 'global' && !matchingNodes(world, service).some(takesTasks))
+    return undefined
   const why = able
     ? `; ${taskName(able)} (${able.id}) could run on ${feasibility.nodeFor(able)}`
     : ''
@@ -202,12 +206,19 @@ function expectedSlots(world: World, service: Service): number {
   const { spec } = service
   if (isStopped(service)) return 0
   if (spec?.mode !== 'global') return spec?.mode === 'replicated' ? spec.replicated.replicas : 1
-  const constraints = (spec.task?.placement?.constraints ?? []).map(parseConstraint)
   const paused = (node: Node): boolean =>
     node.spec?.availability === NodeAvailability.PAUSE && hasTask(world, service, node)
-  return [...world.invariants.nodes.values()].filter(
-    node => matchesAll(constraints, node) && (takesTasks(node) || paused(node)),
+  const matching = matchingNodes(world, service)
+  // A paused update does not remove tasks from the nodes that it excludes.
+  const kept = (node: Node): boolean => isPaused(service) && hasTask(world, service, node)
+  return [...world.invariants.nodes.values()].filter(node =>
+    matching.includes(node) ? takesTasks(node) || paused(node) : kept(node),
   ).length
+}
+
+function matchingNodes(world: World, { spec }: Service): readonly Node[] {
+  const constraints = (spec?.task?.placement?.constraints ?? []).map(parseConstraint)
+  return [...world.invariants.nodes.values()].filter(node => matchesAll(constraints, node))
 }
 
 /** A paused node keeps its existing tasks but receives no new tasks. */

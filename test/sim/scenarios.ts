@@ -1,6 +1,7 @@
 import { runEvictions } from './evictions/run.ts'
 import { NETWORKS } from './scenarios/networks.ts'
 import { PARTITIONS } from './scenarios/partitions.ts'
+import { PLACEMENT } from './scenarios/placement.ts'
 import { ROUTES } from './scenarios/routes.ts'
 import { SESSIONS } from './scenarios/sessions.ts'
 import { SICK_NODES } from './scenarios/sick-nodes.ts'
@@ -10,6 +11,7 @@ import { WORKLOADS } from './scenarios/workloads.ts'
 /** All scripted scenarios, keyed by name. */
 export const SCENARIOS = {
   ...WORKLOADS,
+  ...PLACEMENT,
   ...NETWORKS,
   ...ROUTES,
   ...VOLUMES,

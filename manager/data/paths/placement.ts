@@ -179,7 +179,7 @@ function blockedReason(
   if (context.node(home.nodeId) === undefined)
     return `path ${path} is on node ${host}, which was removed; restore the path on another node, or remove and recreate the service to start without its data`
   const empty = home.isOwn ? `rename it on ${host}` : 'create the directory there'
-  return `path ${path} is on node ${host}, which the placement constraints exclude; copy it to an eligible node, or ${empty} to start without its data`
+  return `path ${path} is on node ${host}, which the placement constraints exclude; stop its writers and copy it to an eligible node, or ${empty} to start without its data`
 }
 
 function describeLocation(

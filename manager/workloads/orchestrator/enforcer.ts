@@ -20,7 +20,7 @@ import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { TransactionSize } from '../../state/store/batch.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import { meetsOwnConstraints } from '../../../services/model/task-constraints.ts'
 import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { statusIn } from '../../state/task-status.ts'
@@ -34,7 +34,7 @@ export const ORPHAN_AFTER_MS = 24 * 3_600_000
 
 /**
  * Returns the tasks that are no longer allowed to run on a node after the node has changed. Tasks
- * are checked, oldest first, against their service's current constraints and the node's remaining
+ * are checked, oldest first, against their own revision's constraints and the node's remaining
  * capacity. Only active, ready nodes are checked, because drained nodes are emptied anyway.
  */
 export function violators(
@@ -49,7 +49,8 @@ export function violators(
     if (!isWithAgent(task) || !isDesired(task)) continue
     const need = heldBy(task)
     const service = serviceOf(task.serviceId)
-    const fitsService = !service || nodeMatches(effectiveService(service, task.slot), node)
+    const fitsService =
+      !service || meetsOwnConstraints(task, effectiveService(service, task.slot), node)
     if (!fitsService || !fits(need, left)) found.push(task)
     else if (boundPortProblem(task, node) !== undefined) found.push(task)
     else left = subtractResources(left, need)

@@ -4,10 +4,10 @@ import { globalPlatformCheck } from '../../../services/model/global.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { hasOldFiles } from '../../../services/model/outdated.ts'
 import { isRunnable, observedState } from '../../../services/model/task.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import { meetsOwnConstraints, nodeMatches } from '../../../services/model/task-constraints.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
-import type { PlanDraft } from './draft.ts'
-import { isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
+import { type PlanDraft, onDrainedNode } from './draft.ts'
+import { isRunning, isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
 
 const SKIPPED_NAMES_MAX = 10
 
@@ -23,7 +23,7 @@ export function reconcileGlobal(draft: PlanDraft): void {
     if (node && belongs(draft, node)) continue
     const desired = node ? TaskState.SHUTDOWN : TaskState.REMOVE
     for (const task of node ? wanted(slot).filter(isUnfinished) : slot.tasks)
-      draft.end(task, desired)
+      if (!node || !awaitsUpdate(draft, task, node)) draft.end(task, desired)
   }
   const busy = new Set(draft.tasks.filter(task => !isStopped(task)).map(task => task.nodeId))
   // The platform does not affect existing slots. Otherwise, an update to an image for the wrong
@@ -60,6 +60,13 @@ export function skippedNodesText(draft: PlanDraft): string {
 /** Returns false for a completed job task, which is left alone even if its node changes. */
 function isUnfinished(task: Task): boolean {
   return task.desiredState !== TaskState.COMPLETE || observedState(task) !== TaskState.COMPLETE
+}
+
+/** Whether only a newer revision excludes a running task's node. See update-excluded.ts. */
+function awaitsUpdate(draft: PlanDraft, task: Task, node: Node): boolean {
+  return (
+    isRunning(task) && !onDrainedNode(draft, task) && meetsOwnConstraints(task, draft.service, node)
+  )
 }
 
 function belongs(draft: PlanDraft, node: Node): boolean {

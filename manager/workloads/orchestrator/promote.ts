@@ -1,6 +1,7 @@
 import { type Task, TaskState } from '../../../proto/index.ts'
 import { isEngineDown } from '../../../services/model/node.ts'
 import { byAge, createdAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { displacedBy } from './displaced.ts'
 import { type PlanDraft, isFromFuture, onLostNode } from './draft.ts'
 import { stopDeadlineMs } from '../../../services/model/task-withdrawal.ts'
 import { isStopped, type TaskSlot } from './slots.ts'
@@ -20,6 +21,7 @@ export function promoteSlot(draft: PlanDraft, slot: TaskSlot): void {
     // The task is started when its volume's data has arrived. See
     // manager/data/volumes/move/successors.ts.
     if (task.awaitsMove !== '' || awaitsOriginal(draft, slot, task)) continue
+    if (displacedBy(draft, slot, task).length > 0) continue
     if (isFromFuture(draft, task)) {
       // No timeout applies here, because the timestamps are unreliable. The task only starts once
       // its predecessor is reported as stopped or the predecessor's node is lost.

@@ -1,4 +1,5 @@
 import { isGlobal, isJob } from '../../../services/model/service.ts'
+import { stopDisplaced } from './displaced.ts'
 import { PlanDraft } from './draft.ts'
 import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { reconcileGlobal, isServiceable } from './global.ts'
@@ -55,6 +56,7 @@ function runRound(draft: PlanDraft, global: boolean): void {
   // A rollback changes the spec version in the store, so the tasks for the restored spec are
   // created in the next reconciliation.
   if (draft.rolledBack) return
+  for (const slot of changeable()) stopDisplaced(draft, slot)
   for (const slot of slotsOf(draft, global)) settleSlot(draft, slot)
   for (const slot of slotsOf(draft, global)) {
     endFallbacks(draft, slot)

@@ -3,6 +3,7 @@ import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 import { exclusiveReason, isMoving } from '../../../services/model/task-shutdown.ts'
 import { observedState } from '../../../services/model/task.ts'
 import { isPaused } from '../../../services/model/update.ts'
+import { displacedBy } from './displaced.ts'
 import { type PlanDraft, onDrainedNode } from './draft.ts'
 import { needsSidecarOf } from './port-wait.ts'
 import { isRunning, isStopped, type TaskSlot, wanted } from './slots.ts'
@@ -33,8 +34,10 @@ export function settleSlot(draft: PlanDraft, slot: TaskSlot): void {
   const inherits = clean.some(task => task.nodeId !== '' && inheritsVolumes(task))
   const exclusive = inherits ? ONE_WRITER : exclusiveReason(draft.service.spec)
   if (!current && clean.length > 0 && exclusive !== '' && !isPaused(draft.service)) {
+    const displaced = clean.flatMap(task => displacedBy(draft, slot, task))
     for (const task of live)
-      if (!clean.includes(task)) draft.end(task, TaskState.SHUTDOWN, exclusive)
+      if (!clean.includes(task) && !displaced.includes(task))
+        draft.end(task, TaskState.SHUTDOWN, exclusive)
     return
   }
   // Other nodes send traffic to the old task until they have the new task in their endpoint tables.

@@ -1,6 +1,7 @@
 // An update does not stop a running task if the replacement could not start, or would lose data or
 // requests. It waits instead, and shows the reason.
 import { RolloutCode, NodeAvailability, type Service, type Task } from '../../../proto/index.ts'
+import { awaitsEligibleNode } from '../../../services/model/global.ts'
 import { isEngineDown, isReady } from '../../../services/model/node.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
@@ -24,6 +25,7 @@ const WAITING = {
   daemon:
     'waiting for a node whose daemon is not running: its host would keep sending requests to the old task; start the daemon or, to continue without that node, run: skein node update --availability pause NODE',
   size: 'waiting for a node that is large enough for the new reservations; lower them, or roll back',
+  placement: 'waiting for a node that satisfies the new constraints; correct them, or roll back',
   report:
     "waiting for a node to report a task's anonymous volumes; drain the node to continue without them",
   paused:
@@ -47,6 +49,11 @@ export function updateObstacle(draft: PlanDraft, slot: TaskSlot, startFirst: boo
 /** Returns why an update whose new tasks all run cannot stop the last old ones, or '' if it can. */
 export function completionObstacle(draft: PlanDraft, slots: readonly TaskSlot[]): string {
   return slots.flatMap(wanted).some(task => awaitsDaemon(draft, task)) ? WAITING.daemon : ''
+}
+
+/** Returns why a global service cannot leave the nodes that it now excludes, or ''. */
+export function placementObstacle({ service, tasks, situation }: PlanDraft): string {
+  return awaitsEligibleNode(service, tasks, situation.nodes) ? WAITING.placement : ''
 }
 
 /**

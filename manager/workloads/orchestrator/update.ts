@@ -11,18 +11,26 @@ import {
 } from '../../../proto/index.ts'
 import { CONFIRM_LIMIT_MS, isMonitored } from '../../../services/model/monitor.ts'
 import { mayRestart } from '../../../services/model/restart.ts'
-import { appliedAtMs, createdAtMs, observedState, taskName } from '../../../services/model/task.ts'
+import {
+  appliedAtMs,
+  createdAtMs,
+  isRunnable,
+  observedState,
+  taskName,
+} from '../../../services/model/task.ts'
 import { activeConfig, isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
 import { hasOldFiles } from '../../../services/model/outdated.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
 import { type RolloutEvent, transition } from '../rollout/machine.ts'
+import { awaitsPlacement, isDisplaced, STOP_FIRST } from './displaced.ts'
+import { excludedTasks, stopExcluded } from './update-excluded.ts'
 import { skippedNodesText } from './global.ts'
 import { earlierAttempt, isFailingSlot } from './update-retry.ts'
-import { completionObstacle, reportWait, updateObstacle } from './update-wait.ts'
+import { completionObstacle, placementObstacle, reportWait, updateObstacle } from './update-wait.ts'
 import { type PlanDraft, isFromFuture, onLostNode } from './draft.ts'
 import { isRunning, isStopped, newest, type TaskSlot, wanted } from './slots.ts'
-import { ONE_WRITER } from './takeover.ts'
+import { ONE_WRITER, whyExclusive } from './takeover.ts'
 import { keptVolumesOf, hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { hasFailedToListen } from '../../../services/model/listening.ts'
 
@@ -75,19 +83,22 @@ export function stepUpdate(draft: PlanDraft, slots: readonly TaskSlot[]): void {
   const isRolledBack = isRollback(draft.service)
   const progress = slots.map(slot => progressOf(draft, slot, isRolledBack, config))
   const startFirst = config?.order === UpdateOrder.START_FIRST
+  const hasExcluded = excludedTasks(draft).some(isRunnable)
   if (!isUpdating(draft.service)) {
     // Scaling resets the update status, and a global update may have to skip every outdated task.
     // In both cases, the status must still show that outdated tasks are running.
     const isIdle = rolloutOf(draft.service).stage === RolloutStage.STAGE_IDLE
     const isUnfinished =
       isIdle && (slots.some(slot => awaitsSuccessor(draft, slot)) || skippedNodesText(draft) !== '')
-    if (isUnfinished || progress.some(p => p.dirty)) raise(draft, { kind: 'replace' })
+    if (isUnfinished || hasExcluded || progress.some(p => p.dirty))
+      raise(draft, { kind: 'replace' })
     else if (startFirst) freeCapacity(draft, slots)
     return
   }
   if (tooManyFailures(draft, progress, config)) return
   if (startFirst) freeCapacity(draft, slots)
-  if (!progress.some(p => p.dirty || p.underWay)) complete(draft, progress, config)
+  if (hasExcluded) stopExcluded(draft, config)
+  if (!hasExcluded && !progress.some(p => p.dirty || p.underWay)) complete(draft, progress, config)
   // Running tasks keep serving for as long as their replacements could not start.
   else if (draft.situation.awaitsFileRollback?.()) draft.due(draft.nowMs + FILES_RECHECK_MS)
   else startSlots(draft, withEarlierAttempts(draft, progress), config)
@@ -115,10 +126,13 @@ function progressOf(
   const version = draft.service.meta?.specVersion ?? 0
   const live = wanted(slot)
   const overdue = live.filter(task => isRefreshOverdue(draft, task))
+  const mustMove = live.some(task => isDisplaced(draft, task))
   // A task that was evicted before it ran reveals nothing about the new version.
   const made = slot.tasks
     .filter(task => task.specVersion === version && !overdue.includes(task))
     .filter(task => !task.eviction || task.status?.runningAtMs)
+    // A successor that was cancelled while the node still qualified has not updated the slot.
+    .filter(task => !mustMove || observedState(task) !== TaskState.SHUTDOWN)
   const refreshable = live.filter(
     task => !isStopped(task) && !draft.isDirty(task) && hasOldFiles(task, draft.serviceOf(task)),
   )
@@ -308,7 +322,7 @@ function startSlots(
       draft.due(restingUntilMs)
     }
   }
-  let waitsFor = ''
+  let waitsFor = placementObstacle(draft)
   for (const { slot, dirty, underWay, doneAtMs, refreshable } of progress) {
     // If a new task has failed while its predecessor is still running, the restart policy handles
     // the slot instead of the update.
@@ -359,9 +373,13 @@ function partition<T>(all: readonly T[], isFirst: (each: T) => boolean): [T[], T
 /** Replaces a slot's tasks in the configured update order. */
 function replaceSlot(draft: PlanDraft, slot: TaskSlot, startFirst: boolean): void {
   const live = wanted(slot)
-  const why = keptVolumesOf(draft.service, slot) ? ONE_WRITER : 'the update order is stop-first'
-  if (!startFirst) for (const task of live) draft.end(task, TaskState.SHUTDOWN, why)
-  const waits = !startFirst && slot.tasks.some(task => !isStopped(task))
+  const why = keptVolumesOf(draft.service, slot) ? ONE_WRITER : STOP_FIRST
+  // stopDisplaced() stops these tasks once the new task has a node.
+  const kept = live.filter(task => awaitsPlacement(draft, task))
+  const stopsFirst = !startFirst || (kept.length > 0 && whyExclusive(draft, slot) !== '')
+  for (const task of live)
+    if (stopsFirst && !kept.includes(task)) draft.end(task, TaskState.SHUTDOWN, why)
+  const waits = stopsFirst && slot.tasks.some(task => !isStopped(task))
   draft.create({
     slot: slot.slot,
     nodeId: slot.nodeId,

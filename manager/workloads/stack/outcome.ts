@@ -18,7 +18,7 @@ import {
 import { equal } from '../../../runtime/equal.ts'
 import { hasCrashed } from '../../../services/model/crash.ts'
 import { isFailure, isUndecided, isUnfinished } from '../../../services/model/deploy-outcome.ts'
-import { eligibleNodes } from '../../../services/model/global.ts'
+import { awaitsEligibleNode, eligibleNodes } from '../../../services/model/global.ts'
 import { permanentFailureReason } from '../../../services/model/permanent-failure.ts'
 import { isMonitored, RECOVERY_MS } from '../../../services/model/monitor.ts'
 import { isLostNode } from '../../../services/model/node.ts'
@@ -149,6 +149,7 @@ export function differs({ deployedSpec, currentSpec }: StackService): boolean {
 function isUp(service: Service, tasks: readonly Task[], nodes: ReadonlyMap<string, Node>): boolean {
   const { spec, jobStatus } = service
   if (!spec || spec.schedule) return true
+  if (awaitsEligibleNode(service, tasks, nodes)) return false
   const isOneOff = isJob(spec) || Boolean(spec.task?.restart?.condition)
   const isDone = (task: Task): boolean =>
     observedState(task) === TaskState.COMPLETE

@@ -83,6 +83,26 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     ],
   },
   {
+    name: 'a running task is judged by the constraints of a newer revision',
+    scenario: 'mistyped-constraint',
+    reports: /a mistyped constraint stopped tasks/,
+    edits: [
+      edit(
+        'services/model/task-constraints.ts',
+        'own.filter(text => current.includes(text))',
+        'current',
+      ),
+    ],
+  },
+  {
+    name: 'a task leaves an excluded node before its successor has a node',
+    scenario: 'constraint-excludes-data',
+    reports: /stopped although their data has not moved/,
+    edits: [
+      edit('manager/workloads/orchestrator/displaced.ts', '!holdsResources(successor)', 'false'),
+    ],
+  },
+  {
     name: 'a job runs the same slot repeatedly',
     scenario: 'jobs',
     reports: /tasks may run at a time|two tasks of one slot/,

@@ -32,3 +32,11 @@ for (const writes of ['before the update', 'while it stops', 'nothing'] as const
     if (writes === 'nothing') t.same(p.where('db'), ['n2'])
     else t.match(p.where('db').join(), 'is on node n1, which the placement constraints exclude')
   })
+
+t.test('a writer keeps running if its new constraints match no node', async t => {
+  const p = await aPathWorld(t)
+  p.disk.set('n1 /opt/db', 'empty')
+  await p.deploy(service('db', ['/opt/db:/data'], constrained('n1')))
+  await p.deploy(service('db', ['/opt/db:/data'], constrained('typo')))
+  t.match(p.where('db'), [/constraint/, 'n1'])
+})

@@ -50,7 +50,8 @@ t.test(
 
 t.test('a pending task is replaced when only its placement rules have changed', async t => {
   const world = await aWorld(t, ['n1'])
-  const { id } = await world.create(aService('web'))
+  const task = aTaskSpec({ placement: { constraints: ['node.role==wroker'] } })
+  const { id } = await world.create(aService('web', { task }))
   const constrain = async (...constraints: string[]) => {
     await world.update(id, () => ({
       task: make(v1.TaskSpec, aTaskSpec({ placement: { constraints } })),
