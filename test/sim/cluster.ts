@@ -146,7 +146,7 @@ export class World {
       sends: (host, places) => this.traffic.sends(host, places),
       proxies: (host, addresses) => this.traffic.proxies(host, addresses),
       stops: (host, taskId) => {
-        this.traffic.stops(taskId, host.id)
+        if (!this.promises.isFenced(host, taskId)) this.traffic.stops(taskId, host.id)
         this.promises.stops(host, taskId)
         this.secondRuns.stops(taskId, timeline.monotonic())
       },

@@ -75,7 +75,7 @@ export class HealthyWorkIsLeftAlone {
 
   mayStop(replica: Replica): boolean {
     const { task } = replica
-    return this.#released.has(task.id) || this.isReplaced(task) || this.#isFenced(replica)
+    return this.#released.has(task.id) || this.isReplaced(task) || this.isFenced(replica)
   }
 
   #review(task: Task): void {
@@ -110,7 +110,7 @@ export class HealthyWorkIsLeftAlone {
     return others.some(other => slotOf(other.task) === slot)
   }
 
-  #isFenced({ host, task }: Replica): boolean {
+  isFenced({ host, task }: Replica): boolean {
     const { volumes } = this.#world.invariants
     const hasLease =
       hasExclusiveVolume(task) || localSources(task).some(name => volumes.named(name)?.failover)

@@ -61,6 +61,12 @@ export class Promises {
     this.#data.write(replica)
   }
 
+  /** Whether the host may have to stop the task immediately to release its volume. */
+  isFenced(host: Host, taskId: string): boolean {
+    const replica = replicaOf(host, taskId)
+    return replica !== undefined && this.#work.isFenced(replica)
+  }
+
   /** Called when a user has removed a volume. */
   volumeRemoved(name: string): void {
     this.#data.removed(name)
