@@ -90,8 +90,9 @@ export function stepUpdate(draft: PlanDraft, slots: readonly TaskSlot[]): void {
     const isIdle = rolloutOf(draft.service).stage === RolloutStage.STAGE_IDLE
     const isUnfinished =
       isIdle && (slots.some(slot => awaitsSuccessor(draft, slot)) || skippedNodesText(draft) !== '')
-    if (isUnfinished || hasExcluded || progress.some(p => p.dirty))
-      raise(draft, { kind: 'replace' })
+    // Reverting a later revision also resets the status of an update that was still waiting.
+    const hasWork = progress.some(p => p.dirty || (p.underWay && awaitsSuccessor(draft, p.slot)))
+    if (isUnfinished || hasExcluded || hasWork) raise(draft, { kind: 'replace' })
     else if (startFirst) freeCapacity(draft, slots)
     return
   }

@@ -154,3 +154,16 @@ for (const shape of [THREE, GLOBAL]) {
     t.same(web.ids(), [])
   })
 }
+
+t.test('a waiting update is shown again after a later revision is reverted', async t => {
+  const { w, control, service, deploy } = await aCluster(t, ['n1'])
+  await deploy('web', 'web:1', {})
+  const update = { order: UpdateOrder.START_FIRST }
+  const spec = aSpec('web', { update, task: { ...TYPO, container: { image: 'web:2' } } })
+  await control.updateService({ id: 'web', specVersion: 0, spec, rollback: false }, caller)
+  await w.run(SECOND)
+  await deploy('web', 'web:3', { dependsOn: [{ service: 'db' }], waitLimitMs: SECOND })
+  await w.run(2 * SECOND)
+  t.equal(service('web').spec?.task?.container?.image, 'web:2')
+  t.ok(isUpdating(service('web')))
+})
