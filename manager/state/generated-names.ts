@@ -39,8 +39,8 @@ export function shadowedBy(tx: ReadTx, kind: Kind, name: string): readonly NameH
 /**
  * Checks an object that was found by its name. Admission cannot prevent every conflict, because a
  * name can be taken before the service that generates it exists.
- * @throws StatusError InvalidArgument if the name hides an object whose stack does not trust the
- * name's owner, and the caller may view both
+ * @throws StatusError InvalidArgument if the name hides another stack's object, and the caller may
+ * view both
  */
 export function requireUnambiguousName(
   tx: ReadTx,
@@ -49,9 +49,13 @@ export function requireUnambiguousName(
   isVisible: StackVisibility = () => true,
 ): void {
   const owner = ownerOf(tx, kind, object)
+  // A name outlives the role that chose it, so today's roles cannot vouch for a task name or an ID
+  // that hides its owner. A container that was created without a stack is its own owner.
+  const hidesOwner = (hasIdForm(name) || name.includes('.')) && foldName(owner) !== foldName(name)
   for (const other of shadowedBy(tx, kind, name)) {
     const stack = ownerOf(tx, other.kind, other.object)
-    if (trusts(tx.list('role'), stack, owner) || !isVisible(owner) || !isVisible(stack)) continue
+    const isTrusted = hidesOwner ? stack === owner : trusts(tx.list('role'), stack, owner)
+    if (isTrusted || !isVisible(owner) || !isVisible(stack)) continue
     const remedy =
       kind === 'container' ? `docker rename ${object.id} NAME` : `skein ${kind} rm ${object.id}`
     throw new StatusError(

@@ -96,6 +96,14 @@ t.test('a name that was taken before the service existed does not receive an exe
   t.match(await reach('crm_web.1'), THEIRS)
 })
 
+t.test('the name stays ambiguous after the role that took it is removed', async t => {
+  const { rename, deployCrm, store, reach } = await start(t)
+  await rename('crm_web.1')
+  await deployCrm()
+  await store.update(tx => tx.delete('role', tx.resolve('role', 'shop').id))
+  t.match(await reach('crm_web.1'), /is ambiguous/)
+})
+
 t.test("rejects another stack's generated names and IDs", async t => {
   const { run, rename, deployCrm, shop, service } = await start(t)
   await deployCrm()
