@@ -1,8 +1,14 @@
 // Checks which nodes have the host paths that tasks need (a survey), and deletes path records that
 // are no longer needed.
-import { type HostPath, type PathCopy, type Task, TaskState } from '../../../proto/index.ts'
+import {
+  type HostPath,
+  type Node,
+  type PathCopy,
+  type Task,
+  TaskState,
+} from '../../../proto/index.ts'
 import type { BoundPath } from '../../../services/model/host-path.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
+import { isAgentUp, isReady } from '../../../services/model/node.ts'
 import {
   createdAtMs,
   holdsResources,
@@ -66,6 +72,11 @@ export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
       for (const path of after.newPaths) due.add(path)
       return true
     }
+    // A successor may be waiting for a check that follows this task's last write.
+    if (waiting.size > 0 && before && holdsResources(before) && !holdsResources(after)) {
+      for (const { path } of pathsOfTask(after)) due.add(path)
+      return due.size > 0
+    }
     if (before || pathsOfTask(after).length === 0) return false
     for (const path of store.view(tx => outdatedFor(tx, after))) due.add(path)
     if (isUnplaced(after)) waiting.set(after.id, clock.now())
@@ -120,7 +131,9 @@ export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
   const survey = async (writer: LoopWriter, tasks: readonly Task[]): Promise<void> => {
     const paths = [...due]
     due.clear()
-    const early = new Set(store.view(tx => tasks.filter(task => awaitsWriter(tx, task))))
+    const writers = new Map(
+      store.view(tx => tasks.map(task => [task, writerNodes(tx, task)] as const)),
+    )
     const surveying = surveyPaths(deps, paths)
     const result = await loop.untilStopped(surveying)
     const times = new Map<string, number>()
@@ -128,8 +141,12 @@ export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
     firstChecks = new Map(tasks.map(({ id }) => [id, firstChecks.get(id) ?? nowMs]))
     const waitedMs = (task: Task): number =>
       Math.max(clock.now() - createdAtMs(task), nowMs - (firstChecks.get(task.id) ?? nowMs))
-    for (const task of tasks)
-      if ((result.isComplete && !early.has(task)) || waitedMs(task) >= SURVEY_TIMEOUT_MS)
+    // A ready node reports when its writer has stopped, however long that takes.
+    const isFinal = (task: Task, nodes: readonly Node[]): boolean =>
+      (result.isComplete && nodes.length === 0) ||
+      (waitedMs(task) >= SURVEY_TIMEOUT_MS && !nodes.some(isReady))
+    for (const [task, nodes] of writers)
+      if (isFinal(task, nodes))
         for (const path of store.view(tx => outdatedFor(tx, task)))
           times.set(path, Math.max(times.get(path) ?? 0, clock.now(), createdAtMs(task)))
     await writer.all(paths, {
@@ -195,12 +212,19 @@ function leftBy(tx: ReadTx, task: Task, path: string): readonly PathCopy[] {
   return copiesLeftAsEmpty(task, copies, { node: id => tx.get('node', id) })
 }
 
-/** Whether a stopping task may still write to an empty directory that `task` leaves behind. */
-function awaitsWriter(tx: ReadTx, task: Task): boolean {
+/**
+ * Returns the nodes on which a task that is stopping, or has to stop before `task` starts, may
+ * still write to an empty directory that `task` leaves behind.
+ */
+function writerNodes(tx: ReadTx, task: Task): readonly Node[] {
+  const isPredecessor = (other: Task): boolean =>
+    other.slot === task.slot && task.desiredState === TaskState.READY
   return pathsOfTask(task)
     .flatMap(({ path }) => leftBy(tx, task, path))
     .flatMap(({ nodeId }) => tx.tasksOnNode(nodeId))
-    .some(other => other.serviceId === task.serviceId && !isDesired(other) && holdsResources(other))
+    .filter(other => other.serviceId === task.serviceId && holdsResources(other))
+    .filter(other => !isDesired(other) || isPredecessor(other))
+    .flatMap(({ nodeId }) => tx.get('node', nodeId) ?? [])
 }
 
 /**

@@ -26,16 +26,19 @@ export function isDisplaced(draft: PlanDraft, task: Task): boolean {
   return !nodeMatches(service, node) || !platformCheck(spec)(node) || !isLargeEnough(node, spec)
 }
 
-/**
- * Whether an update creates the task's successor before it stops the task. A host directory may be
- * left behind only if it is still empty after its writer has stopped, so a writer whose successor
- * would fit stops before the successor is placed.
- */
+/** Whether an update creates the task's successor before it stops the task. */
 export function awaitsPlacement(draft: PlanDraft, task: Task): boolean {
-  if (!isDisplaced(draft, task)) return false
-  if (task.slot === 0 || !pathsOfTask(task).some(({ writes }) => writes)) return true
+  return isDisplaced(draft, task) && !mustStopForCheck(draft, task)
+}
+
+/**
+ * A host directory may be left behind only if it is still empty after its writer has stopped, so a
+ * writer stops as soon as its successor would fit, before the successor is placed.
+ */
+function mustStopForCheck(draft: PlanDraft, task: Task): boolean {
+  if (task.slot === 0 || !pathsOfTask(task).some(({ writes }) => writes)) return false
   const placeholder = { ...task, meta: null, nodeId: '', spec: draft.service.spec?.task ?? null }
-  return draft.situation.roomFor(placeholder, [task]) === 'none'
+  return draft.situation.roomFor(placeholder, [task]) !== 'none'
 }
 
 /** Returns the displaced tasks that have to stop before the prepared `successor` may start. */
@@ -68,7 +71,10 @@ export function stopDisplaced(draft: PlanDraft, slot: TaskSlot): void {
 export function isBlockedBy(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
   if (observedState(task) !== TaskState.PENDING) return false
   draft.due(draft.nowMs + RECHECK_MS)
-  return draft.situation.roomFor(task, others) === 'instead'
+  return (
+    others.some(other => mustStopForCheck(draft, other)) ||
+    draft.situation.roomFor(task, others) === 'instead'
+  )
 }
 
 function stopFirstReason(draft: PlanDraft, slot: TaskSlot): string {

@@ -1,7 +1,8 @@
 // Goal: a service leaves a directory behind only if it is still empty after the service stopped.
 // Method: change a service's constraints shortly after its directory was found to be empty.
 import t from 'tap'
-import { TaskState } from '../../../../proto/index.ts'
+import { make } from '../../../../proto/codec.ts'
+import { TaskState, v1 } from '../../../../proto/index.ts'
 import { SECOND } from '../../world.ts'
 import { aPathWorld, constrained, service } from './path-world.ts'
 
@@ -40,3 +41,32 @@ t.test('a writer keeps running if its new constraints match no node', async t =>
   await p.deploy(service('db', ['/opt/db:/data'], constrained('typo')))
   t.match(p.where('db'), [/constraint/, 'n1'])
 })
+
+for (const order of ['stop-first', 'start-first'])
+  for (const writes of [true, false])
+    t.test(`a node qualifies long after a ${order} update (last write: ${writes})`, async t => {
+      const p = await aPathWorld(t, { 'n1 /opt/db': 'empty' })
+      const agent = p.world.agent('n1')
+      agent.outcome = () => TaskState.RUNNING
+      await p.deploy(service('db', ['/opt/db:/data'], constrained('n1')))
+      const deploy = `deploy: { update_config: { order: ${order} }, placement: { constraints: [node.labels.db==yes] } }`
+      await p.deploy(service('db', ['/opt/db:/data'], deploy))
+      await p.world.run(300 * SECOND)
+      t.match(p.where('db'), [/constraint/, 'n1'])
+
+      const report = agent.report.bind(agent)
+      agent.report = (...status) =>
+        void p.world.deps.clock.after(40 * SECOND, () => {
+          if (writes) p.disk.set('n1 /opt/db', 'directory')
+          report(...status)
+        })
+      await p.world.store.update(tx => {
+        const node = tx.resolve('node', 'n2')
+        const annotations = { labels: { db: 'yes' } }
+        tx.update('node', { ...node, spec: make(v1.NodeSpec, { ...node.spec, annotations }) })
+      })
+      await p.world.run(55 * SECOND)
+
+      if (writes) t.match(p.where('db').join(), 'is on node n1, which the placement constraints')
+      else t.same(p.where('db'), ['n2'])
+    })
