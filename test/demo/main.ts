@@ -4,10 +4,11 @@ import { resolve } from 'node:path'
 import { Lab, type Host } from '../lab/lab.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { failureText } from './failure.ts'
+import { announceChanges } from './notice.ts'
 import * as redis from './redis.ts'
 
 const EXAMPLE = resolve(import.meta.dirname, '../../deploy/examples/redis-cluster.yml')
-const LAB = 'skein-demo'
+const LAB = process.env['SKEIN_DEMO_LAB'] ?? 'skein-demo'
 const keep = process.argv.includes('--keep')
 const startedMs = performance.now()
 let stepMs = startedMs
@@ -253,6 +254,7 @@ async function main(): Promise<void> {
   await left?.down()
   try {
     console.log('Skein demo: three hosts as network namespaces, each with a real Docker Engine\n')
+    await announceChanges()
     lab = await Lab.up({
       hosts: 3,
       name: LAB,

@@ -57,6 +57,8 @@ const PROGRAMS = {
   age: 'age-keygen',
   bubblewrap: 'bwrap',
   strace: 'strace',
+  openssl: 'openssl',
+  'xz-utils': 'xz',
 } as const
 
 export type Package = keyof typeof PROGRAMS
@@ -76,6 +78,7 @@ const SPECIAL: readonly Package[] = [
   'python3-gi',
   'dbus',
   'postgresql',
+  'prometheus',
   'prometheus-alertmanager',
   'openssh-server',
   'chromium',
@@ -88,6 +91,8 @@ const SPECIAL: readonly Package[] = [
   'e2fsprogs',
   'age',
   'strace',
+  'openssl',
+  'xz-utils',
 ]
 
 /** Packages to install from backports, because their newer versions are several times faster. */
@@ -133,7 +138,7 @@ export async function ensurePackages(
  * Returns the missing packages. This includes half-installed packages, whose binaries appear before
  * they are usable.
  */
-async function missingPackages(names: readonly Package[]): Promise<readonly Package[]> {
+export async function missingPackages(names: readonly Package[]): Promise<readonly Package[]> {
   const absent = names.filter(name => !isPresent(PROGRAMS[name]))
   if (names.length === 0 || !isOnPath('dpkg-query')) return absent
   // dpkg-query exits with 1 for unknown packages, such as tools installed by other means.
