@@ -1,4 +1,4 @@
-// Goal: test/e2e/commands.test.ts, which runs each command as a process, covers every command.
+// Goal: test/e2e/commands.slow.test.ts, which runs each command as a process, covers every command.
 // Method: compare its scenarios with the command tree, without running them.
 import t from 'tap'
 import { SCENARIOS } from '../e2e/commands/all.ts'

@@ -1,7 +1,7 @@
 // Goal: over SSH, gRPC and the Docker API share one ssh process and behave as they do locally, and
 // every failure names its cause.
 // Method: a script in place of ssh logs its arguments and runs the built `skein dial-stdio` on this
-// machine, against a fake daemon. test/e2e/laptop.test.ts uses a real SSH server.
+// machine, against a fake daemon. test/e2e/laptop.slow.test.ts uses a real SSH server.
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'

@@ -1,7 +1,7 @@
 // Goal: `upgrade` and `host add` find every problem on every host before they change anything, and
 // an upgrade does not restart a manager while another one is unhealthy.
 // Method: replace SSH with canned output of the probe script, and record what would be installed.
-// test/e2e/remote.test.ts runs the scripts themselves.
+// test/e2e/remote.release.test.ts runs the scripts themselves.
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import type { Api } from '../../cli/connection.ts'

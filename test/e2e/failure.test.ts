@@ -1,6 +1,7 @@
 // Goal: killing a process does not affect other processes, and containers keep running.
 // Method: inject SIGKILL and power failures on three hosts that are all managers. Containers are
 // compared by ID and start time.
+// Runs alone: the cluster must recover from faults within its default timeouts.
 import t from 'tap'
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'

@@ -3,6 +3,7 @@
 // deploying an unchanged project with either version replaces nothing.
 // Method: runs that release's original build on four real hosts, and sends requests and writes
 // throughout. `npm run load -- --upgrade` does the same on six hosts.
+// Runs alone: the cluster must get through restarts within its default timeouts.
 import { resolve } from 'node:path'
 import t from 'tap'
 import { loadWhileUpgrading } from '../load/upgrade.ts'

@@ -29,7 +29,7 @@ await Promise.reject(new Error('no cluster'))`
 /** Runs the files as one job, and returns the number of passes and the failures of each. */
 async function run(dir: string, ...names: string[]) {
   const files = names.map(name => relative(ROOT, join(dir, name)))
-  const job = { files, weight: 1, timeoutMs: 120_000 }
+  const job = { files, load: 1, seconds: 1, timeoutMs: 120_000 }
   const args = (await bundleJobs([job], join(dir, 'out'))).get(job) ?? []
   const results: FileResult[] = []
   const { signal } = new AbortController()

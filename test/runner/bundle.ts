@@ -14,8 +14,14 @@ const PRELOAD = 'test/support/preload.ts'
  * fifth.
  */
 const NODE_FLAGS = ['--enable-source-maps', '--max-semi-space-size=64']
-/** Unit tests keep every core busy, so helper threads for garbage collection only add CPU time. */
-const GROUP_FLAGS = ['--single-threaded-gc']
+/**
+ * Unit tests keep every core busy, so helper threads for garbage collection only add CPU time. They
+ * also run a lot of code briefly, so Node 20 would spend a quarter of that time on optimizing it.
+ */
+const GROUP_FLAGS = [
+  '--single-threaded-gc',
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
+]
 
 /**
  * Writes the bundles to `dir`, which must be inside the repository so that Node can resolve

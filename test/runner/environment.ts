@@ -1,6 +1,6 @@
 // Environment variables that reduce the CPU time of the many short processes that tests start.
 import { INSTALLS_PACKAGES } from './node.ts'
-import { isE2e } from './tiers.ts'
+import { isScenario } from './tiers.ts'
 
 /** Tests that may download from the npm registry, besides those that install the packages. */
 const USES_NPM = /^test\/(manager\/state\/etcd\/tls|manual\/site\/site)\./
@@ -15,6 +15,6 @@ export function environmentFor(file: string): NodeJS.ProcessEnv {
     // Parsing a system's certificate bundle triples the time that Node takes to start.
     ...(!downloads && { NODE_EXTRA_CA_CERTS: undefined }),
     // Docker's programs have small heaps, which Go would otherwise collect very often.
-    ...(isE2e(file) && { GOGC: '400' }),
+    ...(isScenario(file) && { GOGC: '400' }),
   }
 }

@@ -13,7 +13,7 @@ async function run(
 ): Promise<readonly FileResult[]> {
   const results: FileResult[] = []
   await runJob(
-    { files, weight: 1, timeoutMs },
+    { files, load: 1, seconds: 1, timeoutMs },
     {
       args: ['-e', `console.log(${JSON.stringify(tap.join('\n'))}); ${after}`],
       logDir: t.testdir(),

@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import type { CpuMeter } from './cpu-meter.ts'
 import { environmentFor } from './environment.ts'
 import { nodeFor } from './node.ts'
 import type { Job } from './plan.ts'
@@ -14,6 +15,8 @@ import { ROOT } from './tiers.ts'
 export interface FileResult extends TapReport {
   readonly file: string
   readonly durationMs: number
+  /** Only measured if the job has a meter. */
+  readonly cpuSeconds?: number | undefined
   /** The file that contains the test's stdout and stderr. */
   readonly log: string
 }
@@ -22,6 +25,9 @@ export interface JobOptions {
   /** Command-line arguments for Node. */
   readonly args: readonly string[]
   readonly logDir: string
+  /** Replaces the PATH of the test process. */
+  readonly path?: string | undefined
+  readonly meter?: CpuMeter | undefined
   /** Aborting this signal kills the test process. */
   readonly signal: AbortSignal
   readonly onResult: (result: FileResult) => void
@@ -41,19 +47,23 @@ export async function runJob(job: Job, options: JobOptions): Promise<void> {
   const [file = ''] = job.files
   const { program: binary, path } = nodeFor(file)
   const node = [binary, ...options.args]
-  const [program = '', ...args] = job.weight === 0 ? ['sh', '-c', IDLE, 'sh', ...node] : node
+  const [program = '', ...args] = job.load === 0 ? ['sh', '-c', IDLE, 'sh', ...node] : node
   const child = spawn(program, args, {
     cwd: ROOT,
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
     env: {
       ...environmentFor(file),
-      PATH: path,
+      PATH: options.path ?? path,
       TAP: '1',
       TAP_TIMEOUT: String(job.timeoutMs / 1000),
     },
   })
-  const output = new JobOutput(job.files, options)
+  const output = new JobOutput(job.files, {
+    ...options,
+    onResult: result =>
+      options.onResult({ ...result, cpuSeconds: child.pid && options.meter?.take(child.pid) }),
+  })
   // tap enforces timeoutMs itself. This longer limit catches a process that is blocked or does not
   // exit.
   const limitMs = 2 * job.timeoutMs

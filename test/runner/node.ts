@@ -1,9 +1,9 @@
 // Chooses the Node.js binary for a test file. End-to-end tests run on the binary that the packages
-// contain, and so do the daemons and commands that they start. Simulations use it because it is
-// faster than the oldest supported version.
+// contain, and so do the daemons and commands that they start. Long simulations use it because it
+// is faster than the oldest supported version.
 import { delimiter, dirname } from 'node:path'
 import { nodeProgram } from '../../deploy/package/tree.ts'
-import { isE2e, isSimulation } from './tiers.ts'
+import { isScenario, isSimulation, tierOf } from './tiers.ts'
 
 /**
  * These tests install the packages, which bring their own Node.js. They use this machine's Node.js
@@ -23,7 +23,8 @@ export interface TestNode {
  */
 export function nodeFor(file: string, choice = process.env['SKEIN_TEST_NODE']): TestNode {
   const path = process.env['PATH'] ?? ''
-  if (choice === 'own' || !(isE2e(file) || isSimulation(file)) || INSTALLS_PACKAGES.test(file))
+  const usesPackaged = isScenario(file) || (isSimulation(file) && tierOf(file) !== 'unit')
+  if (choice === 'own' || !usesPackaged || INSTALLS_PACKAGES.test(file))
     return { program: process.execPath, path }
   const program = nodeProgram(choice || undefined)
   return { program, path: [dirname(program), path].join(delimiter) }

@@ -1,5 +1,7 @@
-// Groups test files into processes, and decides their order and concurrency.
-import { isE2e, isSimulation, tierOf } from './tiers.ts'
+// Groups test files into processes, and decides their order and concurrency from their recorded
+// durations: the longest job that fits into the free cores starts first.
+import type { FileProfile } from './durations.ts'
+import { isSimulation, tierOf, TIERS } from './tiers.ts'
 
 /** One test process. */
 export interface Job {
@@ -9,151 +11,111 @@ export interface Job {
    */
   readonly files: readonly string[]
   /**
-   * How much of the runner's CAPACITY the job uses. A job with weight 0 runs at idle priority,
-   * alongside any other job.
+   * The number of cores to reserve, or Infinity for the whole machine. A job with load 0 runs at
+   * idle priority, alongside any other job.
    */
-  readonly weight: number
+  readonly load: number
+  /** Expected duration. */
+  readonly seconds: number
   /** Timeout for files that do not set their own. */
   readonly timeoutMs: number
 }
 
-export const CAPACITY = 6
-const ALONE = CAPACITY
-const PAIRED = CAPACITY / 2
-const SHARED = CAPACITY / 3
-/** Maximum number of idle-priority jobs that run concurrently. */
-const IDLE_JOBS = 2
-/** Each process spends about 1.5 s of CPU time on loading modules. */
-const FILES_PER_JOB = 40
-/**
- * Unit tests that spend time waiting on real timers. They start first, so that other tests can use
- * the CPUs in the meantime.
- */
-const WAITING_UNITS = /^test\/(daemon|cli)\//
-
-/**
- * Test files that must run alone. They inject faults and expect the cluster to recover within its
- * default timeouts, except for `hosts`, whose two emulated machines use a core each, and
- * `autoscale/cycle`, whose proxies count only the requests that they have had the CPU to accept.
- */
-const RUN_ALONE = ['production', 'upgrade', 'failure', 'hosts', 'autoscale/cycle']
-/**
- * Test files that run only two at a time, because each keeps one core busy. Those that count failed
- * requests come first, so that they do not run alongside the heavier ones.
- */
-const RUN_PAIRED = [
-  'replays',
-  'https',
-  'load',
-  'chaos',
-  'sick-node',
-  'soak',
-  'docker/containers',
-  'docker/compose',
-  'docker/cli',
-  'kept-data',
-  'trust',
-  'etcd',
-  'lab',
-  'membership',
-  'wal',
-]
-/**
- * All other files are mostly idle, and run three at a time. The files listed here start first
- * because they take the longest.
- */
-const RUN_EARLY = [
-  'tutorial',
-  'commands',
-  'disk',
-  'alerts/lost-host',
-  'console-work',
-  'packages',
-  'install',
-  'remote',
-  'examples/tomcat',
-  'examples/wordpress',
-  'manual',
-  'docker/images',
-  'docker/image-stores',
-  'network',
-  'operators',
-  'service',
-  'volume-move',
-  'subnets',
-  'metrics',
-  'how-to/deliver',
-  'executor',
-  'image',
-  'failover',
-  'ports',
-]
-const ORDER = [...RUN_ALONE, ...RUN_PAIRED, ...RUN_EARLY]
-
-/**
- * Returns the jobs for `files` in start order: unit tests, then real-time tests, then simulations.
- */
-export function planJobs(files: readonly string[]): readonly Job[] {
-  const units = files.filter(file => tierOf(file) === 'unit')
-  const ordered = files.filter(file => !units.includes(file)).toSorted((a, b) => rank(a) - rank(b))
-  const simulations = ordered.filter(isSimulation)
-  const others = ordered.filter(file => !isSimulation(file))
-  return [
-    ...groups(units).map(group => ({ files: group, weight: SHARED, timeoutMs: 180_000 })),
-    ...others.map(file => ({ files: [file], weight: weightOf(file), timeoutMs: timeoutOf(file) })),
-    ...simulations.map(file => ({ files: [file], weight: 0, timeoutMs: 3_000_000 })),
-  ]
+export interface JobLimits {
+  readonly cores: number
+  /** Maximum number of concurrent jobs. */
+  readonly jobs: number
 }
 
-/**
- * Returns the queued job that can start now, if any. Weighted jobs start in order, so that a heavy
- * job is not starved.
- * @param limit maximum number of concurrent jobs
- */
+/** A job that mostly waits still needs the CPU in bursts, so two cores run at most three jobs. */
+const MIN_LOAD = 0.55
+/** The time that a process with unit tests spends on loading modules. */
+const START_SECONDS = 1.5
+/** Longer groups would save process starts, but leave cores idle at the end of a run. */
+const GROUP_SECONDS = 60
+/** A file may take this many times its recorded duration, even if its tier's timeout is shorter. */
+const TIMEOUT_FACTOR = 5
+/** A job at idle priority may get no CPU time until the other jobs have finished. */
+const IDLE_TIMEOUT_MS = 3_000_000
+
+/** Returns the jobs in order of precedence: those that run alone, and then the longest. */
+export function planJobs(profiles: readonly FileProfile[]): readonly Job[] {
+  const canShare = ({ file, runsAlone }: FileProfile): boolean =>
+    tierOf(file) === 'unit' && !runsAlone
+  const alone = (job: Job): number => Number(job.load === Infinity)
+  return [
+    ...groups(profiles.filter(canShare)).map(groupJob),
+    ...profiles.filter(profile => !canShare(profile)).map(fileJob),
+  ].toSorted((a, b) => alone(b) - alone(a) || b.seconds - a.seconds)
+}
+
+/** Returns the first waiting job that can start now, if any. */
 export function nextJob(
   waiting: readonly Job[],
   running: readonly Job[],
-  limit: number,
+  { cores, jobs }: JobLimits,
 ): Job | undefined {
-  if (running.length >= limit) return undefined
-  const used = running.reduce((sum, job) => sum + job.weight, 0)
-  const first = waiting.find(job => job.weight > 0)
-  if (first !== undefined && used + first.weight <= CAPACITY) return first
-  const hasIdleSlot = running.filter(job => job.weight === 0).length < IDLE_JOBS
-  // If concurrency is limited, reserve the last slot for the job that is waiting for capacity.
-  const isLastSlot = first !== undefined && running.length + 1 >= limit
-  return hasIdleSlot && !isLastSlot ? waiting.find(job => job.weight === 0) : undefined
+  if (running.length >= jobs) return undefined
+  const reserved = running.reduce((sum, job) => sum + job.load, 0)
+  const fits = (job: Job): boolean => reserved === 0 || reserved + job.load <= cores
+  const hasIdleSlot = running.filter(job => job.load === 0).length < cores
+  return (
+    waiting.find(job => job.load > 0 && fits(job)) ??
+    waiting.find(job => job.load === 0 && hasIdleSlot)
+  )
 }
 
-/** Splits files by directory, such as test/manager, and then into groups of limited size. */
-function groups(files: readonly string[]): readonly (readonly string[])[] {
-  const dirOf = (file: string): string => file.split('/').slice(0, 2).join('/')
-  const waits = ([first = '']: readonly string[]): number => Number(WAITING_UNITS.test(first))
-  return [...new Set(files.map(dirOf))]
-    .flatMap(dir => {
-      const inDir = files.filter(file => dirOf(file) === dir)
-      const count = Math.ceil(inDir.length / FILES_PER_JOB)
-      const size = Math.ceil(inDir.length / count)
-      return Array.from({ length: count }, (_, at) => inDir.slice(at * size, (at + 1) * size))
-    })
-    .filter(group => group.length > 0)
-    .toSorted((a, b) => waits(b) - waits(a) || b.length - a.length)
+/** Returns how long the jobs take if each takes as long as expected. */
+export function estimateSeconds(jobs: readonly Job[], limits: JobLimits): number {
+  const waiting = new Set(jobs)
+  const ends = new Map<Job, number>()
+  let now = 0
+  while (waiting.size + ends.size > 0) {
+    const job = nextJob([...waiting], [...ends.keys()], limits)
+    if (job !== undefined) {
+      waiting.delete(job)
+      ends.set(job, now + job.seconds)
+      continue
+    }
+    now = Math.min(...ends.values())
+    for (const [running, end] of ends) if (end === now) ends.delete(running)
+  }
+  return now
 }
 
-function scenarioOf(file: string): string {
-  return isE2e(file) ? file.slice('test/e2e/'.length, -'.test.ts'.length) : file
+/** Splits files into groups of limited duration. Neighbours load many of the same modules. */
+function groups(profiles: readonly FileProfile[]): readonly (readonly FileProfile[])[] {
+  const all: FileProfile[][] = []
+  for (const profile of profiles) {
+    const group = all.at(-1)
+    if (group && totalSeconds(group) + profile.seconds <= GROUP_SECONDS) group.push(profile)
+    else all.push([profile])
+  }
+  return all
 }
 
-function rank(file: string): number {
-  const at = ORDER.indexOf(scenarioOf(file))
-  return at < 0 ? ORDER.length : at
+/** Unit tests have no real-time deadlines to meet, so they may compete for the cores. */
+function groupJob(group: readonly FileProfile[]): Job {
+  return {
+    files: group.map(({ file }) => file),
+    load: MIN_LOAD,
+    seconds: START_SECONDS + totalSeconds(group),
+    timeoutMs: Math.max(...group.map(timeoutMsOf)),
+  }
 }
 
-function timeoutOf(file: string): number {
-  return scenarioOf(file) === 'hosts' ? 3_600_000 : 900_000
+function fileJob(profile: FileProfile): Job {
+  const { file, seconds, cpuSeconds, runsAlone } = profile
+  // Simulations run in virtual time, so they can use whatever CPU time the other jobs leave.
+  if (isSimulation(file)) return { files: [file], load: 0, seconds, timeoutMs: IDLE_TIMEOUT_MS }
+  const load = runsAlone ? Infinity : Math.max(MIN_LOAD, cpuSeconds / Math.max(seconds, 1))
+  return { files: [file], load, seconds, timeoutMs: timeoutMsOf(profile) }
 }
 
-function weightOf(file: string): number {
-  if (RUN_ALONE.includes(scenarioOf(file))) return ALONE
-  return RUN_PAIRED.includes(scenarioOf(file)) ? PAIRED : SHARED
+function timeoutMsOf({ file, seconds }: FileProfile): number {
+  return 1000 * Math.max(TIERS[tierOf(file)].timeoutSeconds, Math.ceil(TIMEOUT_FACTOR * seconds))
+}
+
+function totalSeconds(profiles: readonly FileProfile[]): number {
+  return profiles.reduce((sum, { seconds }) => sum + seconds, 0)
 }

@@ -4,47 +4,37 @@ import { join, resolve } from 'node:path'
 
 export const ROOT = resolve(import.meta.dirname, '../..')
 
-export type Tier = 'unit' | 'main' | 'slow' | 'release'
+export const TIER_NAMES = ['unit', 'e2e', 'slow', 'release'] as const
+export type Tier = (typeof TIER_NAMES)[number]
 
-/**
- * The end-to-end scenarios that `npm test` runs. Files under test/e2e that are not listed here or
- * in RELEASE_SCENARIOS are in the slow tier.
- */
-export const MAIN_SCENARIOS: readonly string[] = [
-  'test/e2e/failure.test.ts',
-  'test/e2e/lab.test.ts',
-  'test/e2e/membership.test.ts',
-  'test/e2e/network.test.ts',
-  'test/e2e/service.test.ts',
-  'test/e2e/trust.test.ts',
-]
+export interface TierInfo {
+  readonly command: string
+  readonly content: string
+  /** Timeout for a file that does not set its own, unless its recorded duration requires more. */
+  readonly timeoutSeconds: number
+}
 
-/**
- * The end-to-end scenarios that run before a release instead of in CI, whose time budget they
- * exceed. The slow tier has a cheaper scenario for each of their subjects.
- */
-export const RELEASE_SCENARIOS: readonly string[] = [
-  'test/e2e/alerts/causes.test.ts',
-  'test/e2e/autoscale/cycle.test.ts',
-  'test/e2e/docker/image-stores.test.ts',
-  'test/e2e/examples/tomcat.test.ts',
-  'test/e2e/examples/wordpress-local.test.ts',
-  'test/e2e/examples/wordpress.test.ts',
-  'test/e2e/git/builds.test.ts',
-  'test/e2e/git/errors.test.ts',
-  'test/e2e/git/files.test.ts',
-  'test/e2e/git/leaders.test.ts',
-  'test/e2e/git/production.test.ts',
-  'test/e2e/git/pushes.test.ts',
-  'test/e2e/hosts.test.ts',
-  'test/e2e/install.test.ts',
-  'test/e2e/remote.test.ts',
-  'test/e2e/replays.test.ts',
-  'test/e2e/run-repeated.test.ts',
-  'test/e2e/logs/ten-updates.test.ts',
-]
+export const TIERS: Readonly<Record<Tier, TierInfo>> = {
+  unit: { command: 'npm test', content: 'unit tests and simulations', timeoutSeconds: 180 },
+  e2e: {
+    command: 'npm run test:e2e',
+    content: 'one scenario per area on real engines and programs; needs root',
+    timeoutSeconds: 900,
+  },
+  slow: {
+    command: 'npm run test:slow',
+    content: 'more scenarios, browsers and long simulations; needs root',
+    timeoutSeconds: 900,
+  },
+  release: {
+    command: 'npm run test:release',
+    content: 'the longest scenarios, and virtual machines; needs root',
+    timeoutSeconds: 3_600,
+  },
+}
 
-export function isE2e(file: string): boolean {
+/** Whether the file is a scenario on lab hosts, in any tier. */
+export function isScenario(file: string): boolean {
   return file.startsWith('test/e2e/')
 }
 
@@ -55,10 +45,8 @@ export function isSimulation(file: string): boolean {
 
 /** @param file path relative to the repository's root */
 export function tierOf(file: string): Tier {
-  if (/(\.slow|\/planted)\.test\.ts$/.test(file)) return 'slow'
-  if (RELEASE_SCENARIOS.includes(file)) return 'release'
-  if (isE2e(file)) return MAIN_SCENARIOS.includes(file) ? 'main' : 'slow'
-  return isSimulation(file) ? 'main' : 'unit'
+  const named = TIER_NAMES.find(tier => file.endsWith(`.${tier}.test.ts`))
+  return named ?? (isScenario(file) ? 'e2e' : 'unit')
 }
 
 /** All test files of the repository and its packages, sorted. */

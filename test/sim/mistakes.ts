@@ -10,7 +10,7 @@ import { SCHEDULER } from './mistakes/scheduler.ts'
 import { STORE } from './mistakes/store.ts'
 import type { Mistake } from './mistakes/mistake.ts'
 
-/** All bugs that planted.test.ts injects, one at a time. */
+/** All bugs that planted.slow.test.ts injects, one at a time. */
 export const MISTAKES: readonly Mistake[] = [
   ...SCHEDULER,
   ...STORE,

@@ -1,7 +1,7 @@
 // Goal: pausing a container does not make its task fail its health check, but a real health check
 // failure after the pause still fails the task.
 // Method: in virtual time, drive the real controller with the states that Docker Engine reports
-// around a pause. test/e2e/backup-set.test.ts covers the same case with a real engine.
+// around a pause. test/e2e/backup-set.slow.test.ts covers the same case with a real engine.
 import t, { type Test } from 'tap'
 import { DockerController } from '../../../agent/executor/docker/controller.ts'
 import type { TaskDeps } from '../../../agent/executor/docker/controller-deps.ts'

@@ -61,7 +61,7 @@ export const OPERATING: readonly CommandScenario[] = [
     await c.ok('--rotate', /BEGIN CERTIFICATE/)
     await c.misused(`--rotate --ca-cert ${c.path('root.pem')}`, /--ca-key/)
   }),
-  // Installing another version over SSH is covered by test/e2e/remote.test.ts.
+  // Installing another version over SSH is covered by test/e2e/remote.release.test.ts.
   scenario('upgrade', async c => {
     await c.ok('--dry-run --verify', /can read the cluster state/)
     await c.ok('--check --format json', /^{"Version":.*"Nodes":\[\],"Blockers":\[\]/)

@@ -1,6 +1,7 @@
 // Goal: the agent adds, announces and removes the floating address as assigned, never touches the
 // host's own addresses, and reports why it cannot hold the address.
-// Method: virtual time and a model of ip and arping. test/e2e/floating.test.ts uses the real tools.
+// Method: virtual time and a model of ip and arping. test/e2e/floating.slow.test.ts uses the real
+// tools.
 import t from 'tap'
 import { FloatingHolder } from '../../../../agent/proxy/floating/holder.ts'
 import type { CommandResult } from '../../../../agent/tools/commands.ts'

@@ -3,6 +3,7 @@
 // can operate the cluster from another machine.
 // Method: two Debian 13 virtual machines install the Debian package, and the lab's client host acts
 // as the laptop. SKEIN_HOSTS_STEPS selects the steps (docs/contributing/testing.md).
+// Runs alone: each emulated machine uses a whole core.
 import t, { type Test } from 'tap'
 import { diskStep } from './hosts/disk.ts'
 import { firewalldStep, installStep, restartStep, ufwStep } from './hosts/firewalls.ts'

@@ -2,7 +2,7 @@
 // Engine 29), and in clusters that mix both kinds of store. All tasks of a revision run the same
 // image.
 // Method: two hosts use the defaults of Engine 29 and one uses the defaults of Engine 28.
-// compose.test.ts covers clusters with identical engines.
+// compose.slow.test.ts covers clusters with identical engines.
 import t from 'tap'
 import { clusterFor } from '../../support/e2e.ts'
 import { buildsRunEverywhere } from './builds.ts'

@@ -1,5 +1,6 @@
 // Goal: with 20, 150 and 20 clients, the count goes 2, 8, 2, with no failed request or revision.
 // Method: two hosts with proxies, a server that waits 500 ms, and the real five-minute window.
+// Runs alone: the proxies count only the requests that they have had the CPU to accept.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { clusterFor } from '../../support/e2e.ts'
