@@ -157,6 +157,16 @@ const HANDLERS: {
     return (await scale(0)) && scale(1)
   },
 
+  async 'mistype-constraint'({ site, team, oracle, app }) {
+    const typo = '--constraint-add node.role==manger'
+    const { code } = await team.skein(`service update ${WAIT} ${typo} ${serviceOf(app)}`)
+    // A change to a node has its tasks checked now, instead of within a minute.
+    const label = `--label-add change=${team.nextVersion()} ${oracle.containers.nodeOf(app.id)}`
+    await site.run(site.manager, `skein node update ${label}`)
+    const undo = `service update ${WAIT} --constraint-rm node.role==manger ${serviceOf(app)}`
+    return (await team.skein(undo)).code === 0 && code !== 0
+  },
+
   autoscale,
 
   evict,

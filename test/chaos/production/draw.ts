@@ -61,6 +61,7 @@ const PARAMETERS: {
   'stop-and-start': (_, choose) => ({ by: choose('start', 'start', 'deploy') }),
   rename: (_, choose) => ({ prune: choose(true, false) }),
   scale: () => ({}),
+  'mistype-constraint': () => ({}),
   autoscale: ({ storage, config, hasRoute }) =>
     hasRoute && storage === 'none' && config !== 'writable' && {},
   evict: () => ({}),

@@ -45,6 +45,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'stop-and-start': { by: ['start', 'deploy'] },
   rename: { prune: 'boolean' },
   scale: {},
+  'mistype-constraint': {},
   autoscale: {},
   evict: {},
   'remove-and-redeploy': { from },

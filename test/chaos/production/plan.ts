@@ -59,6 +59,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'stop-and-start'; readonly by: 'start' | 'deploy' }
   | { readonly do: 'rename'; readonly prune: boolean }
   | { readonly do: 'scale' }
+  | { readonly do: 'mistype-constraint' }
   | { readonly do: 'autoscale' }
   | { readonly do: 'evict' }
   | { readonly do: 'remove-and-redeploy'; readonly from: Origin }

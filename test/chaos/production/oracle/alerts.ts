@@ -92,6 +92,7 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
     return true
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
   if (!apps.some(({ id }) => id === step?.app)) return false
+  if (step?.do === 'mistype-constraint') return true
   return step?.do === 'ship-bad-version' || (step?.do === 'roll-back' && alert.state === 'changed')
 }
 
