@@ -10,6 +10,7 @@ import {
 import type { BoundPath } from '../../../services/model/host-path.ts'
 import { isAgentUp, isReady } from '../../../services/model/node.ts'
 import {
+  appliedAtMs,
   createdAtMs,
   holdsResources,
   isDesired,
@@ -24,6 +25,7 @@ import { copiesLeftAsEmpty, isSurveyCurrent } from './placement.ts'
 import { surveyPaths } from './survey.ts'
 import { applySurvey, isIdle } from './surveyed.ts'
 import { pathsOfContainer, pathsOfService, pathsOfTask } from './task-paths.ts'
+import { formerWriters, type WriterContext } from './writers.ts'
 
 /** Interval between checks of all host paths that are in use. */
 const PERIOD_MS = 600_000
@@ -147,8 +149,10 @@ export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
       (waitedMs(task) >= SURVEY_TIMEOUT_MS && !nodes.some(isReady))
     for (const [task, nodes] of writers)
       if (isFinal(task, nodes))
-        for (const path of store.view(tx => outdatedFor(tx, task)))
-          times.set(path, Math.max(times.get(path) ?? 0, clock.now(), createdAtMs(task)))
+        for (const path of store.view(tx => outdatedFor(tx, task))) {
+          const atMs = store.view(tx => requiredAtMs(tx, task, path))
+          times.set(path, Math.max(times.get(path) ?? 0, clock.now(), atMs))
+        }
     await writer.all(paths, {
       subject: id => ({ kind: 'path', id }),
       change: (tx, path) => applySurvey(tx, path, result, times.get(path) ?? 0),
@@ -201,7 +205,12 @@ function releasedBy({ kind, before, after }: StoreChange): readonly BoundPath[] 
  */
 function outdatedFor(tx: ReadTx, task: Task): readonly string[] {
   const isOutdated = (path: string): boolean =>
-    !isSurveyCurrent(task, tx.get('path', path)?.surveyedAtMs ?? 0, leftBy(tx, task, path))
+    !isSurveyCurrent(
+      task,
+      tx.get('path', path)?.surveyedAtMs ?? 0,
+      leftBy(tx, task, path),
+      contextOf(tx),
+    )
   return pathsOfTask(task)
     .map(({ path }) => path)
     .filter(isOutdated)
@@ -209,7 +218,17 @@ function outdatedFor(tx: ReadTx, task: Task): readonly string[] {
 
 function leftBy(tx: ReadTx, task: Task, path: string): readonly PathCopy[] {
   const copies = tx.get('path', path)?.copies ?? []
-  return copiesLeftAsEmpty(task, copies, { node: id => tx.get('node', id) })
+  return copiesLeftAsEmpty(task, copies, contextOf(tx))
+}
+
+function contextOf(tx: ReadTx): WriterContext {
+  return { node: id => tx.get('node', id), tasksOnNode: id => tx.tasksOnNode(id) }
+}
+
+/** Returns the earliest check time that satisfies the task, even if the clock has been set back. */
+function requiredAtMs(tx: ReadTx, task: Task, path: string): number {
+  const writers = formerWriters(task, leftBy(tx, task, path), contextOf(tx))
+  return Math.max(createdAtMs(task), ...writers.map(appliedAtMs))
 }
 
 /**
@@ -217,13 +236,9 @@ function leftBy(tx: ReadTx, task: Task, path: string): readonly PathCopy[] {
  * still write to an empty directory that `task` leaves behind.
  */
 function writerNodes(tx: ReadTx, task: Task): readonly Node[] {
-  const isPredecessor = (other: Task): boolean =>
-    other.slot === task.slot && task.desiredState === TaskState.READY
   return pathsOfTask(task)
-    .flatMap(({ path }) => leftBy(tx, task, path))
-    .flatMap(({ nodeId }) => tx.tasksOnNode(nodeId))
-    .filter(other => other.serviceId === task.serviceId && holdsResources(other))
-    .filter(other => !isDesired(other) || isPredecessor(other))
+    .flatMap(({ path }) => formerWriters(task, leftBy(tx, task, path), contextOf(tx)))
+    .filter(holdsResources)
     .flatMap(({ nodeId }) => tx.get('node', nodeId) ?? [])
 }
 

@@ -1,6 +1,6 @@
 // Pure functions that combine the locations of a task's host paths to determine the nodes on which
 // it may run.
-import { type Node, NodeState, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
+import { NodeState, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
 import { missingDataAdvice } from '../../../services/model/missing-data.ts'
@@ -12,6 +12,7 @@ import { homeOf, homeOnNode, ownCopy, type PathHome, type PathConsumer } from '.
 import type { PathIndex } from './path-index.ts'
 import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
+import { lastWriteMs, type WriterContext } from './writers.ts'
 
 /**
  * Maximum age of a host path check, measured at the task's creation time. Older results are not
@@ -19,9 +20,8 @@ import { acceptsTasks } from '../../../services/model/node.ts'
  */
 const SURVEY_AGE_MS = 10_000
 
-export interface HostPathContext {
+export interface HostPathContext extends WriterContext {
   readonly paths: PathIndex
-  node(id: string): Node | undefined
 }
 
 /** A restriction on the nodes where a task can run. */
@@ -99,7 +99,7 @@ function awaitsSurvey(task: Task, { path }: BoundPath, context: HostPathContext)
   if (task.meta === null) return false
   const surveyedAtMs = context.paths.surveyedAtMs(path)
   const left = copiesLeftAsEmpty(task, context.paths.copies(path), context)
-  if (isSurveyCurrent(task, surveyedAtMs, left)) return false
+  if (isSurveyCurrent(task, surveyedAtMs, left, context)) return false
   if (left.length > 0) return true
   const { allows, user } = consumerOf(task, context)
   const copies = context.paths.copies(path).filter(({ nodeId }) => allows(nodeId))
@@ -134,7 +134,9 @@ export function isSurveyCurrent(
   task: Task,
   surveyedAtMs: number,
   left: readonly PathCopy[],
+  context: WriterContext,
 ): boolean {
+  if (surveyedAtMs < lastWriteMs(task, left, context)) return false
   const maxAgeMs = left.length > 0 ? 0 : SURVEY_AGE_MS
   return surveyedAtMs !== 0 && surveyedAtMs >= createdAtMs(task) - maxAgeMs
 }

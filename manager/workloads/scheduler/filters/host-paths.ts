@@ -11,7 +11,11 @@ import type { Filter } from './filter.ts'
  */
 export function hostPathFilter(task: Task, view: ClusterView): Filter | undefined {
   if (!hasHostPaths(task)) return undefined
-  const around = { paths: view.paths, node: (id: string) => view.nodes.get(id)?.node }
+  const around = {
+    paths: view.paths,
+    node: (id: string) => view.nodes.get(id)?.node,
+    tasksOnNode: (id: string) => [...view.tasks()].filter(({ nodeId }) => nodeId === id),
+  }
   const limits = pathLimits(task, around, nodesOfVolumes(task, view))
   if (limits.length === 0) return undefined
   const checks = limits.map(({ nodeIds, reason }) => ({ nodeIds: new Set(nodeIds), reason }))

@@ -70,3 +70,33 @@ for (const order of ['stop-first', 'start-first'])
       if (writes) t.match(p.where('db').join(), 'is on node n1, which the placement constraints')
       else t.same(p.where('db'), ['n2'])
     })
+
+for (const writes of [true, false])
+  t.test(`a check for another service releases no successor (last write: ${writes})`, async t => {
+    const p = await aPathWorld(t, { 'n1 /opt/db': 'empty' })
+    const agent = p.world.agent('n1')
+    agent.outcome = () => TaskState.RUNNING
+    await p.deploy(service('db', ['/opt/db:/data'], constrained('n1')))
+    const deploy = 'deploy: { placement: { constraints: [node.labels.db==yes] } }'
+    const db = service('db', ['/opt/db:/data'], deploy)
+    await p.deploy(db)
+    await p.world.run(20 * SECOND)
+    await p.deploy(db + service('reader', ['/opt/db:/data:ro'], constrained('n1')))
+    t.same(p.where('reader'), ['n1'])
+
+    const report = agent.report.bind(agent)
+    agent.report = (...status) =>
+      void p.world.deps.clock.after(3 * SECOND, () => {
+        if (writes) p.disk.set('n1 /opt/db', 'directory')
+        report(...status)
+      })
+    await p.world.store.update(tx => {
+      const node = tx.resolve('node', 'n2')
+      const annotations = { labels: { db: 'yes' } }
+      tx.update('node', { ...node, spec: make(v1.NodeSpec, { ...node.spec, annotations }) })
+    })
+    await p.world.run(15 * SECOND)
+
+    if (writes) t.match(p.where('db').join(), 'is on node n1, which the placement constraints')
+    else t.same(p.where('db'), ['n2'])
+  })

@@ -1,0 +1,34 @@
+// A task may leave an empty directory behind only if a check follows the last write to it. All
+// users of a path share the time of its last check, so that time alone does not prove this.
+import { type Node, type PathCopy, type Task, TaskState } from '../../../proto/index.ts'
+import { isReady } from '../../../services/model/node.ts'
+import { appliedAtMs, holdsResources, isDesired } from '../../../services/model/task.ts'
+
+export interface WriterContext {
+  node(id: string): Node | undefined
+  tasksOnNode?(id: string): readonly Task[]
+}
+
+/** Returns the service's tasks at these copies that were told to stop, or precede `task`. */
+export function formerWriters(
+  task: Task,
+  left: readonly PathCopy[],
+  context: WriterContext,
+): readonly Task[] {
+  const isPredecessor = (other: Task): boolean =>
+    other.slot === task.slot && task.desiredState === TaskState.READY
+  return left
+    .flatMap(({ nodeId }) => context.tasksOnNode?.(nodeId) ?? [])
+    .filter(other => other.serviceId === task.serviceId)
+    .filter(other => !isDesired(other) || isPredecessor(other))
+}
+
+/** Returns when the last former writer on a ready node stopped, or Infinity if one has not. */
+export function lastWriteMs(task: Task, left: readonly PathCopy[], context: WriterContext): number {
+  return formerWriters(task, left, context)
+    .filter(({ nodeId }) => isReady(context.node(nodeId)))
+    .reduce(
+      (last, other) => Math.max(last, holdsResources(other) ? Infinity : appliedAtMs(other)),
+      0,
+    )
+}
