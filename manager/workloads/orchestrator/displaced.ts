@@ -38,7 +38,7 @@ export function awaitsPlacement(draft: PlanDraft, task: Task): boolean {
 function mustStopForCheck(draft: PlanDraft, task: Task): boolean {
   if (task.slot === 0 || !pathsOfTask(task).some(({ writes }) => writes)) return false
   const placeholder = { ...task, meta: null, nodeId: '', spec: draft.service.spec?.task ?? null }
-  return draft.situation.roomFor(placeholder, [task]) !== 'none'
+  return draft.roomFor(placeholder, [task]) !== 'none'
 }
 
 /** Returns the displaced tasks that have to stop before the prepared `successor` may start. */
@@ -73,7 +73,7 @@ export function isBlockedBy(draft: PlanDraft, task: Task, others: readonly Task[
   draft.due(draft.nowMs + RECHECK_MS)
   return (
     others.some(other => mustStopForCheck(draft, other)) ||
-    draft.situation.roomFor(task, others) === 'instead'
+    draft.roomFor(task, others) === 'instead'
   )
 }
 

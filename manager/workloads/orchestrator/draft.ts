@@ -21,6 +21,8 @@ import { isLostNode } from '../../../services/model/node.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
+import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
 import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
 
@@ -60,6 +62,7 @@ export class PlanDraft {
   readonly #created = new Set<string>()
   readonly #updated = new Set<string>()
   readonly #replacedBy = new Map<string, string>()
+  readonly #hasMatchingNode = new Map<Service['spec'], boolean>()
   #completed: { readonly from: TaskSpec; readonly to: TaskSpec } | undefined
   #dueAtMs: number | undefined
   #writes = 0
@@ -102,6 +105,19 @@ export class PlanDraft {
   /** Whether the task is outdated and must be replaced by a task with its slot's current spec. */
   isDirty(task: Task): boolean {
     return isDirty(task, this.serviceOf(task), this.node(task.nodeId))
+  }
+
+  /**
+   * Returns whether an up-to-date task can be placed. Each lookup scans the whole cluster, so it is
+   * skipped if no node satisfies the constraints, in which case every slot may be waiting.
+   */
+  roomFor(task: Task, predecessors: readonly Task[]): CapacityOutlook {
+    const service = this.serviceOf(task)
+    const hasNode =
+      this.#hasMatchingNode.get(service.spec) ??
+      [...this.situation.nodes.values()].some(node => nodeMatches(service, node))
+    this.#hasMatchingNode.set(service.spec, hasNode)
+    return hasNode ? this.situation.roomFor(task, predecessors) : 'none'
   }
 
   create(init: NewTask): Task {

@@ -355,7 +355,7 @@ function freeCapacity(draft: PlanDraft, slots: readonly TaskSlot[]): void {
       draft.due(checkAtMs)
       continue
     }
-    if (draft.situation.roomFor(successor, predecessors) !== 'instead') {
+    if (draft.roomFor(successor, predecessors) !== 'instead') {
       draft.due(draft.nowMs + CAPACITY_WAIT_MS)
       continue
     }

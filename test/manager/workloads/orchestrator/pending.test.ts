@@ -2,11 +2,12 @@
 // report that it stopped.
 // Method: update or scale down services whose tasks are pending or just assigned.
 import t from 'tap'
+import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
-import { type Service, TaskState, v1 } from '../../../../proto/index.ts'
+import { type Service, TaskState, UpdateOrder, v1 } from '../../../../proto/index.ts'
 import { observedState } from '../../../../services/model/task.ts'
 import { aNode, aService, aTask, aTaskSpec, aWorld, SECOND } from '../../world.ts'
-import { decide } from './deciding.ts'
+import { decide, situationOf } from './deciding.ts'
 
 const waiting = (service: Service, state: TaskState, init: Parameters<typeof aTask>[1] = {}) =>
   aTask(service, { nodeId: '', status: { state }, ...init })
@@ -79,4 +80,22 @@ t.test('an update keeps the running task if no node is large enough for the new 
   const service = () => world.store.view(tx => tx.get('service', id))
   t.match(service()?.updateStatus?.message, /large enough/)
   t.same(await reserve(4), [service()?.meta?.specVersion])
+})
+
+t.test('a successor whose constraints match no node causes no scan of the cluster', async t => {
+  for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {
+    const task = aTaskSpec({ placement: { constraints: ['node.role==manger'] } })
+    const service = aService('web', { task, update: { order } }, { meta: { specVersion: 2 } })
+    const tasks = [
+      aTask(aService('web')),
+      waiting(service, TaskState.PENDING, { desiredState: TaskState.READY }),
+    ]
+    let scans = 0
+    const roomFor = (): 'none' => {
+      scans += 1
+      return 'none'
+    }
+    reconcile({ ...situationOf(service, tasks, [aNode('n1')]), roomFor })
+    t.equal(scans, 0)
+  }
 })
