@@ -4,8 +4,10 @@ import type { Service, Task } from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
 import { awaitsEligibleNode } from '../../services/model/global.ts'
 import { displayName } from '../../services/model/object-names.ts'
+import { platformCheck } from '../../services/model/platform.ts'
 import { isJob } from '../../services/model/service.ts'
-import { isVacating } from '../../services/model/task.ts'
+import { nodeMatches } from '../../services/model/task-constraints.ts'
+import { isRunnable, isVacating } from '../../services/model/task.ts'
 import { isPaused, isUpdating } from '../../services/model/update.ts'
 import { Exit } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
@@ -60,7 +62,7 @@ export function checkConvergence(
     : slotsOf({ ...snapshot, ...withoutUnplaced(service, snapshot.tasks) })
   const missing = slots.filter(slot => !slot.isDone)
   const isSteady = missing.length === 0 && !isUpdating(service) && !isPaused(service)
-  const begun = begunSlots(service, missing)
+  const begun = begunSlots(service, missing, snapshot)
   const isBlocked =
     awaitsEligibleNode(service, snapshot.tasks, byId(snapshot.nodes)) ||
     (begun.length > 0 && begun.every(slot => !slot.isSurplus && isUnplaceable(service, slot)))
@@ -92,11 +94,21 @@ export function checkConvergence(
   }
 }
 
-/** Jobs and updates start their tasks gradually, so this omits slots without a new task. */
-function begunSlots(service: Service, missing: readonly SlotView[]): readonly SlotView[] {
+/**
+ * Jobs start their tasks gradually, and so does an update that keeps tasks on nodes that it
+ * excludes. For both, this omits the slots without a new task.
+ */
+function begunSlots(
+  service: Service,
+  missing: readonly SlotView[],
+  { tasks, nodes }: ServiceSnapshot,
+): readonly SlotView[] {
   if (isJobService(service)) return missing.filter(slot => slot.newest !== undefined)
   if (!isUpdating(service) || service.blockedBy !== '') return missing
-  return missing.filter(slot => slot.current.length > 0)
+  const hasPlatform = platformCheck(service.spec?.task ?? null)
+  const excluded = byId(nodes.filter(node => !nodeMatches(service, node) || !hasPlatform(node)))
+  const keepsTasks = tasks.some(task => isRunnable(task) && excluded.has(task.nodeId))
+  return keepsTasks ? missing.filter(slot => slot.current.length > 0) : missing
 }
 
 /**

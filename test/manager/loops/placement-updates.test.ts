@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { make } from '../../../proto/codec.ts'
 import {
   MountType,
+  NodeAvailability,
   type ServiceSpecInit,
   type TaskSpecInit,
   UpdateOrder,
@@ -166,4 +167,16 @@ t.test('a waiting update is shown again after a later revision is reverted', asy
   await w.run(2 * SECOND)
   t.equal(service('web').spec?.task?.container?.image, 'web:2')
   t.ok(isUpdating(service('web')))
+})
+
+t.test('the CLI keeps waiting for an update that lacks only capacity', async t => {
+  const web = await aWeb(t, THREE)
+  await web.deploy({})
+  await web.w.store.update(tx => {
+    const availability = NodeAvailability.PAUSE
+    for (const node of tx.list('node'))
+      tx.update('node', { ...node, spec: make(v1.NodeSpec, { ...node.spec, availability }) })
+  })
+  await web.deploy({ container: { image: 'web:2' } })
+  t.same(web.waitOutcome(), { kind: 'waiting' })
 })
