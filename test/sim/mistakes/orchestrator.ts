@@ -80,6 +80,11 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     reports: /5 tasks are to run, not 2/,
     edits: [
       edit('manager/workloads/orchestrator/global.ts', 'nodeMatches(draft.service, node)', 'true'),
+      edit(
+        'manager/workloads/orchestrator/update-excluded.ts',
+        'nodeMatches(draft.service, node)',
+        'true',
+      ),
     ],
   },
   {
