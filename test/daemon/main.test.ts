@@ -1,5 +1,5 @@
 // Goal: `skein daemon` prints its usage, and reports a command-line error once, with exit code 125.
-// Method: run the real process for help and for one error, and run the command in this process for
+// Method: run the built daemon for help and for one error, and run the command in this process for
 // the other errors.
 
 import { execFile } from 'node:child_process'
@@ -18,7 +18,7 @@ interface Outcome {
 }
 
 function daemon(...args: string[]): Promise<Outcome> {
-  const argv = ['--import=tsx', '--conditions=development', 'daemon/main.ts', ...args]
+  const argv = ['dist/daemon/main.js', ...args]
   return promisify(execFile)(process.execPath, argv, { cwd: root, timeout: 60_000 }).then(
     said => ({ code: 0, ...said }),
     (error: Outcome) => error,

@@ -16,7 +16,7 @@ const PRELOAD = 'test/support/preload.ts'
 const NODE_FLAGS = ['--enable-source-maps', '--max-semi-space-size=64']
 /**
  * Unit tests keep every core busy, so helper threads for garbage collection only add CPU time. They
- * also run a lot of code briefly, so Node 20 would spend a quarter of that time on optimizing it.
+ * also run a lot of code briefly, so Node 20 would spend a fifth of that time on optimizing it.
  */
 const GROUP_FLAGS = [
   '--single-threaded-gc',

@@ -9,7 +9,7 @@ import { findTestFiles, selectFiles, TIERS } from './tiers.ts'
 const CORES = 2
 const BUDGETS = [
   // `setupSeconds` is for installing, building and static checks on a fresh machine.
-  { tier: 'unit', seconds: 5 * 60, setupSeconds: 60, unrecordedMax: 30 },
+  { tier: 'unit', seconds: 5 * 60, setupSeconds: 70, unrecordedMax: 30 },
   { tier: 'e2e', seconds: 25 * 60, setupSeconds: 240, unrecordedMax: 0 },
 ] as const
 

@@ -27,8 +27,10 @@ export interface JobLimits {
   readonly jobs: number
 }
 
-/** A job that mostly waits still needs the CPU in bursts, so two cores run at most three jobs. */
+/** A job that mostly waits still needs the CPU in bursts, so two cores run at most three labs. */
 const MIN_LOAD = 0.55
+/** Unit tests have no real-time deadlines to meet, so they may compete for the cores. */
+const UNIT_LOAD = 0.5
 /** The time that a process with unit tests spends on loading modules. */
 const START_SECONDS = 1.5
 /** Longer groups would save process starts, but leave cores idle at the end of a run. */
@@ -94,11 +96,10 @@ function groups(profiles: readonly FileProfile[]): readonly (readonly FileProfil
   return all
 }
 
-/** Unit tests have no real-time deadlines to meet, so they may compete for the cores. */
 function groupJob(group: readonly FileProfile[]): Job {
   return {
     files: group.map(({ file }) => file),
-    load: MIN_LOAD,
+    load: UNIT_LOAD,
     seconds: START_SECONDS + totalSeconds(group),
     timeoutMs: Math.max(...group.map(timeoutMsOf)),
   }

@@ -88,7 +88,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   'swarm init': 'every e2e test begins with it',
   'swarm join': 'it needs a token; every e2e test gives one',
   'volume failover': 'it needs a lost node; test/e2e/failover.test.ts has one',
-  'volume restore': 'it needs a lost node; test/e2e/volume-restore.slow.test.ts has one',
+  'volume restore': 'it needs a lost node; test/e2e/volume-restore.test.ts has one',
   'swarm unlock': 'it reads the key from a terminal; test/daemon/lock.test.ts gives it',
   'token create': 'users choose the permissions',
   upgrade: 'it needs another release; test/e2e/upgrade.test.ts has one',

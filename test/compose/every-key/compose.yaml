@@ -1,5 +1,5 @@
 # Uses every key that Skein honors and Compose knows. coverage.test.ts changes each of them, and
-# test/e2e/compose.slow.test.ts compares the file with Compose.
+# test/e2e/compose.test.ts compares the file with Compose.
 name: shop
 include:
   - { path: lib/part.yaml, project_directory: ., env_file: values.txt }

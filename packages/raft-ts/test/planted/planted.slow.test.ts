@@ -3,7 +3,7 @@
 // Method: patch each bug into the library's source, one at a time. The simulator must find it
 // within its budget of seeds, starting at 1. The seed that found it last time is tried first, so a
 // search is needed only after the simulator changes. A patch fails unless it matches exactly once.
-// sim.test.ts runs the same seeds without injected bugs.
+// sim.slow.test.ts runs the same seeds without injected bugs.
 import { join } from 'node:path'
 import t from 'tap'
 import { bundle, runBundle } from '../sim/bundle.ts'
