@@ -90,6 +90,7 @@ const DEPENDENCIES: readonly TestDependency[] = [
     files: /^test\/e2e\/(examples\/|tutorial\.)/,
     fetch: log => preloadStandIns(testedEngines(), log),
   },
+  { files: /^test\/e2e\/volume-move\./, packages: ['docker-compose'] },
   { files: /^test\/e2e\/hosts\./, fetch: guestImage },
   { files: /^test\/e2e\/firewall\./, fetch: firewallFiles },
   { files: /^test\/e2e\//, fetch: buildImages },
