@@ -15,7 +15,15 @@ import { isRollback, isUpdating } from '../../../services/model/update.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { evaluateCanary } from './canary.ts'
 import { unmetCondition } from './dependencies.ts'
-import { downNodeText, type HookKind, hookJob, hookName, hookResult, mayBeRunning } from './hook.ts'
+import {
+  downNodeText,
+  type HookKind,
+  hookJob,
+  hookName,
+  hookResult,
+  mayBeRunning,
+  taskExpectedUntilMs,
+} from './hook.ts'
 import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
 
@@ -134,6 +142,8 @@ function runHook(input: RolloutInput, rollout: Rollout, kind: HookKind): Checked
     const earlier = hookResult(job, hook, nowMs)
     return { ...earlier, kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED, { detail }) }
   }
+  const dueAtMs = job ? taskExpectedUntilMs(job) : 0
+  if (nowMs < dueAtMs) return { kind: 'wait', reason: reasonOf(RolloutCode.HOOK_QUEUED), dueAtMs }
   return {
     kind: 'wait',
     reason: reasonOf(RolloutCode.HOOK_RUNNING, { name }),

@@ -25,6 +25,9 @@ import type { ServiceTasks } from './input.ts'
 
 export type HookKind = 'before' | 'after'
 
+/** How long after its start a run without a task is assumed to be getting one. */
+const TASK_CREATION_MS = 10_000
+
 /** Returns the name of the job that runs the hook. */
 export function hookName(service: Service, kind: HookKind): string {
   return derivedName(service, kind)
@@ -152,6 +155,15 @@ export function downNodeText({ tasks }: ServiceTasks, nodes: ReadonlyMap<string,
   if (!down) return ''
   const name = shellQuote(nodeName(down))
   return `its node ${name} is down; if it is lost for good, run: skein node rm ${name}`
+}
+
+/**
+ * Returns until when the task of the job's run is expected, or 0 if it exists. A transaction cannot
+ * see a task that is still being committed, and a new run would interrupt that task.
+ */
+export function taskExpectedUntilMs({ service, tasks }: ServiceTasks): number {
+  const hasTask = tasks.some(task => task.jobIteration === (service.jobStatus?.iteration ?? 0))
+  return hasTask ? 0 : (service.rollout?.startedAtMs ?? 0) + TASK_CREATION_MS
 }
 
 /** Whether any task of the job may still be running. */
