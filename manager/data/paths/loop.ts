@@ -136,6 +136,8 @@ export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
     const writers = new Map(
       store.view(tx => tasks.map(task => [task, writerNodes(tx, task)] as const)),
     )
+    // The result may miss any write after this moment.
+    const startedAtMs = clock.now()
     const surveying = surveyPaths(deps, paths)
     const result = await loop.untilStopped(surveying)
     const times = new Map<string, number>()
@@ -151,7 +153,7 @@ export function pathSurveyor(deps: NodeLoopDeps): LeaderLoop {
       if (isFinal(task, nodes))
         for (const path of store.view(tx => outdatedFor(tx, task))) {
           const atMs = store.view(tx => requiredAtMs(tx, task, path))
-          times.set(path, Math.max(times.get(path) ?? 0, clock.now(), atMs))
+          times.set(path, Math.max(times.get(path) ?? 0, startedAtMs, atMs))
         }
     await writer.all(paths, {
       subject: id => ({ kind: 'path', id }),
