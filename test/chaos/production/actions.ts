@@ -7,6 +7,7 @@ import type { Backup, Oracle } from './oracle/oracle.ts'
 import { type Action, type App, canScaleOut, NODES, serviceOf } from './plan.ts'
 import { greetingOf } from './project.ts'
 import { push } from './push-actions.ts'
+import { mistypeImage, removeLabel } from './replacement-actions.ts'
 import type { Site } from './site.ts'
 import { type Team, WAIT } from './team.ts'
 
@@ -166,6 +167,10 @@ const HANDLERS: {
     const undo = `service update ${WAIT} --constraint-rm node.role==manger ${serviceOf(app)}`
     return (await team.skein(undo)).code === 0 && code !== 0
   },
+
+  'mistype-image': mistypeImage,
+
+  'remove-label': removeLabel,
 
   autoscale,
 

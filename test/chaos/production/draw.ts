@@ -6,6 +6,7 @@ import {
   canScaleOut,
   FAULTS,
   type FaultName,
+  hasData,
   hasProjectFiles,
   type Origin,
   type Plan,
@@ -62,6 +63,8 @@ const PARAMETERS: {
   rename: (_, choose) => ({ prune: choose(true, false) }),
   scale: () => ({}),
   'mistype-constraint': () => ({}),
+  'mistype-image': app => hasVolume(app) && app.replicas === 1 && {},
+  'remove-label': app => (app.storage === 'volume' || !hasData(app)) && {},
   autoscale: ({ storage, config, hasRoute }) =>
     hasRoute && storage === 'none' && config !== 'writable' && {},
   evict: () => ({}),

@@ -46,6 +46,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   rename: { prune: 'boolean' },
   scale: {},
   'mistype-constraint': {},
+  'mistype-image': {},
+  'remove-label': {},
   autoscale: {},
   evict: {},
   'remove-and-redeploy': { from },

@@ -60,6 +60,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'rename'; readonly prune: boolean }
   | { readonly do: 'scale' }
   | { readonly do: 'mistype-constraint' }
+  | { readonly do: 'mistype-image' }
+  | { readonly do: 'remove-label' }
   | { readonly do: 'autoscale' }
   | { readonly do: 'evict' }
   | { readonly do: 'remove-and-redeploy'; readonly from: Origin }
@@ -115,6 +117,8 @@ export const dataDirOf = ({ program }: App): string =>
   program === 'web' ? '/data' : '/var/lib/postgresql/data'
 export const networksOf = ({ network = 'default' }: App): readonly string[] =>
   network === 'both' ? ['default', 'backend'] : [network]
+export const hasData = ({ storage, config }: App): boolean =>
+  storage !== 'none' || config === 'writable'
 export const hasProjectFiles = ({ config }: App): boolean =>
   config === 'read-only' || config === 'site'
 

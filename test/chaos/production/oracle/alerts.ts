@@ -1,6 +1,6 @@
 // Status is true, also for users who are not looking: every outage of more than two minutes causes
 // an alert, and every alert has a cause.
-import { type App, BATCH, type FaultName, serviceOf } from '../plan.ts'
+import { type App, BATCH, type FaultName, hasData, serviceOf } from '../plan.ts'
 import {
   type Container,
   covers,
@@ -92,7 +92,8 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
     return true
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
   if (!apps.some(({ id }) => id === step?.app)) return false
-  if (step?.do === 'mistype-constraint') return true
+  if (step?.do === 'mistype-constraint' || step?.do === 'mistype-image') return true
+  if (step?.do === 'remove-label') return apps.some(app => app.id === step.app && hasData(app))
   return step?.do === 'ship-bad-version' || (step?.do === 'roll-back' && alert.state === 'changed')
 }
 

@@ -64,6 +64,8 @@ export class Episode {
   readonly restored = new Map<string, Period>()
   /** The containers that the fault itself killed. */
   readonly killed = new Set<Container>()
+  /** The user removed a label that the step's application needs from this node. */
+  unlabelled?: string
   drained?: string
   fault?: InjectedFault
 
@@ -90,6 +92,7 @@ export const CHECKS = {
   'peer-unreachable': 'requests are served',
   'not-recovered': 'requests are served',
   'wrong-version': 'status is true',
+  'constraint-ignored': 'status is true',
   'no-revision': 'status is true',
   'wrong-commit-outcome': 'status is true',
   'false-link-status': 'status is true',

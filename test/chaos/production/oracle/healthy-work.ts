@@ -36,6 +36,7 @@ export function checkHealthyWork(
         ),
     )
     const isReplaced = others.some(other => other.alive.fromMs > episode.fromMs)
+    if (episode.unlabelled === node && episode.step?.app === app.id && isReplaced) return []
     if (fault && (isReplaced || others.length >= app.replicas)) return []
     const evidence = `${name} on ${node} was healthy until it was stopped at ${timeOf(stoppedMs)}`
     return [{ check: 'container-stopped', app, evidence } as const]

@@ -1,6 +1,6 @@
 // Requests are served: if a node can reach a healthy replica, requests to that node succeed, and
 // planned changes fail none.
-import type { App } from '../plan.ts'
+import { type App, hasData } from '../plan.ts'
 import {
   type Container,
   covers,
@@ -80,8 +80,9 @@ export function canReach(fault: InjectedFault, entry: string, target: string): b
 }
 
 /** Replicas that share one copy of their data count as one while that data is moved. */
-function isSole(app: App, { before, moved, drained }: Episode): boolean {
-  const hasData = app.storage !== 'none' || app.config === 'writable'
-  if (hasData && (moved.has(app.id) || drained !== undefined)) return true
+function isSole(app: App, { before, moved, drained, unlabelled }: Episode): boolean {
+  // Without data, the old and the new container can overlap.
+  if (unlabelled !== undefined && !hasData(app)) return false
+  if (hasData(app) && (moved.has(app.id) || drained !== undefined)) return true
   return app.replicas === 1 || before.find(({ id }) => id === app.id)?.replicas === 1
 }

@@ -1,0 +1,46 @@
+// The actions after which a healthy container must keep running until its successor is ready.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { StepContext } from './actions.ts'
+import { hasData, NODES, serviceOf } from './plan.ts'
+import { WAIT } from './team.ts'
+
+const UNNOTICED_SECONDS = 20
+
+/** Updates a service to an image that does not exist, and rolls it back. */
+export async function mistypeImage({ site, team, app }: StepContext): Promise<boolean> {
+  const service = serviceOf(app)
+  const image = `${site.registry}/base:lastest`
+  const { code } = await team.skein(
+    `service update --timeout ${UNNOTICED_SECONDS}s --image ${image} ${service}`,
+  )
+  // The update may have been rejected, or rolled back automatically.
+  const format = '{{.Spec.TaskTemplate.ContainerSpec.Image}}'
+  const current = await site.run(site.manager, `skein service inspect -f '${format}' ${service}`)
+  if (!current.includes(image)) return code !== 0
+  return (await team.skein(`service rollback ${WAIT} ${service}`)).code === 0 && code !== 0
+}
+
+/**
+ * Makes a service require a label that every node has, and removes it from a node that runs the
+ * service. A container whose data is on that node has nowhere to go.
+ */
+export async function removeLabel(context: StepContext): Promise<boolean> {
+  const { site, team, episode, oracle, app } = context
+  const constrain = async (change: 'add' | 'rm'): Promise<boolean> => {
+    const flag = `--constraint-${change} node.labels.tier==front`
+    return (await team.skein(`service update ${WAIT} ${flag} ${serviceOf(app)}`)).code === 0
+  }
+  for (const node of NODES)
+    await site.run(site.manager, `skein node update --label-add tier=front ${node}`)
+  if (!(await constrain('add'))) return false
+  const node = oracle.containers.nodeOf(app.id)
+  const old = oracle.containers.running(app.id).filter(container => container.node === node)
+  episode.unlabelled = node
+  await site.run(site.manager, `skein node update --label-rm tier ${node}`)
+  if (hasData(app)) await sleep(UNNOTICED_SECONDS * 1_000)
+  else if (!(await oracle.containers.untilStopped(old))) {
+    const evidence = `${serviceOf(app)} still runs on ${node}, which lacks the required label`
+    oracle.report({ check: 'constraint-ignored', app, evidence })
+  }
+  return constrain('rm')
+}
