@@ -15,8 +15,8 @@ export interface KernelFiles {
 }
 
 /** Maximum number of bytes read from a file. Longer files are truncated. */
-const MAX_BYTES = 64 * 1024
-const buffer = Buffer.allocUnsafe(MAX_BYTES)
+export const KERNEL_FILE_MAX_BYTES = 64 * 1024
+const buffer = Buffer.allocUnsafe(KERNEL_FILE_MAX_BYTES)
 
 export const systemKernelFiles: KernelFiles = {
   read(path) {
@@ -24,8 +24,8 @@ export const systemKernelFiles: KernelFiles = {
       const file = openSync(path, 'r')
       try {
         let size = 0
-        for (let part = -1; part !== 0 && size < MAX_BYTES; size += part)
-          part = readSync(file, buffer, size, MAX_BYTES - size, null)
+        for (let part = -1; part !== 0 && size < KERNEL_FILE_MAX_BYTES; size += part)
+          part = readSync(file, buffer, size, KERNEL_FILE_MAX_BYTES - size, null)
         return buffer.toString('latin1', 0, size)
       } finally {
         closeSync(file)

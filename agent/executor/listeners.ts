@@ -5,7 +5,7 @@ import type { KernelFiles } from '../../runtime/kernel-files.ts'
 /** State 0A. These sockets come first, so truncating a long table does not lose them. */
 const LISTENING = /^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) \S+ 0A /gm
 /** 127.0.0.0/8, its IPv4-mapped form and ::1, in little-endian words. */
-const LOOPBACK = /^(?:(?:0{16}FFFF0000)?.{6}7F|0{24}01000000)$/
+export const LOOPBACK = /^(?:(?:0{16}FFFF0000)?.{6}7F|0{24}01000000)$/
 /** 127.0.0.11 */
 const ENGINE_RESOLVER = '0B00007F'
 

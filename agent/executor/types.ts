@@ -100,6 +100,11 @@ export interface Controller {
    * in progress
    */
   stop(graceMs?: number): Promise<void>
+  /**
+   * Returns the number of connections that the container has accepted so far, or undefined unless
+   * it certainly has no client now.
+   */
+  acceptedIfIdle?(): number | undefined
   /** Deletes the secrets and configs of a container that will not run again. */
   release(): Promise<void>
   /**

@@ -127,6 +127,7 @@ export class OverlayNetworks implements NodeNetworks {
     holder.serve(relayedPorts(meshMembers(state.networks, state.nodeId), state.nodeId))
     for (const address of added) firewall.returned(address)
     if (state.networks.size > (this.#state?.networks.size ?? 0)) this.#firewallLoop.trigger()
+    if (this.#state) dns.cached.tablesChanged(this.#state, state)
     this.#state = state
     this.#stranded.add(stranded, this.#generation)
     // Update DNS immediately, so that a draining task is removed from DNS answers without waiting
@@ -181,7 +182,7 @@ export class OverlayNetworks implements NodeNetworks {
       ...this.#deps.hostFirewall.problems(),
     ]
     return {
-      revision: this.#appliedRevision,
+      revision: Math.min(this.#appliedRevision, this.#deps.dns.cached.revisionLimit),
       problems: this.#failure === undefined ? problems : [this.#failure, ...problems],
     }
   }

@@ -84,7 +84,8 @@ export interface NodeNetworks {
   settled(timeoutMs: number): Promise<void>
   /**
    * Returns the revision that is programmed in the kernel, and messages about anything that could
-   * not be programmed.
+   * not be programmed. The revision is held back while clients may have cached the address of a
+   * task that it withdraws.
    */
   applied(): { readonly revision: number; readonly problems: readonly string[] }
   /**

@@ -1,6 +1,7 @@
 import { type Leaving, Monitoring, type Task, TaskState } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { isMonitored } from '../../services/model/monitor.ts'
+import type { TaskManagerDeps } from './deps.ts'
 
 /** Minimum interval between inspections of a new task's container. */
 const MIN_OBSERVE_INTERVAL_MS = 20
@@ -9,6 +10,11 @@ const MIN_OBSERVE_INTERVAL_MS = 20
  * to it.
  */
 const UNHEALTHY_WAIT_MS = 1_000
+/**
+ * How long a draining task must be without clients before it stops early. This covers connection
+ * attempts that were under way when the last node removed the task.
+ */
+const IDLE_MS = 200
 
 /**
  * Tracks a task's drain period (how long it keeps running before it is stopped) and its monitoring
@@ -17,13 +23,16 @@ const UNHEALTHY_WAIT_MS = 1_000
  */
 export class TaskPeriods {
   readonly #clock: Clock
+  readonly #deps: TaskManagerDeps
+  #idleCheck: { readonly nextMs: number; readonly accepted: number | undefined } | undefined
   /** End of the connection drain period, or undefined if the period has not started. */
   #lingersUntilMs: number | undefined
   /** End of the monitoring period, or undefined if the task is not running yet. */
   #provenAtMs: number | undefined
 
-  constructor(clock: Clock) {
-    this.#clock = clock
+  constructor(deps: TaskManagerDeps) {
+    this.#clock = deps.clock
+    this.#deps = deps
   }
 
   /**
@@ -42,13 +51,33 @@ export class TaskPeriods {
 
   /**
    * Returns how many more milliseconds a stopping task must keep running so that its connections
-   * can drain. Returns 0 if it can stop now, or Infinity if draining has not started.
+   * can drain, or until they are checked again. Returns 0 if it can stop now, or Infinity if
+   * draining has not started.
    */
   lingersMs({ desiredState, leaving }: Task, isCondemned: boolean): number {
     const isLeaving = desiredState >= TaskState.SHUTDOWN && leaving !== null
     if (!isLeaving && !isCondemned) return 0
     const untilMs = this.#lingersUntilMs ?? (isLeaving ? Infinity : 0)
-    return Math.max(0, untilMs - this.#clock.monotonic())
+    const leftMs = Math.max(0, untilMs - this.#clock.monotonic())
+    // A node that did not acknowledge the withdrawal may still send new connections.
+    const mayEndEarly =
+      leaving?.endsWhenIdle && leaving.withdrawnAtMs > 0 && leaving.unacknowledged === ''
+    return mayEndEarly && leftMs > 0 ? Math.min(leftMs, this.#checkIdle()) : leftMs
+  }
+
+  /**
+   * Ends the drain period if the task had no client at two checks, and accepted none in between.
+   * @returns the time until the next check, or 0 if the period has ended
+   */
+  #checkIdle(): number {
+    const [last, nowMs] = [this.#idleCheck, this.#clock.monotonic()]
+    if (last && nowMs < last.nextMs) return last.nextMs - nowMs
+    const accepted = this.#deps.controller.acceptedIfIdle?.()
+    this.#idleCheck = { nextMs: nowMs + IDLE_MS, accepted }
+    if (accepted === undefined || accepted !== last?.accepted) return IDLE_MS
+    this.#deps.log.info('task has no open connections; ending its drain wait')
+    this.#lingersUntilMs = nowMs
+    return 0
   }
 
   /**

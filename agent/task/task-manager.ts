@@ -62,7 +62,7 @@ export class TaskManager {
     this.#observer = new ContainerObserver(deps.clock, deps.controller)
     this.#wasStopped = task.desiredState >= TaskState.SHUTDOWN
     this.#isJob = isJobTask(task)
-    this.#periods = new TaskPeriods(deps.clock)
+    this.#periods = new TaskPeriods(deps)
     this.#periods.withdraw(task.leaving)
     const { clock, random, log } = deps
     this.#loop = new Loop({ name: 'task', clock, random, log, pass: () => this.#pass() })

@@ -90,5 +90,6 @@ export function shutdownDelayText(task: Task): string {
   if (leaving.withdrawnAtMs === 0)
     return ['leaving: waiting for every node to remove its endpoint', ...why].join('; ')
   if (leaving.waitMs === 0) return why.join('; ')
-  return [`leaving: draining connections for ${formatDuration(leaving.waitMs)}`, ...why].join('; ')
+  const duration = `${leaving.endsWhenIdle ? 'up to ' : ''}${formatDuration(leaving.waitMs)}`
+  return [`leaving: draining connections for ${duration}`, ...why].join('; ')
 }

@@ -14,6 +14,7 @@ import { containerName, isJobTask, observedState } from '../../../services/model
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
 import { liveLinks } from '../files.ts'
+import { acceptedIfIdle } from '../idle-sockets.ts'
 import { ABSENT, type Controller, type Observation, type TaskObjects } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
@@ -138,7 +139,8 @@ export class DockerController implements Controller {
     const phase = phaseOf(inspect.State.Status)
     const health = probedHealth(inspect, this.#wasHealthy || this.#probe.hasPassed)
     this.#hasVisibleSockets =
-      this.#ports.hasPorts && hasVisibleSockets(inspect, this.#deps.processes)
+      (this.#ports.hasPorts || this.#task.networks.length > 0) &&
+      hasVisibleSockets(inspect, this.#deps.processes)
     this.#wasHealthy ||= health === 'healthy'
     this.#isPaused = inspect.State.Status === 'paused'
     const isServing = phase === 'running' && health !== 'unhealthy'
@@ -162,7 +164,8 @@ export class DockerController implements Controller {
       ...observedVolumes(this.#task, inspect),
     }
     if (this.#needsMarks) await this.#markVolumes(observed)
-    const isPolled = this.#hasVisibleSockets && observed.health === 'healthy'
+    const isPolled =
+      this.#ports.hasPorts && this.#hasVisibleSockets && observed.health === 'healthy'
     const isStable = observed.health === '' || (isPolled && healthOf(inspect) !== 'unhealthy')
     if (phase === 'running' && isStable) this.#running = observed
     return observed
@@ -328,6 +331,11 @@ export class DockerController implements Controller {
     if (observed === 'created') return true
     const inspect = await this.#deps.adapter.inspect(this.#name)
     return inspect !== undefined && phaseOf(inspect.State.Status) === 'created'
+  }
+
+  acceptedIfIdle(): number | undefined {
+    if (!this.#hasVisibleSockets) return undefined
+    return acceptedIfIdle(this.#deps.kernelFiles, this.#servingPid)
   }
 
   async stop(maxGraceMs = Infinity): Promise<void> {

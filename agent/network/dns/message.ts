@@ -7,7 +7,7 @@ import type { SrvRecord } from './srv.ts'
 // payload size (RFC 6891).
 
 /** Time to live in seconds. It is short because tasks' addresses are short-lived. */
-const TTL_S = 5
+export const TTL_S = 5
 const CLASSIC_BYTES = 512
 /** Maximum UDP response size. It is below the overlay MTU, so responses are never fragmented. */
 const MAX_DATAGRAM_BYTES = 1_232

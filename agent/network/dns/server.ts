@@ -12,6 +12,7 @@ import {
   type DnsQuestion,
 } from './answer.ts'
 import { encodeQuestion, parseReply, type DnsReply } from './ask.ts'
+import { CachedAddresses } from './cached-addresses.ts'
 import { type Forwarder, responseCode } from './forward.ts'
 import { encodeAnswer, parseQuery } from './message.ts'
 import { configuredServers, type ResolvConf } from './resolv-conf.ts'
@@ -41,6 +42,7 @@ export interface DnsServerDeps extends LoopContext {
 
 /** The agent's DNS server. It listens on every gateway address of this node. */
 export class DnsServer {
+  readonly cached: CachedAddresses
   readonly #deps: DnsServerDeps
   readonly #listeners = new Map<string, Listener>()
   #tables: NameTables = nameTables('', [])
@@ -48,6 +50,7 @@ export class DnsServer {
 
   constructor(deps: DnsServerDeps) {
     this.#deps = deps
+    this.cached = new CachedAddresses(deps.clock)
   }
 
   /** The addresses on which the server listens. */
@@ -169,6 +172,7 @@ export class DnsServer {
       const found: DnsAnswer = query.internet
         ? answer(query.question, source, this.#tables, this.#deps.random)
         : { kind: 'refused' }
+      if (found.kind === 'addresses') this.cached.served(found.addresses)
       const forwarded = await this.#forward(found, query.question, { message, source, transport })
       const result = forwarded === undefined ? resultOf(found) : 'forwarded'
       metrics.query(query.question.type, result, clock.monotonic() - startedMs)

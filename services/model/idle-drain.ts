@@ -1,0 +1,28 @@
+import {
+  EndpointMode,
+  PortProtocol,
+  PublishMode,
+  type ServiceSpec,
+  type Task,
+} from '../../proto/index.ts'
+
+/**
+ * Whether the task's drain wait may end as soon as it has no clients. That requires the default
+ * wait, and that clients normally reach the task only through Skein's balancers and over TCP.
+ * @param spec the service's spec, or null if the service was removed
+ */
+export function drainEndsWhenIdle(task: Task, spec: ServiceSpec | null): boolean {
+  if (spec === null || spec.drainWaitMs !== undefined) return false
+  const isDnsrr = [spec.endpoint, task.endpoint?.spec].some(
+    endpoint => endpoint?.mode === EndpointMode.DNSRR,
+  )
+  // The managers assign no address on a node-local network, which has no balancer.
+  const isOnOverlays = task.networks.length > 0 && task.networks.every(({ address }) => address)
+  const hasStaticAddress = task.spec?.networks.some(
+    ({ addresses, ipv6Addresses }) => addresses.length + ipv6Addresses.length > 0,
+  )
+  const arePortsBalanced = (task.endpoint?.ports ?? []).every(
+    ({ mode, protocol }) => mode !== PublishMode.HOST && protocol === PortProtocol.TCP,
+  )
+  return isOnOverlays && arePortsBalanced && !isDnsrr && !hasStaticAddress
+}
