@@ -287,11 +287,13 @@ export class AddressReservation {
 
 /**
  * Returns the address owner record for a task. Tasks of the same slot or the same standalone
- * container form a group that shares static addresses. Any other task is in a group of its own.
+ * container form a group that may share addresses. Any other task is in a group of its own.
  */
 export function holderOf(task: Task): AddressHolder {
   const group =
-    task.slot > 0 ? `${task.serviceId}/${task.slot}` : task.containerWorkloadId || task.id
+    task.serviceId !== ''
+      ? `${task.serviceId}/${task.slot || task.nodeId || task.id}`
+      : task.containerWorkloadId || task.id
   return { id: task.id, group, name: `task ${taskName(task)}` }
 }
 

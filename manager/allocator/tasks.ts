@@ -15,10 +15,11 @@ import { isNodeLocal } from '../../services/net/local.ts'
 import { addressFor, ipv6AddressFor, hasStaticAddresses } from '../../services/template/expand.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import type { AddressReservation } from './addresses.ts'
+import { type AddressReservation, holdsAddresses } from './addresses.ts'
 import { ingressNetwork, isMeshPort } from './ingress.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { statusIn } from '../state/task-status.ts'
+import { isStandby, isStandbyFor } from '../../services/model/standby.ts'
 
 /**
  * Moves a task from NEW to PENDING by allocating an IP and MAC address on each of its networks and
@@ -124,9 +125,18 @@ export function attachmentOf(
   // A standalone container may reuse its previous address.
   const kept = task.networks.find(a => a.networkId === network.id && a.address !== '')
   const fixed = addressFor(wanted, task.slot === 0 ? 1 : task.slot) ?? kept?.address
+  const dynamic = (field: AddressField, take: () => string | undefined): string | undefined => {
+    try {
+      return take()
+    } catch (error) {
+      const shared = predecessorAddress(tx, task, network.id, field)
+      if (shared === undefined) throw error
+      return reservation.fixed(network.id, task, shared)
+    }
+  }
   const address =
     fixed === undefined
-      ? reservation.dynamic(network.id, task)
+      ? dynamic('address', () => reservation.dynamic(network.id, task))
       : reservation.fixed(network.id, task, fixed)
   if (address === undefined)
     throw new StatusError('Unavailable', `network ${name}: waiting for a subnet to be allocated`)
@@ -134,7 +144,7 @@ export function attachmentOf(
     ipv6AddressFor(wanted, task.slot === 0 ? 1 : task.slot) ?? (kept?.ipv6Address || undefined)
   const ipv6Address =
     ipv6 === undefined
-      ? reservation.ipv6(network.id, task)
+      ? dynamic('ipv6Address', () => reservation.ipv6(network.id, task))
       : reservation.fixed(network.id, task, ipv6)
   return {
     networkId: network.id,
@@ -143,6 +153,23 @@ export function attachmentOf(
     aliases: wanted.aliases,
     ipv6Address: ipv6Address ?? '',
   }
+}
+
+type AddressField = 'address' | 'ipv6Address'
+
+/** Returns the address that a standby shares with another task of its slot if the pool is full. */
+function predecessorAddress(
+  tx: ReadTx,
+  task: Task,
+  networkId: string,
+  field: AddressField,
+): string | undefined {
+  if (!isStandby(task)) return undefined
+  const { serviceId, slot, nodeId } = task
+  return (slot === 0 ? tx.tasksOnNode(nodeId) : tx.tasksOfSlot(serviceId, slot))
+    .filter(other => isStandbyFor(task, other) && holdsAddresses(other))
+    .flatMap(({ networks }) => networks)
+    .findLast(attachment => attachment.networkId === networkId && attachment[field] !== '')?.[field]
 }
 
 /** Returns the task's node-local networks. */

@@ -28,6 +28,16 @@ export function subtractResources(a: Resources | null, b: Resources | null): Res
   }
 }
 
+/** Returns the part of `need` that exceeds `covered`. */
+export function resourcesBeyond(need: Resources, covered: Resources): Resources {
+  const { nanoCpus, memoryBytes, generic } = subtractResources(need, covered)
+  return {
+    nanoCpus: Math.max(0, nanoCpus),
+    memoryBytes: Math.max(0, memoryBytes),
+    generic: generic.filter(each => genericAmount(each) > 0),
+  }
+}
+
 export function isNothing({ nanoCpus, memoryBytes, generic }: Resources): boolean {
   return nanoCpus === 0 && memoryBytes === 0 && generic.length === 0
 }

@@ -4,6 +4,7 @@ import { SetMap } from '../../../runtime/collections.ts'
 import {
   MountType,
   type Node,
+  NodeRole,
   type StandaloneContainerSpec,
   type Task,
 } from '../../../proto/index.ts'
@@ -13,10 +14,11 @@ import {
   hasExclusiveVolume,
   labelledExclusive,
 } from '../../../services/model/fencing.ts'
-import { hasEnforcedLeases } from '../../../services/model/node.ts'
+import { hasEnforcedLeases, isLostNode } from '../../../services/model/node.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { containerVolumes, expandedMounts } from './mounted.ts'
+import { isStandbyFor } from '../../../services/model/standby.ts'
 
 /**
  * Tracks which tasks hold each exclusive volume, including placements that the store has not
@@ -64,11 +66,36 @@ export function mayUseVolumes(task: Task, node: Node | undefined): boolean {
   return node !== undefined && !isTerminal(observedState(task)) && !hasEnforcedLeases(node)
 }
 
-/** Whether the task's exclusive volumes are currently free according to the store. */
-export function exclusiveVolumesFree(tx: ReadTx, task: Task, volumes: ExclusiveVolumes): boolean {
+/** Whether a task may be prepared while `holder`, which is on `node`, uses its exclusive volume. */
+export function mayShareVolumes(task: Task, holder: Task, node: Node | undefined): boolean {
+  return isStandbyFor(task, holder) && !isLostNode(node)
+}
+
+/**
+ * Whether a manager runs a release before 0.5. As the leader, it would start a prepared task after
+ * a minute, even if the task's predecessor is still running.
+ */
+export function hasEarlierManager(nodes: readonly Node[]): boolean {
+  return nodes.some(
+    ({ role, spec, description }) =>
+      (role === NodeRole.MANAGER || spec?.role === NodeRole.MANAGER) &&
+      /^0\.[0-4]\./.test(description?.skeinVersion ?? ''),
+  )
+}
+
+/** Whether the task's exclusive volumes allow assigning it to the node, according to the store. */
+export function exclusiveVolumesFree(
+  tx: ReadTx,
+  task: Task,
+  nodeId: string,
+  volumes: ExclusiveVolumes,
+): boolean {
   return volumes.conflicts(task).every(({ taskId }) => {
     const other = tx.get('task', taskId)
-    return !other || other.nodeId === '' || !mayUseVolumes(other, tx.get('node', other.nodeId))
+    const node = other && tx.get('node', other.nodeId)
+    if (!other || !mayUseVolumes(other, node)) return true
+    if (!mayShareVolumes(task, other, node)) return false
+    return other.nodeId === nodeId || !hasEarlierManager(tx.list('node'))
   })
 }
 

@@ -33,6 +33,7 @@ export class Transaction extends View implements Tx {
   onWrite:
     | ((kind: Kind, object: StoreObject | undefined, before: StoreObject | undefined) => void)
     | undefined
+  writeCount = 0
   readonly #nowMs: number
   readonly #written = new TableSet()
   readonly #writes = new Map<Kind, Map<string, Write>>()
@@ -104,6 +105,7 @@ export class Transaction extends View implements Tx {
     const base = this.tables.of(kind).get(id)
     this.#record(kind, id, { base, replaced: false })
     this.#written.of(kind).remove(id)
+    this.writeCount += 1
     this.onWrite?.(kind, undefined, base)
   }
 
@@ -226,6 +228,7 @@ export class Transaction extends View implements Tx {
     const written =
       kind === 'task' ? Object.assign(copyOfTask(object as Task), { meta }) : { ...object, meta }
     this.#written.put(kind, written as StoreObject)
+    this.writeCount += 1
     this.onWrite?.(kind, object, before)
   }
 }

@@ -11,6 +11,8 @@ export type { ObjectKind as Kind, StoreObject, StoreTables as Tables }
 export interface ReadTx {
   /** Index of the last transaction included in the view. */
   readonly version: number
+  /** Number of uncommitted writes that the view includes. Caches use it to detect changes. */
+  readonly writeCount?: number
   /** The usage that the nodes have reported. It is not replicated, so only the leader has any. */
   readonly loads?: LoadReports | undefined
   get<K extends ObjectKind>(kind: K, id: string): StoreTables[K] | undefined

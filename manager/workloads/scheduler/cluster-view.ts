@@ -24,6 +24,8 @@ import { UsageLedger } from './usage-ledger.ts'
 import { Capacities } from './capacities.ts'
 import { isBoundTo } from '../../state/name-binding.ts'
 import { HeldPlaces } from './priority/held-places.ts'
+import { SlotLedger } from './slot-ledger.ts'
+import { isStandby } from '../../../services/model/standby.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -46,6 +48,11 @@ export class ClusterView {
   readonly #log = new NodeLog(this.nodes)
   readonly usage = new UsageLedger(this.nodes, info => this.#touched(info))
   readonly rankings = new Rankings(this.nodes, this.#log, () => this.usage.refresh())
+  readonly slots = new SlotLedger({
+    nodes: this.nodes,
+    recounted: (occupant, info) => this.#recounted(occupant, info),
+    touched: info => this.#touched(info),
+  })
   readonly #services = new ServiceLists()
   readonly #servicesByName = new Map<string, Service>()
   readonly #roles = new Map<string, Role>()
@@ -67,6 +74,7 @@ export class ClusterView {
     this.nodes.clear()
     this.rankings.clear()
     this.usage.reset(tx.loads)
+    this.slots.clear()
     this.#services.clear()
     this.#servicesByName.clear()
     this.#roles.clear()
@@ -138,7 +146,7 @@ export class ClusterView {
   putTask(task: Task): void {
     const known = this.#tasks.get(task.id)
     if (known?.info && known.placement === undefined && usesSameResources(known.task, task)) {
-      this.#restate(known, known.info, task)
+      this.#restate(known, task)
       return
     }
     const occupant = this.#vacated(task)
@@ -147,19 +155,24 @@ export class ClusterView {
     if (task.networks.length > 0 && !isTerminal(observedState(task))) this.#addresses.add(task)
   }
 
-  /**
-   * Updates a task whose resource usage is unchanged. The only difference that matters is whether
-   * the task is active.
-   */
-  #restate(occupant: PlacedTask, info: SchedulerNodeInfo, task: Task): void {
-    const wasActive = isActive(occupant.task)
+  /** Updates a task whose reservations are unchanged. Only its desired state matters. */
+  #restate(occupant: PlacedTask, task: Task): void {
+    const before = occupant.task
     occupant.task = task
-    if (wasActive === isActive(task)) return
-    info.activeTotal += wasActive ? -1 : 1
-    if (wasActive) this.#services.remove(occupant)
-    else this.#services.add(occupant)
-    if (wasActive) this.usage.remove(occupant)
-    else this.usage.add(occupant)
+    if (isActive(before) === isActive(task) && isStandby(before) === isStandby(task)) return
+    this.slots.remove(occupant)
+    this.slots.add(occupant)
+  }
+
+  #recounted(occupant: PlacedTask, info: SchedulerNodeInfo): void {
+    info.activeTotal += occupant.isCounted ? 1 : -1
+    if (occupant.isCounted) {
+      this.#services.add(occupant)
+      this.usage.add(occupant)
+    } else {
+      this.#services.remove(occupant)
+      this.usage.remove(occupant)
+    }
     this.#touched(info)
   }
 
@@ -230,14 +243,27 @@ export class ClusterView {
     if (task.networks.length > 0) this.#addresses.remove(task)
   }
 
-  /** Returns the node index for each of the service's active tasks. */
+  /** Returns the node index for each of the service's slots that has an active task. */
   nodesOf(serviceId: string): readonly number[] {
     return this.#services.nodesOf(serviceId)
   }
 
   /** Returns the active, assigned tasks of the service with this name. */
   tasksOf(serviceName: string): readonly Task[] {
-    return this.#services.tasksOf(this.#servicesByName.get(serviceName)?.id ?? '')
+    return this.#services
+      .tasksOf(this.#servicesByName.get(serviceName)?.id ?? '')
+      .flatMap(task => [...this.slots.others(task).map(other => other.task), task])
+      .filter(isActive)
+  }
+
+  /** Runs `work` with everything available that the task's slot holds for it. */
+  forTask<T>(task: Task, work: () => T): T {
+    return this.places.lend([task], () => this.slots.vacate([task], work))
+  }
+
+  /** Whether the task's slot holds capacity for it, which similar tasks cannot use. */
+  hasOwnRoom(task: Task): boolean {
+    return this.places.of(task) !== undefined || this.slots.hasOwnRoom(task)
   }
 
   /** Whether a service name in the task's spec now belongs to an owner that it is not bound to. */
@@ -314,8 +340,7 @@ export class ClusterView {
     this.#numbers.push(info.number)
     info.isRemoved = true
     for (let each = info.occupants.at(-1); each; each = info.occupants.at(-1)) {
-      this.#services.remove(each)
-      this.usage.remove(each)
+      this.slots.remove(each)
       info.remove(each)
       // The store will reject placements on a removed node.
       if (each.placement) each.placement = undefined
@@ -333,16 +358,12 @@ export class ClusterView {
 
   #enter(occupant: PlacedTask, info: SchedulerNodeInfo): void {
     info.put(occupant)
-    if (isActive(occupant.task)) {
-      this.#services.add(occupant)
-      this.usage.add(occupant)
-    }
+    this.slots.add(occupant)
     this.#touched(info)
   }
 
   #exit(occupant: PlacedTask, info: SchedulerNodeInfo): void {
-    this.#services.remove(occupant)
-    this.usage.remove(occupant)
+    this.slots.remove(occupant)
     info.remove(occupant)
     this.#touched(info)
   }

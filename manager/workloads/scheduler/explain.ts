@@ -38,9 +38,10 @@ export function explain(
   // ended.
   if (isTerminal(stateNow)) return NOTHING
   const home = view.nodes.get(task.nodeId)
-  if (home && stateNow >= TaskState.ASSIGNED) return explainPlacement(task, home, view, nowMs)
+  if (home && stateNow >= TaskState.ASSIGNED)
+    return view.slots.vacate([task], () => explainPlacement(task, home, view, nowMs))
   const waiting = state.tasksOfService(task.serviceId).filter(isPending)
-  return view.places.lend([task], () => ({
+  return view.forTask(task, () => ({
     ...explainOn(task, view, { waiting }),
     notes: capacityNotes(task, view, mayView),
     remedies: remedies(task, view, state),

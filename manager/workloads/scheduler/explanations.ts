@@ -51,7 +51,7 @@ export class Explanations {
       this.#renewedMs = clock.monotonic()
     }
     const keyOf = (task: Task): string | undefined =>
-      view.places.of(task) ? undefined : shapeKey(task, view.networks)
+      view.hasOwnRoom(task) ? undefined : shapeKey(task, view.networks)
     const changed = this.#updates(
       isRenewal ? waiting.lots() : grouped(parked, keyOf, view.networks),
     )
@@ -68,7 +68,7 @@ export class Explanations {
       const [model] = lot
       if (!model) continue
       const explanation = withoutSteps(
-        view.places.lend([model], () =>
+        view.forTask(model, () =>
           explainOn(model, view, { addresses, nodesMax: STORED_NODES_MAX }),
         ),
       )

@@ -8,9 +8,10 @@ import type { ClusterView } from './cluster-view.ts'
 import { Placeholders } from './data-groups/placeholders.ts'
 import { hasOwnRequirements } from './filters/capacity-filters.ts'
 import type { TaskPlacement } from './node-info.ts'
-import { toAssignedTask, placeGroup } from './place.ts'
+import { toAssignedTask } from './place.ts'
 import { grouped, groupKey } from './shape.ts'
 import { isPending, type PendingQueue } from './waiting.ts'
+import { placeReplicas } from './place-replicas.ts'
 
 /**
  * Schedules new tasks in the transaction that creates them, so that each task is only written once.
@@ -88,7 +89,7 @@ export class InlinePlacer implements Placer {
     placeholders.show(options.nowMs)
     try {
       for (const group of grouped(open, groupKey, view.networks)) {
-        const { assigned, unplaced } = placeGroup(group, view, options)
+        const { assigned, unplaced } = placeReplicas(group, view, options)
         this.#made.push(...assigned)
         for (const placement of assigned) nodes.set(placement.task.id, placement)
         if (unplaced.length > 0) break

@@ -29,7 +29,7 @@ export class SchedulerNodeInfo {
   node: Node
   /** Unreserved generic resources. */
   freeGeneric: readonly GenericResource[] = []
-  /** Number of tasks whose desired state is COMPLETE or an earlier state. */
+  /** Number of tasks that count for ranking (see SlotLedger). */
   activeTotal = 0
   /** Usage beyond the reservations (see UsageLedger). Undefined while no node reports usage. */
   excess: Amount | undefined = undefined
@@ -59,9 +59,10 @@ export class SchedulerNodeInfo {
   /** Returns a copy of this state that has the same tasks but a different node object. */
   changed(node: Node): SchedulerNodeInfo {
     const copy = new SchedulerNodeInfo(node)
-    for (const { task, placement } of this.occupants) {
+    for (const { task, placement, shared } of this.occupants) {
       const occupant = new PlacedTask(task)
       occupant.placement = placement
+      occupant.shared = shared
       copy.put(occupant)
     }
     return copy
@@ -145,11 +146,11 @@ export class SchedulerNodeInfo {
     return this.#occupants ?? NO_OCCUPANTS
   }
 
-  /** Counts the service's active tasks on the node. This scans all of the node's tasks. */
+  /** Counts the service's replicas on the node. This scans all of the node's tasks. */
   activeOf(serviceId: string): number {
     let count = 0
-    for (const { task } of this.occupants)
-      if (task.serviceId === serviceId && isActive(task)) count += 1
+    for (const { task, shared } of this.occupants)
+      if (task.serviceId === serviceId && isActive(task) && !shared?.isSameReplica) count += 1
     return count
   }
 
@@ -183,7 +184,6 @@ export class SchedulerNodeInfo {
     occupant.info = this
     occupant.at = this.#occupants.length
     this.#occupants.push(occupant)
-    if (isActive(task)) this.activeTotal += 1
     if (occupant.holds) {
       this.#hold(occupant.held)
       for (const key of boundPorts(task)) {
@@ -213,7 +213,6 @@ export class SchedulerNodeInfo {
       last.at = occupant.at
     }
     occupant.info = undefined
-    if (isActive(task)) this.activeTotal -= 1
     if (!occupant.holds) return
     const { held } = occupant
     // The node may have lost generic resources in the meantime, so recompute the free resources
@@ -238,6 +237,14 @@ export interface TaskPlacement {
   readonly generic: readonly GenericResource[] | undefined
 }
 
+/** How a standby shares a node with other tasks of its slot. */
+export interface SharedRoom {
+  /** What the standby reserves beyond those tasks. */
+  readonly extra: Resources
+  /** Whether one of those tasks already counts toward the limit of replicas per node. */
+  readonly isSameReplica: boolean
+}
+
 /**
  * A task in the cluster view. There may be 100,000 tasks, so each one stores its index in the lists
  * that contain it.
@@ -255,6 +262,13 @@ export class PlacedTask {
   at = 0
   /** The task's index in its service's task list, or a negative number if it is not in the list. */
   atService = -1
+  // SlotLedger maintains the remaining fields.
+  atSlot = -1
+  nextInSlot: PlacedTask | undefined = undefined
+  /** Whether the task counts for ranking. */
+  isCounted = false
+  isVacated = false
+  shared: SharedRoom | undefined = undefined
 
   constructor(task: Task) {
     this.task = task
@@ -267,6 +281,11 @@ export class PlacedTask {
 
   /** The resources that the task occupies on its node. */
   get held(): Resources {
+    return this.shared?.extra ?? this.reserved
+  }
+
+  /** The resources that the task would occupy if it shared none. */
+  get reserved(): Resources {
     const { placement, task } = this
     if (placement === undefined) return heldBy(task)
     const demand = demandOf(task.spec)

@@ -4,10 +4,11 @@ import type { ClusterView } from './cluster-view.ts'
 import { placeMember } from './data-groups/place-member.ts'
 import { Placeholders } from './data-groups/placeholders.ts'
 import type { TaskPlacement } from './node-info.ts'
-import { confirm, type PlacementResult, placeGroup, placeOne, type PlaceOptions } from './place.ts'
+import { confirm, type PlacementResult, placeOne, type PlaceOptions } from './place.ts'
 import { grouped, groupKey, shapeKey } from './shape.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { byAge } from '../../../services/model/task.ts'
+import { placeReplicas } from './place-replicas.ts'
 
 export interface PlaceAllOptions extends PlaceOptions {
   /** Tasks that are known not to fit. They are only passed to `makeRoom`. */
@@ -80,7 +81,10 @@ function placeInOrder(
     for (const placement of result.assigned) assigned.push(placement)
     for (const task of result.unplaced) unplaced.push(task)
   }
-  for (const task of tasks) if (task.nodeId !== '') take(confirm(task, view, options))
+  const alone = (task: Task, place: () => PlacementResult): void =>
+    take(view.slots.vacate([task], place))
+  const hasOwnRoom = (task: Task): boolean => view.slots.hasOwnRoom(task)
+  for (const task of tasks) if (task.nodeId !== '') alone(task, () => confirm(task, view, options))
   /**
    * Keys (see shapeKey) of the task requirements that no node could satisfy. Later groups with the
    * same requirements are skipped, because free capacity can only shrink during a scheduling pass.
@@ -91,12 +95,14 @@ function placeInOrder(
     const [first] = group
     if (!first) continue
     const member = view.links.groupedMember(first)
-    if (member) for (const task of group) take(placeMember(task, member, view, options))
-    else if (groupKey(first, view.networks) === undefined) take(placeOne(first, view, options))
-    else if (full.size > 0 && full.has(shapeKey(first, view.networks)))
+    if (member)
+      for (const task of group) alone(task, () => placeMember(task, member, view, options))
+    else if (groupKey(first, view.networks) === undefined)
+      alone(first, () => placeOne(first, view, options))
+    else if (full.size > 0 && full.has(shapeKey(first, view.networks)) && !group.some(hasOwnRoom))
       take({ assigned: [], unplaced: group })
     else {
-      const result = placeGroup(group, view, options)
+      const result = placeReplicas(group, view, options)
       if (result.unplaced.length > 0) full.add(shapeKey(first, view.networks))
       take(result)
     }

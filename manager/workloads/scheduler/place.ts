@@ -1,4 +1,4 @@
-import { type Task, TaskState } from '../../../proto/index.ts'
+import { type GenericResource, type Task, TaskState } from '../../../proto/index.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
 import { claimGeneric } from '../../../services/resource/generic.ts'
 import type { Addresses } from '../../allocator/addresses.ts'
@@ -6,12 +6,13 @@ import type { ClusterView } from './cluster-view.ts'
 import { companionNodes } from './data-groups/containers.ts'
 import type { Filter } from './filters/filter.ts'
 import { filtersFor } from './filters.ts'
-import type { SchedulerNodeInfo, TaskPlacement } from './node-info.ts'
+import type { PlacedTask, SchedulerNodeInfo, TaskPlacement } from './node-info.ts'
 import { capacityFilters } from './filters/capacity-filters.ts'
 import { dataGroupFilter } from './filters/data-group.ts'
 import { preferredNodes } from './filters/volumes.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { boundNodes } from './filters/bound-nodes.ts'
+import { isStandby } from '../../../services/model/standby.ts'
 
 export interface PlaceOptions {
   readonly nowMs: number
@@ -46,8 +47,7 @@ export function placeGroup(
   for (const [filter, nodes] of ranking.refused) options.refused?.(filter, nodes)
   options.feasible?.(ranking.root.size)
   const fits = (info: SchedulerNodeInfo): boolean => passes(filters, info, options)
-  const nodes = view.usage.vacate(tasks, view.nodesOf(model.serviceId))
-  ranking.follow()
+  const nodes = view.nodesOf(model.serviceId)
   choice.begin(model, nodes, { nowMs: options.nowMs, fits })
   const assigned: TaskPlacement[] = []
   try {
@@ -83,7 +83,8 @@ export function placeOne(task: Task, view: ClusterView, options: PlaceOptions): 
   )
 }
 
-function placeOnFirst(
+/** Places the task on the first of these nodes that can run it. */
+export function placeOnFirst(
   task: Task,
   nodeIds: readonly string[],
   view: ClusterView,
@@ -119,15 +120,30 @@ function passes(
 
 /** Records the placement decision in the cluster view. */
 export function assign(task: Task, info: SchedulerNodeInfo, view: ClusterView): TaskPlacement {
-  const placement = placementOn(task, info)
+  const placement = placementOn(task, info, isStandby(task) ? view.slots.others(task) : undefined)
   view.place(placement, info)
   return placement
 }
 
-export function placementOn(task: Task, info: SchedulerNodeInfo): TaskPlacement {
+/** @param predecessors tasks whose named resources, such as GPUs, are taken first if they are free */
+export function placementOn(
+  task: Task,
+  info: SchedulerNodeInfo,
+  predecessors?: readonly PlacedTask[],
+): TaskPlacement {
   const wanted = demandOf(task.spec).generic
-  const generic = wanted.length > 0 ? claimGeneric(wanted, info.freeGeneric) : undefined
+  const generic = wanted.length > 0 ? claimGeneric(wanted, offered(info, predecessors)) : undefined
   return { task, nodeId: info.node.id, generic }
+}
+
+function offered(
+  { freeGeneric }: SchedulerNodeInfo,
+  predecessors: readonly PlacedTask[] = [],
+): readonly GenericResource[] {
+  const own = predecessors.flatMap(({ reserved }) => reserved.generic.flatMap(({ names }) => names))
+  if (own.length === 0) return freeGeneric
+  const ownFirst = (a: string, b: string) => Number(own.includes(b)) - Number(own.includes(a))
+  return freeGeneric.map(each => ({ ...each, names: each.names.toSorted(ownFirst) }))
 }
 
 /** Returns the task to store: a copy of `current` in state ASSIGNED on the chosen node. */

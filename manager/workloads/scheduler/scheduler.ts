@@ -33,6 +33,7 @@ import {
   makeRoom,
   writeEviction,
 } from './priority/evictions.ts'
+import { isStandby } from '../../../services/model/standby.ts'
 
 /**
  * Backoff delay after the store rejects placements in two consecutive scheduling passes, since the
@@ -203,7 +204,9 @@ export function scheduler(
           : stored
         const isOpen = current && isPending(current) && acceptsTasks(tx.get('node', nodeId))
         if (!isOpen || !volumesAllow(tx, current, nodeId, volumes)) return false
-        if (!exclusiveVolumesFree(tx, current, exclusiveVolumes)) return false
+        // The placement may rely on room that only a standby can share.
+        if (isStandby(task) && !isStandby(current)) return false
+        if (!exclusiveVolumesFree(tx, current, nodeId, exclusiveVolumes)) return false
         const joinedTaskId = joinedTaskOn(tx, current, nodeId)
         if (joinedTaskId === undefined) return false
         const networks = finalizeAttachments(tx, reservation, current, nodeId)

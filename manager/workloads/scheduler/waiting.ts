@@ -12,6 +12,7 @@ import { filtersFor } from './filters.ts'
 import type { SchedulerNodeInfo } from './node-info.ts'
 import { shapeKey } from './shape.ts'
 import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
+import { isStandby } from '../../../services/model/standby.ts'
 
 /** A set of pending tasks that are unschedulable for the same reasons. */
 interface ParkedGroup {
@@ -157,8 +158,7 @@ export class PendingQueue {
     if (after && isPending(after)) {
       // Ignore updates to a task that is already pending, such as a change to the reason why it is
       // pending.
-      if (before && isPending(before) && inheritsVolumes(before) === inheritsVolumes(after))
-        return false
+      if (before && isPending(before) && hasSameNeeds(before, after)) return false
       this.wake(id)
       return true
     }
@@ -225,8 +225,8 @@ export class PendingQueue {
   }
 
   #lotFor(task: Task): ParkedGroup {
-    // The filters of a group would count the task's own place against it.
-    if (task.nodeId === '' && this.#view.places.of(task)) return this.#alone
+    // The filters of a group would count the task's own room against it.
+    if (task.nodeId === '' && this.#view.hasOwnRoom(task)) return this.#alone
     const lots = task.nodeId === '' ? this.#shapes : this.#byNode
     const key = task.nodeId === '' ? shapeKey(task, this.#view.networks) : task.nodeId
     if (key === undefined) return this.#alone
@@ -241,6 +241,10 @@ export class PendingQueue {
   #tasks(ids: Iterable<string>): readonly Task[] {
     return [...ids].flatMap(id => this.#view.task(id) ?? [])
   }
+}
+
+function hasSameNeeds(a: Task, b: Task): boolean {
+  return inheritsVolumes(a) === inheritsVolumes(b) && isStandby(a) === isStandby(b)
 }
 
 function emptyLot(key: string, filters: readonly Filter[], need = NO_RESOURCES): ParkedGroup {

@@ -22,6 +22,7 @@ import { volumeFilter } from './volumes.ts'
 import { inheritsVolumes } from '../../../../services/model/kept-volumes.ts'
 import { keptVolumeFilter } from './kept-volumes.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
+import { localDataFilter } from './local-data.ts'
 
 // Filters that depend on a node's remaining capacity. Their results change whenever a task is added
 // or removed.
@@ -63,6 +64,11 @@ const KINDS: readonly Kind[] = [
   {
     create: (task, view) => keptVolumeFilter(task, view, maxReplicas(task)),
     isAlone: inheritsVolumes,
+  },
+  {
+    create: (task, view) => localDataFilter(task, view, maxReplicas(task)),
+    // It applies only to tasks with volumes or host paths, which the rows above cover.
+    inputs: () => '',
   },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]
@@ -132,10 +138,7 @@ function hostPortInputs(task: Task): string {
   return keys && `${keys} ${task.endpoint?.ports.map(({ hostIp }) => hostIp).join() ?? ''}`
 }
 
-/**
- * Enforces the limit on replicas per node. Only tasks that should be running are counted, so a
- * stop-first update frees up room immediately.
- */
+/** Enforces the limit on replicas per node. Tasks that have been told to stop are not counted. */
 function maxReplicas(task: Task): Filter | undefined {
   const limit = task.spec?.placement?.maxReplicasPerNode ?? 0
   if (limit === 0) return undefined

@@ -2,20 +2,27 @@ import type { Task } from '../../../../proto/index.ts'
 import { engineProblem } from '../../../../services/model/node.ts'
 import { taskName } from '../../../../services/model/task.ts'
 import { NodeState } from '../../../../proto/index.ts'
-import { mayUseVolumes } from '../../../data/volumes/exclusive.ts'
+import {
+  hasEarlierManager,
+  mayShareVolumes,
+  mayUseVolumes,
+} from '../../../data/volumes/exclusive.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { type Filter, rejecting } from './filter.ts'
 
-/** Keeps a task pending while another task is using one of its exclusive volumes. */
+/** Keeps a task pending while a task that it does not replace uses one of its exclusive volumes. */
 export function exclusiveVolumeFilter(task: Task, view: ClusterView): Filter | undefined {
+  let sameNode: Filter | undefined
   for (const { volume, taskId } of view.exclusiveVolumes.conflicts(task)) {
     const rival = view.task(taskId)
-    const node = view.nodeOf(taskId)
+    const node = view.nodeOf(taskId) ?? view.nodes.get(rival?.nodeId ?? '')?.node
     if (!rival || !mayUseVolumes(rival, node)) continue
     const reason = `exclusive volume ${volume} ${useOf(taskName(rival), node, view)}`
-    return rejecting('exclusive-volume', reason)
+    if (!mayShareVolumes(task, rival, node)) return rejecting('exclusive-volume', reason)
+    if (hasEarlierManager(Array.from(view.nodes.values(), info => info.node)))
+      sameNode = rejecting('exclusive-volume', reason, [rival.nodeId])
   }
-  return undefined
+  return sameNode
 }
 
 function useOf(task: string, node: ReturnType<ClusterView['nodeOf']>, view: ClusterView): string {

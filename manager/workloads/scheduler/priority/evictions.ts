@@ -7,7 +7,7 @@ import { beginWithdrawal } from '../../../../services/model/task-withdrawal.ts'
 import { isActive } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { shapeKey } from '../shape.ts'
-import { awaitsNode, claimOf } from './place.ts'
+import { awaitsNode, claimOf, tasksInSlot } from './place.ts'
 import { awaitsOwnNode, type EvictionContext, type EvictionPlan, planEviction } from './plan.ts'
 import { imageGate } from './image-gate.ts'
 import { canComeBack } from './victims.ts'
@@ -53,7 +53,7 @@ export function makeRoom(
     // A slot has one claim, because the capacity of a second one would not be held.
     const isSecond = place?.kind === 'claim' && place.task.id !== task.id
     if (isSecond && !task.claim) continue
-    const shape = place ? undefined : shapeKey(task, view.networks)
+    const shape = view.hasOwnRoom(task) ? undefined : shapeKey(task, view.networks)
     if (awaitsOwnNode(task, view) || awaitsImage(task)) continue
     const mayPlan =
       !isSecond && view.priorityOf(task) > lowest && !(shape !== undefined && hopeless.has(shape))
@@ -63,7 +63,8 @@ export function makeRoom(
     decisions.push({ task, plan })
     if (!plan) continue
     for (const victim of plan.victims) view.putTask(evicted(context.tx, victim, task, 0))
-    view.places.claim(claimOf(task, plan.nodeId, view.priorityOf(task)))
+    const slot = tasksInSlot(context.tx, task)
+    view.places.claim(claimOf(task, plan.nodeId, view.priorityOf(task), slot))
   }
   return decisions
 }
@@ -84,7 +85,8 @@ export function previewEviction(
     const info = plan && view.nodes.get(plan.nodeId)
     if (!info) continue
     for (const { id } of plan.victims) view.removeTask(id)
-    return { placement: assign(task, info, view), victims: plan.victims }
+    const placement = view.slots.vacate([task], () => assign(task, info, view))
+    return { placement, victims: plan.victims }
   }
   return undefined
 }

@@ -21,10 +21,15 @@ import {
   observedState,
 } from '../../../../services/model/task.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'
-import { commonResources, isNothing } from '../../../../services/resource/resource.ts'
+import {
+  commonResources,
+  isNothing,
+  resourcesBeyond,
+} from '../../../../services/resource/resource.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { boundPorts } from '../host-ports.ts'
 import { canComeBack } from './victims.ts'
+import { isStandbyFor } from '../../../../services/model/standby.ts'
 
 /** Capacity that is kept on a node for the next task of one slot. */
 export interface Place {
@@ -59,27 +64,40 @@ export function awaitsNode(task: Task): boolean {
 
 /** Returns the place that the slot of `member`, which may have been deleted, holds now. */
 export function placeOfSlot(tx: ReadTx, member: Task): Place | undefined {
-  const { serviceId, slot, nodeId } = member
+  const { serviceId, slot } = member
   const service = tx.get('service', serviceId)
   if (!service || service.stopped) return undefined
-  const all =
-    slot === 0
-      ? tx.tasksOnNode(nodeId).filter(task => task.serviceId === serviceId)
-      : tx.tasksOfSlot(serviceId, slot)
+  const all = tasksInSlot(tx, member)
   const tasks = all.filter(task => task.desiredState < TaskState.REMOVE).sort(byAge)
   // During a start-first update, the old and the new task may both be waiting.
   const waiting = tasks.filter(awaitsNode)
   const next = waiting.findLast(({ claim }) => claim) ?? waiting.at(-1)
   const place = next?.claim
-    ? claimOf(next, next.claim.nodeId, priorityOf(service))
+    ? claimOf(next, next.claim.nodeId, priorityOf(service), all)
     : restartPlace(service, tasks, next)
   const node = place && tx.get('node', place.nodeId)
   if (!node || node.spec?.availability === NodeAvailability.DRAIN) return undefined
   return nodeMatches(effectiveService(service, slot), node) ? place : undefined
 }
 
-export function claimOf(task: Task, nodeId: string, rank: number): Place {
-  const [resources, ports] = [demandOf(task.spec), boundPorts(task)]
+/** Returns the stored tasks of the task's slot. */
+export function tasksInSlot(tx: ReadTx, { serviceId, slot, nodeId }: Task): readonly Task[] {
+  return slot === 0
+    ? tx.tasksOnNode(nodeId).filter(task => task.serviceId === serviceId)
+    : tx.tasksOfSlot(serviceId, slot)
+}
+
+/** Returns the part of `need` that the task cannot share with its predecessors on the node. */
+function unshared(need: Resources, task: Task, nodeId: string, slot: readonly Task[]): Resources {
+  return slot
+    .filter(other => other.nodeId === nodeId && isDesired(other) && holdsResources(other))
+    .filter(other => isStandbyFor(task, other))
+    .reduce((rest, { spec }) => resourcesBeyond(rest, demandOf(spec)), need)
+}
+
+/** @param slot the tasks of the task's slot */
+export function claimOf(task: Task, nodeId: string, rank: number, slot: readonly Task[]): Place {
+  const [resources, ports] = [unshared(demandOf(task.spec), task, nodeId, slot), boundPorts(task)]
   return { key: slotKey(task), kind: 'claim', nodeId, task, resources, ports, rank, sinceMs: 0 }
 }
 
@@ -112,7 +130,8 @@ function restartPlace(
   if (next ? !['', last.nodeId].includes(next.nodeId) : !getsSuccessor(tasks, isOfJob))
     return undefined
   const task = next ?? last
-  const resources = commonResources(demandOf(last.spec), demandOf(task.spec))
+  const common = commonResources(demandOf(last.spec), demandOf(task.spec))
+  const resources = unshared(common, task, last.nodeId, tasks)
   const ports = boundPorts(last).filter(port => boundPorts(task).includes(port))
   if (isNothing(resources) && ports.length === 0) return undefined
   return {

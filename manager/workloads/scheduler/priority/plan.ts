@@ -4,7 +4,12 @@ import { NodeState, type Resources, type Task } from '../../../../proto/index.ts
 import { joinedService } from '../../../../services/model/joined.ts'
 import { byAge, isDesired } from '../../../../services/model/task.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'
-import { addResources, fits } from '../../../../services/resource/resource.ts'
+import {
+  addResources,
+  fits,
+  NO_RESOURCES,
+  subtractResources,
+} from '../../../../services/resource/resource.ts'
 import type { Addresses } from '../../../allocator/addresses.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ClusterView } from '../cluster-view.ts'
@@ -15,6 +20,8 @@ import { boundPorts } from '../host-ports.ts'
 import { type PlacedTask, SchedulerNodeInfo } from '../node-info.ts'
 import { needsCapacity, slotKey } from './place.ts'
 import { canComeBack, fewest, isEntangled } from './victims.ts'
+import { isStandbyFor } from '../../../../services/model/standby.ts'
+import { type Tenant, tenantsOf } from './tenants.ts'
 
 /** The filters whose verdict an eviction can change. */
 export const CAPACITY_FILTERS: ReadonlySet<string> = new Set(['resources', 'host-port'])
@@ -33,6 +40,10 @@ export interface EvictionPlan {
 
 /** Returns how to make room for a task that fits on no node, or undefined if nothing would help. */
 export function planEviction(task: Task, context: EvictionContext): EvictionPlan | undefined {
+  return context.view.slots.vacate([task], () => bestPlan(task, context))
+}
+
+function bestPlan(task: Task, context: EvictionContext): EvictionPlan | undefined {
   const { view, addresses } = context
   // A move is optional, so it is no reason to stop other work.
   const isMove = task.nodeId !== '' && task.slot > 0
@@ -96,21 +107,21 @@ function victimsOn(
     (sum, rival) => addResources(sum, rival.resources),
     demandOf(task.spec),
   )
-  let free = info.available
-  const candidates: PlacedTask[] = []
-  for (const occupant of info.occupants) {
-    if (!occupant.holds || !needsCapacity(occupant.task)) continue
-    const fate = fateOf(occupant, task, context)
-    if (fate === 'leaves') free = addResources(free, occupant.held)
-    else if (fate === 'evictable') candidates.push(occupant)
-    else if (usesPort(occupant.task)) return undefined
+  let free = info.node.description?.resources ?? NO_RESOURCES
+  const candidates: Tenant[] = []
+  for (const tenant of tenantsOf(info)) {
+    const fates = tenant.members.map(member => fateOf(member, task, context))
+    if (fates.every(fate => fate === 'leaves')) continue
+    free = subtractResources(free, tenant.held)
+    if (!fates.includes('stays')) candidates.push(tenant)
+    else if (tasksOf(tenant).some(usesPort)) return undefined
   }
   candidates.sort(
     (a, b) => view.priorityOf(a.task) - view.priorityOf(b.task) || byAge(b.task, a.task),
   )
-  const freeing = (chosen: readonly PlacedTask[], from: Resources): Resources =>
+  const freeing = (chosen: readonly Tenant[], from: Resources): Resources =>
     chosen.reduce((sum, { held }) => addResources(sum, held), from)
-  const required = candidates.filter(each => usesPort(each.task))
+  const required = candidates.filter(each => tasksOf(each).some(usesPort))
   const base = freeing(required, free)
   const chosen = fewest(
     candidates.filter(each => !required.includes(each)),
@@ -119,8 +130,10 @@ function victimsOn(
       (need.nanoCpus > base.nanoCpus ? held.nanoCpus / (need.nanoCpus || 1) : 0) +
       (need.memoryBytes > base.memoryBytes ? held.memoryBytes / (need.memoryBytes || 1) : 0),
   )
-  return chosen && [...required, ...chosen].map(each => each.task)
+  return chosen && [...required, ...chosen].flatMap(tasksOf)
 }
+
+const tasksOf = ({ members }: Tenant): readonly Task[] => members.map(({ task }) => task)
 
 /** Whether an occupant frees its capacity for the task anyway, may be evicted for it, or stays. */
 function fateOf(
@@ -145,6 +158,9 @@ function fateOf(
     return 'stays'
   const neighbours = tx.tasksOnNode(other.nodeId)
   const siblings = other.slot === 0 ? neighbours : tx.tasksOfSlot(other.serviceId, other.slot)
-  const own = siblings.filter(({ serviceId }) => serviceId === other.serviceId)
+  // A standby is evicted together with the tasks whose room it shares.
+  const sharesRoom = (each: Task): boolean =>
+    each.nodeId === other.nodeId && isStandbyFor(other, each)
+  const own = siblings.filter(each => each.serviceId === other.serviceId && !sharesRoom(each))
   return isEntangled(other, own, neighbours) ? 'stays' : 'evictable'
 }

@@ -97,13 +97,14 @@ function caseOf(
             },
           }),
         })
+      let nextSlot = x.wanted + 1
       const room = new Map(nodes.map(node => [node.id, node.description?.resources?.nanoCpus ?? 0]))
       const running = x.running.flatMap(({ node, other, cpus }) => {
         const id = nodes[node % nodes.length]?.id ?? ''
         const left = (room.get(id) ?? -1) - cpus * CPU
         if (left < 0) return []
         room.set(id, left)
-        return [aTask(service(other ? 'other' : 'web', cpus), { nodeId: id })]
+        return [aTask(service(other ? 'other' : 'web', cpus), { nodeId: id, slot: nextSlot++ })]
       })
       const web = service('web', x.cpus)
       const waiting = Array.from({ length: x.wanted }, (_, slot) =>
