@@ -1,0 +1,125 @@
+// The reasons to replace a task of the service "app".
+import type { SmallCluster } from './cluster.ts'
+import { FAULTS, HOST_FAULTS, type SuccessorFault } from './faults.ts'
+import type { ServiceShape } from './shapes.ts'
+import type { ServiceSketch } from './sketch.ts'
+import type { ModelUser } from './user.ts'
+
+export interface CaseStage {
+  readonly cluster: SmallCluster
+  readonly user: ModelUser
+  readonly shape: ServiceShape
+  readonly fault: SuccessorFault
+  /** The node of the service's first task. */
+  readonly home: string
+}
+
+export interface CauseScript {
+  /** Defaults to a sound successor only. */
+  readonly faults?: readonly SuccessorFault[]
+  /** The service whose new spec has the fault. Otherwise, all new containers of "app" have it. */
+  readonly deploys?: string
+  /** Whether the change needs room on another node. */
+  readonly needsRoom?: boolean
+  /** Whether the service starts with all of its tasks on one node, as far as they fit. */
+  readonly startsCrowded?: boolean
+  /** Whether tasks have to leave a node, even without their anonymous volumes. */
+  readonly vacatesNode?: boolean
+  /** Whether no node may end with two replicas. */
+  readonly keepsSpread?: boolean
+  readonly initial?: ServiceSketch
+  appliesTo?(shape: ServiceShape): boolean
+  /** Runs to its end before the case begins. */
+  prepare?(stage: CaseStage): Promise<void>
+  begin(stage: CaseStage): Promise<void>
+  undo?(stage: CaseStage): Promise<void>
+}
+
+const isScalable = ({ mode, mounts }: ServiceShape): boolean =>
+  !mode && !mounts?.[0]?.volumeExclusive
+const rollBack = ({ user }: CaseStage) => user.rollBack('app')
+const scaleBy =
+  (more: number) =>
+  ({ user, shape }: CaseStage) =>
+    user.deploy('app', { replicas: (shape.replicas ?? 1) + more })
+
+async function crash({ cluster }: CaseStage): Promise<void> {
+  const first = cluster.processes().find(({ task }) => task.serviceName === 'app')
+  if (first) cluster.agent(first.task.nodeId)?.crash(first)
+}
+
+export const CAUSES: Readonly<Record<string, CauseScript>> = {
+  update: {
+    keepsSpread: true,
+    faults: FAULTS,
+    deploys: 'app',
+    begin: ({ user, fault }) => user.deploy('app', fault === 'sound' ? { revision: 2 } : {}, fault),
+    undo: rollBack,
+  },
+  rollback: {
+    keepsSpread: true,
+    faults: ['sound', 'no-image'],
+    prepare: ({ user }) => user.deploy('app', { revision: 2 }),
+    begin: rollBack,
+  },
+  constraint: {
+    vacatesNode: true,
+    needsRoom: true,
+    startsCrowded: true,
+    begin: ({ user, home }) => user.deploy('app', { constraints: [`node.hostname!=${home}`] }),
+    undo: rollBack,
+  },
+  drain: {
+    vacatesNode: true,
+    faults: HOST_FAULTS,
+    needsRoom: true,
+    begin: ({ user, home }) => user.setAvailability(home, 'DRAIN'),
+    undo: ({ user, home }) => user.setAvailability(home, 'ACTIVE'),
+  },
+  'four-drains': {
+    vacatesNode: true,
+    appliesTo: ({ mode, replicas }) => !mode && !replicas,
+    async begin({ user, cluster, home }) {
+      for (let round = 0; round < 4; round++) {
+        const nodeId = cluster.processes().at(-1)?.task.nodeId ?? home
+        await user.setAvailability(nodeId, 'DRAIN')
+        await cluster.run(15_000)
+        await user.setAvailability(nodeId, 'ACTIVE')
+      }
+    },
+  },
+  'label-removed': {
+    vacatesNode: true,
+    faults: ['sound', 'no-image'],
+    needsRoom: true,
+    initial: { constraints: ['node.labels.web==yes'] },
+    begin: ({ user, home }) => user.setLabels(home, {}),
+    undo: ({ user, home }) => user.setLabels(home, { web: 'yes' }),
+  },
+  rebalance: {
+    faults: HOST_FAULTS,
+    startsCrowded: true,
+    appliesTo: ({ mode, isTight, replicas = 1 }) => !mode && !isTight && replicas > 1,
+    begin: ({ user }) => user.rebalance('app'),
+  },
+  'scale-up': { needsRoom: true, appliesTo: isScalable, begin: scaleBy(1), undo: scaleBy(0) },
+  'scale-down': { appliesTo: isScalable, prepare: scaleBy(1), begin: scaleBy(0) },
+  'scale-down-in-restart': {
+    appliesTo: shape => isScalable(shape) && !shape.replicas,
+    prepare: scaleBy(1),
+    async begin(stage) {
+      await crash(stage)
+      await stage.cluster.run(2_000)
+      await scaleBy(0)(stage)
+    },
+  },
+  crash: { begin: crash },
+  eviction: {
+    faults: FAULTS,
+    deploys: 'urgent',
+    needsRoom: true,
+    appliesTo: ({ cpus }) => cpus !== undefined,
+    begin: ({ user, fault }) =>
+      user.deploy('urgent', { replicas: 3, cpus: 1.5, priority: 5 }, fault),
+  },
+}

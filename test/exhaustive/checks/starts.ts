@@ -1,0 +1,51 @@
+// Checks each starting process against the processes that really exist.
+import type { Task } from '../../../proto/index.ts'
+import type { ModelContainer } from '../agent.ts'
+import type { SmallCluster } from '../cluster.ts'
+import type { ServiceShape } from '../shapes.ts'
+import { type ReportViolation, cpusOf, isWanted, labelOf, slotOf } from './facts.ts'
+
+const NODE_CPUS = 4
+
+/** @param mayLeave whether a node has been lost, drained or excluded */
+export function startCheck(
+  cluster: SmallCluster,
+  shape: ServiceShape,
+  mayLeave: () => boolean,
+  report: ReportViolation,
+): (container: ModelContainer) => void {
+  const data = new Map<number, { nodeId: string; volume: string | undefined }>()
+  return ({ task, volume }) => {
+    const running = cluster.processes().map(each => each.task)
+    const local = running.filter(({ nodeId }) => nodeId === task.nodeId)
+    const forbid = (check: string, other: Task | undefined): void => {
+      if (other) report(check, `${labelOf(task)} starts while ${labelOf(other)} is running`)
+    }
+    const cpus = [task, ...local].reduce((sum, { spec }) => sum + cpusOf(spec), 0)
+    if (cpus > NODE_CPUS) report('overcommit', `${labelOf(task)} brings its node to ${cpus} CPUs`)
+    forbid(
+      'address-clash',
+      running.find(other => addressOf(other) === addressOf(task)),
+    )
+    if (task.serviceName !== 'app') return
+
+    const replicas = local.filter(({ serviceId }) => serviceId === task.serviceId)
+    if (shape.hostPort) forbid('port-clash', replicas[0])
+    // As in Swarm, a task that was told to stop does not count towards the limit.
+    if (shape.maxPerNode) forbid('per-node-limit', replicas.filter(isWanted)[shape.maxPerNode - 1])
+    if (shape.isExclusive)
+      forbid(
+        'overlap',
+        running.find(other => slotOf(other) === slotOf(task)),
+      )
+    if (!shape.hasLocalData) return
+
+    const known = data.get(task.slot)
+    const isEmpty = known && (known.nodeId !== task.nodeId || known.volume !== volume)
+    if (isEmpty && !(shape.keepsVolumes && mayLeave()))
+      report('data-left', `${labelOf(task)} starts without the data on ${known.nodeId}`)
+    data.set(task.slot, { nodeId: task.nodeId, volume })
+  }
+}
+
+const addressOf = (task: Task): string => String(task.networks[0]?.address)

@@ -1,0 +1,50 @@
+// The services under test. Each states what the checks may expect of it, so that no check has to
+// ask the product.
+import { MountType } from '../../proto/index.ts'
+import type { ServiceSketch } from './sketch.ts'
+
+export interface ServiceShape extends ServiceSketch {
+  /** Two tasks of a slot must never run at the same time. */
+  readonly isExclusive?: boolean
+  /** A slot's data is on its node. */
+  readonly hasLocalData?: boolean
+  /** No node has room for another task. */
+  readonly isTight?: boolean
+  /** Other services, which are deployed first. */
+  readonly neighbours?: Readonly<Record<string, ServiceSketch>>
+}
+
+const VOLUME = { type: MountType.VOLUME, source: 'data', target: '/data' }
+const NFS = { ...VOLUME, volumeOptions: { type: 'nfs', device: ':/data' } }
+const LOCAL = { mounts: [VOLUME], isExclusive: true, hasLocalData: true }
+const TIGHT = { replicas: 3, startsFirst: true, isTight: true }
+const MONITOR = { mode: 'global', cpus: 1 } as const
+
+export const SHAPES: Readonly<Record<string, ServiceShape>> = {
+  one: {},
+  'one-start-first': { startsFirst: true },
+  three: { replicas: 3 },
+  'three-start-first': { replicas: 3, startsFirst: true },
+  'auto-rollback': { replicas: 2, rollsBack: true },
+  volume: LOCAL,
+  'volume-start-first': { ...LOCAL, startsFirst: true },
+  nfs: { mounts: [NFS], stopGraceMs: 180_000, startsFirst: true, isExclusive: true },
+  'exclusive-volume': { mounts: [{ ...NFS, volumeExclusive: true }], isExclusive: true },
+  'anonymous-volume': { ...LOCAL, mounts: [{ ...VOLUME, source: '' }], keepsVolumes: true },
+  'static-address': { addresses: ['10.9.0.101', '10.9.0.102'], isExclusive: true },
+  'host-port': { ...TIGHT, hostPort: 8080 },
+  full: { ...TIGHT, cpus: 3 },
+  'one-per-node': { replicas: 4, maxPerNode: 1, isTight: true },
+  'on-failure': { maxAttempts: 3 },
+  global: { mode: 'global' },
+  'global-host-port': { ...TIGHT, mode: 'global', hostPort: 8080 },
+  job: { mode: 'replicatedJob', replicas: 2, isExclusive: true },
+  'global-job': { mode: 'globalJob', isExclusive: true },
+  // Evicting either neighbour makes room for another task.
+  priority: {
+    ...TIGHT,
+    cpus: 1,
+    priority: 10,
+    neighbours: { site: { replicas: 3, cpus: 1.5 }, monitor: MONITOR },
+  },
+}
