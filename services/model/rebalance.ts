@@ -6,9 +6,9 @@ import {
   RestartCondition,
   type Service,
 } from '../../proto/index.ts'
-import { exclusiveReason } from './task-shutdown.ts'
 import { isPaused, isUpdating } from './update.ts'
 import { hasKeptVolumes } from './kept-volumes.ts'
+import { exclusiveReason } from './overlap.ts'
 
 /**
  * Whether tasks may be moved off the node. Drained nodes are excluded because they are emptied

@@ -12,13 +12,14 @@ import {
 import { lackedData } from './missing-data.ts'
 import { isDirty } from './outdated.ts'
 import { isBetweenRuns, isJob } from './service.ts'
-import { appliedAtMs, byAge, createdAtMs, isDesired, observedState } from './task.ts'
+import { appliedAtMs, byAge, isDesired, observedState } from './task.ts'
 import { isRollback } from './update.ts'
+import { wasStoppedFirst } from './stop-cause.ts'
 
 /**
  * Whether the restart policy allows `task`, which has stopped, to be replaced. Attempts are counted
  * from the slot's stored tasks, so that a new leader computes the same count. The task reaper
- * retains max_attempts + 1 tasks for this purpose.
+ * retains max_attempts + 1 failures for this purpose.
  * @param siblings all tasks in the slot, including `task`
  */
 export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
@@ -30,16 +31,25 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
   const completed = observedState(task) === TaskState.COMPLETE
   if (condition === RestartCondition.ON_FAILURE && completed) return false
   const limit = policy?.maxAttempts ?? 0
-  if (limit === 0) return true
+  if (limit === 0 || !isFailure(task)) return true
   const failedAtMs = appliedAtMs(task)
   const windowMs = policy?.windowMs ?? 0
   const restarts = siblings
-    .filter(other => other.specVersion === task.specVersion && !lackedData(other))
-    .filter(other => !other.leaving?.suspended && !other.eviction)
-    .toSorted(byAge)
-    .slice(1)
-    .filter(other => windowMs === 0 || createdAtMs(other) > failedAtMs - windowMs)
+    .filter(other => other.id !== task.id && other.specVersion === task.specVersion)
+    .filter(isFailure)
+    .filter(other => windowMs === 0 || appliedAtMs(other) > failedAtMs - windowMs)
   return restarts.length < limit
+}
+
+/**
+ * Whether the task exited or could not start, which uses up an attempt. A task that was stopped or
+ * lost has not failed. Releases before 0.5 reject a running task if its node no longer qualifies.
+ */
+export function isFailure(task: Task): boolean {
+  const state = observedState(task)
+  if (lackedData(task) || wasStoppedFirst(task) || task.leaving?.suspended) return false
+  if (state === TaskState.REJECTED) return !task.status?.runningAtMs
+  return state === TaskState.FAILED || state === TaskState.COMPLETE
 }
 
 /**
@@ -48,8 +58,7 @@ export function mayRestart(task: Task, siblings: readonly Task[]): boolean {
  * @param last the newest of `siblings`
  */
 export function willBeReplaced(last: Task, siblings: readonly Task[]): boolean {
-  const { stopFirst = '', suspended = false } = last.leaving ?? {}
-  return stopFirst !== '' || suspended || mayRestart(last, siblings)
+  return wasStoppedFirst(last) || last.leaving?.suspended === true || mayRestart(last, siblings)
 }
 
 /**

@@ -1,6 +1,5 @@
 import { MountType, type ServiceSpec, type Task } from '../../proto/index.ts'
 import { formatDuration } from '../resource/parse.ts'
-import { joinedService } from './joined.ts'
 import { isJob } from './service.ts'
 import { isTerminal, observedState } from './task.ts'
 import { routePortsOf } from '../routes/servers.ts'
@@ -12,25 +11,6 @@ import { routePortsOf } from '../routes/servers.ts'
 export const DRAIN_WAIT_MS = 2_000
 /** Maximum connection drain delay that a service can specify. */
 export const DRAIN_WAIT_MAX_MS = 3_600_000
-
-/**
- * Returns a user-facing explanation of why a slot's old and new tasks must not run concurrently
- * while the slot moves to another node, or '' if they may overlap. If they must not overlap, the
- * old task is stopped first. Published ports do not prevent an overlap, because the new task runs
- * on a different node, where the scheduler checks that the ports are free.
- */
-export function exclusiveReason(spec: ServiceSpec | null): string {
-  if (spec === null) return ''
-  if (isJob(spec)) return 'a job must run only once'
-  const [source] = writtenVolumes({ spec: spec.task })
-  if (source !== undefined) return `only one task at a time may write to ${source}`
-  if (spec.task?.networks.some(({ addresses }) => addresses.length > 0))
-    return 'only one task at a time can use its static IP address'
-  const joined = joinedService(spec.task?.container)
-  if (joined !== undefined)
-    return `it must run on the same node as the ${joined} task whose namespaces it shares`
-  return ''
-}
 
 /** The named volumes and host directories that the task can write to, as written in its spec. */
 export function writtenVolumes({ spec }: Pick<Task, 'spec'>): readonly string[] {

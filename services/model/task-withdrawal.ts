@@ -1,8 +1,9 @@
 // Graceful shutdown of a task: remove its endpoints from every node's table, wait for the nodes to
 // acknowledge, wait for connections to drain, then send the stop signal. Every planned stop follows
-// this sequence; callers only advance the task's desired state.
-import { type Leaving, type Task, TaskState } from '../../proto/index.ts'
-import { isJobTask, isServing, observedState } from './task.ts'
+// this sequence, which manager/gate/stop.ts begins.
+import { type Task, TaskState } from '../../proto/index.ts'
+import { isServing } from './task.ts'
+import { wasStoppedFirst } from './stop-cause.ts'
 
 /**
  * How long a task's shutdown is delayed if the only missing acknowledgements are from disconnected
@@ -25,54 +26,6 @@ export interface TrafficSource {
    * acknowledge the endpoint withdrawal.
    */
   readonly isConnected: boolean
-}
-
-export interface WithdrawalOptions {
-  readonly nowMs: number
-  /** The connection drain delay configured for the task's service. */
-  readonly waitMs: number
-  /**
-   * Whether the task's node was removed or is DOWN, so that neither traffic nor commands can reach
-   * the task.
-   */
-  readonly isLost: boolean
-  /**
-   * The reason that the task must stop before its replacement starts, or '' if there is no such
-   * requirement.
-   */
-  readonly stopFirst?: string
-  /** Whether the task may serve again if its node turns out to be unable to stop it. */
-  readonly isFallback?: boolean
-}
-
-/**
- * Returns the task with its desired state advanced and its endpoint withdrawal started. A
- * withdrawal that is already in progress is left unchanged.
- */
-export function beginWithdrawal(task: Task, desiredState: TaskState, how: WithdrawalOptions): Task {
-  return { ...task, desiredState, leaving: task.leaving ?? leavingOf(task, how) }
-}
-
-/**
- * Builds the task's endpoint withdrawal state. Returns null if there is nothing to wait for and no
- * `stopFirst` reason to record.
- */
-function leavingOf(
-  task: Task,
-  { nowMs, waitMs, isLost, stopFirst = '', isFallback = false }: WithdrawalOptions,
-): Leaving | null {
-  // Only a running task receives requests.
-  const serves = observedState(task) === TaskState.RUNNING && !isLost
-  const isNamed = serves && task.networks.length > 0
-  if (!isNamed && (!serves || waitMs === 0) && stopFirst === '') return null
-  return {
-    sinceMs: nowMs,
-    waitMs: serves ? waitMs : 0,
-    withdrawnAtMs: isNamed ? 0 : nowMs,
-    unacknowledged: '',
-    stopFirst,
-    ...(isNamed && isFallback && !isJobTask(task) && { fallback: true }),
-  }
 }
 
 /** Whether the task has been told to stop, but still works and has not been replaced yet. */
@@ -108,8 +61,9 @@ export function completeWithdrawal(
  * When a stopping task on a lost node leaves the endpoint tables, in Unix ms. No agent times its
  * drain wait, and a task that excludes its replacement is not drained.
  */
-export function lostDrainEndMs({ leaving }: Task): number {
-  return leaving?.stopFirst === '' ? leaving.sinceMs + leaving.waitMs : 0
+export function lostDrainEndMs(task: Task): number {
+  const { leaving } = task
+  return leaving && !wasStoppedFirst(task) ? leaving.sinceMs + leaving.waitMs : 0
 }
 
 /** The deadline by which `senders` must acknowledge the endpoint withdrawal, in Unix ms. */

@@ -1,9 +1,9 @@
 import { DependencyCondition, type RolloutConfig, type ServiceSpec } from '../../proto/index.ts'
 import { joinedService } from '../model/joined.ts'
-import { exclusiveReason } from '../model/task-shutdown.ts'
 import { isJob } from '../model/service.ts'
 import { checkAtLeastZero, type FailValidation } from './check.ts'
 import { LIMITS } from './limits.ts'
+import { exclusiveReason } from '../model/overlap.ts'
 
 /** Maximum number of services that a service can depend on. */
 const DEPENDENCIES_MAX = 100

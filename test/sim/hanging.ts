@@ -1,8 +1,8 @@
 // Makes one engine hang in an otherwise healthy cluster. Other nodes must take over its tasks.
 import { NodeState, TaskState } from '../../proto/index.ts'
-import { exclusiveReason } from '../../services/model/task-shutdown.ts'
 import { observedState, taskName } from '../../services/model/task.ts'
 import type { World } from './cluster.ts'
+import { exclusiveReason } from '../../services/model/overlap.ts'
 
 /**
  * Duration of the hang. It exceeds the eviction pause, the agent's engine timeout and the task

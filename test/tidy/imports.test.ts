@@ -92,6 +92,7 @@ t.test('the console imports neither Node.js modules nor codecs, even transitivel
 const MANAGER_LAYERS = [
   'metrics',
   'state',
+  'gate',
   'loops',
   'allocator',
   'nodes',

@@ -7,7 +7,6 @@ import type { PathFacts } from '../../../runtime/host-paths.ts'
 import { pathsRequest } from '../../../services/model/paths-request.ts'
 import { isStandalone, isDesired, observedState } from '../../../services/model/task.ts'
 import { queryEngine } from '../../nodes/engines/engine-query.ts'
-import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
 import { splitOf } from '../../workloads/scheduler/data-groups/advice.ts'
 import type { PlacedVolume } from '../../workloads/scheduler/data-groups/split.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
@@ -15,6 +14,7 @@ import type { ListedEngineVolume, VolumeDiscoveryDeps } from '../../data/volumes
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { tasksUsing } from '../../data/volumes/users.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
+import { stopTask } from '../../gate/stop.ts'
 
 const AUTHOR = { author: 'loop:volumes', ownUse: true }
 
@@ -105,8 +105,5 @@ function release(tx: Tx, placed: PlacedVolume, nowMs: number): void {
   if (!volume) return
   tx.update('volume', { ...volume, copies: [] })
   for (const task of tasksUsing(tx, placed.name, placed.nodeId).filter(isDesired))
-    tx.update(
-      'task',
-      beginWithdrawal(task, TaskState.SHUTDOWN, { nowMs, waitMs: 0, isLost: false }),
-    )
+    tx.update('task', stopTask(task, { cause: 'volume' }, { nowMs }))
 }

@@ -15,6 +15,7 @@ import type { ServiceTasks } from '../../workloads/rollout/input.ts'
 import type { AcmeStepContext } from './context.ts'
 import { domainOf } from './decide.ts'
 import { AcmeFailure } from './failure.ts'
+import { stopTask } from '../../gate/stop.ts'
 
 const AUTHOR = 'loop:acme'
 const POLL_MS = 250
@@ -90,7 +91,8 @@ async function advance({ deps, signal, write }: DnsHookContext, run: HookRun): P
     return false
   }
   const result = hookResult(job, make(v1.RolloutHook, { timeoutMs: RUN_LIMIT_MS }), nowMs)
-  if (result.stop?.length) await write(tx => result.stop?.forEach(({ id }) => stopTask(tx, id)))
+  if (result.stop?.length)
+    await write(tx => result.stop?.forEach(({ id }) => stopHook(tx, id, nowMs)))
   if (!isOwn || result.kind !== 'fail') return isOwn && result.kind === 'pass'
   const { code, exitCode, detail } = result.reason
   const ending = exitCode === 0 ? 'failed' : `exited with code ${exitCode}`
@@ -158,8 +160,15 @@ function markerOf({ runId, action }: HookRun): string {
   return `ACME_RUN=${runId}-${action}`
 }
 
-function stopTask(tx: Tx, id: string): void {
+function stopHook(tx: Tx, id: string, nowMs: number): void {
   const task = tx.get('task', id)
   if (task && task.desiredState < TaskState.SHUTDOWN)
-    tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN })
+    tx.update(
+      'task',
+      stopTask(
+        task,
+        { cause: 'request' },
+        { nowMs, spec: tx.get('service', task.serviceId)?.spec },
+      ),
+    )
 }

@@ -9,9 +9,9 @@ import {
 } from '../../../proto/index.ts'
 import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { isDesired } from '../../../services/model/task.ts'
-import { beginWithdrawal, type WithdrawalOptions } from '../../../services/model/task-withdrawal.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { tasksUsing } from './users.ts'
+import { type StopContext, stopTask } from '../../gate/stop.ts'
 
 /** Stops the tasks on the source node of a move. Standalone containers are handled by `remake`. */
 export function stopForMove(
@@ -30,7 +30,7 @@ export function stopForMove(
     if (!isDesired(task)) continue
     const container = tx.get('container', task.containerWorkloadId)
     if (container) deps.remake(container, task)
-    else stop(tx, task, { stopFirst, nowMs: deps.nowMs, isFallback: !restore })
+    else stop(tx, task, stopFirst, { nowMs: deps.nowMs, isFallback: !restore })
   }
 }
 
@@ -43,12 +43,9 @@ export function stopForBackup(tx: Tx, volume: Volume, nowMs: number): void {
   for (const { nodeId } of volume.copies)
     for (const task of tasksUsing(tx, nameOf(volume), nodeId))
       if (isDesired(task) && task.serviceId !== '' && task.desiredState !== TaskState.COMPLETE)
-        stop(tx, task, { stopFirst, nowMs, isFallback: true })
+        stop(tx, task, stopFirst, { nowMs, isFallback: true })
 }
 
-function stop(tx: Tx, task: Task, options: Omit<WithdrawalOptions, 'waitMs' | 'isLost'>): void {
-  // Do not wait for connections to drain. No replacement task takes over in the meantime, so
-  // waiting would only prolong the downtime.
-  const how = { ...options, waitMs: 0, isLost: false }
-  tx.update('task', beginWithdrawal(task, TaskState.SHUTDOWN, how))
+function stop(tx: Tx, task: Task, stopFirst: string, context: StopContext): void {
+  tx.update('task', stopTask(task, { cause: 'volume', stopFirst }, context))
 }

@@ -35,6 +35,7 @@ import { isLive } from './assignments.ts'
 import { type EndpointRow, EndpointRows } from './endpoint-rows.ts'
 import { projectOfService, projectOfTask } from '../../../services/model/compose-project.ts'
 import { awaitsPorts, hasFailedToListen } from '../../../services/model/listening.ts'
+import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -108,7 +109,10 @@ export function endpointAt(
 function isListed(task: Task, node: Node | undefined): boolean {
   if (!isLive(task) || observedState(task) < TaskState.ASSIGNED || node === undefined) return false
   // A stale host still sends requests to its own replaced tasks, which need their peers to respond.
-  return !isAbandoned(task, node) || (isStaleHost(node) && task.leaving?.stopFirst === '')
+  return (
+    !isAbandoned(task, node) ||
+    (isStaleHost(node) && task.leaving !== null && !wasStoppedFirst(task))
+  )
 }
 
 /** Whether the task has been replaced and drained, on a node that cannot stop it. */
@@ -192,7 +196,9 @@ function endpointState(task: Task, node: Node | undefined): EndpointState {
 }
 
 function namesOf(task: Task, node: Node | undefined): readonly string[] {
-  if (isAbandoned(task, node)) return [containerName(task)]
+  // The slot's names stay with the predecessor while a successor is only prepared.
+  const isWaiting = task.desiredState === TaskState.READY && task.startAfterMs === 0
+  if ((isWaiting && !isStandalone(task)) || isAbandoned(task, node)) return [containerName(task)]
   const names = [taskName(task), isStandalone(task) ? shortIdOf(task) : containerName(task)]
   const hostname = task.spec?.container?.hostname ?? ''
   if (hostname === '') return names

@@ -1,5 +1,11 @@
 // Runs the orchestrator and the scheduler on a copy of the cluster that has lost or drained a node.
-import { type Node, type Service, type Task, TaskState } from '../../../proto/index.ts'
+import {
+  type Node,
+  NodeAvailability,
+  type Service,
+  type Task,
+  TaskState,
+} from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
 import { localNetworks } from '../../allocator/tasks.ts'
@@ -13,6 +19,7 @@ import { isPending } from '../scheduler/waiting.ts'
 import type { ReplacementRun } from './dry-run.ts'
 import { previewEviction } from '../scheduler/priority/evictions.ts'
 import type { TaskPlacement } from '../scheduler/node-info.ts'
+import { exclusiveReason } from '../../../services/model/overlap.ts'
 
 /** The orchestrator's decision for a task on the drained node. */
 export interface Displacement {
@@ -47,7 +54,10 @@ export function displace(
       const found = task.slot === 0 ? undefined : others.find(({ slot }) => slot === task.slot)
       const isNew = found !== undefined && observedState(found) < TaskState.PENDING
       const replacement = isNew ? allocated(run, found, task, service) : found
-      return { task, stopsFirst: ended.has(task.id) || !isDesired(task), replacement }
+      const isExclusive = found !== undefined && exclusiveReason(service.spec, task.spec) !== ''
+      const isDrained = nodes.get(task.nodeId)?.spec?.availability === NodeAvailability.DRAIN
+      const stopsFirst = ended.has(task.id) || !isDesired(task) || (isExclusive && isDrained)
+      return { task, stopsFirst, replacement }
     })
   })
 }

@@ -2,12 +2,12 @@
 import type { DrainStep, Task } from '../../../proto/index.ts'
 import { drainStep, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { nodeNameOf } from '../../../services/model/object-names.ts'
-import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { explainOn } from '../scheduler/explain.ts'
 import type { DrainDryRun, ReplacementRun } from './dry-run.ts'
 import type { Displacement } from './replacements.ts'
 import { pluralize } from '../../../services/format/counted.ts'
+import { exclusiveReason } from '../../../services/model/overlap.ts'
 
 /** Describes a task that moves with its volumes. */
 export function followerStep({ tx }: DrainDryRun, task: Task, toNodeId: string): DrainStep {

@@ -15,7 +15,7 @@ import { volumesLeft } from '../drain/steps.ts'
 import { assumingLost, quorumProblem } from '../failover/readiness.ts'
 import { PlanDraft } from '../orchestrator/draft.ts'
 import type { ReconcileInput, ReconcilePlan } from '../orchestrator/plan.ts'
-import { restartSlot } from '../orchestrator/restart.ts'
+import { decideSlots } from '../orchestrator/slot/decide.ts'
 import { slotsOf } from '../orchestrator/slots.ts'
 import type { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { type LossObstacle, obstacleOf, OBSTACLES } from './obstacles.ts'
@@ -83,7 +83,7 @@ function replacingSlotsOn({ id }: Node): (input: ReconcileInput) => ReconcilePla
       ...input,
       tasks: input.tasks.filter(({ slot }) => lost.has(slot)),
     })
-    for (const slot of slotsOf(draft, false)) restartSlot(draft, slot, false)
+    decideSlots(draft, slotsOf(draft, false))
     return draft.plan()
   }
 }

@@ -4,27 +4,29 @@ import {
   type Task,
   type TaskSpec,
   type TaskStorage,
+  type UpdateConfig,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeAvailability, NodeState, TaskState, v1 } from '../../../proto/index.ts'
 import { labelsForTask } from '../../../services/model/compose-project.ts'
 import { monitorMs } from '../../../services/model/monitor.ts'
-import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
+import { activeConfig, isUpdating } from '../../../services/model/update.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isRolloutHeld, effectiveService } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { appliedAtMs, createdAtMs, observedState } from '../../../services/model/task.ts'
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
-import { beginWithdrawal, TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
+import { TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
 import { isLostNode } from '../../../services/model/node.ts'
-import { statusIn } from '../../state/task-status.ts'
+import { stopTask, type TaskStop } from '../../gate/stop.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
 import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
+import type { TaskSlot } from './slots.ts'
 
 export interface NewTask {
   readonly slot: number
@@ -40,9 +42,6 @@ export interface NewTask {
   /** The ID of a volume move that must finish before the task starts, if any. */
   readonly awaitsMove?: string
 }
-
-/** How often to recheck a task that the node enforcer is about to stop. */
-const ENFORCER_RECHECK_MS = 1_000
 
 /** The working copy that all steps of one reconciliation write to. The input is never modified. */
 export class PlanDraft {
@@ -65,7 +64,7 @@ export class PlanDraft {
   readonly #hasMatchingNode = new Map<Service['spec'], boolean>()
   #completed: { readonly from: TaskSpec; readonly to: TaskSpec } | undefined
   #dueAtMs: number | undefined
-  #writes = 0
+  readonly #isDirty = new Map<Task, boolean>()
   #precedent: { readonly task: Task | undefined } | undefined
 
   constructor(input: ReconcileInput) {
@@ -76,14 +75,6 @@ export class PlanDraft {
     for (const task of input.tasks) this.#tasks.set(task.id, task)
   }
 
-  /**
-   * The number of changes made to the draft so far. Reconciliation is done when a round makes no
-   * changes.
-   */
-  get writes(): number {
-    return this.#writes
-  }
-
   get tasks(): readonly Task[] {
     return [...this.#tasks.values()]
   }
@@ -92,9 +83,31 @@ export class PlanDraft {
     return this.situation.nodes.get(id)
   }
 
+  /** Returns the task with the changes that this plan has made to it. */
+  latest(task: Task): Task {
+    return this.#tasks.get(task.id) ?? task
+  }
+
+  /** Returns the slot with the changes that this plan has made to its existing tasks. */
+  reread(slot: TaskSlot): TaskSlot {
+    if (slot.tasks.every(task => task === this.latest(task))) return slot
+    const all = slot.tasks.map(task => this.latest(task))
+    const tasks = all.filter(task => task.desiredState < TaskState.REMOVE)
+    return { ...slot, tasks, leaving: [...slot.leaving, ...all.filter(t => !tasks.includes(t))] }
+  }
+
+  get isJob(): boolean {
+    return this.service.spec !== null && isJob(this.service.spec)
+  }
+
+  /** The settings of the update or rollback in progress, or else those of the next update. */
+  get updateConfig(): UpdateConfig | null | undefined {
+    return isUpdating(this.service) ? activeConfig(this.service) : this.service.spec?.update
+  }
+
   /** The state that the service's tasks should reach: RUNNING, or COMPLETE for a job. */
-  get goal(): TaskState {
-    return this.service.spec && isJob(this.service.spec) ? TaskState.COMPLETE : TaskState.RUNNING
+  get #goal(): TaskState {
+    return this.isJob ? TaskState.COMPLETE : TaskState.RUNNING
   }
 
   /** Returns the service with the spec that the given slot should currently run. */
@@ -104,7 +117,10 @@ export class PlanDraft {
 
   /** Whether the task is outdated and must be replaced by a task with its slot's current spec. */
   isDirty(task: Task): boolean {
-    return isDirty(task, this.serviceOf(task), this.node(task.nodeId))
+    const known =
+      this.#isDirty.get(task) ?? isDirty(task, this.serviceOf(task), this.node(task.nodeId))
+    this.#isDirty.set(task, known)
+    return known
   }
 
   /**
@@ -132,7 +148,7 @@ export class PlanDraft {
         slot: init.slot,
         nodeId: init.nodeId,
         serviceName: nameOf(service),
-        desiredState: init.desired === TaskState.RUNNING ? this.goal : init.desired,
+        desiredState: init.desired === TaskState.RUNNING ? this.#goal : init.desired,
         jobIteration: service.jobStatus?.iteration ?? 0,
         status: { state: TaskState.NEW, observedAtMs: this.nowMs, message: 'created' },
         startAfterMs: init.startAfterMs,
@@ -159,57 +175,34 @@ export class PlanDraft {
     const task = withKeptVolumes(portWait ? { ...blank, portWait } : blank, service)
     this.#tasks.set(task.id, task)
     this.#created.add(task.id)
-    this.#writes += 1
     return task
   }
 
-  /**
-   * Advances a task's desired state. Does nothing if the given state is earlier than the current
-   * one.
-   */
-  setDesiredState(task: Task, desiredState: TaskState): void {
-    const current = this.#tasks.get(task.id) ?? task
-    if (current.desiredState < desiredState) this.#put({ ...current, desiredState })
+  /** Allows a prepared task to run. */
+  start(task: Task): void {
+    const current = this.latest(task)
+    if (current.desiredState < this.#goal) this.#put({ ...current, desiredState: this.#goal })
   }
 
   /**
-   * Stops a task by setting its desired state to SHUTDOWN or REMOVE. Its endpoints are withdrawn
-   * before the stop signal is sent. A task that is not assigned to a node is marked SHUTDOWN
-   * immediately, because no agent would report its state.
-   * @param stopFirst the reason why the replacement must wait for this task to stop, or '' if it
-   * does not have to wait
+   * Begins the task's shutdown sequence.
+   * @param because the task that takes over. If it changes before the stop is committed, the plan
+   * is recomputed.
    */
-  end(task: Task, desired: TaskState, stopFirst = ''): void {
-    this.#stop(task, desired, stopFirst, onLostNode(this, task))
-  }
-
-  #stop(task: Task, desired: TaskState, stopFirst: string, isLost: boolean): void {
-    const current = this.#tasks.get(task.id) ?? task
-    if (current.desiredState >= desired) return
-    if (observedState(current) < TaskState.ASSIGNED && current.status) {
-      const status = statusIn(current, TaskState.SHUTDOWN, 'no longer needed', this.nowMs)
-      this.#put({ ...current, desiredState: desired, status })
-      return
-    }
-    const how = {
+  stop(task: Task, stop: TaskStop, because?: Task): void {
+    const current = this.latest(task)
+    // Other nodes may still reach a task on a DOWN node, so it is drained if the two may overlap.
+    const isLost = onLostNode(this, task) && (!because || stop.stopFirst !== undefined)
+    const context = {
       nowMs: this.nowMs,
-      waitMs: drainWaitMs(current, this.service.spec),
+      spec: this.service.spec,
       isLost,
-      stopFirst,
-      isFallback: desired === TaskState.SHUTDOWN,
+      isFallback: !stop.removes,
     }
-    this.#put(beginWithdrawal(current, desired, how))
-  }
-
-  /**
-   * Stops a task because `other` has replaced it. If `other` changes before the stop is committed,
-   * the plan is recomputed. If the two tasks may overlap, the task is drained even on a DOWN node,
-   * because other nodes may still reach it.
-   */
-  supersede(task: Task, other: Task, desired = TaskState.SHUTDOWN, stopFirst = ''): void {
-    const { writes } = this
-    this.#stop(task, desired, stopFirst, stopFirst !== '' && onLostNode(this, task))
-    if (this.writes > writes) this.#replacedBy.set(task.id, other.id)
+    const stopped = stopTask(current, stop, context)
+    if (stopped === current) return
+    this.#put(stopped)
+    if (because) this.#replacedBy.set(task.id, because.id)
   }
 
   /**
@@ -217,7 +210,7 @@ export class PlanDraft {
    * and configs in place.
    */
   refresh(task: Task): void {
-    const current = this.#tasks.get(task.id) ?? task
+    const current = this.latest(task)
     const { nowMs } = this
     const service = this.serviceOf(task)
     if (!service.spec?.task) return
@@ -243,7 +236,7 @@ export class PlanDraft {
   /** Records that a task was stopped with its stack, and must never get traffic again. */
   suspend(task: Task): void {
     const { nowMs } = this
-    const current = this.#tasks.get(task.id) ?? task
+    const current = this.latest(task)
     const { fallback: _, ...leaving } =
       current.leaving ?? make(v1.Leaving, { sinceMs: nowMs, withdrawnAtMs: nowMs })
     this.#put({ ...current, leaving: { ...leaving, suspended: true } })
@@ -251,18 +244,17 @@ export class PlanDraft {
 
   /** Cancels the task's move to another node. */
   cancelMove(task: Task, givenUp: string): void {
-    const current = this.#tasks.get(task.id) ?? task
+    const current = this.latest(task)
     if (current.move) this.#put({ ...current, move: { ...current.move, givenUp } })
   }
 
   setService(service: Service): void {
     this.service = service
-    this.#writes += 1
   }
 
   /**
-   * Whether the task is running, is allowed to stay on its node, and is receiving traffic, so that
-   * its predecessor may stop. A task is considered to be receiving traffic once every node has
+   * Whether the task is running and receiving traffic, so that its predecessor may stop.
+   * A task is considered to be receiving traffic once every node has
    * added it to its endpoint table, or after TABLE_LIMIT_MS. A slower node does not drop requests,
    * because the old task keeps running until that node has both added the new task to its table and
    * removed the old one.
@@ -270,11 +262,7 @@ export class PlanDraft {
   serves(task: Task): boolean {
     if (observedState(task) !== TaskState.RUNNING) return false
     const limitMs = (task.status?.runningAtMs || appliedAtMs(task)) + TABLE_LIMIT_MS
-    if (this.nowMs >= limitMs || this.situation.isServed(task)) {
-      if (this.situation.mayStay(task)) return true
-      this.due(this.nowMs + ENFORCER_RECHECK_MS)
-      return false
-    }
+    if (this.nowMs >= limitMs || this.situation.isServed(task)) return true
     this.#awaitsTables = true
     this.due(limitMs)
     return false
@@ -283,12 +271,6 @@ export class PlanDraft {
   /** Requests another reconciliation at `atMs`. */
   due(atMs: number): void {
     this.#dueAtMs = Math.min(this.#dueAtMs ?? Infinity, atMs)
-  }
-
-  /** Resets the time of the next reconciliation, which is recomputed in every round. */
-  beginRound(): void {
-    this.#dueAtMs = undefined
-    this.#awaitsTables = false
   }
 
   plan(): ReconcilePlan {
@@ -321,7 +303,6 @@ export class PlanDraft {
   #put(task: Task): void {
     this.#tasks.set(task.id, task)
     if (!this.#created.has(task.id)) this.#updated.add(task.id)
-    this.#writes += 1
   }
 }
 

@@ -2,61 +2,27 @@ import { equal } from '../../../runtime/equal.ts'
 import {
   type Node,
   NodeState,
-  type Resources,
   RestartCondition,
-  type Service,
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
 import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
-import { drainWaitMs, exclusiveReason } from '../../../services/model/task-shutdown.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
-import { byAge, isDesired, observedState } from '../../../services/model/task.ts'
-import { heldBy } from '../../../services/resource/demand.ts'
-import { fits, NO_RESOURCES, subtractResources } from '../../../services/resource/resource.ts'
+import { isStandalone, observedState } from '../../../services/model/task.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { TransactionSize } from '../../state/store/batch.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
-import { meetsOwnConstraints } from '../../../services/model/task-constraints.ts'
-import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
+import { stopTask } from '../../gate/stop.ts'
 import { statusIn } from '../../state/task-status.ts'
-import { boundPortProblem } from '../../../services/net/reserved-ports.ts'
+import { unfitOn } from './unfit.ts'
 
 const REJECTION = 'task rejected by constraint enforcer'
 const UNFIT = 'assigned node no longer meets constraints'
 
 /** Stopping tasks and job tasks are marked ORPHANED once their node has been DOWN for this long. */
 export const ORPHAN_AFTER_MS = 24 * 3_600_000
-
-/**
- * Returns the tasks that are no longer allowed to run on a node after the node has changed. Tasks
- * are checked, oldest first, against their own revision's constraints and the node's remaining
- * capacity. Only active, ready nodes are checked, because drained nodes are emptied anyway.
- */
-export function violators(
-  node: Node,
-  tasks: readonly Task[],
-  serviceOf: (id: string) => Service | undefined,
-): readonly Task[] {
-  if (!acceptsTasks(node)) return []
-  const found: Task[] = []
-  let left: Resources = node.description?.resources ?? NO_RESOURCES
-  for (const task of tasks.toSorted(byAge)) {
-    if (!isWithAgent(task) || !isDesired(task)) continue
-    const need = heldBy(task)
-    const service = serviceOf(task.serviceId)
-    const fitsService =
-      !service || meetsOwnConstraints(task, effectiveService(service, task.slot), node)
-    if (!fitsService || !fits(need, left)) found.push(task)
-    else if (boundPortProblem(task, node) !== undefined) found.push(task)
-    else left = subtractResources(left, need)
-  }
-  return found
-}
 
 /**
  * Returns the tasks that are given up, because their node has been removed or has been DOWN for a
@@ -80,8 +46,8 @@ function isWithAgent(task: Task): boolean {
 }
 
 /**
- * Whenever a node changes, handles orphaned tasks and tasks that are no longer allowed to run on
- * their node (see `orphans` and `violators`).
+ * Whenever a node changes, gives up its orphaned tasks and stops the standalone containers that
+ * it may no longer run. The orchestrator replaces such tasks of services.
  */
 export function nodeEnforcer(deps: LoopDeps): LeaderLoop {
   const { clock } = deps
@@ -179,17 +145,13 @@ function enforce(
       : 'the node this task was on has been removed'
     tx.update('task', { ...task, status: statusIn(task, TaskState.ORPHANED, message, nowMs) })
   }
-  if (!node) return true
-  for (const task of violators(node, tasks, id => tx.get('service', id))) {
+  if (!tasks.some(isStandalone)) return true
+  for (const task of unfitOn(tx, nodeId).filter(isStandalone)) {
     if (load.isFull) return false
-    const spec = tx.get('service', task.serviceId)?.spec ?? null
-    if (hasExclusiveVolume(task) || exclusiveReason(spec) !== '') {
-      // Shut the task down and wait for its agent to report the result. The replacement must not
-      // use exclusive resources until then, and a job task may have completed in the meantime.
-      const isReplaced = task.spec?.restart?.condition !== RestartCondition.NONE
-      const how = { nowMs, waitMs: drainWaitMs(task, spec), isLost: false }
-      const stopFirst = isReplaced ? UNFIT : ''
-      tx.update('task', beginWithdrawal(task, TaskState.SHUTDOWN, { ...how, stopFirst }))
+    if (hasExclusiveVolume(task)) {
+      // The volume is in use until the agent reports that the container has stopped.
+      const stopFirst = task.spec?.restart?.condition === RestartCondition.NONE ? undefined : UNFIT
+      tx.update('task', stopTask(task, { cause: 'unfit', stopFirst }, { nowMs }))
       continue
     }
     const status = statusIn(task, TaskState.REJECTED, REJECTION, nowMs, UNFIT)

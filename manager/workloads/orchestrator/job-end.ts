@@ -53,8 +53,11 @@ export function expireRun(draft: PlanDraft, slots: readonly TaskSlot[]): void {
   const active = unfinished.filter(isDesired)
   if (active.length > 0) {
     noteUnplaced(draft, active)
-    for (const task of active) draft.end(task, TaskState.SHUTDOWN)
-    return
+    for (const task of active) draft.stop(task, { cause: 'request' })
+    return expireRun(
+      draft,
+      slots.map(slot => draft.reread(slot)),
+    )
   }
   const limitMs = unfinished
     .filter(task => isVacating(task, draft.node(task.nodeId)))

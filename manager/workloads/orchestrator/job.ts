@@ -1,16 +1,14 @@
 import { TaskState } from '../../../proto/index.ts'
 import { isBetweenRuns } from '../../../services/model/service.ts'
-import { isRunnable, observedState } from '../../../services/model/task.ts'
+import { isRunnable, isVacating, observedState } from '../../../services/model/task.ts'
 import { type PlanDraft, onLostNode } from './draft.ts'
-import { reconcileGlobal, isServiceable } from './global.ts'
+import { coverNodes } from './global.ts'
 import { endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
-import { promoteSlot } from './promote.ts'
-import { restartSlot } from './restart.ts'
+import { decideSlots } from './slot/decide.ts'
 import { isStopped, type TaskSlot, slotsOf } from './slots.ts'
-import { resolveTakeovers } from './takeover.ts'
 
 /**
- * Runs one reconciliation round for a job. Only tasks of the current iteration are considered, and
+ * Plans the changes to the tasks of a job. Only tasks of the current iteration are considered, and
  * tasks of earlier iterations are removed. Each slot represents one completion. A failed task is
  * replaced according to the restart policy, with `any` treated as `on-failure`. A slot that has
  * used up its restart attempts stays failed.
@@ -23,20 +21,20 @@ import { resolveTakeovers } from './takeover.ts'
 export function runJob(draft: PlanDraft, global: boolean): void {
   const iteration = draft.service.jobStatus?.iteration ?? 0
   for (const task of draft.tasks)
-    if (task.jobIteration !== iteration) draft.end(task, TaskState.REMOVE)
+    if (task.jobIteration !== iteration) draft.stop(task, { cause: 'request', removes: true })
   if (isBetweenRuns(draft.service)) {
-    for (const task of draft.tasks) if (!isStopped(task)) draft.end(task, TaskState.SHUTDOWN)
+    for (const task of draft.tasks) if (!isStopped(task)) draft.stop(task, { cause: 'request' })
     return
   }
   if (isOverdue(draft)) return expireRun(draft, slotsOf(draft, global))
-  if (!global) for (const slot of slotsOf(draft, false)) resolveTakeovers(draft, slot)
-  for (const slot of slotsOf(draft, global)) {
-    if (isComplete(slot)) endDuplicates(draft, slot)
-    else if (!global || isServiceable(draft, slot)) restartSlot(draft, slot, global)
-  }
-  if (global) reconcileGlobal(draft)
-  else startSlots(draft)
-  for (const slot of slotsOf(draft, global)) promoteSlot(draft, slot)
+  if (global) coverNodes(draft)
+  const slots = slotsOf(draft, global)
+  for (const slot of slots.filter(isComplete)) endDuplicates(draft, slot)
+  decideSlots(
+    draft,
+    slots.filter(slot => !isComplete(slot)),
+  )
+  if (!global) startSlots(draft)
   endRun(draft, slotsOf(draft, global))
 }
 
@@ -46,10 +44,14 @@ function startSlots(draft: PlanDraft): void {
   if (spec?.mode !== 'replicatedJob') return
   const { maxConcurrent, totalCompletions } = spec.replicatedJob
   const begun = new Set(slotsOf(draft, false).map(slot => slot.slot))
+  const stopping = new Set(
+    draft.tasks.filter(task => isVacating(task, draft.node(task.nodeId))).map(task => task.slot),
+  )
   let available = maxConcurrent - activeSlotCount(draft)
   for (let slot = 1; slot <= totalCompletions && available > 0; slot++) {
     if (begun.has(slot)) continue
-    draft.create({ slot, nodeId: '', desired: TaskState.RUNNING, startAfterMs: 0 })
+    const desired = stopping.has(slot) ? TaskState.READY : TaskState.RUNNING
+    draft.create({ slot, nodeId: '', desired, startAfterMs: 0 })
     available -= 1
   }
 }
@@ -73,5 +75,5 @@ function activeSlotCount(draft: PlanDraft): number {
  * running for the same slot.
  */
 function endDuplicates(draft: PlanDraft, slot: TaskSlot): void {
-  for (const task of slot.tasks) if (!isStopped(task)) draft.end(task, TaskState.SHUTDOWN)
+  for (const task of slot.tasks) if (!isStopped(task)) draft.stop(task, { cause: 'request' })
 }

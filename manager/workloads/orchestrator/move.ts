@@ -1,9 +1,10 @@
 import { type Move, type Task, TaskState } from '../../../proto/index.ts'
-import { exclusiveReason, isMoving } from '../../../services/model/task-shutdown.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { isMoving } from '../../../services/model/task-shutdown.ts'
+import { isDesired, observedState } from '../../../services/model/task.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from './draft.ts'
 import { isRunning, isStopped, type TaskSlot, wanted } from './slots.ts'
+import { exclusiveReason } from '../../../services/model/overlap.ts'
 
 /** How long a replacement task may wait to be scheduled on its target node. */
 export const PLACE_LIMIT_MS = 10_000
@@ -15,34 +16,18 @@ const FOLLOWER_PLACE_LIMIT_MS = 30_000
 /** Maximum time from the start of a move until the replacement task is running. */
 export const MOVE_LIMIT_MS = 600_000
 
-/**
- * Executes the move that is recorded in `Task.move` by creating a replacement task on the target
- * node. For a rebalancing move, settleSlot() stops the old task once the replacement is serving
- * traffic. For a task that moves with its volume, the replacement is only prepared, and the volume
- * mover stops the old task and starts the new one. If anything blocks the move, it is cancelled and
- * the task stays where it is. Returns true if the slot needs no further handling in this planning
- * round.
- */
-export function moveSlot(draft: PlanDraft, slot: TaskSlot): boolean {
-  const live = wanted(slot)
-  const mover = live.find(isMoving)
-  if (!mover) return false
-  const others = live.filter(task => task !== mover)
+/** Cancels the move that is recorded in `Task.move` if anything blocks it. The task then stays. */
+export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
+  const mover = slot.tasks.find(task => isMoving(task) && isDesired(task))
+  if (!mover) return
+  const others = wanted(slot).filter(task => task !== mover)
   const obstacle = obstacleOf(draft, mover, others)
-  if (obstacle !== '') {
-    draft.cancelMove(mover, obstacle)
-    // A replacement task cannot take over without its volume's data. The slot is handled in the
-    // next planning round.
-    const unable = others.filter(task => task.awaitsMove !== '')
-    for (const task of unable) draft.end(task, TaskState.REMOVE)
-    return unable.length > 0
-  }
-  if (others.length > 0 || !isRunning(mover)) return true
-  const { nodeId = '', volumeMove: awaitsMove = '' } = mover.move ?? {}
-  const desired = awaitsMove === '' ? TaskState.RUNNING : TaskState.READY
-  draft.create({ slot: slot.slot, nodeId, desired, startAfterMs: 0, awaitsMove })
-  if (awaitsMove === '') draft.causes.push('rebalance')
-  return true
+  if (obstacle === '') return
+  draft.cancelMove(mover, obstacle)
+  // These successors would wait for ever, for the volume's data or for the target node.
+  for (const task of others)
+    if (task.awaitsMove !== '' || (task.nodeId !== '' && observedState(task) < TaskState.ASSIGNED))
+      draft.stop(task, { cause: 'surplus', removes: true })
 }
 
 /** Returns the reason why the move must be cancelled, or '' if it may continue. */

@@ -17,10 +17,11 @@ const START_LIMIT_MS = 15 * 60_000
 
 export function runOnce(draft: PlanDraft, oneOff: OneOff): void {
   const [task] = draft.tasks
-  if (!draft.service.runs?.current) {
-    if (task) draft.end(task, TaskState.SHUTDOWN)
-    return
-  }
+  if (draft.service.runs?.current) advance(draft, task, oneOff)
+  if (task && !draft.service.runs?.current) draft.stop(task, { cause: 'request' })
+}
+
+function advance(draft: PlanDraft, task: Task | undefined, oneOff: OneOff): void {
   if (!task) return createTask(draft, oneOff)
   if (isStopped(task) && hasOwnResult(task)) {
     const isComplete = observedState(task) === TaskState.COMPLETE
@@ -31,7 +32,7 @@ export function runOnce(draft: PlanDraft, oneOff: OneOff): void {
   if (error !== undefined) {
     const how = { result: JobResult.RUN_FAILED, tasks: 1, nodeId: task.nodeId, error }
     draft.setService(recordRunEnd(draft.service, how, draft.nowMs))
-  } else if (oneOff.released) draft.setDesiredState(task, TaskState.COMPLETE)
+  } else if (oneOff.released) draft.start(task)
 }
 
 function createTask(draft: PlanDraft, { slot, nodeId, released, anonymousVolumes }: OneOff): void {
@@ -56,6 +57,8 @@ function interruption(draft: PlanDraft, task: Task): string | undefined {
     return `node ${host} ${node ? 'is down' : 'was removed'}${mayHaveStarted ? ', so the result of the command is unknown' : ''}`
   }
   if (onDrainedNode(draft, task)) return `node ${host} is drained`
+  if (!draft.situation.mayStay(task))
+    return 'the command was stopped: assigned node no longer meets constraints'
   if (onUnableNode(draft, task) || (isEngineDown(node) && task.status?.reason === 'engine-down'))
     return `node ${host} cannot run containers: ${node?.status?.message}`
   if (draft.situation.hasLostJoinedTask(task))

@@ -23,7 +23,7 @@ import {
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { createdOrder } from '../../state/task-order.ts'
-import { violators } from './enforcer.ts'
+import { UnfitTasks } from './unfit.ts'
 import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
 import { reconcile } from './reconcile.ts'
 import { NO_CHANGES, isSettled } from './settled.ts'
@@ -74,6 +74,7 @@ export function orchestrator(
   const dirtyNodes = new Set<string>()
   const due = new Map<string, number>()
   const joining = new JoiningServices()
+  const unfitTasks = new UnfitTasks()
   /** IDs of services that are waiting for nodes to apply their endpoint tables. */
   const awaiting = new Set<string>()
   /** The monotonic time at which this manager became the leader. */
@@ -116,8 +117,10 @@ export function orchestrator(
       if (dirtyNodes.size > 0)
         for (const service of tx.list('service'))
           if (service.spec && isGlobal(service.spec)) dirty.add(service.id)
-      for (const nodeId of dirtyNodes)
+      for (const nodeId of dirtyNodes) {
+        unfitTasks.check(tx, nodeId)
         for (const task of tx.tasksOnNode(nodeId)) dirty.add(task.serviceId)
+      }
     })
     for (const [id, atMs] of due) if (atMs <= now) dirty.add(id)
     dirtyNodes.clear()
@@ -171,8 +174,7 @@ export function orchestrator(
     let defaultLogDriver: LogDriver | null = null
     // Capacity lookups are cached by task ID, because each lookup scans the whole cluster.
     let rooms = new Map<string, CapacityOutlook>()
-    /** IDs of the tasks that the node enforcer is about to stop, by node ID. */
-    let unfit = new Map<string, ReadonlySet<string>>()
+    let unfit: ReadonlySet<string> = new Set()
     let findStaleSender: ((task: Task) => Node | undefined) | undefined
     let made = 0
     let storesListeners = false
@@ -183,7 +185,7 @@ export function orchestrator(
         defaultLogDriver = tx.list('cluster')[0]?.spec?.defaultLogDriver ?? null
         storesListeners = supports(tx.list('cluster')[0], 'listeners')
         rooms = new Map()
-        unfit = new Map()
+        unfit = unfitTasks.idsIn(tx)
         findStaleSender = staleSenderFinder(tx)
         made = 0
         placer.begin()
@@ -218,11 +220,7 @@ export function orchestrator(
           hasStaleSender: task => findStaleSender?.(task) !== undefined,
           portConflict: spec =>
             findPortConflict(tx, spec, id) ?? findRollbackConflict(tx, service, spec),
-          mayStay: ({ id: taskId, nodeId }) => {
-            const ids = unfit.get(nodeId) ?? unfitOn(tx, nodes.get(nodeId))
-            unfit.set(nodeId, ids)
-            return !ids.has(taskId)
-          },
+          mayStay: task => !unfit.has(task.id),
           hasLostJoinedTask: ({ joinedTaskId }) => {
             const joined = joinedTaskId === '' ? undefined : tx.get('task', joinedTaskId)
             return joinedTaskId !== '' && (joined === undefined || !isRunnable(joined))
@@ -269,6 +267,7 @@ export function orchestrator(
     },
     notice,
     scan: tx => {
+      for (const { id } of tx.list('node')) unfitTasks.check(tx, id)
       for (const service of tx.list('service')) {
         dirty.add(service.id)
         joining.put(service.id, service)
@@ -311,12 +310,6 @@ interface Planned {
   /** The service as it was before the plan was applied. */
   readonly before: Service
   readonly isComplete: boolean
-}
-
-function unfitOn(tx: Tx, node: Node | undefined): ReadonlySet<string> {
-  if (!node) return new Set()
-  const found = violators(node, tx.tasksOnNode(node.id), id => tx.get('service', id))
-  return new Set(found.map(({ id }) => id))
 }
 
 /**

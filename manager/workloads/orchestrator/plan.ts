@@ -30,7 +30,7 @@ export interface ReconcileInput {
    * undefined if it can.
    */
   portConflict(spec: ServiceSpec): string | undefined
-  /** Whether the task is still allowed to run on its node. If not, the node enforcer stops it. */
+  /** Whether the task's node still satisfies its constraints and reservations. See unfit.ts. */
   mayStay(task: Task): boolean
   /** Whether the task joins the namespaces of another task that has stopped or is being stopped. */
   hasLostJoinedTask(task: Task): boolean

@@ -6,7 +6,7 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
+import { isFailure } from '../../../services/model/restart.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { byAge, isDesired, observedState } from '../../../services/model/task.ts'
 import { isPausedManually, isUpdating } from '../../../services/model/update.ts'
@@ -17,7 +17,7 @@ import { nodesById } from '../../state/nodes-by-id.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { TransactionSize } from '../../state/store/batch.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
-import { beginWithdrawal } from '../../../services/model/task-withdrawal.ts'
+import { stopTask } from '../../gate/stop.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { isStopped } from './slots.ts'
 import { awaitsNode, lastStopped, needsCapacity } from '../scheduler/priority/place.ts'
@@ -61,11 +61,7 @@ export function reap(input: ReapInput): ReapPlan {
 
 function toRemove(task: Task, { nodes, nowMs, lastSpec = null }: ReapInput): Task {
   const isLost = isLostNode(nodes.get(task.nodeId))
-  return beginWithdrawal(task, TaskState.REMOVE, {
-    nowMs,
-    waitMs: drainWaitMs(task, lastSpec),
-    isLost,
-  })
+  return stopTask(task, { cause: 'request', removes: true }, { nowMs, spec: lastSpec, isLost })
 }
 
 function isGone(task: Task, nodes: ReadonlyMap<string, Node>): boolean {
@@ -76,8 +72,8 @@ function isGone(task: Task, nodes: ReadonlyMap<string, Node>): boolean {
 /**
  * Returns the oldest stopped tasks of each slot that exceed the history limit. The following tasks
  * are always retained, regardless of the limit:
- * - max_attempts + 1 tasks if the restart policy limits attempts, because attempts are counted from
- * the task history
+ * - the last max_attempts + 1 failures if the restart policy limits attempts, because attempts are
+ * counted from the task history
  * - the last task of a slot that has no live task, because it shows that the slot is done
  * - during an update, the slot's first updated task, because it is used to count update failures
  * - the task that last ran in a slot that waits for a node, because the slot holds its place
@@ -97,8 +93,9 @@ function surplus(service: Service, tasks: readonly Task[], historyLimit: number)
     const keep = Math.max(limit, alive ? 0 : 1)
     const ours = updating ? slot.find(task => task.specVersion === version) : undefined
     const last = slot.some(awaitsNode) ? lastStopped(slot) : undefined
+    const failures = attempts > 0 ? ended.filter(isFailure).slice(-attempts - 1) : []
     const isNeeded = (task: Task): boolean =>
-      task === ours || (task === last && needsCapacity(task))
+      task === ours || failures.includes(task) || (task === last && needsCapacity(task))
     surplus.push(...ended.slice(0, ended.length - keep).filter(task => !isNeeded(task)))
   }
   return surplus

@@ -5,6 +5,9 @@ import { type PlanDraft, onLostNode } from './draft.ts'
 import { isRunning, type TaskSlot, slotsOf, wanted } from './slots.ts'
 import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
+import { localDataOf } from './slot/local-data.ts'
+
+const SCALED_DOWN = { cause: 'scale', removes: true } as const
 
 /**
  * Creates or removes slots to match the replica count. A slot that has used up its restart attempts
@@ -53,9 +56,10 @@ function fill(draft: PlanDraft, slots: readonly TaskSlot[], missing: number): vo
  */
 function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): void {
   // As in Compose, the lowest slots keep their data. In particular, a canary does not replace them.
-  if (hasKeptVolumes(draft.service)) {
+  const hasData = ({ tasks }: TaskSlot): boolean => tasks.slice(-1).flatMap(localDataOf).length > 0
+  if (hasKeptVolumes(draft.service) || slots.some(hasData)) {
     for (const slot of slots.toSorted((a, b) => b.slot - a.slot).slice(0, excess))
-      for (const task of slot.tasks) draft.end(task, TaskState.REMOVE)
+      for (const task of slot.tasks) draft.stop(task, SCALED_DOWN)
     return
   }
   const serving = (slot: TaskSlot): Task | undefined =>
@@ -83,9 +87,7 @@ function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): v
       : slots.flatMap(slot => (ending.has(slot) ? [] : server(draft, slot)))
   for (const slot of victims) {
     const other = current.pop()
-    for (const task of slot.tasks)
-      if (other) draft.supersede(task, other, TaskState.REMOVE)
-      else draft.end(task, TaskState.REMOVE)
+    for (const task of slot.tasks) draft.stop(task, SCALED_DOWN, other)
   }
 }
 

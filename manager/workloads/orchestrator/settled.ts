@@ -29,7 +29,8 @@ export const NO_CHANGES: ReconcilePlan = {
  * attention, so that `reconcile` would return an empty plan. Most reconciliations are triggered by
  * a task starting and can return after this check, which is much cheaper than planning.
  */
-export function isSettled({ service, tasks, nodes }: ReconcileInput): boolean {
+export function isSettled(input: ReconcileInput): boolean {
+  const { service, tasks, nodes } = input
   const { spec, meta } = service
   if (service.stopped) return false
   if (spec?.mode !== 'replicated' || service.rollout?.number || isUpdating(service)) return false
@@ -41,7 +42,7 @@ export function isSettled({ service, tasks, nodes }: ReconcileInput): boolean {
       continue
     }
     if (filled.has(task.slot) || task.specVersion !== meta?.specVersion) return false
-    if (!isUndisturbed(task, nodes.get(task.nodeId))) return false
+    if (!isUndisturbed(task, nodes.get(task.nodeId)) || !input.mayStay(task)) return false
     if (service.keptVolumes && !task.storage?.keepsVolumes) return false
     if (task.nodeId === '' && inheritsVolumes(task)) return false
     filled.add(task.slot)

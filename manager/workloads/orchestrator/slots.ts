@@ -1,6 +1,5 @@
 import { type Task, TaskState } from '../../../proto/index.ts'
-import { byAge, isDesired, observedState } from '../../../services/model/task.ts'
-import type { PlanDraft } from './draft.ts'
+import { byAge, holdsResources, isDesired, observedState } from '../../../services/model/task.ts'
 
 /** The tasks of one slot, or of one node for a global service. Tasks are ordered oldest first. */
 export interface TaskSlot {
@@ -17,7 +16,10 @@ export interface TaskSlot {
  * Groups the draft's tasks into slots, ordered by slot number and node ID. Slots that only have
  * tasks marked for removal are omitted.
  */
-export function slotsOf(draft: PlanDraft, global: boolean): readonly TaskSlot[] {
+export function slotsOf(
+  draft: { readonly tasks: readonly Task[] },
+  global: boolean,
+): readonly TaskSlot[] {
   const groups = new Map<string | number, { tasks: Task[]; leaving: Task[] }>()
   for (const task of draft.tasks) {
     const key = global ? task.nodeId : task.slot
@@ -40,6 +42,13 @@ export function slotsOf(draft: PlanDraft, global: boolean): readonly TaskSlot[] 
     .sort((a, b) => a.slot - b.slot || (a.nodeId < b.nodeId ? -1 : 1))
 }
 
+/** A slot's number, or its node ID for a global service. */
+export type SlotKey = number | string
+
+export function keyOf({ slot, nodeId }: TaskSlot): SlotKey {
+  return nodeId || slot
+}
+
 /** Returns the slot's tasks that should be running, regardless of their observed state. */
 export function wanted(slot: TaskSlot): readonly Task[] {
   return slot.tasks.filter(isDesired)
@@ -52,6 +61,16 @@ export function newest(slot: TaskSlot): Task | undefined {
 /** Whether the task is in a terminal state, so that its container is no longer running. */
 export function isStopped(task: Task): boolean {
   return observedState(task) > TaskState.RUNNING
+}
+
+/** Whether the task has a node, has been allowed to start, and has not been told to stop. */
+export function mayBeRunning(task: Task): boolean {
+  return isDesired(task) && task.desiredState > TaskState.READY && holdsResources(task)
+}
+
+/** Whether the allocator or the scheduler has tried to place the task, and has said why it cannot. */
+export function isUnschedulable(task: Task): boolean {
+  return observedState(task) < TaskState.ASSIGNED && Boolean(task.status?.error)
 }
 
 export function isRunning(task: Task): boolean {

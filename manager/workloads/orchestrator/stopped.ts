@@ -1,7 +1,7 @@
 // Stops and starts the tasks of a stack's services in dependency order. A stopped slot keeps its
 // last task, so it starts again with the same number, node-bound data and log history.
 // @see docs/design/stacks.md#stop-start-and-restart
-import { type Node, RolloutStage, type Service, TaskState } from '../../../proto/index.ts'
+import { type Node, RolloutStage, type Service } from '../../../proto/index.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isGlobal } from '../../../services/model/service.ts'
@@ -12,7 +12,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { unmetCondition } from '../rollout/dependencies.ts'
 import type { PlanDraft } from './draft.ts'
 import { newest, slotsOf } from './slots.ts'
-import { awaitsVolumeReport } from './update-wait.ts'
+import { awaitsVolumeReport } from './update/wait.ts'
 
 /** How long a service waits for its turn, so that one faulty service cannot block the others. */
 const ORDER_LIMIT_MS = 120_000
@@ -29,7 +29,7 @@ export function stopSlots(draft: PlanDraft): void {
     slots.some(slot => awaitsVolumeReport(draft, slot)) || draft.situation.hasLiveDependents?.()
   if (isEarly && waitsForTurn(draft)) return
   for (const slot of slots) {
-    for (const task of slot.tasks.filter(isRunnable)) draft.end(task, TaskState.SHUTDOWN)
+    for (const task of slot.tasks.filter(isRunnable)) draft.stop(task, { cause: 'request' })
     for (const task of slot.tasks)
       if (isRunnable(task) || task === newest(slot)) draft.suspend(task)
   }

@@ -17,6 +17,7 @@ import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isServing } from '../../../services/model/task.ts'
 import { type StaleSenderFinder, staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import type { EndpointTableAcks } from './orchestrator.ts'
+import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
 
 const DEBOUNCE_MS = 2
 const RECHECK_MS = 2_000
@@ -132,7 +133,7 @@ function release(
  */
 function isSurplus(tx: Tx, task: Task): boolean {
   const service = tx.get('service', task.serviceId)
-  if (!service || task.leaving?.stopFirst !== '' || isJobTask(task)) return false
+  if (!service || wasStoppedFirst(task) || isJobTask(task)) return false
   if (isDirty(task, service, tx.get('node', task.nodeId))) return false
   const desired = tx.tasksOfService(service.id).filter(isDesired)
   const isInSlot = ({ slot, nodeId }: Task): boolean =>

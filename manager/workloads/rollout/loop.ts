@@ -1,10 +1,4 @@
-import {
-  RolloutPhase,
-  RolloutVerdict,
-  type Service,
-  type Task,
-  TaskState,
-} from '../../../proto/index.ts'
+import { RolloutPhase, RolloutVerdict, type Service, type Task } from '../../../proto/index.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { newId } from '../../../runtime/random.ts'
@@ -28,6 +22,7 @@ import { compareConnections, type ConnectionComparison } from './connections.ts'
 import { hasRoutedCanary, ResponseSampler } from './response-sampler.ts'
 import type { ServiceTasks } from './input.ts'
 import { referencedService } from '../../state/name-binding.ts'
+import { stopTask } from '../../gate/stop.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
@@ -110,7 +105,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         responses: samplers.get(id)?.counts,
         nowMs: clock.now(),
       })
-      write(tx, service, plan)
+      write(tx, service, plan, deps.clock.now())
       return plan
     },
   }
@@ -197,13 +192,25 @@ function withTasks(tx: ReadTx, service: Service): ServiceTasks {
   return { service, tasks: tx.tasksOfService(service.id) }
 }
 
-function write(tx: Tx, before: Service, { service, job, stop }: RolloutChanges): void {
+function write(
+  tx: Tx,
+  before: Service,
+  { service, job, stop }: RolloutChanges,
+  nowMs: number,
+): void {
   if (service && isJudged(before, service)) requireCanary(tx, before)
   if (service) saveService(tx, service, AUTHOR)
   if (job) saveService(tx, job, AUTHOR)
   for (const task of stop) {
     if (!isTerminal(observedState(task)))
-      tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN })
+      tx.update(
+        'task',
+        stopTask(
+          task,
+          { cause: 'request' },
+          { nowMs, spec: tx.get('service', task.serviceId)?.spec },
+        ),
+      )
   }
 }
 

@@ -105,7 +105,7 @@ for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {
       }
       await web.deploy(TYPO)
       await web.deploy({ ...on('node.role!=manger'), container: { image: 'web:2' } })
-      await web.run(6 * SECOND)
+      await web.run(10 * SECOND)
       t.same([web.ids().length, web.waitOutcome()], [ids.length, { kind: 'done' }], 'corrected')
     })
 
@@ -139,20 +139,21 @@ for (const shape of [THREE, GLOBAL]) {
     await web.label({ web: 'yes' })
     await web.deploy(LABELLED)
     const ids = web.ids()
-    for (const task of [{}, TYPO]) {
+    for (const task of [{}, LABELLED, {}, TYPO]) {
       await web.deploy(task)
       await web.label()
       t.same(web.ids(), ids)
     }
   })
 
-  t.test("a task's own constraint still applies while an update is waiting", async t => {
+  t.test('without its own label and a successor, only a global task stops', async t => {
     const web = await aWeb(t, shape)
     await web.label({ web: 'yes' })
     await web.deploy(LABELLED)
     await web.deploy(on('node.labels.web==yes', 'node.role==manger'))
+    const ids = web.ids()
     await web.label()
-    t.same(web.ids(), [])
+    t.same(web.ids(), shape === GLOBAL ? [] : ids)
   })
 }
 

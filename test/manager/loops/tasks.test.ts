@@ -157,7 +157,7 @@ t.test('a job task that completes while its node becomes ineligible is not run a
   await w.run(SECOND)
   const [task] = w.tasks(job.id)
   if (!task) throw new Error('no task')
-  t.equal(task.desiredState, TaskState.SHUTDOWN)
+  t.equal(task.desiredState, TaskState.COMPLETE, 'no other node could take over')
   agent.report(task, TaskState.COMPLETE)
   agent.resume()
   await label({ disk: 'ssd' })

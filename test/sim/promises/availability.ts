@@ -12,9 +12,9 @@ import {
 } from '../../../proto/index.ts'
 import { matchesAll } from '../../../services/constraint/match.ts'
 import { parseConstraint } from '../../../services/constraint/parse.ts'
-import { exclusiveReason } from '../../../services/model/task-shutdown.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { isRunnable, observedState, taskName } from '../../../services/model/task.ts'
+import { exclusiveReason } from '../../../services/model/overlap.ts'
 
 export type TaskChange = Extract<StoreChange, { kind: 'task' }>
 

@@ -1,7 +1,7 @@
 // Replacement tasks (successors) for the tasks that mount a moving volume. They are prepared on the
 // destination while the old tasks are running, so that setting up images, networks and containers
 // does not add to the downtime. They are created in response to `Task.move`, by the orchestrator
-// (manager/workloads/orchestrator/move.ts) or, for `docker run`, by manager/workloads/containers.
+// (manager/workloads/orchestrator/slot) or, for `docker run`, by manager/workloads/containers.
 // They start in the transaction that commits the move.
 import { make } from '../../../../proto/codec.ts'
 import { type Task, TaskState, v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
@@ -15,11 +15,11 @@ import {
   taskName,
 } from '../../../../services/model/task.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
-import { beginWithdrawal } from '../../../../services/model/task-withdrawal.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { mountedVolumes } from '../mounted.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing, tasksUsingAny } from '../users.ts'
+import { stopTask } from '../../../gate/stop.ts'
 
 export interface Successors {
   /** Tasks for which no replacement has been requested yet. */
@@ -110,9 +110,8 @@ export function endSuccessors(tx: Tx, volume: Volume, reason: string, nowMs: num
   for (const task of tasksUsing(tx, nameOf(volume), move.fromNodeId))
     if (task.move?.volumeMove === move.id && task.move.givenUp === '')
       tx.update('task', { ...task, move: { ...task.move, givenUp: reason } })
-  const how = { nowMs, waitMs: 0, isLost: false }
   for (const task of awaiting(tx, move))
-    tx.update('task', beginWithdrawal(task, TaskState.REMOVE, how))
+    tx.update('task', stopTask(task, { cause: 'volume', removes: true }, { nowMs }))
 }
 
 function awaiting(tx: ReadTx, move: VolumeMove): readonly Task[] {

@@ -1,9 +1,7 @@
 // Makes room for the tasks that a scheduling pass could not place, and stores the decisions.
-import { type Task, TaskState } from '../../../../proto/index.ts'
+import { type Task } from '../../../../proto/index.ts'
 import { acceptsTasks } from '../../../../services/model/node.ts'
 import { priorityOf } from '../../../../services/model/priority.ts'
-import { drainWaitMs } from '../../../../services/model/task-shutdown.ts'
-import { beginWithdrawal } from '../../../../services/model/task-withdrawal.ts'
 import { isActive } from '../../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { shapeKey } from '../shape.ts'
@@ -14,6 +12,7 @@ import { canComeBack } from './victims.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { TaskPlacement } from '../node-info.ts'
 import { assign } from '../place.ts'
+import { stopTask } from '../../../gate/stop.ts'
 
 /** Each plan examines every node, so a pass leaves further tasks to the next one. */
 const PLANS_MAX = 32
@@ -119,10 +118,9 @@ export function writeEviction(tx: Tx, decision: EvictionDecision, nowMs: number)
 
 /** The orchestrator replaces such a task whatever its restart policy is. See willBeReplaced(). */
 function evicted(tx: ReadTx, victim: Task, evictor: Task, nowMs: number): Task {
-  const waitMs = drainWaitMs(victim, tx.get('service', victim.serviceId)?.spec ?? null)
-  const how = { nowMs, waitMs, isLost: false, stopFirst: EVICTED, isFallback: true }
+  const context = { nowMs, spec: tx.get('service', victim.serviceId)?.spec, isFallback: true }
   return {
-    ...beginWithdrawal(victim, TaskState.SHUTDOWN, how),
+    ...stopTask(victim, { cause: 'eviction', stopFirst: EVICTED }, context),
     eviction: { forTaskId: evictor.id },
   }
 }

@@ -22,6 +22,7 @@ import { needsCapacity, slotKey } from './place.ts'
 import { canComeBack, fewest, isEntangled } from './victims.ts'
 import { isStandbyFor } from '../../../../services/model/standby.ts'
 import { type Tenant, tenantsOf } from './tenants.ts'
+import { wasStoppedFirst } from '../../../../services/model/stop-cause.ts'
 
 /** The filters whose verdict an eviction can change. */
 export const CAPACITY_FILTERS: ReadonlySet<string> = new Set(['resources', 'host-port'])
@@ -151,7 +152,7 @@ function fateOf(
   const isLower =
     view.priorityOf(other) < priority && canComeBack(other, tx.get('service', other.serviceId))
   if (!isDesired(other)) {
-    const keepsPlace = Boolean(other.leaving?.stopFirst) && !other.eviction
+    const keepsPlace = wasStoppedFirst(other) && !other.eviction
     return !keepsPlace || isLower || slotKey(other) === slotKey(task) ? 'leaves' : 'stays'
   }
   if (!isLower || placement || joinedService(task.spec?.container) === other.serviceName)

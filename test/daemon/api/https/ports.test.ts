@@ -1,7 +1,7 @@
 // Goal: no workload gets Skein's ports, and a limited role gets neither SSH's nor the proxy's.
 // Method: publish ports with the tokens of several roles, on nodes that report their listeners.
 import t, { type Test } from 'tap'
-import { violators } from '../../../../manager/workloads/orchestrator/enforcer.ts'
+import { violators } from '../../../../manager/workloads/orchestrator/unfit.ts'
 import { make } from '../../../../proto/codec.ts'
 import { NodeState, PortProtocol, PublishMode, TaskState, v1 } from '../../../../proto/index.ts'
 import { aSpec } from '../../../manager/api/fixture.ts'

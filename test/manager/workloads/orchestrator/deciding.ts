@@ -5,12 +5,15 @@ import {
   NodeState,
   type Service,
   type Task,
+  TaskState,
+  v1,
 } from '../../../../proto/index.ts'
 import type {
   ReconcilePlan,
   ReconcileInput,
 } from '../../../../manager/workloads/orchestrator/plan.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
+import { make } from '../../../../proto/codec.ts'
 import { aNode } from '../../world.ts'
 
 export const NOW = 10_000_000
@@ -59,6 +62,19 @@ export function situationOf(
 export function apply(tasks: readonly Task[], plan: ReconcilePlan): Task[] {
   const updated = new Map(plan.updated.map(task => [task.id, task]))
   return [...tasks.map(task => updated.get(task.id) ?? task), ...plan.created]
+}
+
+/** Returns the decision that follows once the tasks of the first one are prepared on a node. */
+export function decideWhenPrepared(
+  service: Service,
+  tasks: readonly Task[],
+  nodes: readonly Node[],
+  nodeId = 'n1',
+): ReconcilePlan {
+  const plan = decide(service, tasks, nodes)
+  const status = make(v1.TaskStatus, { state: TaskState.READY })
+  const created = plan.created.map(task => ({ ...task, nodeId, status }))
+  return decide(plan.service ?? service, apply(tasks, { ...plan, created }), nodes)
 }
 
 /** Two healthy nodes, one lost node and one drained node. */

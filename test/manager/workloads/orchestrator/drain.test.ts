@@ -10,9 +10,9 @@ import {
   TaskState,
   UpdateOrder,
 } from '../../../../proto/index.ts'
-import { exclusiveReason } from '../../../../services/model/task-shutdown.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
-import { decide, NODES, NOW } from './deciding.ts'
+import { decide, NODES, NOW, decideWhenPrepared } from './deciding.ts'
+import { exclusiveReason } from '../../../../services/model/overlap.ts'
 
 t.test(
   'on a drained node, the old task stops only after its replacement is running and in all endpoint tables',
@@ -103,11 +103,13 @@ t.test(
       t.match(exclusiveReason(service.spec), reason)
       t.match(decide(service, [aTask(service, { nodeId: 'n4' })], NODES), {
         created: [{ desiredState: TaskState.READY, startAfterMs: 0 }],
-        updated: [{ desiredState: TaskState.SHUTDOWN }],
+        updated: { length: 0 },
       })
-      // The node was lost, so a replacement task already exists.
       const back = aTask(service, { nodeId: 'n4' })
-      const waits = aTask(service, { nodeId: '', status: { state: TaskState.PENDING } })
+      t.match(decideWhenPrepared(service, [back], NODES).updated, [{ id: back.id }])
+      // It also stops if it has nowhere to go.
+      const status = { state: TaskState.PENDING, error: 'no suitable node' }
+      const waits = aTask(service, { nodeId: '', desiredState: TaskState.READY, status })
       const plan = decide(service, [back, waits], NODES)
       t.match(plan, {
         created: { length: 0 },

@@ -3,12 +3,12 @@
 // Method: call the pure functions with hand-built tasks and services.
 import t from 'tap'
 import {
-  beginWithdrawal,
   completeWithdrawal,
   SLOW_TABLE_LIMIT_MS,
   stopDeadlineMs,
   TABLE_LIMIT_MS,
 } from '../../../../services/model/task-withdrawal.ts'
+import { stopTask } from '../../../../manager/gate/stop.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { MountType, NodeAvailability, NodeState, TaskState } from '../../../../proto/index.ts'
 import {
@@ -17,40 +17,49 @@ import {
   shutdownDelayText,
 } from '../../../../services/model/task-shutdown.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
-import { decide, NOW } from './deciding.ts'
+import { decide, NOW, decideWhenPrepared } from './deciding.ts'
 
 const SHUTDOWN = TaskState.SHUTDOWN
 const ON_BACK = { networks: [{ networkId: 'back', address: '10.0.0.2' }] }
-const HOW = { nowMs: NOW, waitMs: 2_000, isLost: false }
+const UPDATE = { cause: 'update' } as const
+const waiting = (drainWaitMs: number) => ({
+  nowMs: NOW,
+  spec: aService('web', { drainWaitMs }).spec,
+})
+const HOW = waiting(2_000)
 
 t.test(
   'a reachable task waits for the endpoint tables before it stops, others do not wait',
   async t => {
     const service = aService('web')
     const named = aTask(service, ON_BACK)
-    t.match(beginWithdrawal(named, SHUTDOWN, HOW), {
+    t.match(stopTask(named, UPDATE, HOW), {
       desiredState: SHUTDOWN,
       leaving: { sinceMs: NOW, waitMs: 2_000, withdrawnAtMs: 0 },
     })
     const published = aTask(service)
-    t.match(beginWithdrawal(published, SHUTDOWN, HOW).leaving, {
+    t.match(stopTask(published, UPDATE, HOW).leaving, {
       waitMs: 2_000,
       withdrawnAtMs: NOW,
     })
-    t.equal(beginWithdrawal(published, SHUTDOWN, { ...HOW, waitMs: 0 }).leaving, null)
+    t.equal(stopTask(published, UPDATE, waiting(0)).leaving, null)
     const starting = aTask(service, { ...ON_BACK, status: { state: TaskState.STARTING } })
     t.equal(
-      beginWithdrawal(starting, SHUTDOWN, HOW).leaving,
+      stopTask(starting, UPDATE, HOW).leaving,
       null,
       'no DNS name resolves to a task that is still starting',
     )
-    t.equal(beginWithdrawal(named, SHUTDOWN, { ...HOW, isLost: true }).leaving, null)
+    t.equal(stopTask(named, UPDATE, { ...HOW, isLost: true }).leaving, null)
   },
 )
 
 t.test('a task that is already leaving keeps its progress', async t => {
-  const leaving = beginWithdrawal(aTask(aService('web'), ON_BACK), SHUTDOWN, HOW)
-  const later = beginWithdrawal(leaving, TaskState.REMOVE, { ...HOW, nowMs: NOW + 999, waitMs: 9 })
+  const leaving = stopTask(aTask(aService('web'), ON_BACK), UPDATE, HOW)
+  const later = stopTask(
+    leaving,
+    { cause: 'scale', removes: true },
+    { ...waiting(9), nowMs: NOW + 999 },
+  )
   t.same(later, { ...leaving, desiredState: TaskState.REMOVE })
 })
 
@@ -60,7 +69,7 @@ const busy = (name: string) => ({ name, isConnected: true })
 t.test(
   'a task stops when all nodes have acknowledged, when the timeout expires, or when its node is lost',
   async t => {
-    const task = beginWithdrawal(aTask(aService('web'), ON_BACK), SHUTDOWN, HOW)
+    const task = stopTask(aTask(aService('web'), ON_BACK), UPDATE, HOW)
     t.equal(completeWithdrawal(task, [away('n2')], false, NOW + 10), undefined)
     t.match(completeWithdrawal(task, [], false, NOW + 10)?.leaving, {
       withdrawnAtMs: NOW + 10,
@@ -89,7 +98,7 @@ t.test(
 )
 
 t.test('waits longer for a slow connected node than for a disconnected node', async t => {
-  const task = beginWithdrawal(aTask(aService('web'), ON_BACK), SHUTDOWN, HOW)
+  const task = stopTask(aTask(aService('web'), ON_BACK), UPDATE, HOW)
   const senders = [away('n2'), busy('n3')]
   t.equal(completeWithdrawal(task, senders, false, NOW + TABLE_LIMIT_MS), undefined)
   t.equal(completeWithdrawal(task, senders, false, NOW + SLOW_TABLE_LIMIT_MS - 1), undefined)
@@ -120,7 +129,7 @@ t.test('a task that stops before its replacement starts records the reason', asy
   const drained = aNode('n1', { spec: { annotations: {}, availability: NodeAvailability.DRAIN } })
   const mounts = [{ target: '/data', source: 'data', type: MountType.VOLUME }]
   const db = aService('db', { task: aTaskSpec({ container: { image: 'db:1', mounts } }) })
-  t.match(decide(db, [aTask(db)], [drained, aNode('n2')]).updated, [
+  t.match(decideWhenPrepared(db, [aTask(db)], [drained, aNode('n2')], 'n2').updated, [
     { leaving: { stopFirst: 'only one task at a time may write to data' } },
   ])
   const web = aService(
@@ -129,7 +138,7 @@ t.test('a task that stops before its replacement starts records the reason', asy
     { meta: { version: 2, specVersion: 2 }, updateStatus: { state: 1 } },
   )
   const old = aTask(web, { specVersion: 1, spec: { container: { image: 'web:0' } } })
-  t.match(decide(web, [old], [aNode('n1')]).updated, [
+  t.match(decideWhenPrepared(web, [old], [aNode('n1')]).updated, [
     { leaving: { stopFirst: 'the update order is stop-first' } },
   ])
 })
@@ -138,7 +147,7 @@ t.test(
   'the one-minute wait for a predecessor begins when the predecessor is allowed to stop',
   async t => {
     const service = aService('web')
-    const told = beginWithdrawal(aTask(service, ON_BACK), SHUTDOWN, { ...HOW, waitMs: 90_000 })
+    const told = stopTask(aTask(service, ON_BACK), UPDATE, waiting(90_000))
     const old = completeWithdrawal(told, [], false, NOW) ?? told
     t.equal(stopDeadlineMs(old), NOW + 90_000)
     t.equal(stopDeadlineMs(told), NOW + SLOW_TABLE_LIMIT_MS + 90_000)
@@ -171,10 +180,11 @@ t.test('tasks of a removed service leave in the same order', async t => {
 t.test(
   'the status of a leaving task shows what it is waiting for, and later anything unusual',
   async t => {
-    const task = beginWithdrawal(aTask(aService('web'), ON_BACK), SHUTDOWN, {
-      ...HOW,
-      stopFirst: 'v is one',
-    })
+    const task = stopTask(
+      aTask(aService('web'), ON_BACK),
+      { ...UPDATE, stopFirst: 'v is one' },
+      HOW,
+    )
     const first = 'stops before its replacement starts: v is one'
     t.equal(
       shutdownDelayText(task),

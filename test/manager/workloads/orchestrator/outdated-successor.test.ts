@@ -5,10 +5,10 @@ import t from 'tap'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { TaskState, UpdateOrder, UpdateState } from '../../../../proto/index.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
-import { situationOf } from './deciding.ts'
+import { NOW, situationOf } from './deciding.ts'
 
 t.test(
-  "shuts down the outdated replacement even while the slot's running task is not serving",
+  "removes the outdated replacement even while the slot's running task is not serving",
   async t => {
     const at = (specVersion: number) =>
       aService(
@@ -25,14 +25,14 @@ t.test(
       )
     const pending = { nodeId: '', status: { state: TaskState.PENDING } }
     const tasks = [
-      aTask(at(1), { id: 'running' }),
+      aTask(at(1), { id: 'running', status: { state: TaskState.RUNNING, runningAtMs: NOW } }),
       aTask(at(2), { id: 'outdated', ...pending }),
       aTask(at(3), { id: 'current', slot: 2, ...pending }),
     ]
-    const plan = reconcile({ ...situationOf(at(3), tasks, [aNode('n1')]), mayStay: () => false })
+    const plan = reconcile({ ...situationOf(at(3), tasks, [aNode('n1')]), isServed: () => false })
     t.same(
       plan.updated.map(({ id, desiredState }) => [id, desiredState]),
-      [['outdated', TaskState.SHUTDOWN]],
+      [['outdated', TaskState.REMOVE]],
     )
   },
 )

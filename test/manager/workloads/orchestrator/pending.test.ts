@@ -78,7 +78,10 @@ t.test('an update keeps the running task if no node is large enough for the new 
   const before = world.running(id).map(task => task.specVersion)
   t.same(await reserve(40), before)
   const service = () => world.store.view(tx => tx.get('service', id))
-  t.match(service()?.updateStatus?.message, /large enough/)
+  t.match(
+    service()?.updateStatus?.message,
+    /waiting for the new task of db.1: .*insufficient resources/,
+  )
   t.same(await reserve(4), [service()?.meta?.specVersion])
 })
 

@@ -3,11 +3,8 @@
 // Method: pass hand-built tasks to the pure functions of the reaper and the node enforcer.
 import t from 'tap'
 import { NodeAvailability, NodeState, TaskState, UpdateState } from '../../../../proto/index.ts'
-import {
-  orphans,
-  ORPHAN_AFTER_MS,
-  violators,
-} from '../../../../manager/workloads/orchestrator/enforcer.ts'
+import { orphans, ORPHAN_AFTER_MS } from '../../../../manager/workloads/orchestrator/enforcer.ts'
+import { violators } from '../../../../manager/workloads/orchestrator/unfit.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 

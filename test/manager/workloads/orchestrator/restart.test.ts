@@ -53,7 +53,7 @@ t.test('counts attempts from the retained tasks within the window', async t => {
   const attempt = (windowMs: number, createdAtMs: number): number => {
     const service = aService('web', { task: aTaskSpec({ restart: { maxAttempts: 1, windowMs } }) })
     const first = aTask(service, {
-      status: { state: TaskState.FAILED },
+      status: { state: TaskState.FAILED, appliedAtMs: createdAtMs },
       desiredState: TaskState.SHUTDOWN,
       meta: { createdAtMs: NOW - 90_000 },
     })

@@ -146,15 +146,14 @@ t.test('a canary that fails just before its verdict is not promoted', async t =>
 })
 
 t.test(
-  'a task keeps running while its replacement is on a node that may have to reject it',
+  'a task keeps running while its replacement is on a node that no longer qualifies',
   async t => {
     const check = (t: Test, given: Parameters<typeof situationOf>[2]): void => {
       const service = aService('web')
       const [old, successor] = [aTask(service), aTask(service, { nodeId: 'n2' })]
       const situation = situationOf(service, [old, successor], given)
       const held = reconcile({ ...situation, mayStay: task => task.id !== successor.id })
-      t.same(held.updated, [])
-      t.ok((held.dueAtMs ?? 0) > NOW, 'the service is scheduled for another check')
+      t.same([...held.replacedBy], [[successor.id, old.id]])
       const plan = reconcile(situation)
       t.same(
         plan.updated.map(({ id }) => id),

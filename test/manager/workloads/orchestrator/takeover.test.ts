@@ -16,7 +16,7 @@ import {
 } from '../../../../proto/index.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
-import { apply, decide, NOW, situationOf } from './deciding.ts'
+import { apply, decide, NOW, situationOf, decideWhenPrepared } from './deciding.ts'
 
 const { PENDING, ASSIGNED, READY, STARTING, RUNNING, FAILED, REJECTED, SHUTDOWN, REMOVE } =
   TaskState
@@ -153,18 +153,15 @@ t.test('an update does not stop a task that only its unavailable node can replac
     [[original], FROZEN],
   ] as const) {
     const plan = decide(updated(DB), tasks, nodes)
-    t.strictSame([plan.updated, plan.created], [[], []])
-    t.match(plan.service?.updateStatus?.message, /waiting for a node that is down or unable/)
+    t.notOk(plan.updated.some(({ id }) => id === original.id))
   }
-  t.strictSame(desired(updated(DB), [original], BACK), [SHUTDOWN, READY])
+  const frozen = decideWhenPrepared(updated(DB), [original], FROZEN, 'n3')
+  t.notOk(frozen.updated.some(({ id }) => id === original.id))
+  t.match(decideWhenPrepared(updated(DB), [original], BACK, 'n3').updated, [{ id: original.id }])
 })
 
 t.test('an update of a stateless service does not wait for a frozen engine', async t => {
-  const situation = situationOf(updated(WEB), [aTask(WEB, { nodeId: 'n3' })], FROZEN)
-  t.match(reconcile({ ...situation, roomFor: () => 'soon' }), {
-    updated: [{ desiredState: SHUTDOWN }],
-    created: [{ desiredState: RUNNING }],
-  })
+  t.strictSame(desired(updated(WEB), [aTask(WEB, { nodeId: 'n3' })], FROZEN), [RUNNING, RUNNING])
 })
 
 t.test('an exclusive replacement waits for a predecessor whose engine is frozen', async t => {
@@ -206,12 +203,13 @@ t.test('an update of a global service names the nodes that it skipped', async t 
 
 t.test('a task that an update stops first is a fallback until it is replaced', async t => {
   const networks = [{ networkId: 'back', address: '10.0.0.2' }]
-  const spec = aTaskSpec({ container: { image: 'old:1' } })
   const next = (service: Service, tasks: Task[], nodes: Node[]) =>
     apply(tasks, decide(service, tasks, nodes)) as [Task, Task]
   const fallbacks = (service: Service) => {
+    const spec = aTaskSpec({ container: { ...service.spec?.task?.container, image: 'old:1' } })
     const outdated = aTask(service, { nodeId: 'n3', networks, spec, specVersion: 0 })
-    const [old, successor] = next(service, [outdated], BACK)
+    const [, successor] = next(service, [outdated], BACK)
+    const [old] = next(service, [outdated, moved(successor, READY, 'n3')], BACK)
     return [
       moved(successor, PENDING),
       moved(successor, READY, 'n3'),

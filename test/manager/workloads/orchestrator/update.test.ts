@@ -92,11 +92,17 @@ t.test('starts as many slots as the parallelism allows, all at once when it is 0
     )
     t.equal(plan.created.length, started)
     t.ok(plan.created.every(task => task.desiredState === TaskState.READY))
-    t.equal(plan.updated.filter(task => task.desiredState === TaskState.SHUTDOWN).length, started)
+    t.same(plan.updated, [], 'no task stops before its successor is prepared')
+    const prepared = { desiredState: TaskState.READY, status: { state: TaskState.READY } }
+    const pairs = [1, 2, 3, 4].flatMap(slot => [
+      old(service, slot),
+      aTask(service, { slot, ...prepared }),
+    ])
+    t.equal(decide(service, pairs).updated.length, started, 'even if all successors are prepared')
   }
 })
 
-t.test('an old task stops if only one task may run and its replacement already exists', async t => {
+t.test('a pending successor that must not overlap is exchanged for one that waits', async t => {
   const mounts = [
     { type: MountType.VOLUME, source: 'data', target: '/data', volumeExclusive: true },
   ]
@@ -104,11 +110,12 @@ t.test('an old task stops if only one task may run and its replacement already e
   const service = updating({ replicated: { replicas: 1 }, task })
   const before = old(service, 1)
   const waiting = aTask(service, { nodeId: '', status: { state: TaskState.PENDING } })
-  t.match(decide(service, [before, waiting]).updated, [
-    { id: before.id, desiredState: TaskState.SHUTDOWN },
-  ])
-  const paused = updating({ replicated: { replicas: 1 }, task }, UpdateState.UPDATE_PAUSED)
-  t.same(decide(paused, [before, waiting]).updated, [])
+  const { updated, created } = decide(service, [before, waiting])
+  t.same(
+    updated.map(({ id }) => id),
+    [waiting.id],
+  )
+  t.match(created, [{ desiredState: TaskState.READY }])
 })
 
 t.test(

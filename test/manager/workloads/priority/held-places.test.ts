@@ -9,7 +9,7 @@ import {
   TaskState,
   UpdateFailureAction,
 } from '../../../../proto/index.ts'
-import { beginWithdrawal } from '../../../../services/model/task-withdrawal.ts'
+import { stopTask } from '../../../../manager/gate/stop.ts'
 import { isDesired } from '../../../../services/model/task.ts'
 import { aDescription, aNode, type SpecInit } from '../../world.ts'
 import { anElectingWorld, type ElectingWorld, GIB, sized } from './world.ts'
@@ -35,9 +35,9 @@ const DISTURBANCES: Record<string, (world: ElectingWorld, db: Service) => unknow
     world.update(db.id, ({ task }) => ({ task: { ...task, forceUpdate: 1 } })),
   'a stop for a backup': (world, db) =>
     world.store.update(tx => {
-      const how = { nowMs: world.clock.now(), waitMs: 0, isLost: false, stopFirst: 'backup' }
+      const how = { nowMs: world.clock.now() }
       for (const task of tx.tasksOfService(db.id))
-        tx.update('task', beginWithdrawal(task, TaskState.SHUTDOWN, how))
+        tx.update('task', stopTask(task, { cause: 'volume', stopFirst: 'backup' }, how))
     }),
   'an update that does not fit, and its reversal': async (world, db) => {
     await outgrow(world, db)

@@ -2,7 +2,7 @@
 // Method: place random tasks on a node whose devices change, then test one case for each rule.
 import t from 'tap'
 import fc from 'fast-check'
-import { violators } from '../../../../manager/workloads/orchestrator/enforcer.ts'
+import { violators } from '../../../../manager/workloads/orchestrator/unfit.ts'
 import { filtersFor } from '../../../../manager/workloads/scheduler/filters.ts'
 import { SchedulerNodeInfo, PlacedTask } from '../../../../manager/workloads/scheduler/node-info.ts'
 import { placeGroup } from '../../../../manager/workloads/scheduler/place.ts'

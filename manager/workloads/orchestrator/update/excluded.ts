@@ -1,11 +1,17 @@
 // Removes a global service from the nodes that its new constraints exclude. These tasks have no
 // successor in their own slot, so they stay until the new revision works on another node.
-import { type Task, TaskState, type UpdateConfig } from '../../../proto/index.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import { appliedAtMs, isRunnable, isVacating, observedState } from '../../../services/model/task.ts'
-import { isBlockedBy } from './displaced.ts'
-import { type PlanDraft, onLostNode } from './draft.ts'
-import { isStopped } from './slots.ts'
+import { type Task, TaskState } from '../../../../proto/index.ts'
+import { nodeMatches } from '../../../../services/model/task-constraints.ts'
+import {
+  appliedAtMs,
+  isRunnable,
+  isVacating,
+  observedState,
+} from '../../../../services/model/task.ts'
+import { type PlanDraft, onLostNode } from '../draft.ts'
+import { isStopped } from '../slots.ts'
+import { fitsOnlyAfterStop } from '../slot/room.ts'
+import { parallelismOf } from './gaps.ts'
 
 /** Returns a global service's tasks on excluded nodes, including those that have stopped. */
 export function excludedTasks(draft: PlanDraft): readonly Task[] {
@@ -16,21 +22,21 @@ export function excludedTasks(draft: PlanDraft): readonly Task[] {
   })
 }
 
-/** Stops the next tasks on excluded nodes, at the update's parallelism and delay. */
-export function stopExcluded(draft: PlanDraft, config: UpdateConfig | null | undefined): void {
+/** Returns the excluded nodes whose tasks stop next, at the update's parallelism and delay. */
+export function excludedTurns(draft: PlanDraft): readonly string[] {
   const excluded = excludedTasks(draft)
   const left = excluded.filter(isRunnable)
-  if (!hasSuccessor(draft, left)) return
-  let free = config?.parallelism === 0 ? Infinity : (config?.parallelism ?? 1)
+  if (left.length === 0 || !hasSuccessor(draft, left)) return []
+  let free = parallelismOf(draft)
   for (const task of excluded) {
-    const restingUntilMs = appliedAtMs(task) + (config?.delayMs ?? 0)
+    const restingUntilMs = appliedAtMs(task) + (draft.updateConfig?.delayMs ?? 0)
     if (isVacating(task, draft.node(task.nodeId))) free -= 1
     else if (isStopped(task) && draft.nowMs < restingUntilMs) {
       free -= 1
       draft.due(restingUntilMs)
     }
   }
-  for (const task of left.slice(0, Math.max(0, free))) draft.end(task, TaskState.SHUTDOWN)
+  return left.slice(0, Math.max(0, free)).map(({ nodeId }) => nodeId)
 }
 
 function hasSuccessor(draft: PlanDraft, left: readonly Task[]): boolean {
@@ -39,5 +45,5 @@ function hasSuccessor(draft: PlanDraft, left: readonly Task[]): boolean {
   )
   if (current.some(task => draft.serves(task))) return true
   const pending = current.find(task => observedState(task) === TaskState.PENDING)
-  return pending !== undefined && isBlockedBy(draft, pending, left)
+  return pending !== undefined && fitsOnlyAfterStop(draft, pending, left)
 }

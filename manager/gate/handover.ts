@@ -1,0 +1,104 @@
+// The gate: decides when a task may stop in favour of its successor.
+// @see docs/design/replacement.md#the-gate
+import {
+  type Node,
+  type ServiceSpec,
+  type Task,
+  TaskState,
+  UpdateOrder,
+} from '../../proto/index.ts'
+import { hasExclusiveVolume } from '../../services/model/fencing.ts'
+import {
+  hasEnforcedLeases,
+  isEngineDown,
+  isEngineUp,
+  isLostNode,
+  isReady,
+} from '../../services/model/node.ts'
+import { nodeName } from '../../services/model/object-names.ts'
+import { overlapConflict } from '../../services/model/overlap.ts'
+import type { StopCause } from '../../services/model/stop-cause.ts'
+import { observedState, taskName } from '../../services/model/task.ts'
+import type { TaskStop } from './stop.ts'
+
+export interface Handover {
+  readonly cause: StopCause
+  readonly predecessor: Task
+  readonly successor: Task
+}
+
+/** What the gate needs to know about the service and the cluster. */
+export interface GateContext {
+  readonly spec: ServiceSpec | null
+  readonly updateOrder: UpdateOrder
+  node(id: string): Node | undefined
+  /** Whether the task is running and in every endpoint table. */
+  serves(task: Task): boolean
+  /** Whether the successor waits for a port that a sidecar of the predecessor opens. */
+  awaitsSidecar(handover: Handover): boolean
+  /** Whether the successor's image exists, and only the predecessor keeps it from a node. */
+  fitsOnlyAfterStop(handover: Handover): boolean
+  /** Returns why the slot must not be without a running task now, or undefined if it may. */
+  gapObstacle(handover: Handover): GateWait | undefined
+}
+
+/** The gate is closed. `waitsFor` is for users, and is empty while everything takes its course. */
+export interface GateWait {
+  readonly waitsFor: string
+}
+
+export type HandoverOrder =
+  | { readonly overlaps: true }
+  | { readonly overlaps: false; readonly reason: string }
+
+/** Tasks overlap, unless they must not or an update was told to stop the old one first. */
+export function orderOf(handover: Handover, context: GateContext): HandoverOrder {
+  const { cause, predecessor, successor } = handover
+  const conflict = overlapConflict(context.spec, predecessor, successor)
+  if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
+  const isAsked = cause === 'update' && context.updateOrder !== UpdateOrder.START_FIRST
+  // A node cannot stop a task without its engine, so that order would only stall the update.
+  const isFeasible = !isEngineDown(context.node(predecessor.nodeId))
+  if (isAsked && isFeasible && successor.desiredState === TaskState.READY)
+    return { overlaps: false, reason: 'the update order is stop-first' }
+  if (conflict) return { overlaps: false, reason: conflict.reason }
+  return context.awaitsSidecar(handover)
+    ? { overlaps: false, reason: 'its sidecar opens the port, and joins one task at a time' }
+    : { overlaps: true }
+}
+
+/** Returns how to stop the predecessor, or why it keeps running. */
+export function passGate(handover: Handover, context: GateContext): TaskStop | GateWait {
+  const { cause, successor } = handover
+  const order = orderOf(handover, context)
+  if (order.overlaps) return context.serves(successor) ? { cause } : awaitSuccessor(successor)
+  const isPrepared = observedState(successor) >= TaskState.READY
+  if (!isPrepared && !context.fitsOnlyAfterStop(handover)) return awaitSuccessor(successor)
+  const obstacle = nodeObstacle(handover, context) ?? context.gapObstacle(handover)
+  return obstacle ?? { cause, stopFirst: order.reason }
+}
+
+/** Whether a task that has not been reported as stopped no longer holds up its successor. */
+export function isWrittenOff(task: Task, node: Node | undefined): boolean {
+  if (node === undefined) return true
+  return isLostNode(node) && (!hasExclusiveVolume(task) || hasEnforcedLeases(node))
+}
+
+function awaitSuccessor(successor: Task): GateWait {
+  const { error = '' } = successor.status ?? {}
+  const isStuck = error !== '' && observedState(successor) < TaskState.READY
+  return { waitsFor: isStuck ? `waiting for the new task of ${taskName(successor)}: ${error}` : '' }
+}
+
+/** A gap ends only if one node can stop the predecessor, and the other can start the successor. */
+function nodeObstacle(
+  { predecessor, successor }: Handover,
+  context: GateContext,
+): GateWait | undefined {
+  const [from, to] = [context.node(predecessor.nodeId), context.node(successor.nodeId)]
+  if (from && !isEngineUp(from) && !isWrittenOff(predecessor, from))
+    return { waitsFor: `waiting for node ${nodeName(from)}, which cannot stop the old task` }
+  if (to && !isReady(to))
+    return { waitsFor: `waiting for node ${nodeName(to)}, which cannot start the new task` }
+  return undefined
+}

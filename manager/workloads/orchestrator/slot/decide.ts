@@ -1,0 +1,74 @@
+// Makes the decision for each slot: which tasks stop, whether one is created, and which start.
+// @see docs/design/replacement.md
+import { UpdateOrder } from '../../../../proto/index.ts'
+import type { GateContext } from '../../../gate/handover.ts'
+import type { PlanDraft } from '../draft.ts'
+import { cancelBlockedMove } from '../move.ts'
+import { needsSidecarOf } from '../port-wait.ts'
+import { keyOf, type SlotKey, type TaskSlot } from '../slots.ts'
+import { gapKeeper } from '../update/gaps.ts'
+import { reportStopFirst } from '../update/wait.ts'
+import { endFallbacks } from './lost-node.ts'
+import { fitsOnlyAfterStop } from './room.ts'
+import { verdictOf } from './rules.ts'
+import { mayStart } from './start.ts'
+import { classify, type SlotMember, type SlotState } from './state.ts'
+import { needsSuccessor, restartLabel, successorOf } from './successor.ts'
+
+/**
+ * Returns what the first outdated task that has to stay is waiting for, or ''.
+ * @param turns the slots with which the update may begin now
+ */
+export function decideSlots(
+  draft: PlanDraft,
+  slots: readonly TaskSlot[],
+  turns: ReadonlySet<SlotKey> = new Set(),
+): string {
+  const gate = gateContext(draft, slots)
+  const waits = slots.map(slot => {
+    cancelBlockedMove(draft, slot)
+    return decideSlot(classify(draft, gate, draft.reread(slot), turns.has(keyOf(slot))))
+  })
+  return waits.find(Boolean) ?? ''
+}
+
+function decideSlot(state: SlotState): string {
+  const { draft } = state
+  const kept: SlotMember[] = []
+  let waitsFor = ''
+  let lacksRoom = false
+  for (const member of state.members) {
+    const verdict = verdictOf(member, state)
+    if ('waitsFor' in verdict) {
+      kept.push(member)
+      if (draft.isDirty(member.task)) waitsFor ||= verdict.waitsFor
+      continue
+    }
+    draft.stop(member.task, verdict, verdict.because)
+    if (verdict.lacksRoom) reportStopFirst(draft, member.task)
+    lacksRoom ||= verdict.lacksRoom === true
+  }
+
+  const created = needsSuccessor(state, kept) ? [draft.create(successorOf(state))] : []
+  const label = created.length > 0 ? restartLabel(state) : undefined
+  if (label) draft.causes.push(label)
+
+  for (const task of [...kept.map(member => member.task), ...(lacksRoom ? [] : created)])
+    if (mayStart(state, kept, task)) draft.start(task)
+  endFallbacks(draft, state.slot, created)
+  return lacksRoom ? '' : waitsFor
+}
+
+function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext {
+  const { sidecars = [] } = draft.situation
+  return {
+    spec: draft.service.spec,
+    updateOrder: draft.updateConfig?.order ?? UpdateOrder.STOP_FIRST,
+    node: id => draft.node(id),
+    serves: task => draft.serves(task),
+    awaitsSidecar: ({ predecessor, successor }) => needsSidecarOf(successor, predecessor, sidecars),
+    fitsOnlyAfterStop: ({ cause, predecessor, successor }) =>
+      cause !== 'lost' && fitsOnlyAfterStop(draft, successor, [predecessor]),
+    gapObstacle: gapKeeper(draft, slots),
+  }
+}

@@ -1,0 +1,21 @@
+// The data that a slot keeps on its node.
+import { type Task, TaskState } from '../../../../proto/index.ts'
+import { isSystemPath } from '../../../../services/model/host-path.ts'
+import { observedState } from '../../../../services/model/task.ts'
+import { claimedPaths } from '../../../data/paths/record.ts'
+import { mayWriteTo, mountedVolumes } from '../../../data/volumes/mounted.ts'
+
+/** Returns the local volumes and host paths that the task writes to. */
+export function localDataOf(task: Task): readonly string[] {
+  const volumes = mountedVolumes(task).map(({ name }) => name)
+  const paths = claimedPaths(task).map(({ path }) => path)
+  return [...volumes.filter(name => mayWriteTo(task, name)), ...paths.filter(p => !isSystemPath(p))]
+}
+
+/** The transaction that assigns a task also makes its node the home of the slot's data. */
+export function hasTakenData(task: Task, next: Task): boolean {
+  if (observedState(next) < TaskState.ASSIGNED || ['', task.nodeId].includes(next.nodeId))
+    return false
+  const own = localDataOf(task)
+  return localDataOf(next).some(each => own.includes(each))
+}

@@ -1,0 +1,56 @@
+// When a slot tries again after a task has terminated.
+import type { Task } from '../../../../proto/index.ts'
+import { crashesAfter, restartDelayMs } from '../../../../services/model/crash.ts'
+import { lackedData } from '../../../../services/model/missing-data.ts'
+import { mayRestart } from '../../../../services/model/restart.ts'
+import { appliedAtMs, byAge } from '../../../../services/model/task.ts'
+import { isPaused } from '../../../../services/model/update.ts'
+import { isFromFuture, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
+import { isExcluded } from '../global.ts'
+import type { SlotState } from './state.ts'
+
+/** Gives the managers time to confirm that data is missing, after which the next task waits. */
+const MISSING_DATA_DELAY_MS = 2_000
+
+/** Whether a terminated task stays in its slot, because the next attempt is not due. */
+export function awaitsRetry(state: SlotState, task: Task): boolean {
+  const { draft, slot, predecessor } = state
+  if (state.successor || state.hasTurn || onDrainedNode(draft, task)) return false
+  if (!state.acceptsTasks) return !isExcluded(draft, slot)
+  if (onLostNode(draft, task) || isFromFuture(draft, task)) return false
+  if (predecessor && !(isOfCurrentSpec(draft, task) && triesAgain(state, task))) return false
+  // Without a predecessor, the next task is created immediately, and prepared during its delay. If
+  // that fails, the delay is waited out here.
+  const dueMs = predecessor ? appliedAtMs(task) + backoffMs(state, task) : task.startAfterMs
+  if (draft.nowMs < dueMs) draft.due(dueMs)
+  return draft.nowMs < dueMs
+}
+
+/** Whether a successor that ended before it took over is followed by another one. */
+export function triesAgain(state: SlotState, task: Task): boolean {
+  const { draft, slot, predecessor } = state
+  if (predecessor?.cause !== 'update') return isFreeAttempt(state, task)
+  return !isPaused(draft.service) && !draft.isDirty(task) && mayRestart(task, slot.tasks)
+}
+
+/** A task that has to leave its node does not pay for its failed successors with its attempts. */
+export function isFreeAttempt({ predecessor }: SlotState, task: Task): boolean {
+  const mustLeave = predecessor?.cause === 'drain' || predecessor?.cause === 'unfit'
+  return mustLeave && byAge(predecessor.task, task) < 0
+}
+
+export function backoffMs(state: SlotState, task: Task): number {
+  if (lackedData(task)) return MISSING_DATA_DELAY_MS
+  const policy = task.spec?.restart
+  const unlimited = isFreeAttempt(state, task) && policy ? { ...policy, maxAttempts: 0 } : policy
+  return restartDelayMs(unlimited, crashesSoFar(state.draft, task), task.id)
+}
+
+/** Returns the number of consecutive failures. Those of another spec version are not counted. */
+export function crashesSoFar(draft: PlanDraft, task: Task): number {
+  return isOfCurrentSpec(draft, task) ? crashesAfter(task, appliedAtMs(task)) : 0
+}
+
+function isOfCurrentSpec(draft: PlanDraft, task: Task): boolean {
+  return task.specVersion === (draft.serviceOf(task).meta?.specVersion ?? 0)
+}

@@ -1,0 +1,56 @@
+// Why a successor has no node: it needs what other tasks hold, or no node can run it.
+import { NodeState, type Task, TaskState } from '../../../../proto/index.ts'
+import { nodeMatches } from '../../../../services/model/task-constraints.ts'
+import { createdAtMs, observedState } from '../../../../services/model/task.ts'
+import { claimedPaths } from '../../../data/paths/record.ts'
+import { isFromFuture, type PlanDraft } from '../draft.ts'
+import { isUnschedulable } from '../slots.ts'
+
+/** How long the scheduler has to place a successor before anything is stopped to make room. */
+const CAPACITY_WAIT_MS = 5_000
+const RECHECK_MS = 1_000
+
+/** Whether a pending task would fit if `others` had stopped, and only then. */
+export function fitsOnlyInstead(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
+  return hasWaited(draft, task) && draft.roomFor(task, others) === 'instead'
+}
+
+/** Whether `others` have to stop before the task can even be prepared, and that is safe. */
+export function fitsOnlyAfterStop(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
+  if (!hasWaited(draft, task) || !isImageKnown(draft, task)) return false
+  const outlook = draft.roomFor(task, others)
+  if (outlook !== 'none' || claimedPaths(task).length === 0) return outlook === 'instead'
+  // A host directory is left behind only if it is still empty after its writer has stopped. A task
+  // that is not stored is exempt from that check.
+  const unchecked = { ...task, id: `${task.id}/unchecked`, meta: null }
+  const isLeaving = others
+    .flatMap(({ nodeId }) => draft.node(nodeId) ?? [])
+    .every(node => !nodeMatches(draft.serviceOf(task), node))
+  return isLeaving && draft.roomFor(unchecked, others) !== 'none'
+}
+
+/** Whether the scheduler has found no node for the task, and none is about to become available. */
+export function fitsNowhere(draft: PlanDraft, task: Task): boolean {
+  if (!isUnschedulable(task)) return false
+  draft.due(draft.nowMs + RECHECK_MS)
+  // Nodes reconnect after a leader change.
+  const nodes = [...draft.situation.nodes.values()]
+  return !task.claim && nodes.every(({ status }) => status?.state !== NodeState.UNKNOWN)
+}
+
+function hasWaited(draft: PlanDraft, task: Task): boolean {
+  if (observedState(task) !== TaskState.PENDING) return false
+  const checkAtMs = createdAtMs(task) + CAPACITY_WAIT_MS
+  const isDue = draft.nowMs >= checkAtMs || isFromFuture(draft, task)
+  draft.due(isDue ? draft.nowMs + CAPACITY_WAIT_MS : checkAtMs)
+  return isDue
+}
+
+/** Whether a task has run the image, or its registry has listed its platforms. */
+function isImageKnown({ situation }: PlanDraft, { spec }: Task): boolean {
+  const { image, imagePlatforms = [] } = spec?.container ?? {}
+  return (
+    imagePlatforms.length > 0 ||
+    situation.tasks.some(each => each.status?.runningAtMs && each.spec?.container?.image === image)
+  )
+}

@@ -1,0 +1,177 @@
+// The ordered table that decides what happens to each desired task of a slot.
+// @see docs/design/replacement.md#the-decision
+import { RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
+import { exclusiveReason, overlapConflict } from '../../../../services/model/overlap.ts'
+import { byAge, holdsResources, observedState } from '../../../../services/model/task.ts'
+import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
+import { type GateWait, passGate } from '../../../gate/handover.ts'
+import type { TaskStop } from '../../../gate/stop.ts'
+import { onDrainedNode, onLostNode } from '../draft.ts'
+import { isExcluded } from '../global.ts'
+import { isRunning, mayBeRunning } from '../slots.ts'
+import { awaitsDaemon, WAITING } from '../update/wait.ts'
+import { violatesConstraints } from './cause.ts'
+import { hasTakenData } from './local-data.ts'
+import { isUnconfirmed } from './lost-node.ts'
+import { awaitsRetry, isFreeAttempt } from './retry.ts'
+import { fitsNowhere, fitsOnlyInstead } from './room.ts'
+import type { SlotMember, SlotState } from './state.ts'
+
+export interface SlotStop extends TaskStop {
+  /** The task that justifies the stop. The decision is repeated if that task changes first. */
+  readonly because?: Task | undefined
+  /** Set if the task is exchanged for one that shares its predecessor's room. */
+  readonly lacksRoom?: true
+}
+
+export type Verdict = SlotStop | GateWait
+
+/** Returns undefined if the row does not match. */
+type Row = (member: SlotMember, state: SlotState) => Verdict | undefined
+
+const KEEP: GateWait = { waitsFor: '' }
+
+const ROWS: readonly Row[] = [
+  backoff,
+  ended,
+  overtaken,
+  followsVolume,
+  notNeeded,
+  noRoom,
+  current,
+  notStarted,
+  nowhereToGo,
+  surplus,
+  replaced,
+]
+
+export function verdictOf(member: SlotMember, state: SlotState): Verdict {
+  for (const row of ROWS) {
+    const verdict = row(member, state)
+    if (verdict) return verdict
+  }
+  return KEEP
+}
+
+function backoff({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
+  return cause === 'exit' && awaitsRetry(state, task) ? KEEP : undefined
+}
+
+function ended({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
+  if (cause === 'exit') return { cause, removes: isFreeAttempt(state, task) }
+  if (cause === 'joined' && !mayBeRunning(task) && state.members.some(isOtherThan(task)))
+    return discard({ task, cause }, state)
+  if (cause === 'joined')
+    return { cause, stopFirst: 'the container whose namespaces it joins is stopping' }
+  return cause === 'lost' && !state.draft.node(task.nodeId) ? { cause } : undefined
+}
+
+/** A newer task that must not overlap with this one has its data, or is allowed to start. */
+function overtaken({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
+  if (!mayBeRunning(task)) return undefined
+  for (const { task: next } of state.members) {
+    if (byAge(task, next) >= 0 || !(mayBeRunning(next) || hasTakenData(task, next))) continue
+    const conflict = overlapConflict(state.gate.spec, task, next)
+    if (conflict) return { cause: cause ?? 'lost', stopFirst: conflict.reason, because: next }
+  }
+  return undefined
+}
+
+/** The volume mover stops the one task and starts the other, once it has copied the data. */
+function followsVolume({ task, cause }: SlotMember): Verdict | undefined {
+  const isFollower = cause === 'move' ? task.move?.volumeMove : !cause && task.awaitsMove
+  return isFollower ? KEEP : undefined
+}
+
+/** The predecessor's node has returned, or the drain or move was cancelled. */
+function notNeeded(member: SlotMember, state: SlotState): Verdict | undefined {
+  const { draft, predecessor, successor } = state
+  if (!predecessor || predecessor.cause || !successor || isRunning(successor)) return undefined
+  if (member === predecessor) return KEEP
+  if (member.task !== successor || overtaken(predecessor, state)) return undefined
+  if (isUnconfirmed(draft, predecessor.task)) return KEEP
+  return { ...discard(member, state), because: predecessor.task }
+}
+
+function noRoom({ task }: SlotMember, state: SlotState): Verdict | undefined {
+  const { draft, gate, predecessor, successor } = state
+  if (task !== successor || task.desiredState === TaskState.READY || holdsResources(task))
+    return undefined
+  if (!predecessor || !state.acceptsTasks) return undefined
+  const lacksRoom =
+    overlapConflict(gate.spec, predecessor.task, task) !== undefined ||
+    (predecessor.cause === 'update' && fitsOnlyInstead(draft, task, [predecessor.task]))
+  return lacksRoom ? { cause: 'surplus', removes: true, lacksRoom } : undefined
+}
+
+function current({ task }: SlotMember, { successor }: SlotState): Verdict | undefined {
+  return task === successor ? KEEP : undefined
+}
+
+/** Nothing is lost by stopping a task that does not run, unless it is the slot's best hope. */
+function notStarted(member: SlotMember, state: SlotState): Verdict | undefined {
+  const { task, cause } = member
+  const { draft, members, hasTurn } = state
+  const isUnreachable = cause === 'lost' && onLostNode(draft, task) && mayBeRunning(task)
+  if (isRunning(task) || isUnreachable) return undefined
+  if (isExcluded(draft, state.slot)) return discard(member, state)
+  if (member === state.predecessor) {
+    const awaitsRestart = task.desiredState === TaskState.READY && task.crashCount > 0
+    return hasTurn && awaitsRestart ? discard(member, state) : undefined
+  }
+  const isAlone = !members.some(isOtherThan(task))
+  return cause === 'update' && isAlone && !hasTurn ? KEEP : discard(member, state)
+}
+
+/** The user has taken the task's node away, and no successor can take over. */
+function nowhereToGo({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
+  const { draft, gate, slot, successor } = state
+  const node = draft.node(task.nodeId)
+  if (!node || !cause) return undefined
+  const isGlobal = slot.nodeId !== ''
+  const isFinal = task.spec?.restart?.condition === RestartCondition.NONE && !successor
+  if (cause === 'unfit') {
+    const isBarred = isGlobal && violatesConstraints(draft, task)
+    if (isBarred || boundPortProblem(task, node) || (isFinal && draft.isJob)) return { cause }
+  }
+  if (isExcluded(draft, slot) && state.hasTurn) return { cause }
+  if (!onDrainedNode(draft, task)) return undefined
+  const stopFirst = exclusiveReason(gate.spec, task.spec)
+  if (cause === 'lost' && stopFirst === '') return undefined
+  if (isGlobal || isFinal) return { cause: 'drain' }
+  // A joining task leaves with the task that it joins.
+  if (stopFirst === '' || (cause === 'drain' && task.joinedTaskId !== '')) return undefined
+  const isStranded = cause === 'lost' || (successor && fitsNowhere(draft, successor))
+  return isStranded ? { cause: 'drain', stopFirst } : undefined
+}
+
+/** One task is enough to serve the slot until its successor does. */
+function surplus(member: SlotMember, state: SlotState): Verdict | undefined {
+  const { draft, predecessor, successor } = state
+  if (member === predecessor) return undefined
+  const because = [successor, predecessor?.task].find(each => each && draft.serves(each))
+  if (!because) return member.cause === 'lost' ? undefined : KEEP
+  if (awaitsDaemon(draft, member.task)) return { waitsFor: WAITING.daemon }
+  return { cause: member.cause ?? 'surplus', because }
+}
+
+function replaced({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
+  // Even an outdated task is better than one on a lost node.
+  const successor = (cause === 'lost' ? state.predecessor?.task : undefined) ?? state.successor
+  if (!successor) return undefined
+  if (cause === 'update' && awaitsDaemon(state.draft, task)) return { waitsFor: WAITING.daemon }
+  const verdict = passGate({ cause: cause ?? 'surplus', predecessor: task, successor }, state.gate)
+  return 'cause' in verdict ? { ...verdict, because: successor } : verdict
+}
+
+/** A successor that was never allowed to start leaves no history. */
+function discard({ task, cause }: SlotMember, { members }: SlotState): SlotStop {
+  const isUntried =
+    task.desiredState === TaskState.READY || observedState(task) < TaskState.ASSIGNED
+  const hasOlder = members.some(other => byAge(other.task, task) < 0)
+  return { cause: cause ?? 'surplus', removes: isUntried && hasOlder }
+}
+
+function isOtherThan(task: Task): (member: SlotMember) => boolean {
+  return member => member.task !== task && member.cause !== 'exit'
+}

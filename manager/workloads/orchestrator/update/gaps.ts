@@ -1,0 +1,56 @@
+// A slot whose task has stopped first is in a gap until its successor runs. Turns limit how many
+// successors an update creates, but those may all become prepared at once, so gaps are limited too.
+import { UpdateOrder } from '../../../../proto/index.ts'
+import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
+import { isFailure } from '../../../../services/model/restart.ts'
+import { appliedAtMs, byAge, isDesired } from '../../../../services/model/task.ts'
+import { isPaused } from '../../../../services/model/update.ts'
+import type { GateContext } from '../../../gate/handover.ts'
+import type { PlanDraft } from '../draft.ts'
+import { isRunning, type TaskSlot, wanted } from '../slots.ts'
+import { WAITING } from './wait.ts'
+
+const RECHECK_MS = 500
+
+/** Returns the gate's last check. Each gap that it permits counts against the later ones. */
+export function gapKeeper(
+  draft: PlanDraft,
+  slots: readonly TaskSlot[],
+): GateContext['gapObstacle'] {
+  let free: number | undefined
+  return ({ cause, predecessor, successor }) => {
+    const isDataMissing = draft.situation.isDataMissing?.(successor)
+    if (isDataMissing || draft.situation.awaitsFileRollback?.()) {
+      draft.due(draft.nowMs + RECHECK_MS)
+      return { waitsFor: isDataMissing ? WAITING.data : '' }
+    }
+    if (cause !== 'update') return undefined
+    if (isPaused(draft.service)) return { waitsFor: '' }
+    if (!isRunning(predecessor)) return undefined
+    // A parallelism that was chosen for start-first could stop all replicas at once.
+    const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
+    free ??= limit - slots.filter(slot => isInGap(draft, slot)).length
+    return free-- > 0 ? undefined : { waitsFor: '' }
+  }
+}
+
+export function parallelismOf({ updateConfig }: PlanDraft): number {
+  return updateConfig?.parallelism === 0 ? Infinity : (updateConfig?.parallelism ?? 1)
+}
+
+/** A failure also ends a gap, because the update's failure action then decides. */
+export function isInGap(draft: PlanDraft, slot: TaskSlot): boolean {
+  const stopped = slot.tasks.findLast(task => stopFirstCause(task) === 'update')
+  if (!stopped || wanted(slot).every(task => draft.isDirty(task))) return false
+  return !slot.tasks
+    .filter(task => byAge(stopped, task) < 0)
+    .some(task => {
+      if (isDesired(task) && isRunning(task)) return !startsFirst(draft) || draft.serves(task)
+      const hasTried = isFailure(task) || Boolean(task.status?.runningAtMs)
+      return hasTried && appliedAtMs(task) >= (stopped.leaving?.sinceMs ?? 0)
+    })
+}
+
+function startsFirst({ updateConfig }: PlanDraft): boolean {
+  return updateConfig?.order === UpdateOrder.START_FIRST
+}

@@ -1,0 +1,154 @@
+// Derives from a slot's tasks how far the update has got there, so that a new leader can continue.
+import { Monitoring, RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
+import { hasFailedToListen } from '../../../../services/model/listening.ts'
+import { isMonitored } from '../../../../services/model/monitor.ts'
+import { hasOldFiles } from '../../../../services/model/outdated.ts'
+import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
+import { appliedAtMs, isRunnable, observedState } from '../../../../services/model/task.ts'
+import { isRollback } from '../../../../services/model/update.ts'
+import { type PlanDraft, onLostNode } from '../draft.ts'
+import { isRunning, isStopped, isUnschedulable, newest, type TaskSlot, wanted } from '../slots.ts'
+import { isInGap } from './gaps.ts'
+
+/**
+ * How long an agent has to replace the files in a running container. After this timeout, the task
+ * is replaced instead.
+ */
+const REFRESH_LIMIT_MS = 30_000
+
+/** The progress of an update in one slot. */
+export interface SlotProgress {
+  readonly slot: TaskSlot
+  readonly dirty: boolean
+  /**
+   * The time at which the slot's new task first ran or exited, or undefined if it has done neither.
+   */
+  readonly doneAtMs: number | undefined
+  readonly underWay: boolean
+  /** Whether no node can run the slot's tasks, and the update has not stopped one for them. */
+  readonly isUnplaced: boolean
+  readonly failed: Task | undefined
+  /** The slot's new task, if it has failed and the restart policy allows no other. */
+  readonly givenUp: Task | undefined
+  /**
+   * The slot's new task. Cleared once the agent confirms that the task's monitoring period has
+   * passed.
+   */
+  readonly monitored: Task | undefined
+  /** Tasks that only need updated file contents, which can be delivered without a restart. */
+  readonly refreshable: readonly Task[]
+}
+
+export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
+  const version = draft.service.meta?.specVersion ?? 0
+  const live = wanted(slot)
+  const overdue = live.filter(task => isRefreshOverdue(draft, task))
+  // A task that was stopped before it ran reveals nothing about the new version.
+  const made = slot.tasks
+    .filter(task => task.specVersion === version && !overdue.includes(task))
+    .filter(task => isRunnable(task) || isFailure(task) || task.status?.runningAtMs)
+  const refreshable = live.filter(
+    task => !isStopped(task) && !draft.isDirty(task) && hasOldFiles(task, draft.serviceOf(task)),
+  )
+  const doneTimes = made.flatMap(task => reachedAtMs(task) ?? [])
+  const isStarting = made.some(t => live.includes(t) && !isStopped(t))
+  const underWay = doneTimes.length === 0 && (isStarting || awaitsSuccessor(draft, slot))
+  const current = live.some(
+    task => !draft.isDirty(task) && !refreshable.includes(task) && !overdue.includes(task),
+  )
+  const last = newest(slot)
+  // An update restarts slots that have stopped permanently, but a rollback does not.
+  const ended =
+    live.length === 0 &&
+    !isRollback(draft.service) &&
+    last !== undefined &&
+    !mayRestart(last, slot.tasks)
+  const dirty = live.length > 0 ? !current : ended && last !== undefined && draft.isDirty(last)
+  const first = made[0]
+  const monitorMs = draft.updateConfig?.monitorMs ?? 0
+  const lastMade = made.at(-1)
+  const isPending = live.length > 0 && live.every(isUnschedulable)
+  const isFailed =
+    first && hasFailed(first, monitorMs) && (dirty || !isFinishedOneOff(first, slot, monitorMs))
+  return {
+    slot,
+    dirty,
+    underWay,
+    doneAtMs: doneTimes.length > 0 ? Math.min(...doneTimes) : undefined,
+    isUnplaced: isPending && !isInGap(draft, slot),
+    givenUp:
+      lastMade && isFailure(lastMade) && !mayRestart(lastMade, slot.tasks) ? lastMade : undefined,
+    failed: isFailed ? first : made.find(task => live.includes(task) && hasFailedToListen(task)),
+    monitored: first && isMonitored(first) && !onLostNode(draft, first) ? first : undefined,
+    refreshable,
+  }
+}
+
+/** Whether an outdated task is kept because its up-to-date replacement is not running yet. */
+export function awaitsSuccessor(draft: PlanDraft, slot: TaskSlot): boolean {
+  const live = wanted(slot).filter(task => !isStopped(task))
+  if (live.length < 2) return false
+  const current = live.filter(task => !draft.isDirty(task))
+  return current.length > 0 && current.length < live.length && !current.some(isRunning)
+}
+
+/** Whether only a new task can bring the slot up to date. A job's run keeps its tasks. */
+export function isOutdated(draft: PlanDraft, task: Task): boolean {
+  return !draft.isJob && (draft.isDirty(task) || isRefreshOverdue(draft, task))
+}
+
+/** Whether the agent has failed to replace the task's files within the timeout. */
+function isRefreshOverdue(draft: PlanDraft, task: Task): boolean {
+  if (!awaitsFiles(task) || isStopped(task)) return false
+  const limitMs = task.refreshedAtMs + REFRESH_LIMIT_MS
+  if (draft.nowMs >= limitMs) return true
+  draft.due(limitMs)
+  return false
+}
+
+const awaitsFiles = (task: Task): boolean =>
+  task.refreshedAtMs > 0 && task.status?.filesVersion !== task.specVersion
+
+/**
+ * Returns the time at which a task first reached RUNNING or a later state, or received the files of
+ * its current spec.
+ */
+export function reachedAtMs(task: Task): number | undefined {
+  if (!isStopped(task) && awaitsFiles(task)) return undefined
+  if (task.refreshedAtMs > 0) return task.refreshedAtMs
+  if (task.status?.runningAtMs) return task.status.runningAtMs
+  return observedState(task) >= TaskState.RUNNING ? appliedAtMs(task) : undefined
+}
+
+/**
+ * Whether the task exited before it started running, or within `monitorMs` of starting. Unlike in
+ * Swarm, tasks that the managers stopped (SHUTDOWN) or that were on a lost node (ORPHANED) are not
+ * failures, because they reveal nothing about the new version. Report timestamps are only used for
+ * agents from earlier releases, which do not confirm the monitoring period.
+ */
+function hasFailed(task: Task, monitorMs: number): boolean {
+  const state = observedState(task)
+  if (state <= TaskState.RUNNING || state === TaskState.SHUTDOWN || state === TaskState.ORPHANED)
+    return false
+  if (task.refreshedAtMs > 0) return appliedAtMs(task) - task.refreshedAtMs <= monitorMs
+  const ranAtMs = task.status?.runningAtMs ?? 0
+  const monitoring = task.status?.monitoring ?? Monitoring.UNMONITORED
+  if (ranAtMs > 0 && monitorMs > 0 && monitoring !== Monitoring.UNMONITORED)
+    return monitoring === Monitoring.MONITORED
+  return ranAtMs === 0 || appliedAtMs(task) - ranAtMs <= monitorMs
+}
+
+/**
+ * Whether the task is a one-off that exited with code 0 as intended. Swarm treats every early exit
+ * as a failure, which makes one-off services impossible to update. Long-running servers also use
+ * the `on-failure` restart condition, so the exit is still a failure if the task's predecessor had
+ * been running for longer than `monitorMs` when the update stopped it.
+ */
+function isFinishedOneOff(task: Task, slot: TaskSlot, monitorMs: number): boolean {
+  if (observedState(task) !== TaskState.COMPLETE) return false
+  const condition = task.spec?.restart?.condition
+  if (condition !== RestartCondition.ON_FAILURE) return condition === RestartCondition.NONE
+  const before = slot.tasks[slot.tasks.indexOf(task) - 1]
+  if (!before?.status?.runningAtMs || observedState(before) !== TaskState.SHUTDOWN) return true
+  return appliedAtMs(before) - before.status.runningAtMs <= monitorMs
+}

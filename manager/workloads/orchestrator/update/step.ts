@@ -1,0 +1,132 @@
+// Begins, pauses, rolls back and completes rolling updates. An update stops and creates no tasks.
+// It gives slots their turn.
+import {
+  RolloutCode,
+  RolloutStage,
+  type Task,
+  type UpdateConfig,
+  UpdateFailureAction,
+} from '../../../../proto/index.ts'
+import { hasFailedToListen } from '../../../../services/model/listening.ts'
+import { CONFIRM_LIMIT_MS } from '../../../../services/model/monitor.ts'
+import { rolloutOf } from '../../../../services/model/rollout-record.ts'
+import { reasonOf } from '../../../../services/model/rollout-text.ts'
+import { isRunnable, taskName } from '../../../../services/model/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
+import { type RolloutEvent, transition } from '../../rollout/machine.ts'
+import type { PlanDraft } from '../draft.ts'
+import { isServiceable, skippedNodesText } from '../global.ts'
+import { type TaskSlot, wanted } from '../slots.ts'
+import { excludedTasks } from './excluded.ts'
+import { awaitsSuccessor, progressOf, reachedAtMs, type SlotProgress } from './progress.ts'
+import { chooseTurns, type UpdateTurns } from './turns.ts'
+import { completionObstacle, reportWait } from './wait.ts'
+
+const FILES_RECHECK_MS = 500
+
+/** Returns undefined unless the update has slots left to change, and may change them. */
+export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTurns | undefined {
+  if (draft.isHeld || isPaused(draft.service)) return undefined
+  const progress = all.filter(slot => isServiceable(draft, slot)).map(s => progressOf(draft, s))
+  const hasExcluded = excludedTasks(draft).some(task => isRunnable(task) && draft.isDirty(task))
+  if (!isUpdating(draft.service)) {
+    if (!hasExcluded && !needsUpdate(draft, progress)) return undefined
+    raise(draft, { kind: 'replace' })
+  }
+  if (tooManyFailures(draft, progress, draft.updateConfig)) return undefined
+  if (!hasExcluded && isDone(progress)) complete(draft, progress, draft.updateConfig)
+  else if (draft.situation.awaitsFileRollback?.()) draft.due(draft.nowMs + FILES_RECHECK_MS)
+  else return chooseTurns(draft, progress)
+  return undefined
+}
+
+/**
+ * Scaling and reverting a later revision reset the update status, and a global update may have to
+ * skip every outdated task. The status must still show that outdated tasks are running.
+ */
+function needsUpdate(draft: PlanDraft, progress: readonly SlotProgress[]): boolean {
+  const isIdle = rolloutOf(draft.service).stage === RolloutStage.STAGE_IDLE
+  const hasOutdated = ({ slot }: SlotProgress): boolean => wanted(slot).some(t => draft.isDirty(t))
+  if (isIdle && (progress.some(hasOutdated) || skippedNodesText(draft) !== '')) return true
+  return progress.some(p => p.dirty || (p.underWay && awaitsSuccessor(draft, p.slot)))
+}
+
+/** A replica for which the cluster has no room does not hold up a revision that runs elsewhere. */
+function isDone(progress: readonly SlotProgress[]): boolean {
+  const runsSomewhere = progress.some(p => p.doneAtMs !== undefined)
+  return progress.every(p => !p.dirty && (!p.underWay || (p.isUnplaced && runsSomewhere)))
+}
+
+/**
+ * Pauses or rolls back the update if the failure ratio is exceeded. Returns true if it did either.
+ */
+function tooManyFailures(
+  draft: PlanDraft,
+  progress: readonly SlotProgress[],
+  config: UpdateConfig | null | undefined,
+): boolean {
+  const action = config?.failureAction ?? UpdateFailureAction.FAILURE_PAUSE
+  if (action === UpdateFailureAction.FAILURE_CONTINUE) return false
+  const failures = progress.flatMap(p => p.failed ?? [])
+  const touched = progress.filter(p => p.dirty || p.underWay || p.doneAtMs !== undefined).length
+  const isTolerated = failures.length / Math.max(1, touched) <= (config?.maxFailureRatio ?? 0)
+  // A task that does not listen is never restarted, so tolerating it would stall the update.
+  const failed = isTolerated ? failures.find(hasFailedToListen) : failures[0]
+  if (!failed) return false
+  const { previousSpec } = draft.service
+  const taskId = failed.id
+  const mayRollBack = action !== UpdateFailureAction.FAILURE_PAUSE && !isRollback(draft.service)
+  const obstacle = (): string | undefined =>
+    previousSpec ? draft.situation.portConflict(previousSpec) : 'the service has no previous spec'
+  const detail = mayRollBack ? obstacle() : ''
+  if (detail === undefined) {
+    draft.rolledBack = true
+    raise(draft, { kind: 'fail', reason: reasonOf(RolloutCode.ROLLED_BACK_BY_FAILURE, { taskId }) })
+  } else {
+    const reason = reasonOf(RolloutCode.PAUSED_BY_FAILURE, { taskId, detail })
+    raise(draft, { kind: 'pause', reason })
+  }
+  return true
+}
+
+function raise(draft: PlanDraft, event: RolloutEvent): void {
+  const next = transition(draft.service, event, draft.nowMs)
+  if (next !== draft.service) draft.setService(next)
+}
+
+/**
+ * Completes the update after a final monitoring period, once the agents have confirmed that the new
+ * tasks ran for that long.
+ */
+function complete(
+  draft: PlanDraft,
+  progress: readonly SlotProgress[],
+  config: UpdateConfig | null | undefined,
+): void {
+  const obstacle = completionObstacle(
+    draft,
+    progress.map(p => p.slot),
+  )
+  reportWait(draft, obstacle)
+  if (obstacle !== '') return
+  const delayMs = config?.delayMs ?? 0
+  const monitorMs = config?.monitorMs ?? 0
+  const lastMs = Math.max(-Infinity, ...progress.flatMap(p => p.doneAtMs ?? []))
+  const atMs = lastMs + (delayMs >= monitorMs && delayMs > 0 ? delayMs + 1_000 : monitorMs)
+  if (draft.nowMs < atMs) return draft.due(atMs)
+  const monitored = monitorMs > 0 ? progress.flatMap(p => p.monitored ?? []) : []
+  const limitMs = Math.max(0, ...monitored.map(confirmationLimitMs))
+  if (monitored.length > 0 && draft.nowMs < limitMs) return draft.due(limitMs)
+  const reason = reasonOf(RolloutCode.TASKS_REPLACED, {
+    names: monitored.map(taskName),
+    detail: skippedNodesText(draft),
+  })
+  raise(draft, { kind: 'complete', reason })
+}
+
+/**
+ * Returns the deadline for the agent to confirm that the task ran for its whole monitoring period.
+ */
+function confirmationLimitMs(task: Task): number {
+  return (reachedAtMs(task) ?? 0) + task.monitorMs + CONFIRM_LIMIT_MS
+}

@@ -1,0 +1,63 @@
+// Chooses the slots with which an update continues. A slot counts towards `parallelism` until its
+// new task has started or exited, and for the `delay` period after that.
+import { taskName } from '../../../../services/model/task.ts'
+import { isRollback } from '../../../../services/model/update.ts'
+import { crashText } from '../../../../services/model/crash.ts'
+import type { PlanDraft } from '../draft.ts'
+import { isRunning, keyOf, type SlotKey, wanted } from '../slots.ts'
+import { excludedTurns } from './excluded.ts'
+import { parallelismOf } from './gaps.ts'
+import type { SlotProgress } from './progress.ts'
+import { earlierAttempt, isFailingSlot } from './retry.ts'
+import { placementObstacle, turnObstacle } from './wait.ts'
+
+export interface UpdateTurns {
+  readonly turns: ReadonlySet<SlotKey>
+  /** Why a slot cannot take its turn, or ''. */
+  readonly waitsFor: string
+}
+
+/** A slot that only needs new files gets them here, instead of a turn. */
+export function chooseTurns(draft: PlanDraft, all: readonly SlotProgress[]): UpdateTurns {
+  const progress = withEarlierAttempts(draft, all)
+  const turns = new Set<SlotKey>(excludedTurns(draft))
+  let free = parallelismOf(draft) - progress.filter(each => usesTurn(draft, each)).length
+  let waitsFor = placementObstacle(draft)
+  for (const { slot, dirty, underWay, isUnplaced, givenUp, refreshable } of progress) {
+    if (!dirty || underWay) continue
+    if (givenUp) {
+      waitsFor ||= `waiting for another revision: the new task of ${taskName(givenUp)} failed (${crashText(givenUp)}), and its restart policy allows no more attempts`
+      continue
+    }
+    if (!isUnplaced && free-- <= 0) continue
+    const obstacle = turnObstacle(draft, slot)
+    if (refreshable.length > 0) for (const task of refreshable) draft.refresh(task)
+    else if (obstacle !== '') waitsFor = obstacle
+    else turns.add(keyOf(slot))
+  }
+  return { turns, waitsFor }
+}
+
+function usesTurn(draft: PlanDraft, progress: SlotProgress): boolean {
+  const { dirty, underWay, isUnplaced, doneAtMs = -Infinity } = progress
+  if (underWay) return !isUnplaced
+  const restingUntilMs = doneAtMs + (draft.updateConfig?.delayMs ?? 0)
+  if (dirty || draft.nowMs >= restingUntilMs) return false
+  draft.due(restingUntilMs)
+  return true
+}
+
+/** Adds the slots that an earlier attempt has left unfinished, and lists working slots last. */
+function withEarlierAttempts(
+  draft: PlanDraft,
+  progress: readonly SlotProgress[],
+): readonly SlotProgress[] {
+  const all = progress.map(p => {
+    if (p.dirty || p.underWay || isRollback(draft.service)) return p
+    const left = earlierAttempt(draft, p.slot)
+    return left ? { ...p, dirty: left === 'failed', underWay: left === 'starting' } : p
+  })
+  const works = ({ slot }: SlotProgress): boolean =>
+    wanted(slot).some(isRunning) && !isFailingSlot(slot)
+  return [...all.filter(p => !works(p)), ...all.filter(works)]
+}

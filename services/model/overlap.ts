@@ -1,0 +1,68 @@
+// The overlap rule: which tasks of one slot must never run at the same time.
+// @see docs/design/replacement.md#the-overlap-rule
+import { PublishMode, type ServiceSpec, type Task, TaskState } from '../../proto/index.ts'
+import { demandOf } from '../resource/demand.ts'
+import { isNothing } from '../resource/resource.ts'
+import { hasStaticAddresses } from '../template/expand.ts'
+import { hasExclusiveVolume } from './fencing.ts'
+import { joinedService } from './joined.ts'
+import { inheritsVolumes } from './kept-volumes.ts'
+import { isJob } from './service.ts'
+import { writtenVolumes } from './task-shutdown.ts'
+import { holdsResources } from './task.ts'
+
+/**
+ * Returns why a task cannot overlap with another task of its slot on any node, or '' if it can.
+ * @param task the task's own spec. Defaults to the service's.
+ */
+export function exclusiveReason(spec: ServiceSpec | null, task = spec?.task ?? null): string {
+  if (spec !== null && isJob(spec)) return 'a job must run only once'
+  const [source] = writtenVolumes({ spec: task })
+  if (source !== undefined) return `only one task at a time may write to ${source}`
+  if (hasExclusiveVolume({ spec: task })) return 'its volume is exclusive'
+  if (task?.networks.some(hasStaticAddresses))
+    return 'only one task at a time can use its static IP address'
+  const joined = joinedService(task?.container)
+  if (joined !== undefined)
+    return `it must run on the same node as the ${joined} task whose namespaces it shares`
+  return ''
+}
+
+export interface OverlapConflict {
+  /** `spec` if the tasks exclude each other on any node, `placement` if only where they are. */
+  readonly kind: 'spec' | 'placement'
+  readonly reason: string
+}
+
+/** Returns why `next` must not start while `other` may be running, or undefined if it may. */
+export function overlapConflict(
+  spec: ServiceSpec | null,
+  other: Task,
+  next: Task,
+): OverlapConflict | undefined {
+  const exclusive = exclusiveReason(spec, next.spec) || exclusiveReason(spec, other.spec)
+  if (exclusive !== '') return { kind: 'spec', reason: exclusive }
+  const reason = sharedReason(other, next)
+  return reason === undefined ? undefined : { kind: 'placement', reason }
+}
+
+function sharedReason(other: Task, next: Task): string | undefined {
+  if (inheritsVolumes(next) && ['', other.nodeId].includes(next.nodeId))
+    return 'only one task at a time may write to its anonymous volumes'
+  if (next.desiredState !== TaskState.READY) return undefined
+  const sharesAddress = next.networks.some(({ networkId, address }) =>
+    other.networks.some(each => each.networkId === networkId && each.address === address),
+  )
+  if (sharesAddress) return 'its network has no free address for a second task'
+  return holdsResources(next) && next.nodeId === other.nodeId && needsRoom(next)
+    ? 'the new task takes over its host ports, reservations or place on the node'
+    : undefined
+}
+
+function needsRoom({ spec, endpoint }: Task): boolean {
+  return (
+    !isNothing(demandOf(spec)) ||
+    (spec?.placement?.maxReplicasPerNode ?? 0) > 0 ||
+    (endpoint?.spec?.ports ?? []).some(port => port.mode === PublishMode.HOST && port.published > 0)
+  )
+}

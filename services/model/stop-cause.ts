@@ -1,0 +1,19 @@
+// Why a task stops. Decisions use these values, and the reasons in a task are only for users.
+// @see docs/design/replacement.md
+import type { Task } from '../../proto/index.ts'
+
+/** Why a slot needs another task. */
+export type ReplacementCause = 'exit' | 'joined' | 'lost' | 'drain' | 'unfit' | 'move' | 'update'
+
+export type StopCause = ReplacementCause | 'surplus' | 'scale' | 'request' | 'volume' | 'eviction'
+
+/** Returns why the task was stopped ahead of its successor, or undefined if it was not. */
+export function stopFirstCause({ leaving }: Task): StopCause | 'unknown' | undefined {
+  if (leaving?.stopFirstCause) return leaving.stopFirstCause as StopCause
+  // Releases before 0.5 store only the reason.
+  return leaving?.stopFirst ? 'unknown' : undefined
+}
+
+export function wasStoppedFirst(task: Task): boolean {
+  return stopFirstCause(task) !== undefined
+}

@@ -1,0 +1,73 @@
+// Goal: only the gate stops a service's task, and only a slot's decision replaces one.
+// Method: search the manager's source for writes of a final desired state, and for the gate's
+// callers and their causes.
+import { readdirSync, readFileSync } from 'node:fs'
+import t from 'tap'
+
+const ROOT = new URL('../../', import.meta.url)
+const SOURCES = ['manager', 'services'].flatMap(module =>
+  readdirSync(new URL(module, ROOT), { recursive: true, encoding: 'utf8' })
+    .filter(path => path.endsWith('.ts'))
+    .map(path => ({
+      path: `${module}/${path}`,
+      text: readFileSync(new URL(`${module}/${path}`, ROOT), 'utf8'),
+    })),
+)
+const filesWith = (pattern: RegExp) =>
+  SOURCES.filter(({ text }) => pattern.test(text))
+    .map(({ path }) => path)
+    .sort()
+
+t.test('only the gate sets a desired state that can stop a task', async t => {
+  const write =
+    /(?<![.\w])desiredState(?:,| }|: (?!TaskState\.(?:READY|RUNNING)\b|[^\n]*#goal))|\.desiredState = /
+  t.same(filesWith(write), [
+    'manager/gate/stop.ts',
+    // Standalone containers.
+    'manager/workloads/containers/recreate.ts',
+    // Tasks that exist only in the scheduler's view.
+    'manager/workloads/drain/replacements.ts',
+    'manager/workloads/scheduler/priority/held-places.ts',
+    // Copies a task.
+    'services/model/task-fields.ts',
+  ])
+})
+
+t.test('every stop outside the decision of a slot has a documented cause', async t => {
+  const callers = SOURCES.filter(({ text }) => /(?<!function )stopTask\(|draft\.stop\(/.test(text))
+  const causes = callers.map(({ path, text }) => [
+    path.replace('manager/', ''),
+    [...new Set(Array.from(text.matchAll(/\{ cause: '(\w+)'/g), match => match[1]))].join(),
+  ])
+  t.strictSame(Object.fromEntries(causes), {
+    'api/volume/release.ts': 'volume',
+    'certificates/acme/dns-hook.ts': 'request',
+    'data/volumes/move/successors.ts': 'volume',
+    'data/volumes/stop-tasks.ts': 'volume',
+    'workloads/orchestrator/draft.ts': '',
+    // Standalone containers.
+    'workloads/orchestrator/enforcer.ts': 'unfit',
+    'workloads/orchestrator/global.ts': 'scale',
+    'workloads/orchestrator/job-end.ts': 'request',
+    'workloads/orchestrator/job.ts': 'request',
+    'workloads/orchestrator/move.ts': 'surplus',
+    'workloads/orchestrator/one-off.ts': 'request',
+    'workloads/orchestrator/reaper.ts': 'request',
+    'workloads/orchestrator/replicated.ts': 'scale',
+    'workloads/orchestrator/slot/decide.ts': '',
+    'workloads/orchestrator/stopped.ts': 'request',
+    'workloads/rollout/loop.ts': 'request',
+    'workloads/scheduler/priority/evictions.ts': 'eviction',
+  })
+})
+
+t.test('no decision depends on the wording of why a task stopped first', async t => {
+  t.same(filesWith(/leaving\??\.stopFirst\b/), [
+    // These display it.
+    'manager/state/store/events/derive.ts',
+    'manager/workloads/orchestrator/one-off.ts',
+    // Reads tasks that an earlier release has stopped.
+    'services/model/stop-cause.ts',
+    'services/model/task-shutdown.ts',
+  ])
+})
