@@ -1,6 +1,6 @@
 // Stops the containers that use exclusive and failover volumes whenever the managers may give those
 // volumes to another node.
-// @see docs/design/tasks.md#volumes
+// @see docs/design/volumes.md#exclusive-volumes
 import type { Task, UnfencedTask } from '../proto/index.ts'
 import { sleep } from '../runtime/clock.ts'
 import { withTimeout } from '../runtime/deadline.ts'
