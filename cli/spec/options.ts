@@ -80,7 +80,7 @@ const SINGLES: readonly FlagDeclaration[] = [
   ],
   [
     '--drain-wait <duration>',
-    'how long a stopping task keeps running after nodes stop routing traffic to it (default: 2s if the service has a network, port or route)',
+    'how long a stopping task keeps running after nodes stop routing traffic to it (default: up to 2s if the service has a network, port or route)',
   ],
   [
     '--priority <n>',
