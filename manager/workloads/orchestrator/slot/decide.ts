@@ -9,7 +9,7 @@ import { keyOf, type SlotKey, type TaskSlot } from '../slots.ts'
 import { gapKeeper } from '../update/gaps.ts'
 import { reportStopFirst } from '../update/wait.ts'
 import { endFallbacks } from './lost-node.ts'
-import { fitsOnlyAfterStop } from './room.ts'
+import { fitsOnlyAfterStop, hasWaited } from './room.ts'
 import { verdictOf } from './rules.ts'
 import { mayStart } from './start.ts'
 import { classify, type SlotMember, type SlotState } from './state.ts'
@@ -56,7 +56,9 @@ function decideSlot(state: SlotState): string {
   for (const task of [...kept.map(member => member.task), ...(lacksRoom ? [] : created)])
     if (mayStart(state, kept, task)) draft.start(task)
   endFallbacks(draft, state.slot, created)
-  return lacksRoom ? '' : waitsFor
+  if (lacksRoom || waitsFor === '') return ''
+  // Most waits end before a user could read their reason.
+  return !state.successor || hasWaited(draft, state.successor) ? waitsFor : ''
 }
 
 function gateContext(draft: PlanDraft, slots: readonly TaskSlot[]): GateContext {

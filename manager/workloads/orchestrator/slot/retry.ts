@@ -17,6 +17,7 @@ export function awaitsRetry(state: SlotState, task: Task): boolean {
   const { draft, slot, predecessor } = state
   if (state.successor || state.hasTurn || onDrainedNode(draft, task)) return false
   if (!state.acceptsTasks) return !isExcluded(draft, slot)
+  if (task !== state.members.at(-1)?.task) return false
   if (onLostNode(draft, task) || isFromFuture(draft, task)) return false
   if (predecessor && !(isOfCurrentSpec(draft, task) && triesAgain(state, task))) return false
   // Without a predecessor, the next task is created immediately, and prepared during its delay. If

@@ -12,12 +12,12 @@ const RECHECK_MS = 1_000
 
 /** Whether a pending task would fit if `others` had stopped, and only then. */
 export function fitsOnlyInstead(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
-  return hasWaited(draft, task) && draft.roomFor(task, others) === 'instead'
+  return staysPending(draft, task) && draft.roomFor(task, others) === 'instead'
 }
 
 /** Whether `others` have to stop before the task can even be prepared, and that is safe. */
 export function fitsOnlyAfterStop(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
-  if (!hasWaited(draft, task) || !isImageKnown(draft, task)) return false
+  if (!staysPending(draft, task) || !isImageKnown(draft, task)) return false
   const outlook = draft.roomFor(task, others)
   if (outlook !== 'none' || claimedPaths(task).length === 0) return outlook === 'instead'
   // A host directory is left behind only if it is still empty after its writer has stopped. A task
@@ -38,8 +38,12 @@ export function fitsNowhere(draft: PlanDraft, task: Task): boolean {
   return !task.claim && nodes.every(({ status }) => status?.state !== NodeState.UNKNOWN)
 }
 
-function hasWaited(draft: PlanDraft, task: Task): boolean {
-  if (observedState(task) !== TaskState.PENDING) return false
+function staysPending(draft: PlanDraft, task: Task): boolean {
+  return observedState(task) === TaskState.PENDING && hasWaited(draft, task)
+}
+
+/** Whether the scheduler has had its time for the task. Either way, plans to check again. */
+export function hasWaited(draft: PlanDraft, task: Task): boolean {
   const checkAtMs = createdAtMs(task) + CAPACITY_WAIT_MS
   const isDue = draft.nowMs >= checkAtMs || isFromFuture(draft, task)
   draft.due(isDue ? draft.nowMs + CAPACITY_WAIT_MS : checkAtMs)

@@ -68,8 +68,11 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   const monitorMs = draft.updateConfig?.monitorMs ?? 0
   const lastMade = made.at(-1)
   const isPending = live.length > 0 && live.every(isUnschedulable)
+  const hasOutdated = dirty || live.some(task => draft.isDirty(task))
   const isFailed =
-    first && hasFailed(first, monitorMs) && (dirty || !isFinishedOneOff(first, slot, monitorMs))
+    first &&
+    hasFailed(first, monitorMs) &&
+    (hasOutdated || !isFinishedOneOff(first, slot, monitorMs))
   return {
     slot,
     dirty,
