@@ -17,6 +17,7 @@ import {
   WAIT_MS,
 } from './network/fixture.ts'
 import { healing } from './network/healing.ts'
+import { checkIdleDrain } from './network/idle-drain.ts'
 import { checkDiagnostics } from './network/diagnostics.ts'
 
 const lab = await labFor(t, 'network')
@@ -193,6 +194,10 @@ t.test('a slot that moves keeps its address and its name', async t => {
     t.ok(await reachesSoon(h3, 'both', `10.210.0.${last}`), `.${last} after the move`)
   t.match((await inside(h3, 'both', 'nslookup', 'tasks.web')).text, /10\.210\.0\.22/)
 })
+
+t.test('idle tasks end their drain wait early, and no request fails', t =>
+  checkIdleDrain(t, ground),
+)
 
 t.test('rejects overlapping subnets and reports the conflicting network', async t => {
   t.teardown(() => cluster.skein(h1, 'network', 'rm', 'one', 'two', 'lan'))
