@@ -118,6 +118,8 @@ export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
   ...status('stopped scaling'),
+  // The digest covers the environment, and the victims may belong to other stacks.
+  trials: secret<readonly P.RevisionTrial[]>([]),
   oneOff: message<P.OneOff>({
     ...status('slot nodeId anonymousVolumes detached released timeoutMs'),
     source: ONE_OFF_SOURCE,

@@ -26,6 +26,7 @@ import { isBoundTo } from '../../state/name-binding.ts'
 import { HeldPlaces } from './priority/held-places.ts'
 import { SlotLedger } from './slot-ledger.ts'
 import { isStandby } from '../../../services/model/standby.ts'
+import { TrialLimits } from './priority/trial-limits.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -41,6 +42,7 @@ export class ClusterView {
   readonly links = new DataLinks(path => this.paths.connects(path))
   readonly claims = new GroupClaims()
   readonly places = new HeldPlaces(this)
+  readonly trials = new TrialLimits()
   /** The priorities that are not 0, by service ID. */
   readonly priorities = new Map<string, number>()
   /** The services that have kept anonymous volumes, by ID. */
@@ -87,6 +89,7 @@ export class ClusterView {
     this.links.clear()
     this.volumeKeepers.clear()
     this.claims.clear()
+    this.trials.clear()
     this.priorities.clear()
     this.#addresses.clear()
     this.#tasks.clear()
@@ -98,6 +101,7 @@ export class ClusterView {
     for (const service of tx.list('service')) this.#putService(service.id, undefined, service)
     for (const task of tx.list('task')) this.putTask(task)
     this.places.reset(tx)
+    this.trials.refresh(tx)
   }
 
   apply(change: StoreChange): void {
@@ -128,6 +132,7 @@ export class ClusterView {
 
   #putService(id: string, before: Service | undefined, after: Service | undefined): void {
     this.volumes.putService(id, after)
+    this.trials.putService(id, after)
     this.links.putService(before, after)
     if (after?.keptVolumes?.slots.length) this.volumeKeepers.set(id, after)
     else this.volumeKeepers.delete(id)
@@ -261,9 +266,9 @@ export class ClusterView {
     return this.places.lend([task], () => this.slots.vacate([task], work))
   }
 
-  /** Whether the task's slot holds capacity for it, which similar tasks cannot use. */
-  hasOwnRoom(task: Task): boolean {
-    return this.places.of(task) !== undefined || this.slots.hasOwnRoom(task)
+  /** Whether the task may fit on other nodes than the tasks of the same shape (see shapeKey). */
+  differsFromShape(task: Task): boolean {
+    return Boolean(this.places.of(task) ?? this.trials.of(task)) || this.slots.hasOwnRoom(task)
   }
 
   /** Whether a service name in the task's spec now belongs to an owner that it is not bound to. */

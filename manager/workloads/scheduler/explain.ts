@@ -85,7 +85,7 @@ export function explainOn(
   const cause = rejected.find(({ filter }) => filter.name === 'missing-data') ?? rejected[0]
   return {
     ...NOTHING,
-    summary: `no suitable node (${why})`,
+    summary: `no suitable node (${why})${view.trials.note(task)}`,
     nodes,
     suggestions:
       moves.length === 0

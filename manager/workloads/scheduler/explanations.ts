@@ -51,7 +51,7 @@ export class Explanations {
       this.#renewedMs = clock.monotonic()
     }
     const keyOf = (task: Task): string | undefined =>
-      view.hasOwnRoom(task) ? undefined : shapeKey(task, view.networks)
+      view.differsFromShape(task) ? undefined : shapeKey(task, view.networks)
     const changed = this.#updates(
       isRenewal ? waiting.lots() : grouped(parked, keyOf, view.networks),
     )

@@ -103,7 +103,8 @@ function placeInOrder(
       take({ assigned: [], unplaced: group })
     else {
       const result = placeReplicas(group, view, options)
-      if (result.unplaced.length > 0) full.add(shapeKey(first, view.networks))
+      if (result.unplaced.length > 0 && !view.trials.of(first))
+        full.add(shapeKey(first, view.networks))
       take(result)
     }
   }

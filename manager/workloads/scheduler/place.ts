@@ -125,7 +125,7 @@ export function assign(task: Task, info: SchedulerNodeInfo, view: ClusterView): 
   return placement
 }
 
-/** @param predecessors tasks whose named resources, such as GPUs, are taken first if they are free */
+/** @param predecessors tasks whose named resources, such as GPUs, are taken first */
 export function placementOn(
   task: Task,
   info: SchedulerNodeInfo,

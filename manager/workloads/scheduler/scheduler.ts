@@ -22,7 +22,7 @@ import { joinedTaskOn } from './filters/joined-service.ts'
 import type { TaskPlacement } from './node-info.ts'
 import { placeAll } from './place-all.ts'
 import { type PlacementResult, toAssignedTask } from './place.ts'
-import { opensImageGate } from './priority/image-gate.ts'
+import { TrialRecorder } from './priority/trial-recorder.ts'
 import { isPending, PendingQueue } from './waiting.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
@@ -58,6 +58,7 @@ export function scheduler(
   const view = new ClusterView()
   const waiting = new PendingQueue(view, addresses)
   const explanations = new Explanations({ clock, view, waiting, addresses })
+  const recorder = new TrialRecorder(deps, view)
   let stale = true
   /** Number of consecutive scheduling passes in which a placement was not written. */
   let rejections = 0
@@ -74,12 +75,10 @@ export function scheduler(
   })
 
   const notice = (change: StoreChange): boolean => {
-    // The next scheduling pass reloads the whole store anyway, so this change only needs to trigger
-    // that pass.
-    if (stale) return true
-    view.apply(change)
-    const mayEvict = view.priorities.size > 0 && waiting.parked > 0 && opensImageGate(change)
-    return waiting.notice(change) || view.places.needsRefresh || mayEvict
+    // The next scheduling pass rebuilds a stale view, so the change only needs to trigger it.
+    if (!stale) view.apply(change)
+    const affectsTrial = recorder.notice(change) || view.trials.dependsOn(change)
+    return stale || waiting.notice(change) || view.places.needsRefresh || affectsTrial
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
@@ -87,8 +86,20 @@ export function scheduler(
       store.view(tx => view.reset(tx))
       waiting.reset()
       placer.restore()
+      recorder.scan()
       stale = false
     }
+    if (recorder.dueMs <= clock.now()) await recorder.write(writer)
+    if (stale) return clock.now()
+    const limited = store.view(tx => view.trials.refresh(tx))
+    if (limited.size > 0)
+      for (const { id } of waiting.parkedWhere(task => limited.has(task.serviceId)))
+        waiting.wake(id)
+    const dueMs = Math.min((await schedule(writer)) ?? Infinity, recorder.dueMs)
+    return dueMs === Infinity ? undefined : dueMs
+  }
+
+  const schedule = async (writer: LoopWriter): Promise<number | undefined> => {
     const begunMs = clock.monotonic()
     for (const nodeId of store.view(tx => view.places.refresh(tx)))
       if (waiting.parked > 0) waiting.freed(nodeId)

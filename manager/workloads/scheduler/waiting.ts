@@ -226,7 +226,7 @@ export class PendingQueue {
 
   #lotFor(task: Task): ParkedGroup {
     // The filters of a group would count the task's own room against it.
-    if (task.nodeId === '' && this.#view.hasOwnRoom(task)) return this.#alone
+    if (task.nodeId === '' && this.#view.differsFromShape(task)) return this.#alone
     const lots = task.nodeId === '' ? this.#shapes : this.#byNode
     const key = task.nodeId === '' ? shapeKey(task, this.#view.networks) : task.nodeId
     if (key === undefined) return this.#alone

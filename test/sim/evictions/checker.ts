@@ -17,6 +17,7 @@ import {
   observedState,
   taskName,
 } from '../../../services/model/task.ts'
+import { groupBy } from '../../../runtime/collections.ts'
 
 /**
  * How often a slot may evict while no service or node changes. It can take more than one attempt if
@@ -34,6 +35,8 @@ export class EvictionChecker {
   readonly #rounds = new Map<string, number>()
   /** The crashed tasks whose slots have no node yet, by task name. */
   readonly #crashed = new Map<string, Task>()
+  /** The last task that has claimed room, by revision. */
+  readonly #trials = new Map<string, Task>()
 
   constructor(fail: (what: string) => void) {
     this.#fail = fail
@@ -62,7 +65,7 @@ export class EvictionChecker {
 
   /** Returns a task that waits although it fits, or would fit by evicting. */
   starved(): string | undefined {
-    for (const task of this.#all().filter(isWaiting))
+    for (const task of this.#all().filter(each => isWaiting(each) && !this.#mayBeOnTrial(each)))
       for (const node of this.#nodesFor(task)) {
         // A place is protected if the task that left it was.
         const keepsPlace = (other: Task): boolean =>
@@ -75,6 +78,33 @@ export class EvictionChecker {
           return `${taskName(task)} waits (${task.status?.error}) but could run on ${node.id}`
       }
     return undefined
+  }
+
+  /** Whether the task's revision has claimed room, and none of its tasks is running. */
+  #mayBeOnTrial(task: Task): boolean {
+    const revision = revisionOf(task)
+    const runs = (each: Task): boolean =>
+      observedState(each) === TaskState.RUNNING && revisionOf(each) === revision
+    return this.#trials.has(revision) && !this.#all().some(runs)
+  }
+
+  #followTrial(before: Task | undefined, task: Task): void {
+    const revision = revisionOf(task)
+    const trial = this.#trials.get(revision)
+    if (task.claim && !before?.claim) {
+      if (trial && trial.id !== task.id && task.spec?.container?.image !== 'good')
+        if (observedState(trial) === TaskState.FAILED || (trial.claim && this.#isReachable(trial)))
+          this.#fail(`${taskName(task)} is the second task of a broken revision to evict`)
+      this.#trials.set(revision, task)
+    } else if (trial?.id === task.id && observedState(trial) !== TaskState.FAILED) {
+      if (isDesired(task) && task.claim) this.#trials.set(revision, task)
+      else this.#trials.delete(revision)
+    }
+  }
+
+  #isReachable({ id, nodeId, claim }: Task): boolean {
+    const node = this.#nodes.get(nodeId || (claim?.nodeId ?? ''))
+    return this.#tasks.has(id) && node?.status?.state !== NodeState.DOWN
   }
 
   #put<T extends { readonly id: string }>(
@@ -91,6 +121,7 @@ export class EvictionChecker {
 
   #putTask(before: Task | undefined, task: Task): void {
     this.#tasks.set(task.id, task)
+    this.#followTrial(before, task)
     const hasStopped = before && holdsResources(before) && !holdsResources(task)
     const hasRoom = (each: Task): boolean =>
       holdsResources(each) || (isWaiting(each) && !!each.claim)
@@ -108,7 +139,7 @@ export class EvictionChecker {
     const running = this.#all().filter(each => each.nodeId === task.nodeId && holdsResources(each))
     if (!node || !fits(node, running)) return this.#fail(`${task.nodeId} is overcommitted`)
     for (const [name, owner] of this.#crashed) {
-      if (owner.nodeId !== node.id) continue
+      if (owner.nodeId !== node.id || this.#trials.has(revisionOf(owner))) continue
       // Replicas may exchange places, and the next task of an outdated one may be smaller.
       const isCurrent = owner.specVersion === this.#services.get(owner.serviceId)?.meta?.specVersion
       if (owner.serviceId === task.serviceId || !isCurrent || this.#mayEvict(task, owner))
@@ -136,7 +167,7 @@ export class EvictionChecker {
         this.#fail(
           `${name} evicts ${taskName(victim)}, which is protected or not of lower priority`,
         )
-      if (fits(node, [evictor, victim, ...others]))
+      if (fits(node, [evictor, ...victims.filter(each => isInSlotOf(victim, each)), ...others]))
         this.#fail(`needless eviction: ${name} fits beside ${taskName(victim)}`)
     }
   }
@@ -187,10 +218,30 @@ const isInSlotOf = (a: Task, b: Task): boolean => taskName(a) === taskName(b)
 
 const isRestarted = ({ spec }: Task): boolean => spec?.restart?.condition !== RestartCondition.NONE
 
+const revisionOf = ({ serviceId, spec }: Task): string =>
+  JSON.stringify([
+    serviceId,
+    spec?.container?.image,
+    spec?.resources,
+    spec?.restart,
+    spec?.forceUpdate,
+  ])
+
+/** A task that is only prepared, or was given up in that state, shares the room of its slot. */
 function fits({ description }: Node, tasks: readonly Task[]): boolean {
-  return (['nanoCpus', 'memoryBytes'] as const).every(
-    kind =>
-      tasks.reduce((sum, { spec }) => sum + (spec?.resources?.reservations?.[kind] ?? 0), 0) <=
-      (description?.resources?.[kind] ?? 0),
-  )
+  const isPrepared = (task: Task): boolean =>
+    task.desiredState === TaskState.READY ||
+    (!isDesired(task) && observedState(task) <= TaskState.READY)
+  const slots = [...groupBy(tasks, taskName).values()]
+  return (['nanoCpus', 'memoryBytes'] as const).every(kind => {
+    const size = ({ spec }: Task): number => spec?.resources?.reservations?.[kind] ?? 0
+    const sizeOf = (slot: readonly Task[]): number =>
+      Math.max(
+        slot.reduce((sum, task) => sum + (isPrepared(task) ? 0 : size(task)), 0),
+        ...slot.map(size),
+      )
+    return (
+      slots.reduce((sum, slot) => sum + sizeOf(slot), 0) <= (description?.resources?.[kind] ?? 0)
+    )
+  })
 }

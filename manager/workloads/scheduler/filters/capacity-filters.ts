@@ -70,6 +70,8 @@ const KINDS: readonly Kind[] = [
     // It applies only to tasks with volumes or host paths, which the rows above cover.
     inputs: () => '',
   },
+  // ClusterView.differsFromShape() sets these tasks apart.
+  { create: (task, view) => view.trials.filter(task), inputs: () => '' },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]
 const INPUTS = KINDS.flatMap(kind => ('inputs' in kind ? kind.inputs : []))

@@ -7,7 +7,7 @@ import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { shapeKey } from '../shape.ts'
 import { awaitsNode, claimOf, tasksInSlot } from './place.ts'
 import { awaitsOwnNode, type EvictionContext, type EvictionPlan, planEviction } from './plan.ts'
-import { imageGate } from './image-gate.ts'
+import { revisionOf, trialOf, withTrial } from './trial.ts'
 import { canComeBack } from './victims.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { TaskPlacement } from '../node-info.ts'
@@ -45,22 +45,25 @@ export function makeRoom(
   const decisions: EvictionDecision[] = []
   /** The requirements for which no eviction helps. See shapeKey(). */
   const hopeless = new Set<string>()
-  const awaitsImage = imageGate(context)
+  /** The revisions whose trial begins with one of these decisions. */
+  const onTrial = new Set<string>()
   for (const task of tasks) {
     if (decisions.length >= plansMax) break
     const place = view.places.of(task)
     // A slot has one claim, because the capacity of a second one would not be held.
     const isSecond = place?.kind === 'claim' && place.task.id !== task.id
     if (isSecond && !task.claim) continue
-    const shape = view.hasOwnRoom(task) ? undefined : shapeKey(task, view.networks)
-    if (awaitsOwnNode(task, view) || awaitsImage(task)) continue
-    const mayPlan =
-      !isSecond && view.priorityOf(task) > lowest && !(shape !== undefined && hopeless.has(shape))
-    const plan = mayPlan ? planEviction(task, context) : undefined
+    const shape = view.differsFromShape(task) ? undefined : shapeKey(task, view.networks)
+    const revision = `${task.serviceId} ${revisionOf(task)}`
+    if (awaitsOwnNode(task, view) || onTrial.has(revision)) continue
+    const mayEvict = !isSecond && view.priorityOf(task) > lowest && !view.trials.of(task)
+    const isHopeless = shape !== undefined && hopeless.has(shape)
+    const plan = mayEvict && !isHopeless ? planEviction(task, context) : undefined
     if (!plan && shape !== undefined) hopeless.add(shape)
     if (plan?.nodeId === task.claim?.nodeId && !plan?.victims.length) continue
     decisions.push({ task, plan })
     if (!plan) continue
+    if (!trialOf(context.tx.get('service', task.serviceId), task)?.worked) onTrial.add(revision)
     for (const victim of plan.victims) view.putTask(evicted(context.tx, victim, task, 0))
     const slot = tasksInSlot(context.tx, task)
     view.places.claim(claimOf(task, plan.nodeId, view.priorityOf(task), slot))
@@ -78,7 +81,9 @@ export function previewEviction(
 ): { readonly placement: TaskPlacement; readonly victims: readonly Task[] } | undefined {
   const { view } = context
   const lowest = lowestPriority(view)
-  const contenders = tasks.filter(task => view.priorityOf(task) > lowest)
+  const contenders = tasks.filter(
+    task => view.priorityOf(task) > lowest && !view.trials.of(task)?.hasFailed,
+  )
   for (const task of contenders.sort((a, b) => view.priorityOf(b) - view.priorityOf(a))) {
     const plan = planEviction(task, context)
     const info = plan && view.nodes.get(plan.nodeId)
@@ -99,7 +104,8 @@ export function writeEviction(tx: Tx, decision: EvictionDecision, nowMs: number)
     tx.update('task', { ...task, claim: null })
     return true
   }
-  const priority = priorityOf(tx.get('service', task.serviceId))
+  const owner = tx.get('service', task.serviceId)
+  const priority = priorityOf(owner)
   const victims = plan.victims.flatMap(({ id }) => tx.get('task', id) ?? [])
   const mayEvict = (victim: Task): boolean => {
     const service = tx.get('service', victim.serviceId)
@@ -110,6 +116,8 @@ export function writeEviction(tx: Tx, decision: EvictionDecision, nowMs: number)
   if (!acceptsTasks(tx.get('node', nodeId))) return false
   for (const id of new Set([task, ...victims].map(each => each.serviceId)))
     if (tx.get('service', id)) tx.require('service', id)
+  const recorded = owner && withTrial(owner, task, nodeId, victims)
+  if (recorded && recorded !== owner) tx.update('service', recorded)
   const earlier = task.claim?.nodeId === nodeId ? task.claim.evicted : 0
   tx.update('task', { ...task, claim: { nodeId, evicted: earlier + victims.length } })
   for (const victim of victims) tx.update('task', evicted(tx, victim, task, nowMs))

@@ -30,6 +30,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { boundPorts } from '../host-ports.ts'
 import { canComeBack } from './victims.ts'
 import { isStandbyFor } from '../../../../services/model/standby.ts'
+import { trialOf, trialState } from './trial.ts'
 
 /** Capacity that is kept on a node for the next task of one slot. */
 export interface Place {
@@ -77,11 +78,16 @@ export function placeOfSlot(tx: ReadTx, member: Task): Place | undefined {
     : restartPlace(service, tasks, next)
   const node = place && tx.get('node', place.nodeId)
   if (!node || node.spec?.availability === NodeAvailability.DRAIN) return undefined
+  const trial = trialOf(service, place.task)
+  if (trial?.nodeId === node.id && trialState(tx, trial) === 'failed') return undefined
   return nodeMatches(effectiveService(service, slot), node) ? place : undefined
 }
 
 /** Returns the stored tasks of the task's slot. */
-export function tasksInSlot(tx: ReadTx, { serviceId, slot, nodeId }: Task): readonly Task[] {
+export function tasksInSlot(
+  tx: ReadTx,
+  { serviceId, slot, nodeId }: Pick<Task, 'serviceId' | 'slot' | 'nodeId'>,
+): readonly Task[] {
   return slot === 0
     ? tx.tasksOnNode(nodeId).filter(task => task.serviceId === serviceId)
     : tx.tasksOfSlot(serviceId, slot)

@@ -23,6 +23,7 @@ import { canComeBack, fewest, isEntangled } from './victims.ts'
 import { isStandbyFor } from '../../../../services/model/standby.ts'
 import { type Tenant, tenantsOf } from './tenants.ts'
 import { wasStoppedFirst } from '../../../../services/model/stop-cause.ts'
+import { pinnedCheck } from './pinned.ts'
 
 /** The filters whose verdict an eviction can change. */
 export const CAPACITY_FILTERS: ReadonlySet<string> = new Set(['resources', 'host-port'])
@@ -52,13 +53,14 @@ function bestPlan(task: Task, context: EvictionContext): EvictionPlan | undefine
   const filters = filtersFor(task, view, addresses)
   const capacity = filters.filter(({ name }) => CAPACITY_FILTERS.has(name))
   const others = filters.filter(({ name }) => !CAPACITY_FILTERS.has(name))
+  const isPinned = pinnedCheck(view)
   const planOn = (info: SchedulerNodeInfo): EvictionPlan | undefined => {
     const { node } = info
     // The task's image may not fit on a node that is nearly full.
     if (node.description?.diskPressure || !['', node.id].includes(task.nodeId)) return undefined
     if (!passesAll(others, info) || !passesAll(capacity, new SchedulerNodeInfo(node)))
       return undefined
-    const victims = victimsOn(info, task, context)
+    const victims = victimsOn(info, task, context, isPinned)
     return victims && { nodeId: node.id, victims }
   }
   const claimed = view.nodes.get(task.claim?.nodeId ?? '')
@@ -67,7 +69,8 @@ function bestPlan(task: Task, context: EvictionContext): EvictionPlan | undefine
   const preferred = preferredNodes(task, view)
   const costsOf = ({ nodeId, victims }: EvictionPlan): readonly number[] => [
     preferred.includes(nodeId) ? 0 : 1,
-    victims.length,
+    victims.filter(isPinned).length,
+    new Set(victims.map(slotKey)).size,
     Math.max(...victims.map(victim => view.priorityOf(victim))),
     view.nodes.get(nodeId)?.activeOf(task.serviceId) ?? 0,
   ]
@@ -95,6 +98,7 @@ function victimsOn(
   info: SchedulerNodeInfo,
   task: Task,
   context: EvictionContext,
+  isPinned: (task: Task) => boolean,
 ): readonly Task[] | undefined {
   const { view } = context
   const [priority, ports] = [view.priorityOf(task), boundPorts(task)]
@@ -124,9 +128,12 @@ function victimsOn(
     chosen.reduce((sum, { held }) => addResources(sum, held), from)
   const required = candidates.filter(each => tasksOf(each).some(usesPort))
   const base = freeing(required, free)
+  const isEnough = (some: readonly Tenant[]): boolean => fits(need, freeing(some, base))
+  const optional = candidates.filter(each => !required.includes(each))
+  const movable = optional.filter(each => !isPinned(each.task))
   const chosen = fewest(
-    candidates.filter(each => !required.includes(each)),
-    some => fits(need, freeing(some, base)),
+    isEnough(movable) ? movable : [...new Set([...movable, ...optional])],
+    isEnough,
     ({ held }) =>
       (need.nanoCpus > base.nanoCpus ? held.nanoCpus / (need.nanoCpus || 1) : 0) +
       (need.memoryBytes > base.memoryBytes ? held.memoryBytes / (need.memoryBytes || 1) : 0),

@@ -6,7 +6,6 @@ import {
   MountType,
   PublishMode,
   RestartCondition,
-  type Task,
   TaskState,
   VolumeLocality,
 } from '../../../../proto/index.ts'
@@ -53,22 +52,17 @@ t.test('nothing is evicted for an equal priority, or if the task would not fit',
   t.same(world.counts(peer, low, large), [0, 0, 1], 'until it is raised')
 })
 
-t.test('only one task evicts until its image has been pulled', async t => {
-  const nodes = ['n1', 'n2', 'n3']
-  const world = await anElectingWorld(t, nodes)
-  const three = { replicated: { replicas: 3 } }
-  const batch = await world.deploy(sized('batch', 6, three))
-  const agents = nodes.map(id => world.agent(id))
-  const urgent = await world.create(sized('urgent', 6, { ...three, ...HIGH }))
-  const isUrgent = ({ serviceId }: Task): boolean => serviceId === urgent.id
-  const reports = agents.map(agent => agent.report.bind(agent))
-  for (const [at, agent] of agents.entries())
-    agent.report = (task, state) => reports[at]?.(task, isUrgent(task) ? TaskState.REJECTED : state)
-  await world.run(30_000)
-  t.same(world.counts(batch, urgent), [2, 0], 'the image does not exist')
-  for (const [at, agent] of agents.entries()) agent.report = reports[at]!
-  await world.run(45_000)
-  t.same(world.counts(batch, urgent), [0, 3], 'it has been pushed')
+t.test('a task that can run elsewhere is evicted before a global or pinned one', async t => {
+  const task = { placement: { constraints: ['node.id==n1'] } }
+  for (const spec of [{ global: {} }, { task }]) {
+    const world = await anElectingWorld(t, ['n1', 'n2'])
+    const movable = await world.deploy(sized('movable', 3))
+    const pinned = await world.deploy(sized('pinned', 3, spec))
+    const before = world.tasks(pinned.id)
+    const urgent = await world.deploy(sized('urgent', 4, { ...HIGH, task }))
+    t.same(world.counts(movable, urgent), [1, 1])
+    t.same(world.tasks(pinned.id), before)
+  }
 })
 
 t.test('changing a priority restarts nothing', async t => {

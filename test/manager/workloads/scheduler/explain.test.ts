@@ -56,7 +56,7 @@ t.test(
     const others = [
       aTask(web, { slot: 2, nodeId: 'n2' }),
       aTask(web, { slot: 3, nodeId: 'n3' }),
-      ...['n1', 'n1', 'n3'].map(nodeId => aTask(other, { nodeId })),
+      ...['n1', 'n1', 'n3'].map((nodeId, at) => aTask(other, { nodeId, slot: at + 1 })),
     ]
     const told = await why(aTask(web, { nodeId: 'n1' }), nodes, others)
     t.match(told, {
@@ -91,7 +91,9 @@ t.test('spread preferences have priority; binpack prefers the fullest node', asy
   const preferences = [{ spread: 'node.labels.zone' }]
   const web = aService('web', { task: aTaskSpec({ placement: { preferences } }) })
   const nodes = [inZone('n1', 'a'), inZone('n2', 'a'), inZone('n3', 'b')]
-  const spread = await why(aTask(web, { nodeId: 'n3' }), nodes, [aTask(web, { nodeId: 'n1' })])
+  const spread = await why(aTask(web, { nodeId: 'n3' }), nodes, [
+    aTask(web, { nodeId: 'n1', slot: 2 }),
+  ])
   t.match(spread, { decidedBy: 'service tasks in the same zone', summary: /n3 ranks highest/ })
   const packed = aService('web', {
     task: aTaskSpec({ placement: { strategy: PlacementStrategy.BINPACK } }),

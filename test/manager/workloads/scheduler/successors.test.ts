@@ -1,4 +1,4 @@
-// Goal: a successor is ranked without its predecessor, and a standby shares only its own slot's room.
+// Goal: a successor is ranked without its predecessor, and a standby shares only its slot's room.
 // Method: store running tasks and pending successors, and call the scheduler's decision functions.
 import t from 'tap'
 import type { Tx } from '../../../../manager/state/store/types.ts'
