@@ -3,7 +3,9 @@
 import type { Task } from '../../../proto/index.ts'
 import type { ClusterView } from './cluster-view.ts'
 import type { TaskPlacement } from './node-info.ts'
-import { placeGroup, type PlacementResult, placeOnFirst, type PlaceOptions } from './place.ts'
+import { assign, placeGroup, type PlacementResult, type PlaceOptions } from './place.ts'
+import { filtersFor } from './filters.ts'
+import { passesAll } from './filters/filter.ts'
 
 /** Like placeGroup(), but each task is placed without its own predecessors (see SlotLedger). */
 export function placeReplicas(
@@ -18,8 +20,11 @@ export function placeReplicas(
   const known = tasks.map(({ id }) => view.task(id))
   const ideal = view.slots.vacate(successors, () => placeGroup(tasks, view, options))
   if (!mayTakeOthersRoom) return ideal
-  for (const { id } of tasks) view.removeTask(id)
-  for (const task of known) if (task) view.putTask(task)
+  for (const [at, { id }] of tasks.entries()) {
+    const before = known[at]
+    if (before) view.putTask(before)
+    else view.removeTask(id)
+  }
   return distribute(tasks, ideal.assigned, view, options)
 }
 
@@ -36,13 +41,19 @@ function distribute(
   const quotas = new Map<string, number>()
   for (const { nodeId } of ideal) quotas.set(nodeId, (quotas.get(nodeId) ?? 0) + 1)
   const assigned: TaskPlacement[] = []
-  const attempt = (task: Task, place: () => PlacementResult | undefined): boolean => {
-    const placement = view.slots.vacate([task], place)?.assigned[0]
+  const filters = tasks[0] ? filtersFor(tasks[0], view, options.addresses) : []
+  const attempt = (task: Task, place: () => TaskPlacement | undefined): boolean => {
+    const placement = view.slots.vacate([task], place)
     if (placement) assigned.push(placement)
     return placement !== undefined
   }
   const attemptOn = (task: Task, nodeIds: readonly string[]): boolean =>
-    attempt(task, () => placeOnFirst(task, nodeIds, view, options))
+    nodeIds.some(id => {
+      const info = view.nodes.get(id)
+      return attempt(task, () =>
+        info && passesAll(filters, info) ? assign(task, info, view) : undefined,
+      )
+    })
   const moving: Task[] = []
   for (const task of tasks) {
     const home = homesOf(task, view).find(id => quotas.get(id))
@@ -57,7 +68,7 @@ function distribute(
     const isPlaced =
       unplaced.length > 0
         ? attemptOn(task, homesOf(task, view))
-        : attempt(task, () => placeGroup([task], view, options))
+        : attempt(task, () => placeGroup([task], view, options).assigned[0])
     if (!isPlaced) unplaced.push(task)
   }
   return { assigned, unplaced }

@@ -83,8 +83,7 @@ export function placeOne(task: Task, view: ClusterView, options: PlaceOptions): 
   )
 }
 
-/** Places the task on the first of these nodes that can run it. */
-export function placeOnFirst(
+function placeOnFirst(
   task: Task,
   nodeIds: readonly string[],
   view: ClusterView,

@@ -45,7 +45,9 @@ export class SlotLedger {
     const at = occupant.holds || isActive(task) ? this.#indexOf(task) : -1
     if (at >= 0) {
       let slots = this.#services.get(task.serviceId)
-      if (!slots) this.#services.set(task.serviceId, (slots = { size: 0, heads: [undefined] }))
+      // Most services have only slot 1, and an array that has to grow allocates many elements.
+      if (!slots)
+        this.#services.set(task.serviceId, (slots = { size: 0, heads: [undefined, undefined] }))
       occupant.atSlot = at
       occupant.nextInSlot = slots.heads[at]
       slots.heads[at] = occupant
