@@ -21,11 +21,13 @@ async function contested(t: Test, spec: SpecInit = {}) {
   return { world, db, rival }
 }
 
-/** Updates the database to need a device that no node has, so that its slot keeps waiting. */
+/** Updates the database to need a device that no node has, and crashes its old task. */
 async function outgrow(world: ElectingWorld, db: Service): Promise<void> {
   const generic = [{ kind: 'usb', count: 1, names: [] }]
   const resources = { reservations: { nanoCpus: 0, memoryBytes: 6 * GIB, generic } }
   await world.update(db.id, ({ task }) => ({ task: { ...task, resources } }))
+  await world.run(1_000)
+  world.crash(db)
   await world.run(3_000)
 }
 
