@@ -33,10 +33,12 @@ export function startCheck(
     if (shape.hostPort) forbid('port-clash', replicas[0])
     // As in Swarm, a task that was told to stop does not count towards the limit.
     if (shape.maxPerNode) forbid('per-node-limit', replicas.filter(isWanted)[shape.maxPerNode - 1])
+    // Tasks with different anonymous volumes share nothing.
+    const rivals = cluster.processes().flatMap(each => (each.volume === volume ? each.task : []))
     if (shape.isExclusive)
       forbid(
         'overlap',
-        running.find(other => slotOf(other) === slotOf(task)),
+        rivals.find(other => slotOf(other) === slotOf(task)),
       )
     if (!shape.hasLocalData) return
 

@@ -33,7 +33,7 @@ export class StopCheck {
 
   /** Call this for each change to a task, after its transaction has been applied. */
   notice(before: Task | undefined, after: Task | undefined): void {
-    if (after && isUp(after)) this.#gaps.delete(slotOf(after))
+    if (before && after && !isUp(before) && isUp(after)) this.#closeGap(after)
     if (!before || !isUp(before) || (after && isUp(after))) return
     const agent = this.#cluster.agent(before.nodeId)
     const container = agent?.containers.get(before.id)
@@ -43,6 +43,12 @@ export class StopCheck {
       this.#report('no-withdrawal', `${labelOf(before)} stops while nodes still send to it`)
     if (after?.eviction) this.#checkEviction(before, after.eviction.forTaskId)
     else this.#checkGate(before)
+  }
+
+  #closeGap(task: Task): void {
+    if (this.#gaps.delete(slotOf(task))) return
+    // With more slots than places, another slot may take the free place.
+    if (this.#shape.maxPerNode) this.#gaps.clear()
   }
 
   #checkGate(task: Task): void {
@@ -91,7 +97,9 @@ export class StopCheck {
     if (!isDrained(node)) return false
     const failures = cluster.containers().filter(({ state }) => state >= TaskState.FAILED).length
     if (shape.maxAttempts && failures >= shape.maxAttempts) return peers.length === 0
-    return shape.hasLocalData === true && peers.every(({ nodeId }) => nodeId === '')
+    // An exclusive volume fits nowhere until a lost node that had it is fenced.
+    const awaitsFence = cluster.hasLostNode && shape.mounts?.[0]?.volumeExclusive === true
+    return (shape.hasLocalData || awaitsFence) && peers.every(({ nodeId }) => nodeId === '')
   }
 
   #mayStopFirst(task: Task): boolean {
