@@ -50,8 +50,10 @@ function sharedReason(other: Task, next: Task): string | undefined {
   if (inheritsVolumes(next) && ['', other.nodeId].includes(next.nodeId))
     return 'only one task at a time may write to its anonymous volumes'
   if (next.desiredState !== TaskState.READY) return undefined
-  const sharesAddress = next.networks.some(({ networkId, address }) =>
-    other.networks.some(each => each.networkId === networkId && each.address === address),
+  const sharesAddress = next.networks.some(
+    ({ networkId, address }) =>
+      address !== '' &&
+      other.networks.some(each => each.networkId === networkId && each.address === address),
   )
   if (sharesAddress) return 'its network has no free address for a second task'
   return holdsResources(next) && next.nodeId === other.nodeId && needsRoom(next)

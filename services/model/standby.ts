@@ -14,3 +14,12 @@ export function isStandbyFor(task: Task, other: Task): boolean {
   const isSibling = task.id !== other.id && task.serviceId === other.serviceId
   return isSibling && isStandby(task) && isSameSlot(task, other)
 }
+
+/** Whether the task's image was found when its spec was accepted, or one of `others` has run it. */
+export function isImageKnown({ spec }: Task, others: readonly Task[]): boolean {
+  const { image, imagePlatforms = [] } = spec?.container ?? {}
+  return (
+    imagePlatforms.length > 0 ||
+    others.some(other => other.status?.runningAtMs && other.spec?.container?.image === image)
+  )
+}

@@ -33,6 +33,7 @@ import {
 import { isPaused, isPausedManually, isRollback, pauseText } from '../model/update.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
+import { stalledReplacement } from './replacement.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
@@ -81,6 +82,15 @@ export function serviceFinding(
     const fields = { ...counts, tasks: stuck.length }
     return { code: 'tasks-pending', severity, message, remedy, sinceMs, ...fields }
   }
+  const [stalled] = slots.flatMap(slot => stalledReplacement(slot, nowMs) ?? [])
+  if (stalled)
+    return {
+      code: 'blocked',
+      severity: severity ?? 'warning',
+      message: `is stuck: ${stalled}`,
+      remedy,
+      ...counts,
+    }
   if (isJob(spec)) return jobFinding(service, name)
   const unhealthy = tasks.filter(task => isUnhealthy(task, nodes)).length
   if (unhealthy > 0) {
@@ -128,7 +138,7 @@ function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Find
     // A task that was moved passes on its count, however long ago it last failed.
     if (previous && !hasCrashed(previous) && !hasCrashed(task)) continue
     if (hasRecovered(task, previous, nowMs)) continue
-    const { container, error = '', reason } = previous?.status ?? {}
+    const { container, error = '', reason } = (hasCrashed(task) ? task : previous)?.status ?? {}
     const exit =
       reason === 'unhealthy'
         ? ' (its health check failed)'

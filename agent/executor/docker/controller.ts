@@ -11,6 +11,7 @@ import { detach } from '../../../runtime/detach.ts'
 import { StatusError, hasCode, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
 import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
+import { isStandby } from '../../../services/model/standby.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
 import { liveLinks } from '../files.ts'
@@ -264,6 +265,8 @@ export class DockerController implements Controller {
     if (named && hostsPath) await this.#deps.hostFiles.overwrite(hostsPath, named.data)
     await this.#deps.files.grant(id, files).catch(failAs('mount'))
     if (!this.#hasSubpaths) await adapter.link(id, liveLinks(allFiles))
+    // The task's predecessor is stopped once this one is prepared.
+    else if (isStandby(task)) await subpaths.check(subpathMounts(mounts)).catch(failAs('mount'))
     await connectRemaining(adapter, id, { networking, apiVersion }).catch(failAs('network'))
   }
 

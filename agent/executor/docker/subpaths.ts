@@ -97,6 +97,18 @@ export class Subpaths {
     }
   }
 
+  /**
+   * Checks the subpaths that have to exist already, without changing anything.
+   * @throws StatusError like provide()
+   */
+  async check(mounts: readonly Mount[]): Promise<void> {
+    for (const mount of mounts.filter(({ volumeCreateSubpath }) => !volumeCreateSubpath)) {
+      const { driver, options, path } = await this.#deps.inspectVolume(mount.source)
+      if (driver !== 'local' || 'device' in options) continue
+      await (await openSubpath(() => this.#deps.pinDirectory(path), mount)).close()
+    }
+  }
+
   release(taskId: string): Promise<void> {
     return this.#unmount(id => id === taskId)
   }

@@ -26,6 +26,7 @@ import { createdOrder } from '../../state/task-order.ts'
 import { UnfitTasks } from './unfit.ts'
 import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
 import { reconcile } from './reconcile.ts'
+import { isDataHome } from './slot/local-data.ts'
 import { NO_CHANGES, isSettled } from './settled.ts'
 import { hasLiveDependents, hasUnmetDependencies } from './stopped.ts'
 import { isGlobal } from '../../../services/model/service.ts'
@@ -217,6 +218,7 @@ export function orchestrator(
           hasLiveDependents: () => hasLiveDependents(tx, service),
           hasUnmetDependencies: () => hasUnmetDependencies(tx, service, nodes),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
+          isDataHome: task => isDataHome(tx, task),
           hasStaleSender: task => findStaleSender?.(task) !== undefined,
           portConflict: spec =>
             findPortConflict(tx, spec, id) ?? findRollbackConflict(tx, service, spec),

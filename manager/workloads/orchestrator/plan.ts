@@ -38,6 +38,8 @@ export interface ReconcileInput {
   awaitsFileRollback?(): boolean
   /** Whether the task mounts data that is missing on its node. */
   isDataMissing?(task: Task): boolean
+  /** Whether the task's node is recorded as the home of its slot's data. Defaults to true. */
+  isDataHome?(task: Task): boolean
   /** Whether a host without a running daemon may send requests to the task. */
   hasStaleSender?(task: Task): boolean
   /** Whether a stopped service must wait for the tasks of the services that depend on it. */

@@ -36,5 +36,10 @@ export function rig(t: Test, apiVersion: string, options = {}) {
     inspectVolume: async () => ({ driver: 'local', options, path: `${root}/data` }),
     apiVersion: async () => apiVersion,
   })
-  return { root, mounted, provide: (...mounts: Mount[]) => subpaths.provide('t1', mounts) }
+  return {
+    root,
+    mounted,
+    subpaths,
+    provide: (...mounts: Mount[]) => subpaths.provide('t1', mounts),
+  }
 }

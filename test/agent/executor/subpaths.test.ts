@@ -56,3 +56,10 @@ t.test('an old engine cannot mount a subpath of a network file system', async t 
   const { provide } = rig(t, '1.41', { type: 'nfs', device: ':/export' })
   await t.rejects(provide(mountOf('a')), /requires Docker Engine 26/)
 })
+
+t.test('a check finds a mistyped subpath, and creates and mounts nothing', async t => {
+  const { subpaths, mounted } = rig(t, '1.45')
+  await subpaths.check([mountOf('a/file'), mountOf('b/new', true)])
+  await t.rejects(subpaths.check([mountOf('b/new')]), /subpath b\/new of volume v does not exist/)
+  t.same(mounted, [])
+})

@@ -302,7 +302,7 @@ t.test('a mistyped constraint or reservation stops no task', async t => {
   }
   await s.control.syncGit({ ...SHOP, force: true }, caller)
   await s.run(10 * SECOND)
-  t.match((await s.status()).link?.attempt?.message, /shop_web is waiting for a node that is large/)
+  t.match((await s.status()).link?.attempt?.message, /shop_web is waiting .*insufficient resources/)
 })
 
 t.test('a commit waits for its image, for 30 minutes or until the next commit', async t => {

@@ -2,8 +2,12 @@
 import { type Task, TaskState } from '../../../../proto/index.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { observedState } from '../../../../services/model/task.ts'
+import { ownCopy } from '../../../data/paths/home.ts'
+import { userOf } from '../../../data/paths/task-paths.ts'
 import { claimedPaths } from '../../../data/paths/record.ts'
 import { mayWriteTo, mountedVolumes } from '../../../data/volumes/mounted.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+import type { PlanDraft } from '../draft.ts'
 
 /** Returns the local volumes and host paths that the task writes to. */
 export function localDataOf(task: Task): readonly string[] {
@@ -13,9 +17,24 @@ export function localDataOf(task: Task): readonly string[] {
 }
 
 /** The transaction that assigns a task also makes its node the home of the slot's data. */
-export function hasTakenData(task: Task, next: Task): boolean {
+export function hasTakenData({ situation }: PlanDraft, task: Task, next: Task): boolean {
   if (observedState(next) < TaskState.ASSIGNED || ['', task.nodeId].includes(next.nodeId))
     return false
   const own = localDataOf(task)
-  return localDataOf(next).some(each => own.includes(each))
+  return (
+    localDataOf(next).some(each => own.includes(each)) && (situation.isDataHome?.(next) ?? true)
+  )
+}
+
+/** Whether the store records the task's node as the home of data that belongs to its slot. */
+export function isDataHome(tx: ReadTx, task: Task): boolean {
+  const copies = [
+    ...mountedVolumes(task).map(({ name, owner }) =>
+      tx.byName('volume', name)[0]?.copies.find(copy => copy.owner === owner),
+    ),
+    ...claimedPaths(task).map(({ path }) =>
+      ownCopy(tx.get('path', path)?.copies ?? [], userOf(task)),
+    ),
+  ]
+  return copies.some(copy => copy?.nodeId === task.nodeId)
 }

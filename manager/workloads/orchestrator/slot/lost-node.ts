@@ -1,6 +1,6 @@
 // A node that is DOWN may still be running its tasks, and may return. These are the waits and the
 // fallbacks that allow for that.
-// @see docs/design/replacement.md#lost-nodes
+// @see docs/design/tasks.md#lost-nodes
 import { NodeState, type Task } from '../../../../proto/index.ts'
 import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { overlapConflict } from '../../../../services/model/overlap.ts'
@@ -33,7 +33,7 @@ export function endFallbacks(draft: PlanDraft, slot: TaskSlot, created: readonly
       overlapConflict(draft.service.spec, task, next) !== undefined
     const replaces = (other: Task): boolean =>
       (isRunning(other) && isDesired(other)) ||
-      (byAge(task, other) < 0 && (hasTakenData(task, other) || excludes(other)))
+      (byAge(task, other) < 0 && (hasTakenData(draft, task, other) || excludes(other)))
     const isGivenUp = slot.nodeId === '' && !tasks.some(isDesired)
     if (isGivenUp || tasks.some(replaces)) draft.endFallback(task)
   }

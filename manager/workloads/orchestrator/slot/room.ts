@@ -1,5 +1,6 @@
 // Why a successor has no node: it needs what other tasks hold, or no node can run it.
 import { NodeState, type Task, TaskState } from '../../../../proto/index.ts'
+import { isImageKnown } from '../../../../services/model/standby.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import { createdAtMs, observedState } from '../../../../services/model/task.ts'
 import { claimedPaths } from '../../../data/paths/record.ts'
@@ -17,7 +18,7 @@ export function fitsOnlyInstead(draft: PlanDraft, task: Task, others: readonly T
 
 /** Whether `others` have to stop before the task can even be prepared, and that is safe. */
 export function fitsOnlyAfterStop(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
-  if (!staysPending(draft, task) || !isImageKnown(draft, task)) return false
+  if (!staysPending(draft, task) || !isImageKnown(task, draft.situation.tasks)) return false
   const outlook = draft.roomFor(task, others)
   if (outlook !== 'none' || claimedPaths(task).length === 0) return outlook === 'instead'
   // A host directory is left behind only if it is still empty after its writer has stopped. A task
@@ -48,13 +49,4 @@ export function hasWaited(draft: PlanDraft, task: Task): boolean {
   const isDue = draft.nowMs >= checkAtMs || isFromFuture(draft, task)
   draft.due(isDue ? draft.nowMs + CAPACITY_WAIT_MS : checkAtMs)
   return isDue
-}
-
-/** Whether a task has run the image, or its registry has listed its platforms. */
-function isImageKnown({ situation }: PlanDraft, { spec }: Task): boolean {
-  const { image, imagePlatforms = [] } = spec?.container ?? {}
-  return (
-    imagePlatforms.length > 0 ||
-    situation.tasks.some(each => each.status?.runningAtMs && each.spec?.container?.image === image)
-  )
 }

@@ -70,7 +70,8 @@ function ended({ task, cause }: SlotMember, state: SlotState): Verdict | undefin
 function overtaken({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
   if (!mayBeRunning(task)) return undefined
   for (const { task: next } of state.members) {
-    if (byAge(task, next) >= 0 || !(mayBeRunning(next) || hasTakenData(task, next))) continue
+    if (byAge(task, next) >= 0 || !(mayBeRunning(next) || hasTakenData(state.draft, task, next)))
+      continue
     const conflict = overlapConflict(state.gate.spec, task, next)
     if (conflict) return { cause: cause ?? 'lost', stopFirst: conflict.reason, because: next }
   }

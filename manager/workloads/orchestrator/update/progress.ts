@@ -52,9 +52,13 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   )
   const doneTimes = made.flatMap(task => reachedAtMs(task) ?? [])
   const isStarting = made.some(t => live.includes(t) && !isStopped(t))
-  const underWay = doneTimes.length === 0 && (isStarting || awaitsSuccessor(draft, slot))
+  const isReplacing = awaitsSuccessor(draft, slot) && !made.some(isFailure)
+  const underWay = isReplacing || (doneTimes.length === 0 && isStarting)
+  const others = live.filter(
+    task => draft.isDirty(task) || refreshable.includes(task) || overdue.includes(task),
+  )
   const current = live.some(
-    task => !draft.isDirty(task) && !refreshable.includes(task) && !overdue.includes(task),
+    task => !others.includes(task) && (!isStopped(task) || isFailure(task) || others.length === 0),
   )
   const last = newest(slot)
   // An update restarts slots that have stopped permanently, but a rollback does not.

@@ -1,7 +1,8 @@
 import type { Task } from '../../../../proto/index.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
-import { isStandby } from '../../../../services/model/standby.ts'
-import { byAge, holdsResources, isDesired } from '../../../../services/model/task.ts'
+import { isLostNode } from '../../../../services/model/node.ts'
+import { isImageKnown, isStandby } from '../../../../services/model/standby.ts'
+import { byAge, holdsResources, isDesired, isServing } from '../../../../services/model/task.ts'
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { claimedPaths } from '../../../data/paths/record.ts'
 import { userOf } from '../../../data/paths/task-paths.ts'
@@ -29,8 +30,12 @@ export function localDataFilter(
     const data = dataOn(other.nodeId, task, view)
     // Unless the task is a standby, its own predecessor counts toward the limit.
     const limit = isStandby(task) ? replicaLimit : undefined
-    if (!home || !data || mayLeaveHome(task, home, view, limit)) continue
-    const reason = `${data} is on node ${home.hostname}, where the previous task is still using it`
+    if (!home || !data) continue
+    const mayLeave = mayLeaveHome(task, home, view, limit)
+    // A healthy predecessor would stop before this task has pulled its image.
+    const isHealthy = isServing(other) && !isLostNode(home.node)
+    if (mayLeave && (!isHealthy || isImageKnown(task, [other]))) continue
+    const reason = `${data} is on node ${home.hostname}, where the previous task ${mayLeave ? 'stays because the new image was not found' : 'is still using it'}`
     return rejecting(LOCAL_DATA, reason, [other.nodeId])
   }
   return undefined

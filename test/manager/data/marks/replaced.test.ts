@@ -48,7 +48,7 @@ async function rig(t: Test, services: string = DB) {
   }
   put('/app/data', ORIGINAL)
   await deploy(services)
-  return { p, put, deploy, taskId: () => p.tasks('db')[0]?.id ?? '' }
+  return { p, put, deploy, taskId: () => p.tasks('db').find(task => task.nodeId)?.id ?? '' }
 }
 
 for (const seconds of [0, 660])
@@ -94,7 +94,7 @@ t.test('a restart waits for the data instead of stopping the task that still has
   await p.world.update(stored().id, () => ({ task: { ...stored().spec?.task, forceUpdate: 1 } }))
   await p.world.run(30 * SECOND)
   t.equal(taskId(), first)
-  t.match(stored().updateStatus?.message, /waiting for missing data/)
+  t.match(stored().updateStatus?.message, /waiting .* is missing on node n2/)
   put('/app/data', ORIGINAL)
   await p.world.run(30 * SECOND)
   t.not(taskId(), first)

@@ -28,7 +28,7 @@ for (const writes of ['before the update', 'while it stops', 'nothing'] as const
         placement: { ...spec.task?.placement, constraints: ['node.hostname==n2'] },
       },
     }))
-    await p.world.run(10 * SECOND)
+    await p.world.run(20 * SECOND)
 
     if (writes === 'nothing') t.same(p.where('db'), ['n2'])
     else t.match(p.where('db').join(), 'is on node n1, which the placement constraints exclude')

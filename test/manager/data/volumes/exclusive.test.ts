@@ -64,12 +64,14 @@ t.test(
     t.teardown(() => w.stop())
     const mount = { type: MountType.VOLUME, source: 'db', target: '/data', volumeExclusive: true }
     const task = aTaskSpec({
-      container: { image: 'db:1', mounts: [mount] },
+      container: { image: 'db:1', mounts: [{ ...mount, volumeOptions: { type: 'nfs' } }] },
       placement: { constraints: ['node.labels.old != yes'] },
     })
     const { id } = await w.create(aService('db', { task }))
     await w.until(() => w.running(id).length === 1, 5 * SECOND)
     const [first] = w.running(id)
+    const agent = w.agent(first?.nodeId ?? '')
+    agent.pause()
     await w.store.update(tx => {
       const node = tx.get('node', first?.nodeId ?? '')
       if (!node?.spec) throw new Error('no node')
@@ -83,10 +85,12 @@ t.test(
       TaskState.RUNNING,
       'the task counts as running until its agent reports that it has stopped',
     )
-    const isOver = (tx: ReadTx): boolean => {
-      const task = tx.get('task', first?.id ?? '')
-      return task === undefined || observedState(task) === TaskState.SHUTDOWN
-    }
-    t.ok(await w.until(isOver, 60 * SECOND))
+    t.equal(w.tasks(id).find(task => task.id !== first?.id)?.desiredState, TaskState.READY)
+    agent.resume()
+    await w.run(5 * SECOND)
+    t.same(
+      w.running(id).map(task => task.nodeId === first?.nodeId),
+      [false],
+    )
   },
 )

@@ -180,7 +180,7 @@ t.test('an update that cannot be placed takes no running task away', async t => 
   const task = { resources: { reservations: { generic: [{ kind: 'usb', count: 1 }] } } }
   await r.deploy('v2', { task, update: { parallelism: 1 } })
   await r.run(2 * MINUTE)
-  t.strictSame([r.running().length, r.changes], [7, ['2>8']])
+  t.strictSame([r.running().length, r.changes], [8, ['2>8']])
 })
 
 t.test('a crash loop is not scaled up', async t => {

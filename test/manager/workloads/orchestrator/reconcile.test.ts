@@ -108,7 +108,7 @@ t.test('a slot that clients report as abandoned gets no further task', async t =
 })
 
 t.test(
-  'after a plan is applied, the next plan is empty, no state regresses, and no slot has two new tasks',
+  'a plan is followed only by the next step of its update, no state regresses, and no slot has two new tasks',
   async t => {
     fc.assert(
       fc.property(
@@ -120,8 +120,14 @@ t.test(
         ),
         ([service, tasks]) => {
           const plan = decide(service, tasks, NODES)
-          const after = apply(tasks, plan)
-          const again = decide(plan.service ?? service, after, NODES)
+          let [current, after] = [plan.service ?? service, apply(tasks, plan)]
+          // An update chooses its slots before they are decided, so it sees the result next time.
+          if (plan.service) {
+            const next = decide(current, after, NODES)
+            current = next.service ?? current
+            after = apply(after, next)
+          }
+          const again = decide(current, after, NODES)
           const before = new Map(tasks.map(task => [task.id, task]))
           const rose = plan.updated.every(task => {
             const old = before.get(task.id)
