@@ -243,8 +243,13 @@ t.test('the placements still agree after random changes of nodes and tasks', asy
     fc.property(either, fc.array(anEvent, { maxLength: 12 }), (start, events) => {
       const view = viewOf(start)
       let now = start
+      let nextSlot = start.waiting.length + start.running.length + 1
       const place = (prefix: string): void => {
-        const waiting = start.waiting.map(task => ({ ...task, id: `${prefix}-${task.id}` }))
+        const waiting = start.waiting.map(task => ({
+          ...task,
+          id: `${prefix}-${task.id}`,
+          slot: nextSlot++,
+        }))
         const { assigned } = agree({ ...now, waiting }, view)
         const running = assigned.map(placement => toAssignedTask(placement.task, placement, NOW_MS))
         now = { ...now, running: [...now.running, ...running] }
