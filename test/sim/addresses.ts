@@ -1,14 +1,16 @@
 // Address invariants: no task address, gateway address, virtual IP or VXLAN ID is assigned twice.
-import type { Network, Service, Task } from '../../proto/index.ts'
+import { type Network, type Service, type Task, TaskState } from '../../proto/index.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import { addressFor } from '../../services/template/expand.ts'
+import { same } from './history.ts'
+import { slotOf } from './slots.ts'
 import { VirtualIps } from './vips.ts'
 
 interface Holder {
   readonly taskId: string
   /**
    * The task's slot. Tasks may share an address only if they are in the same slot and it is that
-   * slot's fixed address.
+   * slot's fixed address, or the successor waits. promises/overlap.ts checks that they take turns.
    */
   readonly slot: string
   readonly fixed: boolean
@@ -44,7 +46,7 @@ export class Addresses {
   task(before: Task | undefined, after: Task | undefined): void {
     const held = before !== undefined && !isTerminal(observedState(before))
     const holds = after !== undefined && !isTerminal(observedState(after))
-    if (held && holds && before.networks === after.networks) return
+    if (held && holds && same(before.networks, after.networks)) return
     for (const { networkId, address } of before?.networks ?? [])
       this.#holders.get(`${networkId}/${address}`)?.delete(before?.id ?? '')
     if (holds) this.#take(after)
@@ -55,10 +57,11 @@ export class Addresses {
       const key = `${networkId}/${address}`
       const wanted = task.spec?.networks.find(({ target }) => target === networkId)
       const fixed = wanted !== undefined && addressFor(wanted, Math.max(1, task.slot)) === address
-      const slot = task.slot > 0 ? `${task.serviceId}/${task.slot}` : task.id
+      const slot = slotOf(task)
+      const waits = task.desiredState === TaskState.READY
       const holders = this.#holders.get(key) ?? new Map<string, Holder>()
       const rival = [...holders.values()].find(
-        holder => holder.slot !== slot || !(fixed || holder.fixed),
+        holder => holder.slot !== slot || !(fixed || holder.fixed || waits),
       )
       if (rival)
         this.#fail(

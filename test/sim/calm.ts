@@ -13,7 +13,7 @@ import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import { isPaused } from '../../services/model/update.ts'
 import { isBetweenRuns, isJob } from '../../services/model/service.ts'
-import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { isDesired, isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import { astray } from './promises/astray.ts'
 import { GRACE_SECONDS } from './promises/requests.ts'
 import { misreportedContainer } from './promises/status.ts'
@@ -21,6 +21,7 @@ import { isStopped, undecided } from './canaries.ts'
 import type { World } from './cluster.ts'
 import { cutOff } from './cut-off.ts'
 import { unfinishedDrain } from './drains.ts'
+import { lacksImage, MISSING_IMAGE, stopMsOf } from './engine.ts'
 import { drawLosses, failOver } from './failover.ts'
 import { removeAll } from './farewell.ts'
 import { hangOn } from './hanging.ts'
@@ -32,6 +33,7 @@ import { loseWriter } from './lost-writer.ts'
 import type { Nemesis } from './nemesis.ts'
 import { ALL_SHAPES } from './partitions.ts'
 import { unfinishedRun } from './schedules.ts'
+import { bySlot, serves } from './slots.ts'
 import { revisionOf } from './specs.ts'
 import { updateUnconfirmed } from './unconfirmed.ts'
 import type { Workload } from './workload.ts'
@@ -81,7 +83,9 @@ export async function settle(world: World): Promise<void> {
   while (world.timeline.monotonic() - sinceMs < limitMs) {
     await world.run(LOOK_MS)
     for (const { status } of world.invariants.nodes.values())
-      if (status?.unstable) limitMs = CONVERGE_MS + UNSTABLE_MS
+      if (status?.unstable) limitMs = Math.max(limitMs, CONVERGE_MS + UNSTABLE_MS)
+    for (const task of world.invariants.tasks.values())
+      limitMs = Math.max(limitMs, CONVERGE_MS + 2 * stopMsOf(task))
     const nowMs = world.timeline.monotonic()
     if (world.history.version !== version) quietSinceMs = nowMs
     version = world.history.version
@@ -141,11 +145,7 @@ function unserved(world: World, service: Service): string | undefined {
   const canary = undecided(service)
   if (canary !== undefined) return canary
   const { state } = service.updateStatus ?? {}
-  if (state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED)
-    return restless(world, service)
   const tasks = [...world.invariants.tasks.values()].filter(t => t.serviceId === service.id)
-  const wanted = tasks.filter(task => task.desiredState === TaskState.RUNNING)
-  const running = wanted.filter(task => observedState(task) === TaskState.RUNNING)
   const stopping = tasks.find(
     t =>
       t.desiredState > TaskState.RUNNING &&
@@ -153,16 +153,28 @@ function unserved(world: World, service: Service): string | undefined {
       !isTerminal(observedState(t)),
   )
   if (stopping) return `task ${taskName(stopping)} (${stopping.id}) is still stopping`
-  const slots = new Set(wanted.map(task => (task.slot === 0 ? task.nodeId : String(task.slot))))
+  if (state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED)
+    return restless(world, service)
+  const slots = [...bySlot(tasks.filter(task => task.desiredState < TaskState.REMOVE)).values()]
+  const filled = slots.filter(slot => slot.some(isDesired)).length
+  const givenUp = slots.filter(
+    slot => !slot.some(isDesired) && slot.some(task => world.attempts.areUsedUp(task)),
+  ).length
   const expected = expectedSlots(world, service)
-  if (slots.size !== expected) return `${slots.size} tasks are to run, not ${expected}`
-  // If the new task of a start-first update cannot be scheduled, the old task keeps running in the
-  // same slot.
-  if (running.length > slots.size) return `${running.length} tasks run in ${slots.size} slots`
+  if (filled > expected || filled + givenUp < expected)
+    return `${filled} tasks are to run, not ${expected}`
+  return slots.map(slot => unsettledSlot(world, service, slot)).find(Boolean)
+}
+
+function unsettledSlot(world: World, service: Service, slot: readonly Task[]): string | undefined {
+  const [running, second] = slot.filter(serves)
+  if (second) return `two tasks run in slot ${taskName(second)}`
   const feasibility = new Feasibility(world.invariants)
-  for (const task of wanted) {
+  for (const task of slot) {
+    // A task without an image fails, shows its error during the backoff, and is retried forever.
+    if (task === running || !isDesired(task) || lacksImage(task)) continue
     const state = observedState(task)
-    if (state === TaskState.RUNNING) continue
+    if (state === TaskState.READY && running && isPaused(service)) continue
     // No tasks are assigned to a paused node, not even a replacement for its global task.
     if (isTerminal(state) && task.slot === 0 && !takes(world, task.nodeId)) continue
     if (state >= TaskState.ASSIGNED)
@@ -181,9 +193,11 @@ function takes(world: World, nodeId: string): boolean {
 
 /**
  * Describes an unfinished update. An update is allowed to wait if its next task cannot be
- * scheduled.
+ * scheduled or has no image.
  */
 function restless(world: World, service: Service): string | undefined {
+  if (!service.updateStatus?.message) return 'its update goes on, and gives no reason'
+  if (service.spec?.task?.container?.image === MISSING_IMAGE) return undefined
   const feasibility = new Feasibility(world.invariants)
   const waiting = [...world.invariants.tasks.values()].filter(
     task =>
@@ -224,10 +238,7 @@ function matchingNodes(world: World, { spec }: Service): readonly Node[] {
 /** A paused node keeps its existing tasks but receives no new tasks. */
 function hasTask(world: World, service: Service, node: Node): boolean {
   return [...world.invariants.tasks.values()].some(
-    (task: Task) =>
-      task.serviceId === service.id &&
-      task.nodeId === node.id &&
-      task.desiredState === TaskState.RUNNING,
+    (task: Task) => task.serviceId === service.id && task.nodeId === node.id && isDesired(task),
   )
 }
 

@@ -8,6 +8,7 @@ import { messageOf } from '../../runtime/errors.ts'
 import type { LogFields, Level } from '../../runtime/log.ts'
 import { type Random, randomBelow, seededRandom } from '../../runtime/random.ts'
 import { initialObjects } from '../../daemon/node/initial-state.ts'
+import { Attempts } from './attempts.ts'
 import { Disks } from './disks.ts'
 import { endEarly, falselyCompleted } from './early-ends.ts'
 import { History, mix } from './history.ts'
@@ -70,6 +71,7 @@ export class World {
   readonly disks = new Disks()
   readonly promises: Promises
   readonly hooks = new Hooks(this)
+  readonly attempts = new Attempts(this)
   readonly secondRuns: SecondRuns
   /** True once fault injection and client requests have stopped. */
   calm = false
@@ -108,6 +110,7 @@ export class World {
       changed: (change, version) => {
         this.invariants.changed(change)
         this.promises.changed(change)
+        if (change.kind === 'task') this.attempts.changed(change)
         this.told.changed(change, version)
         if (change.kind === 'task') this.traffic.task(change.before, change.after, this.hosts)
         if (change.kind === 'task') this.secondRuns.task(change.after)
@@ -121,7 +124,10 @@ export class World {
         }
         if (this.tracing) this.trace(describeChange(change, version))
       },
-      committed: () => this.invariants.committed(),
+      committed: () => {
+        this.invariants.committed()
+        this.promises.committed()
+      },
     })
     const raft = {
       snapshotEntries:

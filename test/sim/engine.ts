@@ -1,17 +1,50 @@
 // A host's simulated engine, and the connection that one daemon process has to it.
-import type { Controller, Executor } from '../../agent/executor/types.ts'
+import type { Controller, Executor, TaskObjects } from '../../agent/executor/types.ts'
 import type { Task } from '../../proto/index.ts'
+import { type Clock, sleep } from '../../runtime/clock.ts'
+import { StatusError } from '../../runtime/errors.ts'
 import { FakeExecutor } from '../support/fake-executor.ts'
 import type { SimNetworks } from './networks.ts'
 import type { Life } from './time.ts'
 
 const NETWORKS_TIMEOUT_MS = 30_000
+/** An image that no registry has. */
+export const MISSING_IMAGE = 'web:lastest'
+/** A container label: how many milliseconds the process in slot 1 needs to exit after SIGTERM. */
+export const STOP_LABEL = 'stop-ms'
+
+export const lacksImage = ({ spec }: Task): boolean => spec?.container?.image === MISSING_IMAGE
+
+export function stopMsOf({ spec, slot }: Task): number {
+  return slot === 1 ? Number(spec?.container?.labels[STOP_LABEL] ?? 0) : 0
+}
 
 export class SimEngine extends FakeExecutor {
   /** The task from which each container was created, as the agent passed it to the engine. */
   readonly preparedTasks = new Map<string, Task>()
+  readonly #clock: Clock
   #isUp = true
   #isHanging = false
+
+  constructor(...parameters: ConstructorParameters<typeof FakeExecutor>) {
+    super(...parameters)
+    this.#clock = parameters[0]
+  }
+
+  override controller(task: Task, objects: TaskObjects): Controller {
+    const controller = super.controller(task, objects)
+    if (lacksImage(task))
+      this.fail('prepare', new StatusError('NotFound', 'no such image'), Infinity, task.id)
+    if (stopMsOf(task) === 0) return controller
+    return {
+      ...controller,
+      stop: async graceMs => {
+        if (this.containers.get(task.id)?.phase === 'running')
+          await sleep(this.#clock, Math.min(stopMsOf(task), graceMs ?? Infinity))
+        return controller.stop(graceMs)
+      },
+    }
+  }
 
   get isResponsive(): boolean {
     return this.#isUp && !this.#isHanging

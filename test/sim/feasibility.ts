@@ -25,6 +25,7 @@ import { demandOf } from '../../services/resource/demand.ts'
 import { genericAmount } from '../../services/resource/generic.ts'
 import { addressFor } from '../../services/template/expand.ts'
 import { type Invariants, takesTasks } from './invariants.ts'
+import { slotOf } from './slots.ts'
 
 type State = Pick<Invariants, 'tasks' | 'nodes' | 'networks' | 'services' | 'volumes'>
 
@@ -139,8 +140,9 @@ export class Feasibility {
     if (this.#state.volumes.isTaken(task, this.#state.tasks.values())) return false
     const constraints = (task.spec?.placement?.constraints ?? []).map(parseConstraint)
     if (!matchesAll(constraints, node)) return false
+    // A successor may take its predecessor's room.
     const others = [...this.#state.tasks.values()].filter(
-      t => t.nodeId === node.id && t.id !== task.id,
+      t => t.nodeId === node.id && slotOf(t) !== slotOf(task),
     )
     const holding = [...others.filter(holdsResources), ...this.#mayHoldPlaces(task, node)]
     return (

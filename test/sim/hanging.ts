@@ -1,8 +1,8 @@
 // Makes one engine hang in an otherwise healthy cluster. Other nodes must take over its tasks.
-import { NodeState, TaskState } from '../../proto/index.ts'
+import { NodeState, RestartCondition, TaskState } from '../../proto/index.ts'
 import { observedState, taskName } from '../../services/model/task.ts'
 import type { World } from './cluster.ts'
-import { exclusiveReason } from '../../services/model/overlap.ts'
+import { runsAlone } from './slots.ts'
 
 /**
  * Duration of the hang. It exceeds the eviction pause, the agent's engine timeout and the task
@@ -25,14 +25,14 @@ export async function hangOn(world: World): Promise<void> {
     throw new Error(`the engine of ${host.id} hangs, and the node is in state ${state}`)
   for (const task of tasks.values()) {
     const spec = services.get(task.serviceId)?.spec
-    const isFree = spec?.mode === 'replicated' && exclusiveReason(spec) === ''
+    const isFree = spec?.mode === 'replicated' && !runsAlone(task)
     const isWaiting =
       task.desiredState === TaskState.RUNNING && observedState(task) < TaskState.STARTING
     if (
       isFree &&
       isWaiting &&
       task.nodeId === host.id &&
-      (task.spec?.restart?.maxAttempts ?? 0) === 0
+      task.spec?.restart?.condition === RestartCondition.ANY
     )
       throw new Error(`task ${taskName(task)} waits on ${host.id}, whose engine hangs`)
   }

@@ -7,7 +7,6 @@ import {
   NodeAvailability,
   NodeState,
   PublishMode,
-  type Resources,
   type Service,
   type Task,
   TaskState,
@@ -18,16 +17,18 @@ import { effectiveService } from '../../services/model/rollout.ts'
 import {
   holdsResources,
   isActive,
+  isDesired,
   isTerminal,
   observedState,
   taskName,
 } from '../../services/model/task.ts'
 import { Addresses } from './addresses.ts'
 import { brokenPromise, type TaskChange } from './promises/availability.ts'
-import { deviceFault } from './devices.ts'
+import { capacityFault } from './capacity.ts'
 import { same } from './history.ts'
 import type { Host } from './host.ts'
 import { brokenJob } from './job-invariants.ts'
+import { bySlot, slotOf } from './slots.ts'
 import { Volumes } from './volumes.ts'
 
 /**
@@ -40,7 +41,7 @@ export const STALE_MS = 12_000
  * Maximum delay between making a decision and committing it. A node that was down when the decision
  * was made may have recovered by the time it commits.
  */
-const DECIDED_MS = 2_000
+export const DECIDED_MS = 2_000
 
 /** Time that a new leader needs to read the current state. */
 const TAKE_OVER_MS = 1_000
@@ -77,6 +78,8 @@ export class Invariants {
   readonly #leaders = new Map<number, number>()
   readonly #touchedNodes = new Set<string>()
   readonly #touchedServices = new Set<string>()
+  /** The tasks that have been allowed to start. */
+  readonly #released = new Set<string>()
   #taskChanges: TaskChange[] = []
   #portsTouched = false
   #networksTouched = false
@@ -133,6 +136,14 @@ export class Invariants {
     )
   }
 
+  /** Whether a decision that is committed now can have seen the node in this state. */
+  wasRecently(nodeId: string, state: NodeState): boolean {
+    const sinceMs = this.#deps.nowMs() - DECIDED_MS
+    return (this.#past.get(nodeId) ?? []).some(
+      ({ untilMs, node }) => untilMs >= sinceMs && node.status?.state === state,
+    )
+  }
+
   leastReplicas(serviceId: string): number {
     const sinceMs = this.#deps.nowMs() - DECIDED_MS
     const former = this.#formerScales.get(serviceId) ?? []
@@ -182,6 +193,8 @@ export class Invariants {
 
   #task(before: Task | undefined, after: Task | undefined): void {
     put(this.tasks, before, after)
+    if (after && isDesired(after) && after.desiredState > TaskState.READY)
+      this.#released.add(after.id)
     if (!before) this.stats.tasks += 1
     if (!before && after) this.volumes.created(after, this.tasks.values())
     if (before && after) this.#moves(before, after)
@@ -250,9 +263,10 @@ export class Invariants {
         other.serviceId === task.serviceId &&
         other.nodeId === task.nodeId &&
         other.id !== task.id &&
+        !(task.desiredState === TaskState.READY && slotOf(other) === slotOf(task)) &&
         isActive(other),
     )
-    if (most > 0 && beside.length >= most)
+    if (most > 0 && bySlot(beside).size >= most)
       this.#deps.fail(
         `${name}: placed on ${task.nodeId} beside ${beside.length}, not ${most} in all`,
       )
@@ -261,25 +275,9 @@ export class Invariants {
   #capacity(nodeId: string): void {
     const node = this.nodes.get(nodeId)
     if (!node?.description?.resources) return
-    let cpus = 0
-    let memory = 0
-    for (const task of this.tasks.values()) {
-      if (task.nodeId !== nodeId || !holdsResources(task)) continue
-      const reserved: Resources | null = task.spec?.resources?.reservations ?? null
-      cpus += reserved?.nanoCpus ?? 0
-      memory += reserved?.memoryBytes ?? 0
-    }
-    const onNode = [...this.tasks.values()].filter(task => task.nodeId === nodeId)
-    const fault = deviceFault(node, onNode)
+    const tasks = [...this.tasks.values()].filter(t => t.nodeId === nodeId && holdsResources(t))
+    const fault = capacityFault(node, tasks, ({ id }) => this.#released.has(id))
     if (fault !== undefined) this.#deps.fail(`node ${nodeId}: ${fault}`)
-    const ports = onNode.filter(holdsResources).flatMap(hostPorts)
-    if (new Set(ports).size < ports.length)
-      this.#deps.fail(`node ${nodeId}: its tasks bind ports ${ports.join(', ')}`)
-    const has = node.description.resources
-    if (cpus > has.nanoCpus || memory > has.memoryBytes)
-      this.#deps.fail(
-        `node ${nodeId}: its tasks reserve ${cpus / 1e9} CPUs and ${memory} bytes, it has ${has.nanoCpus / 1e9} and ${has.memoryBytes}`,
-      )
   }
 
   #job(serviceId: string): void {
@@ -305,12 +303,6 @@ export class Invariants {
       }
     }
   }
-}
-
-function hostPorts({ endpoint }: Task): readonly string[] {
-  return (endpoint?.ports ?? [])
-    .filter(port => port.mode === PublishMode.HOST && port.published !== 0)
-    .map(port => `${port.published}/${port.protocol}`)
 }
 
 export function takesTasks(node: Node): boolean {

@@ -5,6 +5,7 @@ import { isTerminal, observedState, taskName } from '../../services/model/task.t
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import type { World } from './cluster.ts'
+import { lacksImage } from './engine.ts'
 import { Feasibility } from './feasibility.ts'
 import type { Host } from './host.ts'
 import { type Invariants, takesTasks } from './invariants.ts'
@@ -38,6 +39,7 @@ export function unfinished(world: World, service: Service): string | undefined {
   const all = [...world.invariants.tasks.values()].filter(task => task.serviceId === service.id)
   const old = all.find(task => task.jobIteration !== iteration)
   if (old) return `task ${taskName(old)} (${old.id}) of run ${old.jobIteration} is still there`
+  if (all.some(lacksImage)) return undefined
   const going = all.filter(task => !isTerminal(observedState(task)))
   const feasibility = new Feasibility(world.invariants)
   for (const task of going) {

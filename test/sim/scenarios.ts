@@ -2,6 +2,7 @@ import { runEvictions } from './evictions/run.ts'
 import { NETWORKS } from './scenarios/networks.ts'
 import { PARTITIONS } from './scenarios/partitions.ts'
 import { PLACEMENT } from './scenarios/placement.ts'
+import { REPLACEMENT } from './scenarios/replacement.ts'
 import { ROUTES } from './scenarios/routes.ts'
 import { SESSIONS } from './scenarios/sessions.ts'
 import { SICK_NODES } from './scenarios/sick-nodes.ts'
@@ -12,6 +13,7 @@ import { WORKLOADS } from './scenarios/workloads.ts'
 export const SCENARIOS = {
   ...WORKLOADS,
   ...PLACEMENT,
+  ...REPLACEMENT,
   ...NETWORKS,
   ...ROUTES,
   ...VOLUMES,

@@ -1,20 +1,30 @@
 // Generates random service specs.
 import { make } from '../../proto/codec.ts'
 import type { ServiceSpec, ServiceSpecInit, WebRouteInit } from '../../proto/index.ts'
-import { PublishMode, RouteTls, UpdateFailureAction, UpdateOrder, v1 } from '../../proto/index.ts'
+import {
+  PublishMode,
+  RestartCondition,
+  RouteTls,
+  UpdateFailureAction,
+  UpdateOrder,
+  v1,
+} from '../../proto/index.ts'
 import { numberToIp, parseCidr } from '../../services/net/ip.ts'
 import { canaryOf } from './canaries.ts'
 import type { World } from './cluster.ts'
+import { MISSING_IMAGE, STOP_LABEL } from './engine.ts'
 import { hookOf } from './hooks.ts'
 import { SCHEDULE, isScheduled } from './schedules.ts'
 import { padding } from './sizes.ts'
-import { keepsData, mountsOf } from './volumes.ts'
+import { drawMounts, keepsData } from './volumes.ts'
 
 const CONSTRAINTS = [
   ['node.labels.zone==a'],
   ['node.labels.zone!=a'],
   ['node.role==worker'],
   ['node.hostname!=n2', 'node.labels.zone==b'],
+  ['node.role==manager'],
+  ['node.role==manger'],
 ]
 const GIB = 2 ** 30
 const DEVICES = [
@@ -62,9 +72,9 @@ export function drawSpec(
   const replicas = world.below(6)
   const network = networks.length > 0 && world.chance(0.6) ? world.pick(networks) : undefined
   const addresses = network ? drawAddresses(world, network, isGlobal) : []
-  const mounts = mountsOf(name, mode)
-  // Two tasks in the same slot cannot share a fixed address, and must not share the slot's data.
-  const isAlone = addresses.length > 0 || mounts.some(({ volumeExclusive }) => !volumeExclusive)
+  const mounts = drawMounts(world, name, mode)
+  // Admission rejects start-first updates and canaries with a static address.
+  const isAlone = addresses.length > 0
   // Services with mounts get no rollout phases, because a migration hook would write to the volume
   // at the same time as the task that mounts it.
   const hasPhases = mode === 'replicated' && mounts.length === 0
@@ -75,14 +85,12 @@ export function drawSpec(
     ...modeOf(world, mode, replicas),
     task: {
       container: {
-        // Most images have a digest, because resolving an image without one queries all nodes and
-        // waits for the unreachable ones. Those waits would dominate the run.
-        image: `web:${1 + world.below(3)}${world.chance(0.9) ? DIGEST : ''}`,
+        image: drawImage(world, name),
         env: [`REVISION=${revision}`, ...padding(world, revision)],
-        stopGraceMs: 1_000,
+        ...drawStop(world),
         mounts,
       },
-      restart: { delayMs: world.pick([0, 200, 1_000]) },
+      restart: { delayMs: world.pick([0, 200, 1_000]), ...(!isJob && drawAttempts(world)) },
       resources: drawResources(world),
       placement: {
         constraints: world.chance(0.35) ? world.pick(CONSTRAINTS) : [],
@@ -119,6 +127,14 @@ export function rescaled(spec: ServiceSpec, replicas: number, revision: number):
   return { ...revised, replicatedJob: { maxConcurrent, totalCompletions: 1 + replicas } }
 }
 
+/** Returns the same spec with other constraints. */
+export function reconstrained(world: World, spec: ServiceSpec, revision: number): ServiceSpec {
+  const { task } = spec
+  if (!task?.placement) return withRevision(spec, revision)
+  const placement = { ...task.placement, constraints: world.pick(CONSTRAINTS) }
+  return withRevision({ ...spec, task: { ...task, placement } }, revision)
+}
+
 /**
  * Returns a copy of the spec whose containers share another service's namespaces instead of having
  * their own network.
@@ -127,14 +143,11 @@ export function joining(spec: ServiceSpec, other: string): ServiceSpec {
   const { task } = spec
   if (!task?.container) return spec
   const container = { ...task.container, networkMode: `service:${other}` }
-  const alone = { order: UpdateOrder.STOP_FIRST }
   return {
     ...spec,
     task: { ...task, container, networks: [] },
     endpoint: spec.endpoint && { ...spec.endpoint, ports: [] },
     routes: [],
-    update: spec.update && { ...spec.update, ...alone },
-    rollback: spec.rollback && { ...spec.rollback, ...alone },
   }
 }
 
@@ -164,7 +177,33 @@ function phasesOf(
   return hook || canary ? { ...hook, ...canary } : undefined
 }
 
+function drawImage(world: World, name: string): string {
+  // Every run of a scheduled job must complete.
+  if (world.chance(0.06) && !isScheduled(world.seed, name)) return MISSING_IMAGE
+  // Most images have a digest, because resolving an image without one queries all nodes and waits
+  // for the unreachable ones. Those waits would dominate the run.
+  return `web:${1 + world.below(3)}${world.chance(0.9) ? DIGEST : ''}`
+}
+
+/** Stops that take more than a minute make a run long, so only one seed in ten has them. */
+function drawStop(world: World): object {
+  if (world.chance(0.75)) return { stopGraceMs: 1_000 }
+  return slowStop(world.seed % 10 === 6 ? 70_000 : 3_000)
+}
+
+/** Returns the settings of a container that needs half of its grace period to exit. */
+export function slowStop(stopMs: number): object {
+  return { stopGraceMs: 2 * stopMs, labels: { [STOP_LABEL]: String(stopMs) } }
+}
+
+function drawAttempts(world: World): object {
+  if (world.chance(0.8)) return {}
+  if (world.chance(0.2)) return { condition: RestartCondition.NONE }
+  return { condition: RestartCondition.ON_FAILURE, maxAttempts: 1 + world.below(3) }
+}
+
 function drawResources(world: World): object {
+  if (world.chance(0.04)) return { reservations: { memoryBytes: 512 * GIB } }
   if (world.chance(0.4)) return {}
   const nanoCpus = world.pick([0.25, 0.5, 1, 1.5]) * 1e9
   const generic = world.chance(0.3) ? [world.pick(DEVICES)] : []

@@ -9,14 +9,14 @@ export function describeChange(change: StoreChange, version: number): string {
   if (change.kind === 'task' && change.after) {
     const { serviceName, slot, nodeId, desiredState, status, networks } = change.after
     const at = networks.map(({ address }) => address).join()
-    return `${head}: ${serviceName}.${slot} on ${nodeId || '-'} ${status?.state}→${desiredState} ${at} ${status?.error ?? ''}`
+    return `${head}: ${serviceName}.${slot} on ${nodeId || '-'} ${status?.state}→${desiredState} ${at} spec ${change.after.specVersion} ${status?.error ?? ''}`
   }
   if (change.kind === 'node' && change.after)
     return `${head}: state ${change.after.status?.state} availability ${change.after.spec?.availability} ${change.after.status?.message}`
   if (change.kind === 'service' && change.after) {
     const { spec, updateStatus, blockedBy } = change.after
     const replicas = spec?.mode === 'replicated' ? spec.replicated.replicas : 'global'
-    return `${head}: ${spec?.annotations?.name} ${replicas} ${spec?.task?.container?.env[0]} update ${updateStatus?.state ?? '-'} ${blockedBy}`
+    return `${head}: ${spec?.annotations?.name} ${replicas} ${spec?.task?.container?.env[0]} spec ${change.after.meta?.specVersion} [${spec?.task?.placement?.constraints}] update ${updateStatus?.state ?? '-'} ${updateStatus?.message ?? ''} ${blockedBy}`
   }
   if (change.kind === 'path' && change.after)
     return `${head}: ${JSON.stringify(change.after.copies)}`

@@ -9,12 +9,15 @@ import {
 } from '../../proto/index.ts'
 import { hasExclusiveVolume } from '../../services/model/fencing.ts'
 import { isTerminal, isDesired, observedState } from '../../services/model/task.ts'
+import type { World } from './cluster.ts'
 import type { Host } from './host.ts'
 
 export const LOCAL_SERVICE = 's00'
 export const EXCLUSIVE_SERVICE = 's01'
 /** The replicas of this service share a host path, in which each slot has its own files. */
 export const BIND_SERVICE = 's10'
+/** This service writes to NFS volumes that are not exclusive. promises/overlap.ts checks it. */
+export const NFS_SERVICE = 's11'
 
 /**
  * Returns true for the first service of the first simulated user, under any name that the service
@@ -30,10 +33,18 @@ export function keepsData(service: string): boolean {
  */
 const isShared = (service: string): boolean => ownerOf(service) === EXCLUSIVE_SERVICE
 
+/** The NFS service has its volume in most revisions of every third seed. */
+export function drawMounts(world: World, service: string, mode: string): readonly MountInit[] {
+  const isMounted = ownerOf(service) !== NFS_SERVICE || (world.seed % 3 === 0 && world.chance(0.8))
+  return isMounted ? mountsOf(service, mode) : []
+}
+
 export function mountsOf(service: string, mode: string | undefined): readonly MountInit[] {
   if (keepsData(service)) return [slotVolume(service)]
   if (ownerOf(service) === BIND_SERVICE && mode === 'replicated')
     return [{ type: MountType.BIND, source: `/srv/${BIND_SERVICE}`, target: '/data' }]
+  if (ownerOf(service) === NFS_SERVICE && mode === 'replicated')
+    return [{ ...slotVolume(service), volumeOptions: { type: 'nfs' } }]
   if (!isShared(service) || mode !== 'replicated') return []
   return [{ ...slotVolume(service), volumeOptions: { type: 'nfs' }, volumeExclusive: true }]
 }
@@ -165,5 +176,6 @@ export class Volumes {
 
 function writtenBy({ spec, serviceName, slot }: Task): string | undefined {
   const mounts = spec?.container?.mounts ?? []
-  return mounts.length === 0 ? undefined : `${ownerOf(serviceName)}-${slot}`
+  const owner = ownerOf(serviceName)
+  return mounts.length === 0 || owner === NFS_SERVICE ? undefined : `${owner}-${slot}`
 }

@@ -5,13 +5,22 @@ import { NodeAvailability, type Service, type ServiceSpec, v1 } from '../../prot
 import { Client } from './client.ts'
 import type { World } from './cluster.ts'
 import { drawDrain } from './drains.ts'
-import { type KnownNetwork, drawMode, drawSpec, joining, rescaled, revisionOf } from './specs.ts'
+import {
+  type KnownNetwork,
+  drawMode,
+  drawSpec,
+  joining,
+  reconstrained,
+  rescaled,
+  revisionOf,
+} from './specs.ts'
 
 const OWNERS = 3
 const SERVICES_EACH = 2
 const NETWORKS_MAX = 3
 const THINK_MS = 700
 const ADDED_SUBNETS = ['10.41.0.0/29', '10.41.0.8/29', '10.41.1.0/28', '10.40.2.0/29']
+const LABELS: readonly Record<string, string>[] = [{ zone: 'a' }, { zone: 'b' }, {}]
 const SUBNETS = ['', '10.40.0.0/28', '10.40.1.0/28', '10.40.1.0/27', '10.40.2.0/29']
 
 /**
@@ -74,9 +83,11 @@ export class Workload {
     const revision = ++this.#revision
     const next = this.#joining(
       belief,
-      dice < 0.5
+      dice < 0.45
         ? rescaled(spec, world.below(7), revision)
-        : drawSpec(world, belief.name, revision, this.#networks, spec.mode ?? 'replicated'),
+        : dice < 0.55
+          ? reconstrained(world, spec, revision)
+          : drawSpec(world, belief.name, revision, this.#networks, spec.mode ?? 'replicated'),
     )
     const specVersion = service.meta?.specVersion ?? 0
     const request = { id: belief.id, specVersion, spec: next, rollback: false }
@@ -198,8 +209,8 @@ export class Workload {
     const { spec, meta } = found.value.node as NonNullable<ReturnType<typeof make<typeof v1.Node>>>
     if (!spec) return
     const isActive = spec.availability === NodeAvailability.ACTIVE
-    const next = world.chance(0.2)
-      ? { ...spec, annotations: { name: '', labels: { zone: world.pick(['a', 'b']) } } }
+    const next = world.chance(0.35)
+      ? { ...spec, annotations: { name: '', labels: world.pick(LABELS) } }
       : {
           ...spec,
           availability: isActive

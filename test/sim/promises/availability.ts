@@ -1,6 +1,6 @@
 // Availability guarantees during planned changes: an update replaces no more slots at a time than
-// its parallelism allows; a drain or the cleanup after an update never stops the last running task
-// of a slot; scaling down stops no more tasks than requested; and a slot is filled only once.
+// its parallelism allows, scaling down stops no more tasks than requested, and a slot is filled
+// only once. handover.ts checks each stop.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
 import {
   type Node,
@@ -10,11 +10,9 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { matchesAll } from '../../../services/constraint/match.ts'
-import { parseConstraint } from '../../../services/constraint/parse.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
-import { isRunnable, observedState, taskName } from '../../../services/model/task.ts'
-import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { observedState } from '../../../services/model/task.ts'
+import { serves } from '../slots.ts'
+import { lostJoinedTask, mustLeave } from './stop-reasons.ts'
 
 export type TaskChange = Extract<StoreChange, { kind: 'task' }>
 
@@ -40,10 +38,6 @@ export interface State {
  * is no violation. `changes` contains all task changes in that version.
  */
 export function brokenPromise(changes: readonly TaskChange[], state: State): string | undefined {
-  for (const change of changes) {
-    const fault = abandoned(change, state)
-    if (fault !== undefined) return fault
-  }
   for (const id of new Set(changes.flatMap(({ after }) => after?.serviceId ?? []))) {
     const service = state.services.get(id)
     if (service?.spec?.mode !== 'replicated') continue
@@ -53,28 +47,6 @@ export function brokenPromise(changes: readonly TaskChange[], state: State): str
     if (fault !== undefined) return `service ${service.spec.annotations?.name}: ${fault}`
   }
   return undefined
-}
-
-/**
- * Detects that the last running task of a slot is being stopped even though the task matches the
- * spec and its node is healthy.
- */
-function abandoned({ before, after }: TaskChange, state: State): string | undefined {
-  if (!before || !after || !isServing(before) || after.desiredState !== TaskState.SHUTDOWN) return
-  // healthy-work.ts checks that the other task has a higher priority.
-  if (after.eviction) return
-  const service = state.services.get(before.serviceId)
-  const node = state.nodes.get(before.nodeId)
-  if (service?.spec?.mode !== 'replicated') return
-  const { spec, meta } = effectiveService(service, before.slot)
-  if (before.specVersion !== meta?.specVersion) return
-  if (!node || !state.works(node.id) || exclusiveReason(spec) !== '') return
-  // If a node's labels change, tasks that no longer match are stopped without waiting for a
-  // replacement.
-  const constraints = (before.spec?.placement?.constraints ?? []).map(parseConstraint)
-  if (!matchesAll(constraints, node)) return
-  if (slotOf(before, state).some(other => other.id !== before.id && isServing(other))) return
-  return `task ${taskName(before)} (${before.id}) is stopped while nothing else runs in its slot`
 }
 
 function madeTwice(changes: readonly TaskChange[]): string | undefined {
@@ -110,10 +82,11 @@ function tooManyAtOnce(
       // update.
       const stays =
         node?.status?.state === NodeState.NODE_READY &&
-        node.spec?.availability === NodeAvailability.ACTIVE
+        node.spec?.availability === NodeAvailability.ACTIVE &&
+        !mustLeave(was, node)
       return (
         other.specVersion !== after.specVersion &&
-        isServing(was) &&
+        serves(was) &&
         stays &&
         !lostJoinedTask(was, state)
       )
@@ -133,8 +106,8 @@ function tooManyTaken(
   if (service.spec?.mode !== 'replicated') return undefined
   const taken = new Set<number>()
   for (const { before, after } of changes)
-    if (before && isServing(before) && after?.desiredState === TaskState.REMOVE)
-      taken.add(before.slot)
+    if (before && serves(before) && after?.desiredState === TaskState.REMOVE)
+      if (!slotOf(before, state).some(serves)) taken.add(before.slot)
   if (taken.size === 0) return undefined
   const changed = new Map(changes.map(({ before, after }) => [(after ?? before)?.id, before]))
   const slots = new Set<number>()
@@ -148,21 +121,8 @@ function tooManyTaken(
     : undefined
 }
 
-/**
- * A task that shares another task's namespaces is replaced when the other task exits, regardless of
- * any update.
- */
-function lostJoinedTask({ joinedTaskId }: Task, { tasks }: State): boolean {
-  const joined = tasks.get(joinedTaskId)
-  return joinedTaskId !== '' && (joined === undefined || !isRunnable(joined))
-}
-
 function slotOf(task: Task, { tasks }: State): readonly Task[] {
   return [...tasks.values()].filter(
     other => other.serviceId === task.serviceId && other.slot === task.slot,
   )
-}
-
-function isServing(task: Task): boolean {
-  return task.desiredState <= TaskState.RUNNING && observedState(task) === TaskState.RUNNING
 }

@@ -9,6 +9,7 @@ import { isRunnable } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import { same } from '../history.ts'
 import { isMigration } from '../hooks.ts'
+import { slotOf } from '../slots.ts'
 import { localSources } from './data.ts'
 import { describeReplica, type Replica, type ReportViolation, runningReplicas } from './observer.ts'
 
@@ -24,6 +25,7 @@ export class HealthyWorkIsLeftAlone {
   readonly #report: ReportViolation
   /** Tasks that may be stopped. A stop cannot be revoked, even if its reason no longer holds. */
   readonly #released = new Set<string>()
+  readonly #stopping = new Set<string>()
   /** The creation order of the newest task that has started, keyed by service and slot. */
   readonly #newest = new Map<string, number>()
   readonly #order = new Map<string, number>()
@@ -67,7 +69,7 @@ export class HealthyWorkIsLeftAlone {
   /** Called when an agent stops or removes a running container. */
   stops(replica: Replica): void {
     this.stats.stops += 1
-    if (this.mayStop(replica)) return void this.#released.add(replica.task.id)
+    if (this.mayStop(replica)) return void this.#stopping.add(replica.task.id)
     this.#report(
       `${describeReplica(replica)} is stopped, although no user asked for it and nothing has replaced it`,
     )
@@ -75,7 +77,13 @@ export class HealthyWorkIsLeftAlone {
 
   mayStop(replica: Replica): boolean {
     const { task } = replica
-    return this.#released.has(task.id) || this.isReplaced(task) || this.isFenced(replica)
+    // A reason is not enough: the managers must have decided the stop, which handover.ts checks.
+    const stored = this.#world.invariants.tasks.get(task.id)
+    const isOrdered = stored?.desiredState !== TaskState.RUNNING
+    if (this.#stopping.has(task.id)) return true
+    return (
+      (this.#released.has(task.id) && isOrdered) || this.isReplaced(task) || this.isFenced(replica)
+    )
   }
 
   #review(task: Task): void {
@@ -128,8 +136,4 @@ function changesPorts(before: Service | undefined, after: Service | undefined): 
 
 function isOutdated(task: Task, { spec, jobStatus }: Service): boolean {
   return !same(task.spec, spec?.task) || task.jobIteration !== (jobStatus?.iteration ?? 0)
-}
-
-function slotOf({ serviceId, slot, nodeId }: Task): string {
-  return `${serviceId}/${slot === 0 ? nodeId : slot}`
 }

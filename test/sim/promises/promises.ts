@@ -5,9 +5,11 @@ import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 import { DataIsKept } from './data.ts'
 import { entrancesOf } from './entrances.ts'
+import { Handovers } from './handover.ts'
 import { HealthyWorkIsLeftAlone } from './healthy-work.ts'
 import { StacksAreIsolated } from './isolation.ts'
 import { replicaOf, type ReportViolation, runningReplicas } from './observer.ts'
+import { NoForbiddenOverlap } from './overlap.ts'
 import { RequestsAreServed } from './requests.ts'
 import { StatusIsTrue } from './status.ts'
 
@@ -17,6 +19,8 @@ export class Promises {
   readonly #world: World
   readonly #data: DataIsKept
   readonly #work: HealthyWorkIsLeftAlone
+  readonly #handovers: Handovers
+  readonly #overlap: NoForbiddenOverlap
   readonly #requests: RequestsAreServed
   readonly #status: StatusIsTrue
   readonly #isolation: StacksAreIsolated
@@ -25,6 +29,8 @@ export class Promises {
     this.#world = world
     this.#data = new DataIsKept(world, this.#reporter('data is kept'))
     this.#work = new HealthyWorkIsLeftAlone(world, this.#reporter('healthy work is left alone'))
+    this.#handovers = new Handovers(world, this.#reporter('healthy work is left alone'))
+    this.#overlap = new NoForbiddenOverlap(world, this.#reporter('data is kept'))
     this.#requests = new RequestsAreServed(world, this.#work, this.#reporter('requests are served'))
     this.#status = new StatusIsTrue(world, this.#reporter('status is true'))
     this.#isolation = new StacksAreIsolated(world, this.#reporter('stacks are isolated'))
@@ -33,7 +39,12 @@ export class Promises {
 
   /** Counts of what was checked. */
   get stats(): Readonly<Record<string, number>> {
-    return { ...this.#data.stats, ...this.#work.stats, ...this.#requests.stats }
+    return {
+      ...this.#data.stats,
+      ...this.#work.stats,
+      ...this.#handovers.stats,
+      ...this.#requests.stats,
+    }
   }
 
   #reporter(promise: PromiseName): ReportViolation {
@@ -46,11 +57,18 @@ export class Promises {
     this.#isolation.servicesChanged()
   }
 
+  /** Called after all changes of a store version. */
+  committed(): void {
+    this.#handovers.committed()
+    this.#overlap.committed()
+  }
+
   /** Called when an engine reports that a container has started or exited. */
   containerChanged(host: Host, taskId: string): void {
     const replica = replicaOf(host, taskId)
     if (!replica) return
-    for (const checker of [this.#data, this.#work, this.#isolation]) checker.started(replica)
+    for (const checker of [this.#data, this.#overlap, this.#work, this.#isolation])
+      checker.started(replica)
   }
 
   /** Called when an agent is about to stop or remove a container. */

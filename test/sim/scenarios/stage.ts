@@ -1,7 +1,13 @@
 // Helpers that scenarios use to control a cluster. They reuse the client, fault injector and final
 // checks of the randomized runs.
 import { make } from '../../../proto/codec.ts'
-import { type ServiceSpecInit, type Task, type TaskSpecInit, v1 } from '../../../proto/index.ts'
+import {
+  type NodeSpec,
+  type ServiceSpecInit,
+  type Task,
+  type TaskSpecInit,
+  v1,
+} from '../../../proto/index.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { settle } from '../calm.ts'
 import { Client, type Request } from '../client.ts'
@@ -72,6 +78,13 @@ export class Stage {
   async drain({ id }: Host, { moveData = false } = {}): Promise<void> {
     const request = { id, moveData, cancel: false }
     await this.call((control, caller) => control.drainNode(request, caller))
+  }
+
+  async changeNode(id: string, change: Partial<NodeSpec>): Promise<void> {
+    const { spec, meta } = this.world.invariants.nodes.get(id) ?? {}
+    if (!spec || !meta) throw new Error(`scenario: node ${id} does not exist`)
+    const request = { id, specVersion: meta.specVersion, spec: { ...spec, ...change } }
+    await this.call((control, caller) => control.updateNode(request, caller))
   }
 
   /** Returns the first task of the service whose desired state is running. */

@@ -1,0 +1,74 @@
+// Scenarios in which a healthy task's successor is broken, has no room, or has to wait.
+import {
+  NodeAvailability,
+  RestartCondition,
+  type TaskSpecInit,
+  UpdateOrder,
+} from '../../../proto/index.ts'
+import { MISSING_IMAGE } from '../engine.ts'
+import { slowStop } from '../specs.ts'
+import { LOCAL_SERVICE, mountsOf, NFS_SERVICE } from '../volumes.ts'
+import { replicated, type Scenario, type Stage } from './stage.ts'
+
+async function deploy(stage: Stage, name: string, task: TaskSpecInit, replicas = 1): Promise<void> {
+  const container = { ...task.container, mounts: mountsOf(name, 'replicated') }
+  const update = { order: UpdateOrder.START_FIRST, parallelism: 1, monitorMs: 500 }
+  await stage.deploy(name, { ...replicated(replicas, { ...task, container }), update })
+  await stage.settle()
+}
+
+export const REPLACEMENT = {
+  'broken-successor': {
+    async play(stage) {
+      const oversized = { resources: { reservations: { memoryBytes: 2 ** 39 } } }
+      for (const task of [{}, { container: { image: MISSING_IMAGE } }, oversized, {}])
+        await deploy(stage, LOCAL_SERVICE, task)
+    },
+  },
+  'slow-writer': {
+    async play(stage) {
+      await deploy(stage, NFS_SERVICE, { container: slowStop(8_000) })
+      await deploy(stage, NFS_SERVICE, { container: slowStop(70_000) })
+      await stage.drain(stage.hostOf(stage.task(NFS_SERVICE)))
+    },
+  },
+  'repeated-drains': {
+    async play(stage) {
+      const restart = { condition: RestartCondition.ON_FAILURE, maxAttempts: 1 }
+      await deploy(stage, 'web', { restart })
+      for (let i = 0; i < 2; i++) {
+        const host = stage.hostOf(stage.task('web'))
+        await stage.drain(host)
+        await stage.settle()
+        await stage.changeNode(host.id, { availability: NodeAvailability.ACTIVE })
+      }
+      const task = stage.task('web')
+      stage.hostOf(task).engine.exit(task.id, 1)
+    },
+  },
+  'removed-label': {
+    async play(stage) {
+      const label = (id: string, labels: Record<string, string>): Promise<void> =>
+        stage.changeNode(id, { annotations: { name: '', labels } })
+      for (const id of ['n4', 'n5']) await label(id, { tier: 'front' })
+      await deploy(stage, 'web', { placement: { constraints: ['node.labels.tier==front'] } })
+      const { nodeId } = stage.task('web')
+      await label(nodeId, {})
+      await stage.until('the task has moved', () => stage.task('web').nodeId !== nodeId)
+    },
+  },
+  /** Scenario: an update of six replicas, of which each of the five nodes may run one. */
+  'crowded-update': {
+    async play(stage) {
+      const placement = { maxReplicasPerNode: 1 }
+      for (const revision of [1, 2])
+        await deploy(stage, 'web', { placement, container: { env: [`REVISION=${revision}`] } }, 6)
+      const { tasks } = stage.world.invariants
+      const { specVersion } = [...tasks.values()].at(-1) ?? {}
+      await stage.until(
+        'all tasks are updated',
+        () => stage.task('web').specVersion === specVersion,
+      )
+    },
+  },
+} satisfies Record<string, Scenario>
