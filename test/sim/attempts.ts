@@ -1,21 +1,17 @@
 // Counts each slot's failures. Nothing else may use up the attempts of a restart policy.
 import { RestartCondition, type Task, TaskState } from '../../proto/index.ts'
-import { isDesired, isRunnable, observedState } from '../../services/model/task.ts'
-import type { World } from './cluster.ts'
+import { observedState } from '../../services/model/task.ts'
 import type { TaskChange } from './promises/availability.ts'
 import { slotOf } from './slots.ts'
 
+const FAILURES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED]
+
 export class Attempts {
-  readonly #world: World
   readonly #failures = new Map<string, number>()
 
-  constructor(world: World) {
-    this.#world = world
-  }
-
   changed({ before, after }: TaskChange): void {
-    if (!before || !after || !isRunnable(before) || isRunnable(after)) return
-    if (!isDesired(after) && this.#world.invariants.works(after.nodeId)) return
+    if (!before || !after || observedState(before) === observedState(after)) return
+    if (!FAILURES.includes(observedState(after))) return
     this.#failures.set(keyOf(after), (this.#failures.get(keyOf(after)) ?? 0) + 1)
   }
 

@@ -193,11 +193,17 @@ function takes(world: World, nodeId: string): boolean {
 
 /**
  * Describes an unfinished update. An update is allowed to wait if its next task cannot be
- * scheduled or has no image.
+ * scheduled, has no image or has no attempts left.
  */
 function restless(world: World, service: Service): string | undefined {
   if (!service.updateStatus?.message) return 'its update goes on, and gives no reason'
   if (service.spec?.task?.container?.image === MISSING_IMAGE) return undefined
+  const hasGivenUp = (task: Task): boolean =>
+    task.serviceId === service.id &&
+    task.specVersion === service.meta?.specVersion &&
+    isTerminal(observedState(task)) &&
+    world.attempts.areUsedUp(task)
+  if ([...world.invariants.tasks.values()].some(hasGivenUp)) return undefined
   const feasibility = new Feasibility(world.invariants)
   const waiting = [...world.invariants.tasks.values()].filter(
     task =>

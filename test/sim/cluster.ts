@@ -71,7 +71,7 @@ export class World {
   readonly disks = new Disks()
   readonly promises: Promises
   readonly hooks = new Hooks(this)
-  readonly attempts = new Attempts(this)
+  readonly attempts = new Attempts()
   readonly secondRuns: SecondRuns
   /** True once fault injection and client requests have stopped. */
   calm = false
