@@ -52,19 +52,31 @@ export class Workload {
     this.#spawn(this.#operate())
   }
 
+  /** Makes one change as each user, with a single service for each owner. */
+  async round(): Promise<void> {
+    const client = new Client(this.#world)
+    await (this.#networks.length === 0 ? this.#createNetwork(client) : this.#operateOnce(client))
+    for (let owner = 0; owner < OWNERS; owner++)
+      await this.#touch(
+        client,
+        this.beliefs[owner] ?? this.#believe(owner, this.#world.below(SERVICES_EACH)),
+      )
+  }
+
+  #believe(owner: number, index: number): Belief {
+    const name = `s${owner}${index}`
+    const belief = { name, id: '', revisions: new Set([0]), former: new Set<number>() }
+    this.beliefs.push(belief)
+    return belief
+  }
+
   #spawn(work: Promise<void>): void {
     work.catch((error: unknown) => this.#world.fail(error as Error))
   }
 
   async #own(owner: number): Promise<void> {
     const client = new Client(this.#world)
-    const mine: Belief[] = []
-    for (let i = 0; i < SERVICES_EACH; i++) {
-      const name = `s${owner}${i}`
-      const belief = { name, id: '', revisions: new Set([0]), former: new Set<number>() }
-      mine.push(belief)
-      this.beliefs.push(belief)
-    }
+    const mine = Array.from({ length: SERVICES_EACH }, (_, i) => this.#believe(owner, i))
     while (await this.#think()) await this.#touch(client, this.#world.pick(mine))
   }
 
@@ -150,14 +162,16 @@ export class Workload {
   async #operate(): Promise<void> {
     const client = new Client(this.#world)
     await this.#createNetwork(client)
-    while (await this.#think()) {
-      const dice = this.#world.random.next()
-      if (dice < 0.25) await this.#createNetwork(client)
-      else if (dice < 0.35) await this.#removeNetwork(client)
-      else if (dice < 0.42) await this.#growNetwork(client)
-      else if (dice < 0.62) await this.#drain(client)
-      else await this.#changeNode(client)
-    }
+    while (await this.#think()) await this.#operateOnce(client)
+  }
+
+  async #operateOnce(client: Client): Promise<void> {
+    const dice = this.#world.random.next()
+    if (dice < 0.25) await this.#createNetwork(client)
+    else if (dice < 0.35) await this.#removeNetwork(client)
+    else if (dice < 0.42) await this.#growNetwork(client)
+    else if (dice < 0.62) await this.#drain(client)
+    else await this.#changeNode(client)
   }
 
   async #createNetwork(client: Client): Promise<void> {

@@ -44,9 +44,9 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     reports: /2 slots are updated at once/,
     edits: [
       edit(
-        'manager/workloads/orchestrator/update.ts',
-        'let free = parallelism === 0 ? Infinity : parallelism',
-        'let free = parallelism === 0 ? Infinity : parallelism + 1',
+        'manager/workloads/orchestrator/update/turns.ts',
+        'let free = parallelismOf(draft)',
+        'let free = 1 + parallelismOf(draft)',
       ),
     ],
   },
@@ -56,7 +56,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     reports: /its update completed although/,
     edits: [
       edit(
-        'manager/workloads/orchestrator/update.ts',
+        'manager/workloads/orchestrator/update/step.ts',
         'monitorMs > 0 ? progress.flatMap(p => p.monitored ?? []) : []',
         '[] as Task[]',
       ),
@@ -65,12 +65,43 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'a drain stops the old task first',
     scenario: 'drain',
-    reports: /is stopped while nothing else runs in its slot/,
+    reports: /is stopped before its successor is ready/,
+    edits: [edit('manager/gate/handover.ts', 'context.serves(successor)', 'true')],
+  },
+  {
+    name: 'the gate does not wait until the successor is prepared',
+    scenario: 'broken-successor',
+    reports: /is stopped before its successor is ready/,
     edits: [
       edit(
-        'manager/workloads/orchestrator/restart.ts',
-        "if (exclusive === '' && restarts && isRunning(task)) {",
-        'if (draft === undefined) {',
+        'manager/gate/handover.ts',
+        'observedState(successor) >= TaskState.READY',
+        'observedState(successor) >= TaskState.ASSIGNED',
+      ),
+    ],
+  },
+  {
+    name: 'a successor waits for a slow writer only for a minute',
+    scenario: 'slow-writer',
+    reports: /overlaps with/,
+    edits: [
+      edit(
+        'manager/workloads/orchestrator/slot/start.ts',
+        'overlapConflict(gate.spec, other, task)',
+        'false',
+      ),
+      edit('manager/workloads/orchestrator/slot/start.ts', '...awaited.map(stopDeadlineMs)', '0'),
+    ],
+  },
+  {
+    name: 'a drain uses up a restart attempt',
+    scenario: 'repeated-drains',
+    reports: /0 tasks are to run, not 1/,
+    edits: [
+      edit(
+        'services/model/restart.ts',
+        'state === TaskState.FAILED ||',
+        'state >= TaskState.SHUTDOWN ||',
       ),
     ],
   },
@@ -79,22 +110,21 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     scenario: 'constrained-global',
     reports: /5 tasks are to run, not 2/,
     edits: [
-      edit('manager/workloads/orchestrator/global.ts', 'nodeMatches(draft.service, node)', 'true'),
       edit(
-        'manager/workloads/orchestrator/update-excluded.ts',
-        'nodeMatches(draft.service, node)',
-        'true',
+        'services/model/task-constraints.ts',
+        'if (texts.length === 0) return true',
+        'return true',
       ),
     ],
   },
   {
     name: 'a running task is judged by the constraints of a newer revision',
     scenario: 'mistyped-constraint',
-    reports: /a mistyped constraint stopped tasks/,
+    reports: /is stopped before its successor is ready/,
     edits: [
       edit(
         'services/model/task-constraints.ts',
-        'own.filter(text => current.includes(text))',
+        'own.filter(text => current.includes(text) && between.includes(text))',
         'current',
       ),
     ],
@@ -102,10 +132,8 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'a task leaves an excluded node before its successor has a node',
     scenario: 'constraint-excludes-data',
-    reports: /stopped although their data has not moved/,
-    edits: [
-      edit('manager/workloads/orchestrator/displaced.ts', '!holdsResources(successor)', 'false'),
-    ],
+    reports: /is stopped before its successor is ready/,
+    edits: [edit('manager/gate/handover.ts', 'context.fitsOnlyAfterStop(handover)', 'true')],
   },
   {
     name: 'a job runs the same slot repeatedly',

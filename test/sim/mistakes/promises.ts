@@ -32,9 +32,9 @@ export const PROMISES: readonly Mistake[] = [
     reports: /is stopped, although no user asked for it/,
     edits: [
       edit(
-        'manager/workloads/orchestrator/enforcer.ts',
+        'manager/workloads/orchestrator/unfit.ts',
         'if (!fitsService || !fits(need, left))',
-        'if (fitsService)',
+        'if (fitsService && task.status?.runningAtMs)',
       ),
     ],
   },

@@ -8,6 +8,7 @@ import {
 import { MISSING_IMAGE } from '../engine.ts'
 import { slowStop } from '../specs.ts'
 import { LOCAL_SERVICE, mountsOf, NFS_SERVICE } from '../volumes.ts'
+import { Workload } from '../workload.ts'
 import { replicated, type Scenario, type Stage } from './stage.ts'
 
 async function deploy(stage: Stage, name: string, task: TaskSpecInit, replicas = 1): Promise<void> {
@@ -18,6 +19,17 @@ async function deploy(stage: Stage, name: string, task: TaskSpecInit, replicas =
 }
 
 export const REPLACEMENT = {
+  /** Scenario: the storm's requests without its faults, and most changes have time to finish. */
+  'random-changes': {
+    async play(stage) {
+      const { world } = stage
+      const workload = new Workload(world)
+      for (let round = 0; round < 12; round++) {
+        await world.finished(workload.round())
+        await (world.chance(0.7) ? stage.settle() : world.run(world.below(3_000)))
+      }
+    },
+  },
   'broken-successor': {
     async play(stage) {
       const oversized = { resources: { reservations: { memoryBytes: 2 ** 39 } } }
