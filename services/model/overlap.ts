@@ -47,7 +47,9 @@ export function overlapConflict(
 }
 
 function sharedReason(other: Task, next: Task): string | undefined {
-  if (inheritsVolumes(next) && ['', other.nodeId].includes(next.nodeId))
+  const isUnreported =
+    other.storage?.keepsVolumes && !other.status?.anonymousVolumes && !other.status?.runningAtMs
+  if ((inheritsVolumes(next) || isUnreported) && ['', other.nodeId].includes(next.nodeId))
     return 'only one task at a time may write to its anonymous volumes'
   if (next.desiredState !== TaskState.READY) return undefined
   const sharesAddress = next.networks.some(

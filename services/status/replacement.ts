@@ -24,6 +24,8 @@ export function stalledReplacement(slot: readonly Task[], nowMs: number): string
   const name = taskName(old)
   if (isRunnable(old) && hasCrashed(next))
     return `${name} keeps running, because its new task failed: ${crashText(next)}`
+  if (isRunnable(old) && next.crashCount > old.crashCount && !next.status?.runningAtMs)
+    return `${name} keeps running, because its new task failed and is being tried again`
   if (!holdsResources(next) || nowMs - createdAtMs(next) < STALL_MS) return undefined
   if (observedState(next) < TaskState.READY && next.status?.error)
     return `the new task of ${name} cannot be prepared: ${next.status.error}`

@@ -91,7 +91,7 @@ export function serviceFinding(
       remedy,
       ...counts,
     }
-  if (isJob(spec)) return jobFinding(service, name)
+  if (isJob(spec)) return jobFinding(service, tasks, name)
   const unhealthy = tasks.filter(task => isUnhealthy(task, nodes)).length
   if (unhealthy > 0) {
     const message = `has ${pluralize(unhealthy, 'unhealthy task')}`
@@ -245,8 +245,16 @@ function missingTasks(
 }
 
 /** A failed run remains a problem until a later run succeeds. */
-function jobFinding({ runs }: Service, name: string): Finding | undefined {
+function jobFinding(
+  { runs, spec }: Service,
+  tasks: readonly Task[],
+  name: string,
+): Finding | undefined {
   const last = runs?.ended.findLast(({ result }) => result !== JobResult.RUN_REPLACED)
+  if (last?.tasks === 0 && spec?.mode === 'globalJob' && !tasks.some(isDesired)) {
+    const message = 'has not run, because no available node satisfies its constraints'
+    return { code: 'blocked', severity: 'warning', message, remedy: `skein why ${name}` }
+  }
   if (!last || last.result === JobResult.RUN_COMPLETE) return undefined
   const isExpired = last.result === JobResult.RUN_EXPIRED
   return {

@@ -1,11 +1,15 @@
 // Why a successor has no node: it needs what other tasks hold, or no node can run it.
 import { NodeState, type Task, TaskState } from '../../../../proto/index.ts'
 import { isImageKnown } from '../../../../services/model/standby.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { createdAtMs, observedState } from '../../../../services/model/task.ts'
-import { claimedPaths } from '../../../data/paths/record.ts'
+import {
+  createdAtMs,
+  holdsResources,
+  isDesired,
+  observedState,
+} from '../../../../services/model/task.ts'
+import { isWrittenOff } from '../../../gate/handover.ts'
 import { isFromFuture, type PlanDraft } from '../draft.ts'
-import { isUnschedulable } from '../slots.ts'
+import { isUnschedulable, type TaskSlot } from '../slots.ts'
 
 /** How long the scheduler has to place a successor before anything is stopped to make room. */
 const CAPACITY_WAIT_MS = 5_000
@@ -13,27 +17,25 @@ const RECHECK_MS = 1_000
 
 /** Whether a pending task would fit if `others` had stopped, and only then. */
 export function fitsOnlyInstead(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
+  // The allocator gives a task that waits for its predecessor the same address on a full subnet.
+  if (observedState(task) === TaskState.NEW) return isUnschedulable(task) && hasWaited(draft, task)
   return staysPending(draft, task) && draft.roomFor(task, others) === 'instead'
 }
 
 /** Whether `others` have to stop before the task can even be prepared, and that is safe. */
 export function fitsOnlyAfterStop(draft: PlanDraft, task: Task, others: readonly Task[]): boolean {
   if (!staysPending(draft, task) || !isImageKnown(task, draft.situation.tasks)) return false
-  const outlook = draft.roomFor(task, others)
-  if (outlook !== 'none' || claimedPaths(task).length === 0) return outlook === 'instead'
-  // A host directory is left behind only if it is still empty after its writer has stopped. A task
-  // that is not stored is exempt from that check.
-  const unchecked = { ...task, id: `${task.id}/unchecked`, meta: null }
-  const isLeaving = others
-    .flatMap(({ nodeId }) => draft.node(nodeId) ?? [])
-    .every(node => !nodeMatches(draft.serviceOf(task), node))
-  return isLeaving && draft.roomFor(unchecked, others) !== 'none'
+  return draft.roomFor(task, others) === 'instead'
 }
 
 /** Whether the scheduler has found no node for the task, and none is about to become available. */
-export function fitsNowhere(draft: PlanDraft, task: Task): boolean {
+export function fitsNowhere(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   if (!isUnschedulable(task)) return false
   draft.due(draft.nowMs + RECHECK_MS)
+  // An earlier successor may still hold the slot's exclusive volume.
+  const isStopping = (other: Task): boolean =>
+    !isDesired(other) && holdsResources(other) && !isWrittenOff(other, draft.node(other.nodeId))
+  if ([...slot.tasks, ...slot.leaving].some(isStopping)) return false
   // Nodes reconnect after a leader change.
   const nodes = [...draft.situation.nodes.values()]
   return !task.claim && nodes.every(({ status }) => status?.state !== NodeState.UNKNOWN)

@@ -1,6 +1,8 @@
 // The ordered table that decides what happens to each desired task of a slot.
 // @see docs/design/replacement.md#the-decision
 import { RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
+import { equal } from '../../../../runtime/equal.ts'
+import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { exclusiveReason, overlapConflict } from '../../../../services/model/overlap.ts'
 import { byAge, holdsResources, observedState } from '../../../../services/model/task.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
@@ -38,6 +40,7 @@ const ROWS: readonly Row[] = [
   followsVolume,
   notNeeded,
   noRoom,
+  noData,
   current,
   notStarted,
   nowhereToGo,
@@ -58,7 +61,9 @@ function backoff({ task, cause }: SlotMember, state: SlotState): Verdict | undef
 }
 
 function ended({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
-  if (cause === 'exit') return { cause, removes: isFreeAttempt(state, task) }
+  // Attempts are counted from the history.
+  const isCounted = (task.spec?.restart?.maxAttempts ?? 0) > 0
+  if (cause === 'exit') return { cause, removes: isCounted && isFreeAttempt(state, task) }
   if (cause === 'joined' && !mayBeRunning(task) && state.members.some(isOtherThan(task)))
     return discard({ task, cause }, state)
   if (cause === 'joined')
@@ -105,6 +110,16 @@ function noRoom({ task }: SlotMember, state: SlotState): Verdict | undefined {
   return lacksRoom ? { cause: 'surplus', removes: true, lacksRoom } : undefined
 }
 
+/** The predecessor has reported anonymous volumes since the successor's container was planned. */
+function noData(member: SlotMember, state: SlotState): Verdict | undefined {
+  const { task } = member
+  if (task.desiredState !== TaskState.READY || !holdsResources(task)) return undefined
+  const kept = keptVolumesOf(state.draft.service, task, task.spec)
+  const lacksData =
+    kept?.nodeId === task.nodeId && !equal(kept.volumes, task.storage?.inheritedVolumes)
+  return lacksData ? discard(member, state) : undefined
+}
+
 function current({ task }: SlotMember, { successor }: SlotState): Verdict | undefined {
   return task === successor ? KEEP : undefined
 }
@@ -142,7 +157,7 @@ function nowhereToGo({ task, cause }: SlotMember, state: SlotState): Verdict | u
   if (isGlobal || isFinal) return { cause: 'drain' }
   // A joining task leaves with the task that it joins.
   if (stopFirst === '' || (cause === 'drain' && task.joinedTaskId !== '')) return undefined
-  const isStranded = cause === 'lost' || (successor && fitsNowhere(draft, successor))
+  const isStranded = cause === 'lost' || (successor && fitsNowhere(draft, slot, successor))
   return isStranded ? { cause: 'drain', stopFirst } : undefined
 }
 
@@ -159,7 +174,7 @@ function surplus(member: SlotMember, state: SlotState): Verdict | undefined {
 function replaced({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
   // Even an outdated task is better than one on a lost node.
   const successor = (cause === 'lost' ? state.predecessor?.task : undefined) ?? state.successor
-  if (!successor) return undefined
+  if (!successor || noData({ task: successor, cause: undefined }, state)) return undefined
   if (cause === 'update' && awaitsDaemon(state.draft, task)) return { waitsFor: WAITING.daemon }
   const verdict = passGate({ cause: cause ?? 'surplus', predecessor: task, successor }, state.gate)
   return 'cause' in verdict ? { ...verdict, because: successor } : verdict

@@ -7,6 +7,7 @@ import { appliedAtMs, byAge, isDesired } from '../../../../services/model/task.t
 import { isPaused } from '../../../../services/model/update.ts'
 import type { GateContext } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
+import { isServiceable } from '../global.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
 import { WAITING } from './wait.ts'
 
@@ -29,7 +30,7 @@ export function gapKeeper(
     if (!isRunning(predecessor)) return undefined
     // A parallelism that was chosen for start-first could stop all replicas at once.
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
-    free ??= limit - slots.filter(slot => isInGap(draft, slot)).length
+    free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
     return free-- > 0 ? undefined : { waitsFor: '' }
   }
 }

@@ -68,7 +68,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
     last !== undefined &&
     !mayRestart(last, slot.tasks)
   const dirty = live.length > 0 ? !current : ended && last !== undefined && draft.isDirty(last)
-  const first = made[0]
+  const first = made.find(task => reachedAtMs(task) !== undefined) ?? made[0]
   const monitorMs = draft.updateConfig?.monitorMs ?? 0
   const lastMade = made.at(-1)
   const isPending = live.length > 0 && live.every(isUnschedulable)

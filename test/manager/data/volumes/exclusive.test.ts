@@ -3,7 +3,7 @@
 import t from 'tap'
 import { createContainer, removeContainer } from '../../../../manager/api/container/container.ts'
 import { make } from '../../../../proto/codec.ts'
-import type { ReadTx } from '../../../../manager/state/store/types.ts'
+
 import { MountType, type StandaloneContainerSpec, TaskState, v1 } from '../../../../proto/index.ts'
 import { observedState } from '../../../../services/model/task.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'

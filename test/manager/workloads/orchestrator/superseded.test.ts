@@ -19,7 +19,7 @@ import {
 } from '../../../../proto/index.ts'
 import { interrupted } from '../../interrupted.ts'
 import { aNode, aService, aTask, aTaskSpec, World } from '../../world.ts'
-import { NODES, NOW, situationOf } from './deciding.ts'
+import { NODES, situationOf } from './deciding.ts'
 
 const TABLES = { isServed: () => true, sendersTo: () => [], onApplied: () => undefined }
 const BAKE_MS = 1_000

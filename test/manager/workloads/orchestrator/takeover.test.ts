@@ -15,8 +15,7 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
-import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
-import { apply, decide, NOW, situationOf, decideWhenPrepared } from './deciding.ts'
+import { apply, decide, NOW, decideWhenPrepared } from './deciding.ts'
 
 const { PENDING, ASSIGNED, READY, STARTING, RUNNING, FAILED, REJECTED, SHUTDOWN, REMOVE } =
   TaskState
