@@ -46,7 +46,7 @@ function leavingOf(
   const serves = observedState(task) === TaskState.RUNNING && !isLost
   const isListed = serves && task.networks.length > 0
   // Nothing takes over while a volume is copied, so a drain wait would only prolong the downtime.
-  const waitMs = serves && cause !== 'volume' ? drainWaitMs(task, spec) : 0
+  const waitMs = serves && cause !== 'volume' && cause !== 'backup' ? drainWaitMs(task, spec) : 0
   if (!isListed && waitMs === 0 && stopFirst === undefined) return null
   return {
     sinceMs: nowMs,

@@ -12,7 +12,7 @@ import {
 import { lackedData } from './missing-data.ts'
 import { isDirty } from './outdated.ts'
 import { isBetweenRuns, isJob } from './service.ts'
-import { appliedAtMs, byAge, isDesired, observedState } from './task.ts'
+import { appliedAtMs, byAge, isDesired, isTerminal, observedState } from './task.ts'
 import { isRollback } from './update.ts'
 import { wasStoppedFirst } from './stop-cause.ts'
 
@@ -53,9 +53,26 @@ export function isFailure(task: Task): boolean {
 }
 
 /**
+ * Returns the task that held the slot last, which is the newest one except for successors that ended
+ * before they took over.
+ * @param tasks oldest first
+ */
+export function lastHolder(tasks: readonly Task[]): Task | undefined {
+  const heldUntilMs = (task: Task): number => {
+    if (!task.status?.runningAtMs) return 0
+    if (isFailure(task)) return appliedAtMs(task)
+    return wasStoppedFirst(task) ? (task.leaving?.sinceMs ?? 0) : 0
+  }
+  const isOutlived = (task: Task, at: number): boolean =>
+    isTerminal(observedState(task)) &&
+    tasks.slice(0, at).some(older => heldUntilMs(older) > appliedAtMs(task))
+  return tasks.findLast((task, at) => !isOutlived(task, at))
+}
+
+/**
  * Whether a new task is created for a slot whose tasks have all been shut down. A task that was
  * stopped ahead of its replacement, e.g. to move its volume, or with its stack, is always replaced.
- * @param last the newest of `siblings`
+ * @param last see lastHolder()
  */
 export function willBeReplaced(last: Task, siblings: readonly Task[]): boolean {
   return wasStoppedFirst(last) || last.leaving?.suspended === true || mayRestart(last, siblings)
@@ -76,7 +93,7 @@ export function abandonedTask(
     .filter(task => task.desiredState < TaskState.REMOVE)
     .filter(task => !isOfJob || task.jobIteration === (service.jobStatus?.iteration ?? 0))
     .toSorted(byAge)
-  const last = tasks.at(-1)
+  const last = tasks.some(isDesired) ? tasks.at(-1) : lastHolder(tasks)
   if (last === undefined || isDesired(last)) return undefined
   if (willBeReplaced(last, tasks) && !isBetweenRuns(service)) return undefined
   const wanted = tasks.filter(isDesired)
@@ -86,9 +103,8 @@ export function abandonedTask(
   }
   const isOutdated = (task: Task): boolean => isDirty(task, service, nodes.get(task.nodeId))
   if (wanted.length > 0) {
-    // A start-first update makes one attempt per slot. If that attempt fails, the old task is left
-    // running.
-    const wasTried = last.specVersion === service.meta?.specVersion
+    // If an update's last attempt in a slot has failed, the old task is left running.
+    const wasTried = isFailure(last) && last.specVersion === service.meta?.specVersion
     return wasTried && wanted.every(task => isOutdated(task) && keepsRunning(task, nodes))
       ? last
       : undefined

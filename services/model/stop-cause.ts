@@ -5,7 +5,14 @@ import type { Task } from '../../proto/index.ts'
 /** Why a slot needs another task. */
 export type ReplacementCause = 'exit' | 'joined' | 'lost' | 'drain' | 'unfit' | 'move' | 'update'
 
-export type StopCause = ReplacementCause | 'surplus' | 'scale' | 'request' | 'volume' | 'eviction'
+export type StopCause =
+  | ReplacementCause
+  | 'surplus'
+  | 'scale'
+  | 'request'
+  | 'volume'
+  | 'backup'
+  | 'eviction'
 
 /** Returns why the task was stopped ahead of its successor, or undefined if it was not. */
 export function stopFirstCause({ leaving }: Task): StopCause | 'unknown' | undefined {

@@ -43,7 +43,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'api/volume/release.ts': 'volume',
     'certificates/acme/dns-hook.ts': 'request',
     'data/volumes/move/successors.ts': 'volume',
-    'data/volumes/stop-tasks.ts': 'volume',
+    'data/volumes/stop-tasks.ts': 'volume,backup',
     'workloads/orchestrator/draft.ts': '',
     // Standalone containers.
     'workloads/orchestrator/enforcer.ts': 'unfit',

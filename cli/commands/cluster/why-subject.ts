@@ -4,7 +4,7 @@ import { ignoreCodes } from '../../../runtime/errors.ts'
 import { claimedRoutes } from '../../../services/routes/claims.ts'
 import { isChancePrefix } from '../../../services/model/id-reference.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { isStandalone, ownerId, taskName } from '../../../services/model/task.ts'
+import { isDesired, isStandalone, ownerId, taskName } from '../../../services/model/task.ts'
 import type { Api } from '../../connection.ts'
 import { requireUnambiguousService } from '../../container/service-name.ts'
 import { unlessMissing } from '../../failure.ts'
@@ -72,7 +72,7 @@ async function ofTask(api: Api, task: Task): Promise<WhySubject> {
 }
 
 /**
- * Finds a task by ID, or the newest task with a name such as `web.2`. Returns undefined if no task
+ * Finds a task by ID, or the current task with a name such as `web.2`. Returns undefined if no task
  * matches.
  */
 async function findTask(api: Api, reference: string): Promise<Task | undefined> {
@@ -80,7 +80,8 @@ async function findTask(api: Api, reference: string): Promise<Task | undefined> 
   if (dot > 0) {
     const serviceId = reference.slice(0, dot)
     const tasks = (await unlessMissing(api.control.listTasks({ serviceId })))?.tasks ?? []
-    return tasks.filter(task => taskName(task) === reference).toSorted(newestFirst)[0]
+    const named = tasks.filter(task => taskName(task) === reference).toSorted(newestFirst)
+    return named.find(isDesired) ?? named[0]
   }
   const unlessRejected = ignoreCodes('NotFound', 'InvalidArgument', 'FailedPrecondition')
   const task = (await api.control.getTask({ id: reference }).catch(unlessRejected))?.task

@@ -11,7 +11,7 @@ import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { tasksUsing } from './users.ts'
-import { type StopContext, stopTask } from '../../gate/stop.ts'
+import { stopTask } from '../../gate/stop.ts'
 
 /** Stops the tasks on the source node of a move. Standalone containers are handled by `remake`. */
 export function stopForMove(
@@ -26,11 +26,12 @@ export function stopForMove(
   const host = nodeNameOf(tx, toNodeId)
   const how = restore ? 'is being restored on' : 'is moving to'
   const stopFirst = `volume ${nameOf(volume)} ${how} ${host}`
+  const context = { nowMs: deps.nowMs, isFallback: !restore }
   for (const task of tasksUsing(tx, nameOf(volume), fromNodeId)) {
     if (!isDesired(task)) continue
     const container = tx.get('container', task.containerWorkloadId)
     if (container) deps.remake(container, task)
-    else stop(tx, task, stopFirst, { nowMs: deps.nowMs, isFallback: !restore })
+    else tx.update('task', stopTask(task, { cause: 'volume', stopFirst }, context))
   }
 }
 
@@ -40,12 +41,9 @@ export function stopForMove(
  */
 export function stopForBackup(tx: Tx, volume: Volume, nowMs: number): void {
   const stopFirst = `volume ${nameOf(volume)} is being backed up`
+  const context = { nowMs, isFallback: true }
   for (const { nodeId } of volume.copies)
     for (const task of tasksUsing(tx, nameOf(volume), nodeId))
       if (isDesired(task) && task.serviceId !== '' && task.desiredState !== TaskState.COMPLETE)
-        stop(tx, task, stopFirst, { nowMs, isFallback: true })
-}
-
-function stop(tx: Tx, task: Task, stopFirst: string, context: StopContext): void {
-  tx.update('task', stopTask(task, { cause: 'volume', stopFirst }, context))
+        tx.update('task', stopTask(task, { cause: 'backup', stopFirst }, context))
 }

@@ -25,6 +25,7 @@ import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
+import { revisionsBeforeBackup } from './backup-return.ts'
 import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
 import type { TaskSlot } from './slots.ts'
 
@@ -54,6 +55,8 @@ export class PlanDraft {
    * run that revision.
    */
   readonly isHeld: boolean
+  /** The slots that first return to the revision that a backup has stopped. */
+  readonly beforeBackup: ReadonlyMap<number, Service>
   rolledBack = false
   #awaitsTables = false
   readonly causes: RestartCause[] = []
@@ -71,6 +74,7 @@ export class PlanDraft {
     this.situation = input
     this.isHeld = isRolloutHeld(input.service)
     this.service = effectiveService(input.service)
+    this.beforeBackup = revisionsBeforeBackup(this.service, input)
     this.nowMs = input.nowMs
     for (const task of input.tasks) this.#tasks.set(task.id, task)
   }
@@ -112,6 +116,8 @@ export class PlanDraft {
 
   /** Returns the service with the spec that the given slot should currently run. */
   serviceOf({ slot }: { readonly slot: number }): Service {
+    const earlier = this.beforeBackup.get(slot)
+    if (earlier) return earlier
     return this.isHeld ? effectiveService(this.situation.service, slot) : this.service
   }
 

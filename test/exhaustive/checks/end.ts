@@ -64,7 +64,9 @@ function checkSlots(
   )
     report('data-slot-removed', 'the first slot, which has the data, is gone')
   const counts = NODE_IDS.map(id => tasks.filter(task => isUp(task) && task.nodeId === id).length)
-  if (expected.keepsSpread && Math.max(...counts) > 1)
+  // Start-first outranks the spread if only one node has room for a second task.
+  const evictsForRoom = shape.startsFirst && shape.priority
+  if (expected.keepsSpread && !evictsForRoom && Math.max(...counts) > 1)
     report('spread', `the replicas end as ${counts.join('/')}`)
 }
 

@@ -133,7 +133,8 @@ export class StopCheck {
     if (victim.slot === 0 && movable)
       this.#report('global-evicted', `${labelOf(victim)} is evicted, not ${labelOf(movable)}`)
     if (faultOf(evictor) === 'sound') return
-    if (this.#evictors.add(slotOf(evictor)).size > 1)
+    // A task that was lost with its node has not shown that its revision is broken.
+    if (this.#evictors.add(slotOf(evictor)).size > 1 + Number(this.#cluster.hasLostNode))
       this.#report(
         'eviction-limit',
         `a broken revision evicts for ${[...this.#evictors].join(', ')}`,

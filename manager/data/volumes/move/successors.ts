@@ -10,10 +10,12 @@ import {
   hasProcess,
   isStandalone,
   isDesired,
+  isServing,
   observedState,
   ownerId,
   taskName,
 } from '../../../../services/model/task.ts'
+import { isPaused } from '../../../../services/model/update.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { mountedVolumes } from '../mounted.ts'
@@ -47,8 +49,23 @@ export function successorsOf(tx: ReadTx, volumes: readonly Volume[]): Successors
   return {
     missing: followers.filter(task => !requested.includes(task)),
     areReady: requested.every(task => ready.some(other => isSuccessor(other, task))),
-    refusal: rejectionOf(requested) || staysBehind(tx, followers, volumes),
+    refusal:
+      rejectionOf(requested) ||
+      staysBehind(tx, followers, volumes) ||
+      awaitsUpdate(tx, first, users),
   }
+}
+
+/** Returns a message if a move would replace a working task with a revision that is paused. */
+function awaitsUpdate(tx: ReadTx, move: VolumeMove, users: readonly Task[]): string {
+  const task = users.find(each => {
+    const service = tx.get('service', each.serviceId)
+    if (!service || !isPaused(service) || !isDesired(each) || !isServing(each)) return false
+    return isDirty(each, service, tx.get('node', each.nodeId))
+  })
+  return task && !move.restore
+    ? `${taskName(task)} would restart with the revision of a paused update; resume it, or run: skein service rollback ${task.serviceName}`
+    : ''
 }
 
 const isSuccessor = (task: Task, before: Task): boolean =>

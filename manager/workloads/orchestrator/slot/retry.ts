@@ -1,9 +1,9 @@
 // When a slot tries again after a task has terminated.
-import type { Task } from '../../../../proto/index.ts'
+import { type Task, TaskState } from '../../../../proto/index.ts'
 import { crashesAfter, restartDelayMs } from '../../../../services/model/crash.ts'
 import { lackedData } from '../../../../services/model/missing-data.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, byAge } from '../../../../services/model/task.ts'
+import { appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { isFromFuture, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
 import { isExcluded } from '../global.ts'
@@ -38,6 +38,16 @@ export function triesAgain(state: SlotState, task: Task): boolean {
 export function isFreeAttempt({ predecessor }: SlotState, task: Task): boolean {
   const mustLeave = predecessor?.cause === 'drain' || predecessor?.cause === 'unfit'
   return mustLeave && byAge(predecessor.task, task) < 0
+}
+
+/** Whether an up-to-date task has just completed work that is not meant to be repeated. */
+export function hasFinished({ draft, slot, members }: SlotState): boolean {
+  return members.some(
+    ({ task }) =>
+      observedState(task) === TaskState.COMPLETE &&
+      !draft.isDirty(task) &&
+      !mayRestart(task, slot.tasks),
+  )
 }
 
 export function backoffMs(state: SlotState, task: Task): number {

@@ -15,7 +15,7 @@ import { awaitsDaemon, WAITING } from '../update/wait.ts'
 import { violatesConstraints } from './cause.ts'
 import { hasTakenData } from './local-data.ts'
 import { isUnconfirmed } from './lost-node.ts'
-import { awaitsRetry, isFreeAttempt } from './retry.ts'
+import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
 
@@ -89,9 +89,11 @@ function followsVolume({ task, cause }: SlotMember): Verdict | undefined {
   return isFollower ? KEEP : undefined
 }
 
-/** The predecessor's node has returned, or the drain or move was cancelled. */
+/** The predecessor's node has returned, its drain or move was cancelled, or its work is done. */
 function notNeeded(member: SlotMember, state: SlotState): Verdict | undefined {
   const { draft, predecessor, successor } = state
+  if (member.task === successor && !isRunning(successor) && hasFinished(state))
+    return { cause: 'surplus', removes: true }
   if (!predecessor || predecessor.cause || !successor || isRunning(successor)) return undefined
   if (member === predecessor) return KEEP
   if (member.task !== successor || overtaken(predecessor, state)) return undefined
@@ -132,11 +134,15 @@ function notStarted(member: SlotMember, state: SlotState): Verdict | undefined {
   if (isRunning(task) || isUnreachable) return undefined
   if (isExcluded(draft, state.slot)) return discard(member, state)
   if (member === state.predecessor) {
-    const awaitsRestart = task.desiredState === TaskState.READY && task.crashCount > 0
-    return hasTurn && awaitsRestart ? discard(member, state) : undefined
+    // A revision that was withdrawn before it ran must not get to change the slot's data.
+    const hasRun = state.slot.tasks.some(
+      each => each.specVersion === task.specVersion && each.status?.runningAtMs,
+    )
+    const isDoubtful = task.desiredState === TaskState.READY && (!hasRun || task.crashCount > 0)
+    return isDoubtful && (hasTurn || state.successor) ? discard(member, state) : undefined
   }
-  const isAlone = !members.some(isOtherThan(task))
-  return cause === 'update' && isAlone && !hasTurn ? KEEP : discard(member, state)
+  const awaitsTurn = cause === 'update' && !hasTurn && !draft.beforeBackup.has(task.slot)
+  return awaitsTurn && !members.some(isOtherThan(task)) ? KEEP : discard(member, state)
 }
 
 /** The user has taken the task's node away, and no successor can take over. */
@@ -148,7 +154,7 @@ function nowhereToGo({ task, cause }: SlotMember, state: SlotState): Verdict | u
   const isFinal = task.spec?.restart?.condition === RestartCondition.NONE && !successor
   if (cause === 'unfit') {
     const isBarred = isGlobal && violatesConstraints(draft, task)
-    if (isBarred || boundPortProblem(task, node) || (isFinal && draft.isJob)) return { cause }
+    if (isBarred || boundPortProblem(task, node) || isFinal) return { cause }
   }
   if (isExcluded(draft, slot) && state.hasTurn) return { cause }
   if (!onDrainedNode(draft, task)) return undefined

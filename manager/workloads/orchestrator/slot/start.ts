@@ -41,7 +41,7 @@ function awaitsStop({ draft, gate, slot }: SlotState, task: Task, overlaps: bool
   const stopping = [...slot.tasks, ...slot.leaving]
     .map(other => draft.latest(other))
     .filter(other => !isDesired(other) && holdsResources(other))
-    .filter(other => !isWrittenOff(other, draft.node(other.nodeId)))
+    .filter(other => other.nodeId === task.nodeId || !isWrittenOff(other, draft.node(other.nodeId)))
   if (stopping.some(other => overlapConflict(gate.spec, other, task))) return true
   // A node cannot stop a task without its engine, so waiting would only stall the slot.
   const awaited = stopping.filter(other => !isEngineDown(draft.node(other.nodeId)))

@@ -1,13 +1,13 @@
 // Decides whether a slot gets a new task.
 import { type Task, TaskState } from '../../../../proto/index.ts'
-import { willBeReplaced } from '../../../../services/model/restart.ts'
+import { lastHolder, willBeReplaced } from '../../../../services/model/restart.ts'
 import { observedState } from '../../../../services/model/task.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import { type NewTask, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
 import type { RestartCause } from '../plan.ts'
 import { isRunning, mayBeRunning } from '../slots.ts'
 import { awaitsReturn } from './lost-node.ts'
-import { backoffMs, crashesSoFar, triesAgain } from './retry.ts'
+import { backoffMs, crashesSoFar, hasFinished, triesAgain } from './retry.ts'
 import type { SlotMember, SlotState } from './state.ts'
 
 /** @param kept the members that the decision has not stopped */
@@ -17,7 +17,7 @@ export function needsSuccessor(state: SlotState, kept: readonly SlotMember[]): b
   if (state.hasTurn) return true
   const stopped = members.filter(member => !kept.includes(member))
   const holder = kept.find(member => member === predecessor) ?? kept.at(-1)
-  if (!holder) return isRestarted(state, stopped)
+  if (!holder) return isRestarted(state, hasFinished(state) ? [] : stopped)
   if (holder.cause === 'lost')
     return !kept.some(({ task }) => awaitsReturn(draft, slot, task)) && isRestarted(state, stopped)
   if (holder.cause === 'move') return isRunning(holder.task)
@@ -32,7 +32,7 @@ export function needsSuccessor(state: SlotState, kept: readonly SlotMember[]): b
 function isRestarted({ draft, slot }: SlotState, stopped: readonly SlotMember[]): boolean {
   if (stopped.some(({ task, cause }) => cause !== 'exit' && !mayBeRunning(task))) return true
   const { tasks } = draft.reread(slot)
-  const last = stopped.map(({ task }) => draft.latest(task)).concat(tasks.slice(-1))
+  const last = stopped.map(({ task }) => draft.latest(task)).concat(lastHolder(tasks) ?? [])
   return last.some(task => willBeReplaced(task, tasks))
 }
 

@@ -1,13 +1,14 @@
 // Derives from a slot's tasks how far the update has got there, so that a new leader can continue.
 import { Monitoring, RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
+import { lackedData } from '../../../../services/model/missing-data.ts'
 import { isMonitored } from '../../../../services/model/monitor.ts'
 import { hasOldFiles } from '../../../../services/model/outdated.ts'
-import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
+import { isFailure, lastHolder, mayRestart } from '../../../../services/model/restart.ts'
 import { appliedAtMs, isRunnable, observedState } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { type PlanDraft, onLostNode } from '../draft.ts'
-import { isRunning, isStopped, isUnschedulable, newest, type TaskSlot, wanted } from '../slots.ts'
+import { isRunning, isStopped, isUnschedulable, type TaskSlot, wanted } from '../slots.ts'
 import { isInGap } from './gaps.ts'
 
 /**
@@ -27,6 +28,8 @@ export interface SlotProgress {
   readonly underWay: boolean
   /** Whether no node can run the slot's tasks, and the update has not stopped one for them. */
   readonly isUnplaced: boolean
+  /** Whether an outdated task still holds the slot, because no new task runs. */
+  readonly keepsOldTask: boolean
   readonly failed: Task | undefined
   /** The slot's new task, if it has failed and the restart policy allows no other. */
   readonly givenUp: Task | undefined
@@ -53,14 +56,16 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   const doneTimes = made.flatMap(task => reachedAtMs(task) ?? [])
   const isStarting = made.some(t => live.includes(t) && !isStopped(t))
   const isReplacing = awaitsSuccessor(draft, slot) && !made.some(isFailure)
-  const underWay = isReplacing || (doneTimes.length === 0 && isStarting)
+  const isHeldUp =
+    live.some(task => lackedData(task) && !draft.isDirty(task)) || draft.beforeBackup.has(slot.slot)
+  const underWay = isReplacing || isHeldUp || (doneTimes.length === 0 && isStarting)
   const others = live.filter(
     task => draft.isDirty(task) || refreshable.includes(task) || overdue.includes(task),
   )
   const current = live.some(
     task => !others.includes(task) && (!isStopped(task) || isFailure(task) || others.length === 0),
   )
-  const last = newest(slot)
+  const last = live.length === 0 ? lastHolder(slot.tasks) : undefined
   // An update restarts slots that have stopped permanently, but a rollback does not.
   const ended =
     live.length === 0 &&
@@ -82,6 +87,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
     dirty,
     underWay,
     doneAtMs: doneTimes.length > 0 ? Math.min(...doneTimes) : undefined,
+    keepsOldTask: others.some(isRunning) && live.filter(isRunning).every(t => others.includes(t)),
     isUnplaced: isPending && !isInGap(draft, slot),
     givenUp:
       lastMade && isFailure(lastMade) && !mayRestart(lastMade, slot.tasks) ? lastMade : undefined,

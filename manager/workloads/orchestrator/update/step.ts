@@ -54,7 +54,9 @@ function needsUpdate(draft: PlanDraft, progress: readonly SlotProgress[]): boole
 /** A replica for which the cluster has no room does not hold up a revision that runs elsewhere. */
 function isDone(progress: readonly SlotProgress[]): boolean {
   const runsSomewhere = progress.some(p => p.doneAtMs !== undefined)
-  return progress.every(p => !p.dirty && (!p.underWay || (p.isUnplaced && runsSomewhere)))
+  return progress.every(
+    p => !p.dirty && !p.keepsOldTask && (!p.underWay || (p.isUnplaced && runsSomewhere)),
+  )
 }
 
 /**

@@ -35,6 +35,8 @@ export function chooseTurns(draft: PlanDraft, all: readonly SlotProgress[]): Upd
     else if (obstacle !== '') waitsFor = obstacle
     else turns.add(keyOf(slot))
   }
+  const failed = progress.find(p => p.keepsOldTask && p.failed)?.failed
+  if (failed) waitsFor ||= `waiting for the new task of ${taskName(failed)}: ${crashText(failed)}`
   return { turns, waitsFor }
 }
 
