@@ -8,6 +8,7 @@ import {
   PublishMode,
   type Resources,
   type Task,
+  TaskState,
 } from '../../proto/index.ts'
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
@@ -15,6 +16,7 @@ import { joinedService, joinedTask } from '../../services/model/joined.ts'
 import {
   holdsResources,
   isActive,
+  isDesired,
   isTerminal,
   observedState,
   taskName,
@@ -153,13 +155,14 @@ export class Feasibility {
     )
   }
 
-  /** Returns the waiting tasks of other slots that have claimed the node or have run on it. */
+  /** Returns other slots' waiting or failed tasks that have claimed the node or have run on it. */
   #mayHoldPlaces(task: Task, node: Node): readonly Task[] {
     const tasks = [...this.#state.tasks.values()]
     const stopped = tasks.filter(each => each.nodeId === node.id && isTerminal(observedState(each)))
     const slots = new Set(stopped.filter(each => !each.eviction).map(taskName))
     return tasks
-      .filter(each => isActive(each) && !holdsResources(each) && taskName(each) !== taskName(task))
+      .filter(each => isDesired(each) && !holdsResources(each) && taskName(each) !== taskName(task))
+      .filter(each => observedState(each) !== TaskState.COMPLETE)
       .filter(each => each.claim?.nodeId === node.id || slots.has(taskName(each)))
   }
 

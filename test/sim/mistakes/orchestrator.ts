@@ -120,7 +120,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
   {
     name: 'a running task is judged by the constraints of a newer revision',
     scenario: 'mistyped-constraint',
-    reports: /is stopped before its successor is ready/,
+    reports: /slots are updated at once|is stopped before its successor is ready/,
     edits: [
       edit(
         'services/model/task-constraints.ts',

@@ -75,6 +75,10 @@ export class HealthyWorkIsLeftAlone {
     )
   }
 
+  wasSignalled({ id }: Task): boolean {
+    return this.#stopping.has(id)
+  }
+
   mayStop(replica: Replica): boolean {
     const { task } = replica
     // A reason is not enough: the managers must have decided the stop, which handover.ts checks.

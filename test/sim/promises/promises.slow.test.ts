@@ -98,9 +98,12 @@ detects('a port that leads to another service', /belongs to another/, async (sta
   host.balancer.change(new Map(), new Map([['8001/tcp', host.balancer.placesOf(PORT) ?? []]]))
 })
 
-t.test('the promises hold when a node is sick', LIMIT, async t => {
+t.test('the promises hold when a node is sick or tasks are replaced', LIMIT, async t => {
   const scenarios = [
     ...Object.keys(SICK_NODES),
+    'removed-label',
+    'crowded-update',
+    'random-changes',
     'failover-without-engine',
     'failover-after-exit',
   ] as ScenarioName[]

@@ -1,6 +1,7 @@
 // Requests are served. Once a second, this follows every virtual IP, published port and route of
 // every host to the containers behind it. traffic.ts checks that planned changes fail no requests,
 // and astray.ts checks that new replicas receive requests.
+import { TaskState } from '../../../proto/index.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
@@ -53,7 +54,9 @@ export class RequestsAreServed {
         )
         this.#serving.set(key, serving)
         const reachable = serving.filter(replica => reaches(world, host, replica.host))
-        if (reachable.length > 0 && canRedirect(host, entrance))
+        const canServe = (replica: Replica): boolean =>
+          backends.includes(backendOf(replica, entrance)) || !this.#isShuttingDown(replica)
+        if (reachable.some(canServe) && canRedirect(host, entrance))
           this.#request(host, entrance, backends, reachable)
       }
     }
@@ -63,6 +66,14 @@ export class RequestsAreServed {
   #isRetired({ task }: Replica): boolean {
     const stored = this.#world.invariants.tasks.get(task.id)
     return !(stored && isDesired(stored)) && this.#work.isReplaced(task)
+  }
+
+  /** A task that stops ahead of its successor serves again only if its node cannot stop it. */
+  #isShuttingDown({ host, task }: Replica): boolean {
+    const { invariants } = this.#world
+    const stored = invariants.tasks.get(task.id)
+    if (!stored || stored.desiredState === TaskState.REMOVE) return true
+    return !isDesired(stored) && (invariants.works(host.id) || this.#work.wasSignalled(task))
   }
 
   #request(
