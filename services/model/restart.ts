@@ -53,8 +53,8 @@ export function isFailure(task: Task): boolean {
 }
 
 /**
- * Returns the task that held the slot last, which is the newest one except for successors that ended
- * before they took over.
+ * Returns the task that held the slot last, which is the newest one except for successors that
+ * ended before they took over.
  * @param tasks oldest first
  */
 export function lastHolder(tasks: readonly Task[]): Task | undefined {

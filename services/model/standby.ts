@@ -5,8 +5,8 @@ import { isSameSlot } from './task.ts'
  * Whether the task is only being prepared, and starts after the other tasks of its slot have
  * stopped. It may therefore share their reservations, ports, addresses and exclusive volumes.
  */
-export function isStandby({ desiredState, awaitsMove, serviceId }: Task): boolean {
-  return desiredState === TaskState.READY && awaitsMove === '' && serviceId !== ''
+export function isStandby(task: Task): boolean {
+  return task.desiredState === TaskState.READY && task.awaitsMove === '' && task.serviceId !== ''
 }
 
 /** Whether `task` is a standby in the slot of `other`. */

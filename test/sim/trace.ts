@@ -16,7 +16,7 @@ export function describeChange(change: StoreChange, version: number): string {
   if (change.kind === 'service' && change.after) {
     const { spec, updateStatus, blockedBy } = change.after
     const replicas = spec?.mode === 'replicated' ? spec.replicated.replicas : 'global'
-    return `${head}: ${spec?.annotations?.name} ${replicas} ${spec?.task?.container?.env[0]} spec ${change.after.meta?.specVersion} [${spec?.task?.placement?.constraints}] update ${updateStatus?.state ?? '-'} ${updateStatus?.message ?? ''} ${blockedBy}`
+    return `${head}: ${spec?.annotations?.name} ${replicas} ${spec?.task?.container?.env[0]} spec ${change.after.meta?.specVersion} [${spec?.task?.placement?.constraints.join()}] update ${updateStatus?.state ?? '-'} ${updateStatus?.message ?? ''} ${blockedBy}`
   }
   if (change.kind === 'path' && change.after)
     return `${head}: ${JSON.stringify(change.after.copies)}`

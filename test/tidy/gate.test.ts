@@ -28,6 +28,7 @@ t.test('only the gate sets a desired state that can stop a task', async t => {
     // Tasks that exist only in the scheduler's view.
     'manager/workloads/drain/replacements.ts',
     'manager/workloads/scheduler/priority/held-places.ts',
+    'manager/workloads/scheduler/priority/trial-recorder.ts',
     // Copies a task.
     'services/model/task-fields.ts',
   ])

@@ -1,12 +1,25 @@
 // Finds code that depends on English wording: comparisons or searches in which either the value's
 // name suggests a message, or the pattern contains several words.
 import { type ESTree, parseSync, Visitor } from 'vite'
+import type { StopCause } from '../../services/model/stop-cause.ts'
 
 const MESSAGE =
   /^(message|error|err|details?|cause|why|problem|warning|summary|blockedBy|obstacle)$|[a-z](Message|Error)$/
 const STRING_SEARCH =
   /^(includes|startsWith|endsWith|indexOf|lastIndexOf|match|matchAll|search|replace|replaceAll|split)$/
 const WORDS = /[a-z]{2}:? \(?[a-z]{2}/
+/** A `cause` that is compared with one of these is a code. */
+const STOP_CAUSES: readonly StopCause[] = [
+  'exit',
+  'joined',
+  'lost',
+  'drain',
+  'unfit',
+  'move',
+  'update',
+  'volume',
+  'backup',
+]
 
 /** @returns the line of each match */
 export function proseMatchLines(name: string, source: string): readonly number[] {
@@ -19,6 +32,7 @@ export function proseMatchLines(name: string, source: string): readonly number[]
     },
     BinaryExpression(node) {
       const { operator, left, right } = node
+      if (STOP_CAUSES.some(code => code === textOf(right))) return
       if (/^[=!]==$/.test(operator) && isMessage(left) && isConstant(right) && !isOneof(left))
         found.push(node)
     },

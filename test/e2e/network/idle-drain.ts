@@ -26,9 +26,11 @@ export async function checkIdleDrain(t: Test, fixture: NetworkFixture): Promise<
     const clients = requests.map(request =>
       shell(`until [ -e /done${round} ]; do ${request}; sleep 0.05; done`),
     )
-    await cluster
-      .run(h1, 'service', 'update', '--force', 'brief')
-      .finally(() => shell(`touch /done${round}`))
+    try {
+      await cluster.run(h1, 'service', 'update', '--force', 'brief')
+    } finally {
+      await shell(`touch /done${round}`)
+    }
     for (const { text } of await Promise.all(clients)) t.match(text, ALL_OK)
   }
   const logs = cluster.lab.hosts.map(host => readFileSync(cluster.logFile(host), 'utf8')).join('')

@@ -86,6 +86,7 @@ t.test("a limited role cannot take the host's or the proxy's ports", async t => 
 t.test('a task that has bound a reserved port has to leave its node', async t => {
   const tasks = [PublishMode.HOST, PublishMode.INGRESS].map(mode =>
     make(v1.Task, {
+      nodeId: 'n1',
       desiredState: TaskState.RUNNING,
       status: { state: TaskState.RUNNING },
       endpoint: { ports: [{ published: 8443, mode }] },
