@@ -1,6 +1,6 @@
 // Job invariants that must hold at every version of the store.
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
-import { isRunnable, isDesired } from '../../services/model/task.ts'
+import { isRunnable, isDesired, observedState } from '../../services/model/task.ts'
 
 /**
  * Checks that a job runs no more tasks concurrently than allowed, that each task has a separate
@@ -11,7 +11,8 @@ export function brokenJob(service: Service, tasks: Iterable<Task>): string | und
   if (spec?.mode !== 'replicatedJob') return undefined
   const { maxConcurrent, totalCompletions } = spec.replicatedJob
   const iteration = service.jobStatus?.iteration ?? 0
-  const own = [...tasks].filter(task => task.serviceId === service.id && isDesired(task))
+  const all = [...tasks].filter(task => task.serviceId === service.id)
+  const own = all.filter(isDesired)
   const loose = own.filter(
     task =>
       task.desiredState === TaskState.COMPLETE &&
@@ -20,6 +21,9 @@ export function brokenJob(service: Service, tasks: Iterable<Task>): string | und
   )
   if (loose.length > maxConcurrent)
     return `${loose.length} tasks may run at a time, not ${maxConcurrent}`
+  const begun = new Set(own.filter(task => task.jobIteration === iteration).map(({ slot }) => slot))
+  for (const task of all) if (observedState(task) === TaskState.COMPLETE) begun.delete(task.slot)
+  if (begun.size > maxConcurrent) return `${begun.size} slots are under way, not ${maxConcurrent}`
   const outside = own.find(task => task.slot < 1 || task.slot > totalCompletions)
   if (outside && outside.jobIteration === iteration) return `a task in slot ${outside.slot}`
   // A slot may also have one standby, for a task whose node is down.

@@ -5,7 +5,7 @@ import { type PlanDraft, onLostNode } from './draft.ts'
 import { coverNodes } from './global.ts'
 import { endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
 import { decideSlots } from './slot/decide.ts'
-import { isStopped, type TaskSlot, slotsOf } from './slots.ts'
+import { isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
 
 /**
  * Plans the changes to the tasks of a job. Only tasks of the current iteration are considered, and
@@ -67,7 +67,9 @@ function activeSlotCount(draft: PlanDraft): number {
       isRunnable(task) ||
       (!isStopped(task) && observedState(task) >= TaskState.ASSIGNED && !onLostNode(draft, task)),
   )
-  return new Set(atWork.map(task => task.slot)).size
+  // A slot that waits out a backoff restarts without asking for room again.
+  const unfinished = slotsOf(draft, false).filter(s => !isComplete(s) && wanted(s).length > 0)
+  return new Set([...atWork, ...unfinished].map(({ slot }) => slot)).size
 }
 
 /**

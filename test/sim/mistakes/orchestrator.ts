@@ -154,6 +154,12 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     ],
   },
   {
+    name: 'a job begins another slot during a backoff',
+    scenario: 'job-without-image',
+    reports: /2 slots are under way, not 1/,
+    edits: [edit('manager/workloads/orchestrator/job.ts', '[...atWork, ...unfinished]', 'atWork')],
+  },
+  {
     name: 'the tasks of a removed service are never deleted',
     scenario: 'replaced-service',
     reports: /of a removed service is still there/,

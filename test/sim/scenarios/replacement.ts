@@ -37,6 +37,13 @@ export const REPLACEMENT = {
         await deploy(stage, LOCAL_SERVICE, task)
     },
   },
+  'job-without-image': {
+    play: stage =>
+      stage.deploy('job', {
+        replicatedJob: { maxConcurrent: 1, totalCompletions: 3 },
+        task: { container: { image: MISSING_IMAGE } },
+      }),
+  },
   'slow-writer': {
     async play(stage) {
       await deploy(stage, NFS_SERVICE, { container: slowStop(8_000) })
