@@ -12,7 +12,7 @@ import { homeOf, homeOnNode, ownCopy, type PathHome, type PathConsumer } from '.
 import type { PathIndex } from './path-index.ts'
 import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
-import { lastWriteMs, type WriterContext } from './writers.ts'
+import { lastWriteMs, nodesOfOtherWriters, type WriterContext } from './writers.ts'
 
 /**
  * Maximum age of a host path check, measured at the task's creation time. Older results are not
@@ -44,10 +44,12 @@ export function pathLimits(
   within?: readonly string[],
 ): readonly PathLimit[] {
   const homes = pathsOfTask(task).map(bound => ({ bound, home: pathHome(task, bound, context) }))
-  const limits = homes.flatMap(({ bound, home }) =>
-    awaitsSurvey(task, bound, context)
-      ? { path: bound.path, nodeIds: [], reason: `checking which nodes have path ${bound.path}` }
-      : (limitOf(bound.path, home, context) ?? []),
+  const limits = homes.flatMap(
+    ({ bound, home }) =>
+      writerLimit(task, bound, context) ??
+      (awaitsSurvey(task, bound, context)
+        ? { path: bound.path, nodeIds: [], reason: `checking which nodes have path ${bound.path}` }
+        : (limitOf(bound.path, home, context) ?? [])),
   )
   let open = task.nodeId === '' ? within : [task.nodeId]
   for (const { nodeIds } of limits) open = intersectIds(open, nodeIds)
@@ -80,6 +82,19 @@ export function pathLimits(
         true,
       )
   return limits
+}
+
+/** Replicas that share an empty directory would split its data if they left it one at a time. */
+function writerLimit(
+  task: Task,
+  { path }: BoundPath,
+  context: HostPathContext,
+): PathLimit | undefined {
+  const left = copiesLeftAsEmpty(task, context.paths.copies(path), context)
+  const nodeIds = nodesOfOtherWriters(task, left, context)
+  if (nodeIds.length === 0) return undefined
+  const reason = `other replicas can still write to path ${path} on ${hostnames(nodeIds, context)}; to move the service, scale it to 0 first`
+  return { path, nodeIds: [], reason }
 }
 
 export function pathHome(task: Task, bound: BoundPath, context: HostPathContext): PathHome {

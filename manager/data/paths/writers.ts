@@ -3,6 +3,7 @@
 import { type Node, type PathCopy, type Task, TaskState } from '../../../proto/index.ts'
 import { isReady } from '../../../services/model/node.ts'
 import { appliedAtMs, holdsResources, isDesired } from '../../../services/model/task.ts'
+import { userOf } from './task-paths.ts'
 
 export interface WriterContext {
   node(id: string): Node | undefined
@@ -21,6 +22,29 @@ export function formerWriters(
     .flatMap(({ nodeId }) => context.tasksOnNode?.(nodeId) ?? [])
     .filter(other => other.serviceId === task.serviceId)
     .filter(other => !isDesired(other) || isPredecessor(other))
+}
+
+/** Returns the nodes of these copies on which other slots of the task's service keep running. */
+export function nodesOfOtherWriters(
+  task: Task,
+  left: readonly PathCopy[],
+  context: WriterContext,
+): readonly string[] {
+  const isOtherWriter = (other: Task): boolean =>
+    other.serviceId === task.serviceId &&
+    other.slot !== task.slot &&
+    isDesired(other) &&
+    holdsResources(other)
+  return left
+    .filter(({ nodeId, users }) =>
+      context.tasksOnNode?.(nodeId).some(other => isOtherWriter(other) && isUser(other, users)),
+    )
+    .map(({ nodeId }) => nodeId)
+    .filter(nodeId => isReady(context.node(nodeId)))
+}
+
+function isUser(task: Task, users: readonly string[]): boolean {
+  return users.includes(userOf(task)) || users.includes(task.serviceName)
 }
 
 /** Returns when the last former writer on a ready node stopped, or Infinity if one has not. */

@@ -41,7 +41,7 @@ export function stopReason(
   if (others.some(serves)) return 'replaced'
   if (task.slot === 0 && (mustLeave(task, node) || isExcluded(service, node, state)))
     return 'nowhere to go'
-  if (isDrained(node) && hasNowhereToGo(task, others)) return 'nowhere to go'
+  if (mustLeave(task, node) && hasNowhereToGo(task, others, node)) return 'nowhere to go'
   const prepared = others.filter(other => observedState(other) >= TaskState.READY)
   if (prepared.some(other => takeTurns(task, other, service)))
     return mustLeave(task, node) || task.move ? 'prepared' : 'prepared for an update'
@@ -79,9 +79,12 @@ function isExcluded(service: Service, node: Node, { tasks, nodes }: Invariants):
   })
 }
 
-function hasNowhereToGo(task: Task, others: readonly Task[]): boolean {
+function hasNowhereToGo(task: Task, others: readonly Task[], node: Node): boolean {
   if (others.length === 0) return task.spec?.restart?.condition === RestartCondition.NONE
-  return others.some(other => isPending(other) && (runsAlone(task) || runsAlone(other)))
+  return (
+    isDrained(node) &&
+    others.some(other => isPending(other) && (runsAlone(task) || runsAlone(other)))
+  )
 }
 
 const isPending = (task: Task): boolean => observedState(task) < TaskState.ASSIGNED

@@ -100,3 +100,24 @@ for (const writes of [true, false])
     if (writes) t.match(p.where('db').join(), 'is on node n1, which the placement constraints')
     else t.same(p.where('db'), ['n2'])
   })
+
+t.test('no replica leaves an empty directory that another one can still write to', async t => {
+  const p = await aPathWorld(t, { 'n1 /opt/db': 'empty' })
+  const on = (node: string, replicas: number) =>
+    service(
+      'db',
+      ['/opt/db:/data'],
+      `deploy: { replicas: ${replicas}, placement: { constraints: [node.hostname==${node}] } }`,
+    )
+  await p.deploy(on('n1', 2))
+  await p.deploy(on('n2', 3))
+  await p.world.run(20 * SECOND)
+  t.same(
+    p.where('db').filter(each => /^n\d$/.test(each)),
+    ['n1', 'n1'],
+  )
+  t.match(p.where('db').join(), 'other replicas can still write to path /opt/db on n1')
+  for (const replicas of [0, 2]) await p.deploy(on('n2', replicas))
+  await p.world.run(20 * SECOND)
+  t.same(p.where('db'), ['n2', 'n2'])
+})
