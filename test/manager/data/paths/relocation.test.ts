@@ -103,6 +103,7 @@ for (const writes of [true, false])
 
 t.test('no replica leaves an empty directory that another one can still write to', async t => {
   const p = await aPathWorld(t, { 'n1 /opt/db': 'empty' })
+  p.world.agent('n1').outcome = () => TaskState.RUNNING
   const on = (node: string, replicas: number) =>
     service(
       'db',
