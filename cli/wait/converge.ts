@@ -1,6 +1,6 @@
 // Determines whether a service has converged, using only state snapshots and the current time.
 // Called from wait/run.ts.
-import type { Service, Task } from '../../proto/index.ts'
+import type { Node, Service, Task } from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
 import { awaitsEligibleNode } from '../../services/model/global.ts'
 import { displayName } from '../../services/model/object-names.ts'
@@ -9,6 +9,7 @@ import { isJob } from '../../services/model/service.ts'
 import { nodeMatches } from '../../services/model/task-constraints.ts'
 import { isRunnable, isVacating } from '../../services/model/task.ts'
 import { isPaused, isUpdating } from '../../services/model/update.ts'
+import { isLargeEnough } from '../../services/resource/demand.ts'
 import { Exit } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { type SlotProgressLine, lineOf, noteOf } from './lines.ts'
@@ -95,8 +96,8 @@ export function checkConvergence(
 }
 
 /**
- * Jobs start their tasks gradually, and so does an update that keeps tasks on nodes that it
- * excludes. For both, this omits the slots without a new task.
+ * Jobs and updates start their tasks gradually, so this omits the slots without a new task. It does
+ * not if an update lacks only capacity, which other work may free.
  */
 function begunSlots(
   service: Service,
@@ -105,10 +106,15 @@ function begunSlots(
 ): readonly SlotView[] {
   if (isJobService(service)) return missing.filter(slot => slot.newest !== undefined)
   if (!isUpdating(service) || service.blockedBy !== '') return missing
-  const hasPlatform = platformCheck(service.spec?.task ?? null)
-  const excluded = byId(nodes.filter(node => !nodeMatches(service, node) || !hasPlatform(node)))
-  const keepsTasks = tasks.some(task => isRunnable(task) && excluded.has(task.nodeId))
-  return keepsTasks ? missing.filter(slot => slot.current.length > 0) : missing
+  const spec = service.spec?.task ?? null
+  const hasPlatform = platformCheck(spec)
+  const isExcluded = (node: Node): boolean =>
+    !nodeMatches(service, node) || !hasPlatform(node) || !isLargeEnough(node, spec)
+  const excluded = byId(nodes.filter(isExcluded))
+  const isLasting = tasks
+    .filter(isRunnable)
+    .some(task => excluded.has(task.nodeId) || task.explanation?.rootCause === 'host-path')
+  return isLasting ? missing.filter(slot => slot.current.length > 0) : missing
 }
 
 /**

@@ -173,6 +173,12 @@ function ofUpdate(
   if (pause) return failed(Exit.PAUSED, `the update of ${name} failed and is paused`)
   const isNewSpec = goal.action === 'create' || goal.action === 'update'
   if (stage === RolloutStage.STAGE_ROLLED_BACK && isNewSpec && isSteady) {
+    // A requested rollback keeps the spec that it undid. Older failures are not its cause.
+    const recent = tasks.filter(task => task.specVersion >= service.previousSpecVersion)
+    if (service.previousSpec && !culprit(undefined, recent)) {
+      const reason = `the update of ${name} was rolled back`
+      return { kind: 'failed', exit: Exit.ROLLED_BACK, reason, task: undefined }
+    }
     return failed(Exit.ROLLED_BACK, `the update of ${name} failed and was rolled back`)
   }
   return undefined

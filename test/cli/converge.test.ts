@@ -287,3 +287,20 @@ t.test('removal waits only for tasks on reachable nodes', async t => {
     [1],
   )
 })
+
+t.test('a requested rollback does not blame the failure of an earlier revision', async t => {
+  const updateStatus = make(v1.UpdateStatus, { state: UpdateState.ROLLBACK_COMPLETED })
+  const service = { ...web, updateStatus, previousSpec: web.spec, previousSpecVersion: 99 }
+  const status = make(v1.TaskStatus, { state: TaskState.REJECTED })
+  const old = running.map(task => ({
+    ...task,
+    id: `old-${task.id}`,
+    createdOrder: 0,
+    desiredState: TaskState.SHUTDOWN,
+    status,
+  }))
+  const { outcome } = watch({ ...GOAL, action: 'update' }, [
+    [0, snapshot(service, [...old, ...running])],
+  ])
+  t.has(outcome, { exit: Exit.ROLLED_BACK, reason: 'the update of web was rolled back' })
+})

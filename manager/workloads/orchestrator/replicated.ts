@@ -5,6 +5,8 @@ import { type PlanDraft, onLostNode } from './draft.ts'
 import { isRunning, type TaskSlot, slotsOf, wanted } from './slots.ts'
 import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
+import { isPaused } from '../../../services/model/update.ts'
+import { isFailingSlot } from './update/retry.ts'
 import { localDataOf } from './slot/local-data.ts'
 
 const SCALED_DOWN = { cause: 'scale', removes: true } as const
@@ -50,7 +52,7 @@ function fill(draft: PlanDraft, slots: readonly TaskSlot[], missing: number): vo
 }
 
 /**
- * Removes excess slots in this order: slots without a running task, slots with an outdated spec
+ * Removes excess slots in this order: slots without a working task, slots with an outdated spec
  * (after a canary), and slots on the nodes that run the most tasks of the service. Ties are broken
  * in favour of removing the higher slot number.
  */
@@ -64,12 +66,14 @@ function shrink(draft: PlanDraft, slots: readonly TaskSlot[], excess: number): v
   }
   const serving = (slot: TaskSlot): Task | undefined =>
     wanted(slot).find(task => isRunning(task) && !onLostNode(draft, task))
-  const idle = slots.filter(slot => !serving(slot))
-  const hadCanary = (draft.service.rollout?.number ?? 0) > 0
+  const idle = slots.filter(slot => !serving(slot) || isFailingSlot(slot))
+  const hadCanary = (draft.service.rollout?.number ?? 0) > 0 && !isPaused(draft.service)
   const outdated = hadCanary
     ? slots.filter(slot => !idle.includes(slot) && wanted(slot).every(task => draft.isDirty(task)))
     : []
-  const first = [idle, outdated].flatMap(some => some.toSorted((a, b) => b.slot - a.slot))
+  const first = [idle.filter(slot => !serving(slot)), idle.filter(serving), outdated].flatMap(
+    some => some.toSorted((a, b) => b.slot - a.slot),
+  )
   const victims = first.slice(0, excess)
   const others = slots.filter(slot => !first.includes(slot))
   const perNode = groupBy(others, slot => serving(slot)?.nodeId ?? '')

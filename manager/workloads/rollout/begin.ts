@@ -7,7 +7,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { hasPhases, isRolloutHeld } from '../../../services/model/rollout.ts'
 import { withoutLiveFiles } from '../../../services/model/live-files.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { isPausedManually } from '../../../services/model/update.ts'
+import { isPaused, isPausedManually } from '../../../services/model/update.ts'
 import { transition } from './machine.ts'
 import { hasSamePorts } from '../../../services/routes/servers.ts'
 import { activeAutoscale } from '../../../services/model/service.ts'
@@ -27,7 +27,7 @@ export function withRollout(before: Service | undefined, next: Service, nowMs: n
   // A job does not run until the rollout allows its revision to start.
   const { jobStatus, runs: jobRuns } = before ?? next
   // A change such as scaling preserves the current phase, the paused state and the rollback target.
-  if (before && isSame && ((open && isWaiting) || isPausedManually(before))) {
+  if (before && isSame && ((open && isWaiting) || staysPaused(before, next.spec))) {
     const { previousSpecVersion } = before
     const previousSpec = before.previousSpec && scaledAs(before.previousSpec, next.spec)
     return { ...next, previousSpec, previousSpecVersion, jobStatus, runs: jobRuns }
@@ -45,6 +45,15 @@ export function withRollout(before: Service | undefined, next: Service, nowMs: n
       `service ${nameOf(next)}: the spec is too large for a phased rollout, which must store both the old and the new spec`,
     )
   return transition({ ...accepted, jobStatus, runs: jobRuns }, { kind: 'begin' }, nowMs)
+}
+
+/** Other changes try a failed update again. Without replicas, it has nothing left to protect. */
+function staysPaused(before: Service, spec: ServiceSpec | null): boolean {
+  if (isPausedManually(before)) return true
+  const [from, to] = [before.spec, spec].map(each =>
+    each?.mode === 'replicated' ? each.replicated.replicas : 0,
+  )
+  return isPaused(before) && to !== from && to !== 0
 }
 
 /**

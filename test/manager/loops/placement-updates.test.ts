@@ -8,6 +8,7 @@ import {
   NodeAvailability,
   type ServiceSpecInit,
   type TaskSpecInit,
+  TaskState,
   UpdateOrder,
   v1,
 } from '../../../proto/index.ts'
@@ -28,6 +29,7 @@ const WRONG_PLATFORM = {
   container: { image: 'web:3' },
   placement: { platforms: [{ os: 'linux', architecture: 's390x' }] },
 }
+const TOO_LARGE = { resources: { reservations: { memoryBytes: 2 ** 40 } } }
 const GLOBAL = { global: {} }
 const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
 const SHAPES: Readonly<Record<string, ServiceSpecInit>> = {
@@ -93,7 +95,7 @@ for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {
       const web = await aWeb(t, shape, order)
       await web.deploy({})
       const ids = web.ids()
-      const mistakes = { constraint: TYPO, platform: WRONG_PLATFORM }
+      const mistakes = { constraint: TYPO, platform: WRONG_PLATFORM, resources: TOO_LARGE }
       for (const [word, mistake] of Object.entries(mistakes)) {
         await web.deploy(mistake)
         await web.label()
@@ -180,4 +182,25 @@ t.test('the CLI keeps waiting for an update that lacks only capacity', async t =
   })
   await web.deploy({ container: { image: 'web:2' } })
   t.same(web.waitOutcome(), { kind: 'waiting' })
+})
+
+t.test('scaling down keeps a failed update paused, and its last healthy replica', async t => {
+  const { w, service, deploy } = await aCluster(t, ['n1'])
+  const replicas = (count: number) => ({ replicated: { replicas: count } })
+  w.agent('n1').outcome = ({ spec }) =>
+    spec?.container?.image === 'bad' ? TaskState.FAILED : TaskState.RUNNING
+  for (const [image, count] of [
+    ['good', 2],
+    ['bad', 2],
+    ['bad', 1],
+  ] as const) {
+    await deploy('web', image, null, replicas(count))
+    await w.run(8 * SECOND)
+  }
+  const { id, previousSpec } = service('web')
+  const specs = [...w.running(id).map(task => task.spec), previousSpec?.task]
+  t.same(
+    specs.map(spec => spec?.container?.image),
+    ['good', 'good'],
+  )
 })
