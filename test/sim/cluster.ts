@@ -35,6 +35,8 @@ const EXPECTED_ERRORS = ['failed to read engine information', 'no manager addres
 
 /** Properties of a simulated cluster that are fixed before it boots. */
 export interface Traits {
+  /** If true, service specs are not padded (see sizes.ts). */
+  readonly hasSmallSpecs?: boolean
   /** If true, time advances between consecutive clock readings (see ticking()). */
   readonly clocksTick: boolean
   /** If true, all service specs are large (see sizes.ts). */
@@ -50,6 +52,7 @@ export interface WorldOptions {
    * and usage is measured for even seeds.
    */
   readonly traits?: Traits
+  readonly smallSpecs?: boolean | undefined
   /** Called with a human-readable line for every event. */
   readonly trace?: (line: string) => void
   /** Number of log entries between snapshots. The default is derived from the seed. */
@@ -88,6 +91,7 @@ export class World {
       clocksTick: seed % 10 === 8,
       isHeavy: seed % 10 === 3,
       isMeasured: seed % 2 === 0,
+      ...(options.smallSpecs && { isHeavy: false, hasSmallSpecs: true }),
     }
     this.#trace = options.trace
     this.random = seededRandom(seed)

@@ -1,4 +1,4 @@
-// npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS]
+// npm run sim -- [--seeds N] [--from S] [--jobs N] [--seed S] [--storm MS] [--small-specs]
 // [--room cluster|raft [--without FAULT,...]]
 // npm run sim -- --scenario NAME [--seeds N] [--from S] [--jobs N] [--seed S]
 // npm run sim -- --year [--seed S]
@@ -25,6 +25,7 @@ const { values } = parseArgs({
     jobs: { type: 'string', default: String(availableParallelism()) },
     seed: { type: 'string' },
     storm: { type: 'string', default: String(STORM_MS) },
+    'small-specs': { type: 'boolean', default: false },
     scenario: { type: 'string' },
     room: { type: 'string', default: 'cluster' },
     year: { type: 'boolean', default: false },
@@ -44,7 +45,7 @@ async function main(): Promise<number> {
   if (values.room === 'raft') return raft(values)
   if (values.year) return year(Number(values.seed ?? values.from))
   const scenario = values.scenario as ScenarioName | undefined
-  const options = { stormMs: Number(values.storm), scenario }
+  const options = { stormMs: Number(values.storm), scenario, smallSpecs: values['small-specs'] }
   if (values.seed !== undefined) return replay(Number(values.seed), options)
   return search(Number(values.from), Number(values.seeds), options)
 }
@@ -67,7 +68,8 @@ function usageError(): string | undefined {
 
 async function search(from: number, count: number, options: RunOptions): Promise<number> {
   const storm = options.stormMs === STORM_MS ? '' : ` --storm ${options.stormMs}`
-  const flags = options.scenario ? ` --scenario ${options.scenario}` : storm
+  const small = options.smallSpecs ? ' --small-specs' : ''
+  const flags = options.scenario ? ` --scenario ${options.scenario}` : storm + small
   say(`seeds ${from} to ${from + count - 1}`)
   say(`repeat with: npm run sim -- --from ${from} --seeds ${count}${flags}`)
   const startMs = performance.now()

@@ -21,17 +21,19 @@ export interface Report {
 export interface RunOptions {
   readonly trace?: (line: string) => void
   readonly stormMs?: number
+  /** Leaves out large specs, which take much of a storm's CPU time. */
+  readonly smallSpecs?: boolean
   /** A scenario to run instead of random faults. */
   readonly scenario?: ScenarioName | undefined
 }
 
 /** @throws Error if an invariant is violated or the cluster does not converge */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<Report> {
-  const { trace, stormMs = STORM_MS } = options
+  const { trace, stormMs = STORM_MS, smallSpecs } = options
   if (options.scenario === 'evictions') return SCENARIOS.evictions.run(seed, trace)
   const scenario: Scenario | undefined = options.scenario && SCENARIOS[options.scenario]
   const traits = scenario && { clocksTick: false, isHeavy: false, ...scenario.traits }
-  const world = new World({ seed, ...(trace && { trace }), ...(traits && { traits }) })
+  const world = new World({ seed, smallSpecs, ...(trace && { trace }), ...(traits && { traits }) })
   return supervised(world, async () => {
     const startMs = world.timeline.monotonic()
     await world.boot()

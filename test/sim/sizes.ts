@@ -30,6 +30,7 @@ export function snapshotEntries({ isHeavy }: Traits, drawn: number): number {
  * small, which keeps the simulation fast.
  */
 export function padding({ seed, traits }: World, revision: number): readonly string[] {
+  if (traits.hasSmallSpecs) return []
   const dice = seededRandom(seed * 10_007 + revision).next() ** 3
   const least = traits.isHeavy ? ENVIRONMENT_MOST / 2 : KIB
   const bytes = Math.round(least * (ENVIRONMENT_MOST / least) ** dice)
