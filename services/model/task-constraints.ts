@@ -17,11 +17,8 @@ export function nodeMatches(service: Service, node: Node): boolean {
 export function meetsOwnConstraints(task: Task, service: Service, node: Node): boolean {
   const current = service.spec?.task?.placement?.constraints ?? []
   const own = task.spec?.placement?.constraints ?? []
-  const { previousSpec, previousSpecVersion } = service
-  const hasBetween = previousSpec !== null && previousSpecVersion > task.specVersion
-  const between = hasBetween ? (previousSpec.task?.placement?.constraints ?? []) : own
   return satisfies(
-    own.filter(text => current.includes(text) && between.includes(text)),
+    own.filter(text => current.includes(text)),
     node,
   )
 }

@@ -220,7 +220,9 @@ export class Invariants {
       this.#deps.fail(
         `${name}: its desired state fell from ${before.desiredState} to ${after.desiredState}`,
       )
-    if (!same(before.spec, after.spec)) this.#deps.fail(`${name}: its spec changed`)
+    // A task adopts new constraints that its node satisfies.
+    const [had, has] = [before, after].map(({ spec }) => ({ ...spec, placement: null }))
+    if (!same(had, has)) this.#deps.fail(`${name}: its spec changed`)
     if (before.nodeId !== '' && before.nodeId !== after.nodeId)
       this.#deps.fail(`${name}: it moved from ${before.nodeId} to ${after.nodeId}`)
     if (was >= TaskState.ASSIGNED && !same(before.networks, after.networks))

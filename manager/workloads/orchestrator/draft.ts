@@ -228,6 +228,11 @@ export class PlanDraft {
     })
   }
 
+  /** Only for a change that does not concern the task's agent. */
+  setSpec(task: Task, spec: TaskSpec): void {
+    this.#put({ ...task, spec })
+  }
+
   setStorage(task: Task, change: Partial<TaskStorage>): void {
     this.#put({ ...task, storage: make(v1.TaskStorage, { ...task.storage, ...change }) })
   }

@@ -9,6 +9,7 @@ import { scale } from './replicated.ts'
 import { decideSlots } from './slot/decide.ts'
 import { slotsOf } from './slots.ts'
 import { awaitsStart, stopSlots } from './stopped.ts'
+import { adoptConstraints } from './update/constraints.ts'
 import { stepUpdate } from './update/step.ts'
 import { reportWait } from './update/wait.ts'
 
@@ -34,6 +35,7 @@ export function reconcile(input: ReconcileInput): ReconcilePlan {
 function runService(draft: PlanDraft, global: boolean): void {
   if (global) coverNodes(draft)
   else scale(draft)
+  adoptConstraints(draft)
   const slots = slotsOf(draft, global)
   const update = stepUpdate(draft, slots)
   // A rollback changes the spec version in the store, so the tasks for the restored spec are

@@ -132,6 +132,7 @@ for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {
     await web.label()
     await web.run(6 * SECOND)
     t.match(await problemsIn(web.w), [{ code: 'tasks-pending' }])
+    t.same([web.ids().length, web.isUpdating()], [1, false], 'as in a drain, not an update')
   })
 }
 

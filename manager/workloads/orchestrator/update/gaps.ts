@@ -42,7 +42,9 @@ export function parallelismOf({ updateConfig }: PlanDraft): number {
 /** A failure also ends a gap, because the update's failure action then decides. */
 export function isInGap(draft: PlanDraft, slot: TaskSlot): boolean {
   const stopped = slot.tasks.findLast(task => stopFirstCause(task) === 'update')
-  if (!stopped || wanted(slot).every(task => draft.isDirty(task))) return false
+  if (!stopped) return false
+  const outdated = wanted(slot).filter(task => draft.isDirty(task))
+  if (outdated.length === wanted(slot).length || outdated.some(isRunning)) return false
   return !slot.tasks
     .filter(task => byAge(stopped, task) < 0)
     .some(task => {

@@ -91,3 +91,14 @@ for (const [name, mistake] of Object.entries({
     const { updateStatus } = w.store.view(tx => tx.resolve('service', id))
     t.not(updateStatus?.state, UpdateState.UPDATE_COMPLETED)
   })
+
+t.test('a slot that is left with a second old task does not wait for its own gap', async t => {
+  const leaving = { sinceMs: NOW, stopFirst: 'the order', stopFirstCause: 'update' }
+  const old = aTask(db(1, 'v1'))
+  const tasks = [
+    old,
+    aTask(db(2, 'v2'), { desiredState: SHUTDOWN, leaving }),
+    aTask(db(3, 'v3'), PREPARED),
+  ]
+  t.match(decide(db(3, 'v3'), tasks, NODES).updated, [{ id: old.id, desiredState: SHUTDOWN }])
+})
