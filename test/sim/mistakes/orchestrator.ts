@@ -124,7 +124,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     edits: [
       edit(
         'services/model/task-constraints.ts',
-        'own.filter(text => current.includes(text) && between.includes(text))',
+        'own.filter(text => current.includes(text))',
         'current',
       ),
     ],
