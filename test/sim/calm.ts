@@ -6,6 +6,7 @@ import {
   RolloutVerdict,
   type Service,
   type Task,
+  RestartCondition,
   TaskState,
   UpdateState,
 } from '../../proto/index.ts'
@@ -216,6 +217,8 @@ function restless(world: World, service: Service): string | undefined {
   // A global service has no pending task if its constraints match no available node.
   if (service.spec?.mode === 'global' && !matchingNodes(world, service).some(takesTasks))
     return undefined
+  const isNeverRestarted = service.spec?.task?.restart?.condition === RestartCondition.NONE
+  if (isNeverRestarted && service.updateStatus.message.includes('--force')) return undefined
   const why = able
     ? `; ${taskName(able)} (${able.id}) could run on ${feasibility.nodeFor(able)}`
     : ''

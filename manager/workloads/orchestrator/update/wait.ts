@@ -4,10 +4,11 @@ import { awaitsEligibleNode } from '../../../../services/model/global.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { taskName } from '../../../../services/model/task.ts'
+import { isDesired, taskName } from '../../../../services/model/task.ts'
 import { transition } from '../../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from '../draft.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
+import { excludedTasks } from './excluded.ts'
 import { awaitsReturn } from '../slot/lost-node.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { supports } from '../../../../proto/log-format.ts'
@@ -22,6 +23,8 @@ export const WAITING = {
   daemon:
     'waiting for a node whose daemon is not running: its host would keep sending requests to the old task; start the daemon or, to continue without that node, run: skein node update --availability pause NODE',
   placement: 'waiting for a node that satisfies the new constraints; correct them, or roll back',
+  elsewhere:
+    'waiting for a task on a node that satisfies the new constraints; if those have ended, run: skein service update --force SERVICE',
   report:
     "waiting for a node to report a task's anonymous volumes; drain the node to continue without them",
 }
@@ -42,8 +45,11 @@ export function completionObstacle(draft: PlanDraft, slots: readonly TaskSlot[])
 }
 
 /** Returns why a global service cannot leave the nodes that it now excludes, or ''. */
-export function placementObstacle({ service, tasks, situation }: PlanDraft): string {
-  return awaitsEligibleNode(service, tasks, situation.nodes) ? WAITING.placement : ''
+export function placementObstacle(draft: PlanDraft): string {
+  const { service, tasks, situation } = draft
+  if (awaitsEligibleNode(service, tasks, situation.nodes)) return WAITING.placement
+  const left = excludedTasks(draft).filter(isDesired).length
+  return left > 0 && left === tasks.filter(isDesired).length ? WAITING.elsewhere : ''
 }
 
 /**

@@ -102,3 +102,20 @@ t.test('a slot that is left with a second old task does not wait for its own gap
   ]
   t.match(decide(db(3, 'v3'), tasks, NODES).updated, [{ id: old.id, desiredState: SHUTDOWN }])
 })
+
+t.test('a global update says why it cannot leave an excluded node', async t => {
+  const at = (specVersion: number, constraints: string[]) => {
+    const task = aTaskSpec({
+      placement: { constraints },
+      restart: { condition: RestartCondition.NONE },
+    })
+    return aService('agent', { global: {}, task }, { meta: { version: specVersion, specVersion } })
+  }
+  const tasks = [
+    aTask(at(1, []), { slot: 0, nodeId: 'n1' }),
+    aTask(at(1, []), { slot: 0, nodeId: 'n2', desiredState: SHUTDOWN, status: ended(SHUTDOWN) }),
+  ]
+  const plan = decide(at(2, ['node.id==n2']), tasks, NODES)
+  t.same(plan.updated, [])
+  t.match(plan.service?.updateStatus?.message, /waiting for a task .* --force/)
+})
