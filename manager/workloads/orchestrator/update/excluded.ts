@@ -1,9 +1,11 @@
 // Removes a global service from the nodes that its new constraints exclude. These tasks have no
 // successor in their own slot, so they stay until the new revision works on another node.
 import { type Task, TaskState } from '../../../../proto/index.ts'
+import { awaitsEligibleNode } from '../../../../services/model/global.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
 import {
   appliedAtMs,
+  isDesired,
   isRunnable,
   isVacating,
   observedState,
@@ -12,6 +14,7 @@ import { type PlanDraft, onLostNode } from '../draft.ts'
 import { isStopped } from '../slots.ts'
 import { fitsOnlyAfterStop } from '../slot/room.ts'
 import { parallelismOf } from './gaps.ts'
+import { WAITING } from './wait.ts'
 
 /** Returns a global service's tasks on excluded nodes, including those that have stopped. */
 export function excludedTasks(draft: PlanDraft): readonly Task[] {
@@ -37,6 +40,14 @@ export function excludedTurns(draft: PlanDraft): readonly string[] {
     }
   }
   return left.slice(0, Math.max(0, free)).map(({ nodeId }) => nodeId)
+}
+
+/** Returns why a global service cannot leave the nodes that it now excludes, or ''. */
+export function placementObstacle(draft: PlanDraft): string {
+  const { service, tasks, situation } = draft
+  if (awaitsEligibleNode(service, tasks, situation.nodes)) return WAITING.placement
+  const left = excludedTasks(draft).filter(isDesired).length
+  return left > 0 && left === tasks.filter(isDesired).length ? WAITING.elsewhere : ''
 }
 
 function hasSuccessor(draft: PlanDraft, left: readonly Task[]): boolean {

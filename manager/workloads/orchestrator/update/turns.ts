@@ -5,11 +5,11 @@ import { isRollback } from '../../../../services/model/update.ts'
 import { crashText } from '../../../../services/model/crash.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, keyOf, type SlotKey, wanted } from '../slots.ts'
-import { excludedTurns } from './excluded.ts'
+import { excludedTurns, placementObstacle } from './excluded.ts'
 import { parallelismOf } from './gaps.ts'
 import type { SlotProgress } from './progress.ts'
 import { earlierAttempt, isFailingSlot } from './retry.ts'
-import { placementObstacle, turnObstacle } from './wait.ts'
+import { turnObstacle } from './wait.ts'
 
 export interface UpdateTurns {
   readonly turns: ReadonlySet<SlotKey>

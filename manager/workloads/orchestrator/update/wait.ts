@@ -1,14 +1,12 @@
 // Why an update does not begin with a slot, and how it shows what it is waiting for.
 import { RolloutCode, type Service, type Task } from '../../../../proto/index.ts'
-import { awaitsEligibleNode } from '../../../../services/model/global.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { isDesired, taskName } from '../../../../services/model/task.ts'
+import { taskName } from '../../../../services/model/task.ts'
 import { transition } from '../../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from '../draft.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
-import { excludedTasks } from './excluded.ts'
 import { awaitsReturn } from '../slot/lost-node.ts'
 import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
 import { supports } from '../../../../proto/log-format.ts'
@@ -42,14 +40,6 @@ export function turnObstacle(draft: PlanDraft, slot: TaskSlot): string {
 /** Returns why an update whose new tasks all run cannot stop the last old ones, or '' if it can. */
 export function completionObstacle(draft: PlanDraft, slots: readonly TaskSlot[]): string {
   return slots.flatMap(wanted).some(task => awaitsDaemon(draft, task)) ? WAITING.daemon : ''
-}
-
-/** Returns why a global service cannot leave the nodes that it now excludes, or ''. */
-export function placementObstacle(draft: PlanDraft): string {
-  const { service, tasks, situation } = draft
-  if (awaitsEligibleNode(service, tasks, situation.nodes)) return WAITING.placement
-  const left = excludedTasks(draft).filter(isDesired).length
-  return left > 0 && left === tasks.filter(isDesired).length ? WAITING.elsewhere : ''
 }
 
 /**
