@@ -8,7 +8,7 @@ import {
   TaskState,
 } from '../../../../proto/index.ts'
 import { priorityOf } from '../../../../services/model/priority.ts'
-import { mayRestart, willBeReplaced } from '../../../../services/model/restart.ts'
+import { lastHolder, mayRestart, willBeReplaced } from '../../../../services/model/restart.ts'
 import { effectiveService } from '../../../../services/model/rollout.ts'
 import { isJob } from '../../../../services/model/service.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
@@ -156,6 +156,6 @@ function restartPlace(
 function getsSuccessor(tasks: readonly Task[], isOfJob: boolean): boolean {
   const wanted = tasks.findLast(isDesired)
   if (wanted) return isTerminal(observedState(wanted)) && mayRestart(wanted, tasks)
-  const newest = tasks.at(-1)
-  return !isOfJob && newest !== undefined && willBeReplaced(newest, tasks)
+  const last = lastHolder(tasks)
+  return !isOfJob && last !== undefined && willBeReplaced(last, tasks)
 }
