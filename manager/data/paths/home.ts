@@ -129,11 +129,11 @@ function homeFromOtherUsers(
     filled.length === 0 || isSpread ? allowed.filter(({ state }) => state === EMPTY) : []
   if (filled.length > 0 || used.length > 0) return pinnedTo([...filled, ...used, ...empty])
   // A task that writes to the path gets a separate copy if its constraints exclude the nodes where
-  // other services use the path.
+  // only other services have used the path.
+  const isForeign = ({ users, formerUsers }: PathCopy): boolean =>
+    users.length > 0 && [...users, ...formerUsers].every(isOtherService)
   const needed = copies.filter(
-    copy =>
-      isPortable(copy) ||
-      (copy.state === CONTENT && !(bound.writes && copy.users.some(isOtherService))),
+    copy => isPortable(copy) || (copy.state === CONTENT && !(bound.writes && isForeign(copy))),
   )
   return unused(allowed, bound, needed)
 }

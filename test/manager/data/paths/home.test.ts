@@ -1,0 +1,18 @@
+// Goal: a service that shares a directory with another one never leaves it for an empty one.
+// Method: locate the path for a task whose constraints exclude the directory's node.
+import t from 'tap'
+import { homeOf } from '../../../../manager/data/paths/home.ts'
+import { make } from '../../../../proto/codec.ts'
+import { v1 } from '../../../../proto/index.ts'
+
+t.test('only a service that has never used the directory gets a separate copy', async t => {
+  const home = (users: string[], formerUsers: string[] = []) =>
+    homeOf(
+      [make(v1.PathCopy, { nodeId: 'n1', state: v1.PathCopy.State.CONTENT, users, formerUsers })],
+      { path: '/srv/media', writes: true, mayCreate: true, isOptional: false },
+      { user: 'web.2', isSpread: false, allows: id => id !== 'n1' },
+    ).is
+  t.equal(home(['worker.1']), 'open')
+  t.equal(home(['worker.1', 'web.1']), 'excluded', 'another replica uses it')
+  t.equal(home(['worker.1'], ['web.2']), 'excluded', 'the service was removed and created again')
+})
