@@ -70,7 +70,9 @@ function canHoldSlot({ task, cause }: SlotMember, successor: Task | undefined): 
 
 /** Prefers the task that is closer to serving, and then the one with less reason to leave. */
 function rankOf(draft: PlanDraft, { task, cause }: SlotMember): number {
-  const progress = [mayBeRunning(task), isRunning(task), draft.serves(task)].filter(Boolean).length
+  // A running task is about to serve, so it is not given up for one that has to leave.
+  const keepsServing = cause !== 'drain' && cause !== 'unfit' && draft.serves(task)
+  const progress = [mayBeRunning(task), isRunning(task), keepsServing].filter(Boolean).length
   return (
     4 * progress + (cause === undefined ? 3 : cause === 'update' ? 2 : Number(cause !== 'unfit'))
   )

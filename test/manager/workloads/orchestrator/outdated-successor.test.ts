@@ -5,7 +5,7 @@ import t from 'tap'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { TaskState, UpdateOrder, UpdateState } from '../../../../proto/index.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
-import { NOW, situationOf } from './deciding.ts'
+import { NODES, NOW, situationOf } from './deciding.ts'
 
 t.test(
   "removes the outdated replacement even while the slot's running task is not serving",
@@ -49,4 +49,20 @@ t.test('an update is still shown as unfinished after scaling has reset its statu
   const plan = reconcile(situationOf(at(3, 'web:2'), tasks, [aNode('n1')]))
   t.equal(plan.service?.updateStatus?.state, UpdateState.UPDATING)
   t.strictSame([plan.created, plan.updated], [[], []])
+})
+
+t.test("an update does not stop a drain's successor that is about to serve", async t => {
+  const at = (specVersion: number) =>
+    aService(
+      'web',
+      { task: aTaskSpec({ container: { image: `web:${specVersion}` } }) },
+      { meta: { version: specVersion, specVersion } },
+    )
+  const status = { state: TaskState.RUNNING, runningAtMs: NOW }
+  const tasks = [aTask(at(1), { nodeId: 'n4', status }), aTask(at(1), { nodeId: 'n1', status })]
+  const plan = reconcile({
+    ...situationOf(at(2), tasks, NODES),
+    isServed: task => task === tasks[0],
+  })
+  t.strictSame(plan.updated, [])
 })
