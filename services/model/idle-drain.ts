@@ -6,6 +6,8 @@ import {
   type Task,
 } from '../../proto/index.ts'
 
+const OWN_LABEL = /^(?:com\.docker|io\.skein|skein)\./
+
 /**
  * Whether the task's drain wait may end as soon as it has no clients. That requires the default
  * wait, and that clients normally reach the task only through Skein's balancers and over TCP.
@@ -24,5 +26,14 @@ export function drainEndsWhenIdle(task: Task, spec: ServiceSpec | null): boolean
   const arePortsBalanced = (task.endpoint?.ports ?? []).every(
     ({ mode, protocol }) => mode !== PublishMode.HOST && protocol === PortProtocol.TCP,
   )
-  return isOnOverlays && arePortsBalanced && !isDnsrr && !hasStaticAddress
+  return (
+    isOnOverlays && arePortsBalanced && !isDnsrr && !hasStaticAddress && !isDiscoverable(task, spec)
+  )
+}
+
+/** Proxies such as Traefik select tasks by their labels, and get their addresses from an API. */
+function isDiscoverable(task: Task, spec: ServiceSpec): boolean {
+  const { labels, env = [] } = task.spec?.container ?? {}
+  const keys = Object.keys({ ...spec.annotations?.labels, ...labels })
+  return keys.some(key => !OWN_LABEL.test(key)) || env.some(each => each.startsWith('VIRTUAL_HOST'))
 }

@@ -134,3 +134,8 @@ export function takeoverCommands(formerId: string, role: 'worker' | 'manager' = 
   const leave = role === 'manager' ? 'skein swarm leave --force' : 'skein swarm leave'
   return `run "${leave}" on the host, then the join command that "skein swarm join-token ${role} --node ${formerId}" prints on a manager`
 }
+
+/** Whether the node runs a release before 0.5, which has the same log format. */
+export function runsEarlierRelease({ description }: Pick<Node, 'description'>): boolean {
+  return /^0\.[0-4]\./.test(description?.skeinVersion ?? '')
+}

@@ -14,7 +14,7 @@ import {
   hasExclusiveVolume,
   labelledExclusive,
 } from '../../../services/model/fencing.ts'
-import { hasEnforcedLeases, isLostNode } from '../../../services/model/node.ts'
+import { hasEnforcedLeases, isLostNode, runsEarlierRelease } from '../../../services/model/node.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { containerVolumes, expandedMounts } from './mounted.ts'
@@ -79,7 +79,7 @@ export function hasEarlierManager(nodes: readonly Node[]): boolean {
   return nodes.some(
     ({ role, spec, description }) =>
       (role === NodeRole.MANAGER || spec?.role === NodeRole.MANAGER) &&
-      /^0\.[0-4]\./.test(description?.skeinVersion ?? ''),
+      runsEarlierRelease({ description }),
   )
 }
 

@@ -1,4 +1,4 @@
-import type { Task } from '../../../proto/index.ts'
+import type { Node, Task } from '../../../proto/index.ts'
 import { isStopHeld } from '../../../services/model/task-shutdown.ts'
 import { isStopped } from './slots.ts'
 import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
@@ -11,7 +11,7 @@ import {
   completeWithdrawal,
   lostDrainEndMs,
 } from '../../../services/model/task-withdrawal.ts'
-import { isLostNode } from '../../../services/model/node.ts'
+import { isLostNode, runsEarlierRelease } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { isDesired, isJobTask, isServing } from '../../../services/model/task.ts'
@@ -123,8 +123,14 @@ function release(
       tx.update('task', { ...task, leaving: { ...task.leaving, unacknowledged } })
     return { dueMs: nowMs + RECHECK_MS }
   }
-  tx.update('task', after)
+  tx.update('task', withSafeDrainWait(after, tx.list('node')))
   return { released: after }
+}
+
+/** An earlier agent acknowledges a withdrawal even if its clients have cached the task's address. */
+export function withSafeDrainWait(task: Task, nodes: readonly Node[]): Task {
+  if (!task.leaving?.endsWhenIdle || !nodes.some(runsEarlierRelease)) return task
+  return { ...task, leaving: { ...task.leaving, endsWhenIdle: false } }
 }
 
 /**

@@ -18,6 +18,7 @@ import {
 } from '../../../../services/model/task-shutdown.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 import { decide, NOW, decideWhenPrepared } from './deciding.ts'
+import { withSafeDrainWait } from '../../../../manager/workloads/orchestrator/withdrawal.ts'
 
 const SHUTDOWN = TaskState.SHUTDOWN
 const ON_BACK = { networks: [{ networkId: 'back', address: '10.0.0.2' }] }
@@ -201,3 +202,11 @@ t.test(
     t.equal(shutdownDelayText(aTask(aService('web'))), '')
   },
 )
+
+t.test('the drain wait applies in full until every node is upgraded', async t => {
+  const task = aTask(aService('web'), { leaving: { endsWhenIdle: true } })
+  const endsEarly = (skeinVersion: string) =>
+    withSafeDrainWait(task, [aNode('n1'), aNode('n2', { description: { skeinVersion } })]).leaving
+      ?.endsWhenIdle
+  t.strictSame([endsEarly('0.4.0'), endsEarly('0.5.0')], [false, true])
+})
