@@ -155,6 +155,7 @@ function restartPlace(
 /** Whether the orchestrator is about to create the next task of a slot whose tasks have stopped. */
 function getsSuccessor(tasks: readonly Task[], isOfJob: boolean): boolean {
   const wanted = tasks.findLast(isDesired)
+  if (wanted && isOfJob && observedState(wanted) === TaskState.COMPLETE) return false
   if (wanted) return isTerminal(observedState(wanted)) && mayRestart(wanted, tasks)
   const last = lastHolder(tasks)
   return !isOfJob && last !== undefined && willBeReplaced(last, tasks)
