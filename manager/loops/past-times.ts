@@ -24,10 +24,18 @@ const PAST_TIMES: ReadonlySet<string> = new Set([
   'firstUsedAtMs',
   'tickedAtMs',
   'refreshedAtMs',
+  'checkedAtMs',
+  'excusedAtMs',
 ])
 
 /** Fields that are skipped because they are large and contain no event timestamps. */
-const SKIPPED: ReadonlySet<string> = new Set(['spec', 'previousSpec', 'meta', 'description'])
+const SKIPPED: ReadonlySet<string> = new Set([
+  'spec',
+  'previousSpec',
+  'workingSpec',
+  'meta',
+  'description',
+])
 
 /** The lists whose entries have timers. Other lists are history, or have no timestamps. */
 const TIMED_LISTS: ReadonlySet<string> = new Set(['leftovers'])

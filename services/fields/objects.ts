@@ -117,14 +117,14 @@ const ONE_OFF_SOURCE = message<P.OneOffSource>({
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
-  ...status('stopped scaling'),
+  ...status('stopped scaling watch rollbackVersion'),
   // The digest covers the environment, and the victims may belong to other stacks.
   trials: secret<readonly P.RevisionTrial[]>([]),
   oneOff: message<P.OneOff>({
     ...status('slot nodeId anonymousVolumes detached released timeoutMs'),
     source: ONE_OFF_SOURCE,
   }),
-  ...each('spec previousSpec', SERVICE_SPEC),
+  ...each('spec previousSpec workingSpec', SERVICE_SPEC),
 })
 
 export const TASK = message<P.Task>({

@@ -92,7 +92,9 @@ const time = (r: RolloutReason): string => formatDuration(r.durationMs)
 const hook = (r: RolloutReason): string => `the "${hookKind(r)}" hook (${r.command.join(' ')})`
 const unmet = (r: RolloutReason): string => r.unmet.map(unmetText).join(', ')
 const dueTo = (r: RolloutReason): string =>
-  `due to failure or early termination of task ${r.taskId}`
+  r.taskId === ''
+    ? `because ${r.failure ?? 'the new tasks failed'}`
+    : `due to failure or early termination of task ${r.taskId}`
 const direction = ({ stage }: RolloutReason): string =>
   stage === RolloutStage.STAGE_ROLLING_BACK ? 'rollback' : 'update'
 const hookKind = ({ stage }: RolloutReason): string =>

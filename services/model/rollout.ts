@@ -11,6 +11,7 @@ import { PHASE_CONDITIONS } from '../docker/swarm/enum-names.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { rolloutOf } from './rollout-record.ts'
 import { isUpdating } from './update.ts'
+import { hasFallenBack, mayReturn, workingService } from './working-revision.ts'
 
 // The phases in which a new service revision is rolled out. See docs/design/rollout.md.
 
@@ -39,14 +40,23 @@ export function isRolloutInProgress({ phase, hookOf }: Rollout): boolean {
 }
 
 /**
- * Returns the service with the spec that a slot's tasks actually run. While the rollout has not yet
- * released a new revision to the slot, that is the previous spec (null for a first revision).
- * Otherwise the service is returned unchanged.
+ * Returns the service with the revision that is in force: the working one after a failed update,
+ * and otherwise the one that the rollout has released.
  * @param slot defaults to a slot that is not a canary slot
  */
 export function effectiveService(service: Service, slot = 0): Service {
+  return (hasFallenBack(service) && workingService(service)) || releasedService(service, slot)
+}
+
+/**
+ * Returns the service with the newest revision that may replace a slot's tasks. While the rollout
+ * is held, that is the revision before it (null for a first revision), unless that never worked.
+ */
+export function releasedService(service: Service, slot = 0): Service {
   if (!isRolloutHeld(service) || isCanarySlot(service.rollout, slot)) return service
-  const { meta, previousSpec, previousSpecVersion } = service
+  const { meta, previousSpec, previousSpecVersion, rollbackVersion } = service
+  const working = rollbackVersion && mayReturn(service) && workingService(service, previousSpec)
+  if (working) return working
   return {
     ...service,
     spec: previousSpec,

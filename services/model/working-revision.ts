@@ -1,0 +1,61 @@
+// The last revision that worked, which a service keeps until its newest revision has worked too.
+// @see docs/design/fallback.md
+import type { Service, ServiceSpec, Task } from '../../proto/index.ts'
+import { isPaused, isPausedManually } from './update.ts'
+
+/** How long a revision is watched after its update has completed, unless `monitor` is set. */
+export const WATCH_MS = 60_000
+
+/** Returns every spec that the service runs or may return to. What they refer to must be kept. */
+export function retainedSpecs({
+  spec,
+  previousSpec,
+  workingSpec,
+}: Service): readonly ServiceSpec[] {
+  return [spec, previousSpec, workingSpec].flatMap(each => each ?? [])
+}
+
+/** Whether the newest revision has failed, and waits for a user to replace or resume it. */
+export function hasFailedRevision(service: Service): boolean {
+  return isPaused(service) && !isPausedManually(service)
+}
+
+/** Whether the update has failed, and all of its failed slots return to the working revision. */
+export function hasFallenBack(service: Service): boolean {
+  return hasFailedRevision(service) && mayReturn(service)
+}
+
+/** Whether there is a working revision, and no other image has run on the data of any slot. */
+export function mayReturn({ workingSpec, watch }: Service): boolean {
+  return workingSpec !== null && watch?.migratedSlots.length === 0
+}
+
+/** Whether the slot's data may no longer fit the working revision. */
+export function isMigrated({ watch }: Service, slot: Pick<Task, 'slot' | 'nodeId'>): boolean {
+  return watch?.migratedSlots.includes(slotName(slot)) ?? false
+}
+
+export function slotName({ slot, nodeId }: Pick<Task, 'slot' | 'nodeId'>): string {
+  return String(slot || nodeId)
+}
+
+/** Returns when a completed update can no longer fail, in Unix ms, or undefined if not watched. */
+export function watchEndMs(service: Service): number | undefined {
+  const completedAtMs = service.watch?.completedAtMs ?? 0
+  return completedAtMs === 0 || isPaused(service) ? undefined : completedAtMs + WATCH_MS
+}
+
+/**
+ * Returns the service as its working revision runs it, or undefined if it has none. Settings that
+ * replace no task, such as the replica count, are those of `settings`.
+ */
+export function workingService(service: Service, settings = service.spec): Service | undefined {
+  const { workingSpec, watch, meta } = service
+  if (!workingSpec || !watch || !settings) return undefined
+  const { task, endpoint, routes } = workingSpec
+  return {
+    ...service,
+    spec: { ...settings, task, endpoint, routes },
+    meta: meta && { ...meta, specVersion: watch.workingVersion },
+  }
+}
