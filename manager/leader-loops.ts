@@ -23,6 +23,7 @@ import { stackReconciler } from './workloads/stack/keeper.ts'
 import { deployOutcomes } from './workloads/stack/outcome-loop.ts'
 import { declaredSettings } from './api/volume/backup/declared-settings.ts'
 import { rollouts } from './workloads/rollout/loop.ts'
+import { revisionWatch } from './workloads/rollout/watch/loop.ts'
 import { scheduleReconciler } from './workloads/schedules/loop.ts'
 import { scheduler } from './workloads/scheduler/scheduler.ts'
 import { timekeeper } from './loops/timekeeper.ts'
@@ -69,6 +70,7 @@ export function leaderLoops(given: LeaderDeps): {
       reaper(deps),
       rebalancer(deps),
       rollouts(nodeDeps),
+      revisionWatch(nodeDeps),
       autoscaler(nodeDeps),
       oneOffs,
       stackReconciler(deps),

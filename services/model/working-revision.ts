@@ -1,10 +1,18 @@
 // The last revision that worked, which a service keeps until its newest revision has worked too.
 // @see docs/design/fallback.md
-import type { Service, ServiceSpec, Task } from '../../proto/index.ts'
+import type { RevisionWatch, Service, ServiceSpec, Task } from '../../proto/index.ts'
 import { isPaused, isPausedManually } from './update.ts'
 
 /** How long a revision is watched after its update has completed, unless `monitor` is set. */
 export const WATCH_MS = 60_000
+
+export const NO_WATCH = { workingSpec: null, watch: null } as const
+
+/** Returns the watch for another attempt. What is known about the data and the baseline stays. */
+export function restartedWatch(watch: RevisionWatch, nowMs: number): RevisionWatch {
+  const responses = watch.responses && { ...watch.responses, total: 0, errors: 0 }
+  return { ...watch, startedAtMs: nowMs, completedAtMs: 0, responses }
+}
 
 /** Returns every spec that the service runs or may return to. What they refer to must be kept. */
 export function retainedSpecs({

@@ -12,6 +12,7 @@ import { type SuccessorFault, faultOf } from './faults.ts'
 export const HEARTBEAT_MS = 10_000
 const STEP_MS = 500
 const UNHEALTHY_MS = 20_000
+const LATE_CRASH_MS = 15_000
 const JOB_MS = 30_000
 const { ASSIGNED, PREPARING, READY, STARTING, RUNNING, COMPLETE, SHUTDOWN, FAILED } = TaskState
 
@@ -54,7 +55,9 @@ export class ModelAgent {
   }
 
   crash(container: ModelContainer): void {
-    this.#report(container, FAILED, { reason: 'exit', error: 'exit code 1' })
+    const monitoring =
+      this.#reports.get(container.task.id)?.status?.monitoring ?? Monitoring.UNMONITORED
+    this.#report(container, FAILED, { reason: 'exit', error: 'exit code 1', monitoring })
   }
 
   #beat(): void {
@@ -124,6 +127,8 @@ export class ModelAgent {
     const { monitorMs, desiredState } = container.task
     this.#report(container, RUNNING)
     if (container.fault === 'crashes') this.#after(container, STEP_MS, () => this.crash(container))
+    if (container.fault === 'crashes-late')
+      this.#after(container, LATE_CRASH_MS, () => this.crash(container))
     if (desiredState === COMPLETE)
       this.#after(container, JOB_MS, () => this.#report(container, COMPLETE))
     if (monitorMs > 0)

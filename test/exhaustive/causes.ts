@@ -1,6 +1,6 @@
 // The reasons to replace a task of the service "app".
 import type { SmallCluster } from './cluster.ts'
-import { FAULTS, HOST_FAULTS, type SuccessorFault } from './faults.ts'
+import { FAULTS, HOST_FAULTS, START_FAULTS, type SuccessorFault } from './faults.ts'
 import type { ServiceShape } from './shapes.ts'
 import type { ServiceSketch } from './sketch.ts'
 import type { ModelUser } from './user.ts'
@@ -115,7 +115,7 @@ export const CAUSES: Readonly<Record<string, CauseScript>> = {
   },
   crash: { begin: crash },
   eviction: {
-    faults: FAULTS,
+    faults: START_FAULTS,
     deploys: 'urgent',
     needsRoom: true,
     appliesTo: ({ cpus }) => cpus !== undefined,

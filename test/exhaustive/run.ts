@@ -181,6 +181,7 @@ class CaseRun {
     const converges = isSound && !lacksRoom && event !== 'crash-new'
     return {
       converges,
+      fallsBack: !isSound && !lacksRoom && cause.deploys === 'app',
       keepsSpread: converges && !hasLostNode && cause.keepsSpread === true,
       broken: isSound || hasLostNode ? undefined : cause.deploys,
     }

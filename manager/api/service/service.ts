@@ -14,16 +14,15 @@ import {
   keepCredentials,
   admitNewService,
   withHiddenValues,
-  rolledBack,
   admitServiceUpdate,
 } from '../../workloads/admission/service.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { deleteService, historyOf, saveService } from '../../workloads/revisions/history.ts'
+import { deleteService, saveService } from '../../workloads/revisions/history.ts'
 import {
-  atRevision,
   requireValidMessage,
-  revisionBeforeRestart,
+  rollbackSpec,
+  rolledBack,
 } from '../../workloads/admission/revision.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
@@ -82,14 +81,9 @@ export async function createService(
  */
 export async function updateService(
   deps: ControlDeps,
-  given: UpdateServiceRequest,
+  request: UpdateServiceRequest,
   caller: Caller,
 ): Promise<ServiceResponse & { readonly dataWarnings: readonly string[] }> {
-  const revision =
-    given.rollback && !given.revision
-      ? deps.store.view(tx => revisionBeforeRestart(tx, tx.resolve('service', given.id)))
-      : (given.revision ?? 0)
-  const request = { ...given, revision }
   const message = requireValidMessage(request.message)
   const requested = request.rollback
     ? undefined
@@ -113,11 +107,10 @@ export async function updateService(
     const nowMs = deps.clock.now()
     const next = requested
       ? admitServiceUpdate(tx, service, requested, { nowMs, images, message })
-      : request.revision
-        ? atRevision(tx, service, request.revision, { nowMs, message })
-        : rolledBack(tx, service, nowMs, message || undefined)
+      : rolledBack(tx, service, request, { nowMs, message })
     if (next) saveService(tx, next, authorOf(caller), { spec: true })
-    if (next?.spec && (requested || request.revision)) checkJoined(tx, next.spec)
+    if (next?.spec && (requested || !equal(next.spec, service.previousSpec)))
+      checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
     checkBackedUpVolumes(tx, new Map([[service.id, service]]))
     checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
@@ -139,15 +132,15 @@ export async function updateService(
 /** Applies requireBundles() to the spec that an update or rollback leads to. */
 async function requireFiles(
   deps: ControlDeps,
-  { id, revision }: UpdateServiceRequest,
+  request: UpdateServiceRequest,
   requested: ServiceSpec | undefined,
 ): Promise<void> {
   const { owner, spec } = deps.store.view(tx => {
-    const service = tx.resolve('service', id)
-    const earlier = revision
-      ? historyOf(tx, service).find(({ number }) => number === revision)?.spec
-      : service.previousSpec
-    return { owner: ownerOf(tx, 'service', service), spec: requested ?? earlier }
+    const service = tx.resolve('service', request.id)
+    return {
+      owner: ownerOf(tx, 'service', service),
+      spec: requested ?? rollbackSpec(tx, service, request),
+    }
   })
   if (spec) await requireBundles(deps, owner, [spec])
 }

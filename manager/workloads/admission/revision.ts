@@ -1,15 +1,17 @@
-import type { Service } from '../../../proto/index.ts'
+import type { Service, ServiceSpec, UpdateServiceRequest } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { resolveReferences } from './references.ts'
-import { keepCredentials } from './service.ts'
+import { keepCredentials, requireChangeable } from './service.ts'
 import { restored } from '../rollout/restore.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isPaused, isUpdating } from '../../../services/model/update.ts'
 import { historyOf } from '../revisions/history.ts'
 import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
+import { behavesAlike } from '../../../services/model/same-tasks.ts'
+import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 
 const MESSAGE_BYTES = 1_024
 
@@ -26,13 +28,74 @@ export function requireValidMessage(message = ''): string {
   )
 }
 
+type RollbackRequest = Pick<UpdateServiceRequest, 'revision' | 'toPrevious'>
+
+/** A revision in the history, or a spec that the service itself holds. */
+type RollbackTarget = number | { readonly spec: ServiceSpec; readonly name: string }
+
+/** Returns the spec that a rollback would restore, if it exists. */
+export function rollbackSpec(
+  tx: ReadTx,
+  service: Service,
+  request: RollbackRequest,
+): ServiceSpec | null | undefined {
+  const target = targetOf(tx, service, request)
+  if (typeof target !== 'number') return target.spec
+  return historyOf(tx, service).find(({ number }) => number === target)?.spec
+}
+
+/** Returns the service after a rollback, or undefined if it already has that revision's spec. */
+export function rolledBack(
+  tx: ReadTx,
+  service: Service,
+  request: RollbackRequest,
+  { nowMs, message }: { readonly nowMs: number; readonly message: string },
+): Service | undefined {
+  const target = targetOf(tx, service, request)
+  if (typeof target === 'number') return atRevision(tx, service, target, { nowMs, message })
+  requireCurrentMounts(tx, target.spec)
+  return restored(tx, service, target.spec, {
+    nowMs,
+    message: message || `rollback to ${target.name}`,
+  })
+}
+
+/** @throws StatusError FailedPrecondition if there is nothing to roll back to */
+function targetOf(tx: ReadTx, service: Service, request: RollbackRequest): RollbackTarget {
+  if (request.revision) return request.revision
+  requireChangeable(service)
+  const target =
+    revisionBeforeRestart(tx, service) || (!request.toPrevious && workingTarget(tx, service))
+  if (target) return target
+  if (service.previousSpec) return { spec: service.previousSpec, name: 'the previous spec' }
+  throw new StatusError(
+    'FailedPrecondition',
+    `service ${displayName(service)} does not have a previous spec to roll back to`,
+  )
+}
+
+/** Returns the last revision that worked, unless that is the previous spec. */
+function workingTarget(tx: ReadTx, service: Service): RollbackTarget | undefined {
+  const { spec, workingSpec, rollbackVersion, previousSpecVersion, watch } = service
+  if (watch?.workingVersion === previousSpecVersion) return undefined
+  if (workingSpec && (rollbackVersion || hasFailedRevision(service)))
+    return { spec: workingSpec, name: 'the last revision that worked' }
+  if (!rollbackVersion) return undefined
+  const revision = historyOf(tx, service).find(each => each.specVersion === rollbackVersion)
+  if (revision && !behavesAlike(revision.spec, spec)) return revision.number
+  const name = displayName(service)
+  throw new StatusError(
+    'FailedPrecondition',
+    `the previous spec of service ${name} never worked; choose a revision from "skein service history ${name}", and run: skein service rollback --to REVISION ${name}`,
+  )
+}
+
 /**
- * Returns the service with the spec of the given revision, or undefined if it already has that
- * spec. The service's current credentials for the revision's registry are preserved.
+ * The service's current credentials for the revision's registry are preserved.
  * @throws StatusError NotFound if the revision is not in the history, or refers to a secret, config
  * or network that has been removed
  */
-export function atRevision(
+function atRevision(
   tx: ReadTx,
   service: Service,
   number: number,
@@ -56,7 +119,7 @@ export function atRevision(
 }
 
 /** Returns the revision that a rollback restores after a finished restart, or else 0. */
-export function revisionBeforeRestart(tx: ReadTx, service: Service): number {
+function revisionBeforeRestart(tx: ReadTx, service: Service): number {
   if (!rolloutOf(service).restart || isUpdating(service) || isPaused(service)) return 0
   const newestFirst = historyOf(tx, service).toSorted((a, b) => b.number - a.number)
   const [current, ...earlier] = newestFirst.map(({ number, spec }) => ({

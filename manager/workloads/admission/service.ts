@@ -2,7 +2,7 @@ import { make } from '../../../proto/codec.ts'
 import { RolloutPhase, v1, type Service, type ServiceSpec } from '../../../proto/index.ts'
 import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
 import { displayName, specName } from '../../../services/model/object-names.ts'
-import { StatusError, objectError } from '../../../runtime/errors.ts'
+import { objectError } from '../../../runtime/errors.ts'
 import { modeName } from '../../../services/model/service.ts'
 import { isPaused } from '../../../services/model/update.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
@@ -15,7 +15,7 @@ import { validateService } from '../../../services/spec/validate.ts'
 import { immediateEndpoint } from '../../allocator/endpoints.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import { withRollout } from '../rollout/begin.ts'
-import { restored } from '../rollout/restore.ts'
+import { withWorkingRevision } from '../rollout/working.ts'
 import { runsWith } from '../schedules/runs.ts'
 import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -28,7 +28,6 @@ import {
 import { transition } from '../rollout/machine.ts'
 import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
-import { requireCurrentMounts } from '../../data/volumes/directories/release.ts'
 import { checkAutoscale } from './autoscale.ts'
 import { carriedScaling, withoutUnplaced } from '../../../services/model/autoscale.ts'
 
@@ -131,7 +130,7 @@ export function admitServiceUpdate(
     blockedBy: '',
     message,
   }
-  return withRollout(service, next, nowMs)
+  return withWorkingRevision(tx, service, withRollout(service, next, nowMs), nowMs)
 }
 
 /** @throws StatusError FailedPrecondition for the job of a one-off command, which runs only once */
@@ -191,26 +190,4 @@ export function keepCredentials(spec: ServiceSpec, service: Service | undefined)
   const policy = container.pull?.policy ?? service?.spec?.task?.container?.pull?.policy ?? ''
   const kept = { ...container, pull: { registryAuth: pull.registryAuth, policy } }
   return { ...spec, task: { ...spec.task, container: kept } }
-}
-
-/**
- * Returns the service with its previous spec restored.
- * @throws StatusError FailedPrecondition if there is no previous spec
- */
-export function rolledBack(
-  tx: ReadTx,
-  service: Service,
-  nowMs: number,
-  message = 'rollback to the previous spec',
-): Service {
-  requireChangeable(service)
-  if (!service.previousSpec) {
-    const name = displayName(service)
-    throw new StatusError(
-      'FailedPrecondition',
-      `service ${name} does not have a previous spec to roll back to`,
-    )
-  }
-  requireCurrentMounts(tx, service.previousSpec)
-  return restored(tx, service, service.previousSpec, { nowMs, message })
 }

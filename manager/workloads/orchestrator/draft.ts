@@ -10,13 +10,13 @@ import { make } from '../../../proto/codec.ts'
 import { NodeAvailability, NodeState, TaskState, v1 } from '../../../proto/index.ts'
 import { labelsForTask } from '../../../services/model/compose-project.ts'
 import { monitorMs } from '../../../services/model/monitor.ts'
-import { activeConfig, isUpdating } from '../../../services/model/update.ts'
+import { activeConfig, isPaused, isUpdating } from '../../../services/model/update.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { isRolloutHeld, effectiveService } from '../../../services/model/rollout.ts'
+import { isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { appliedAtMs, createdAtMs, observedState } from '../../../services/model/task.ts'
 import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
-import { isDirty } from '../../../services/model/outdated.ts'
+import { hasOldFiles, isDirty } from '../../../services/model/outdated.ts'
 import { TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { stopTask, type TaskStop } from '../../gate/stop.ts'
@@ -25,9 +25,10 @@ import { withKeptVolumes } from '../../../services/model/kept-volumes.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
-import { revisionsBeforeBackup } from './backup-return.ts'
 import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
-import type { TaskSlot } from './slots.ts'
+import type { SlotKey, TaskSlot } from './slots.ts'
+
+type SlotAddress = Pick<Task, 'slot' | 'nodeId'>
 
 export interface NewTask {
   readonly slot: number
@@ -48,15 +49,15 @@ export interface NewTask {
 export class PlanDraft {
   readonly situation: ReconcileInput
   readonly nowMs: number
-  /** The service with the spec that its tasks should currently run. See effectiveService(). */
+  /** The service with the newest revision that may replace tasks. See releasedService(). */
   service: Service
   /**
    * Whether the service's newest revision is not yet allowed to replace tasks. Canary slots already
    * run that revision.
    */
   readonly isHeld: boolean
-  /** The slots that first return to the revision that a backup has stopped. */
-  readonly beforeBackup: ReadonlyMap<number, Service>
+  /** The slots that run the working revision. See update/slot-revision.ts. */
+  readonly #working = new Map<SlotKey, Service>()
   rolledBack = false
   #awaitsTables = false
   readonly causes: RestartCause[] = []
@@ -73,8 +74,7 @@ export class PlanDraft {
   constructor(input: ReconcileInput) {
     this.situation = input
     this.isHeld = isRolloutHeld(input.service)
-    this.service = effectiveService(input.service)
-    this.beforeBackup = revisionsBeforeBackup(this.service, input)
+    this.service = releasedService(input.service)
     this.nowMs = input.nowMs
     for (const task of input.tasks) this.#tasks.set(task.id, task)
   }
@@ -115,16 +115,42 @@ export class PlanDraft {
   }
 
   /** Returns the service with the spec that the given slot should currently run. */
-  serviceOf({ slot }: { readonly slot: number }): Service {
-    const earlier = this.beforeBackup.get(slot)
-    if (earlier) return earlier
-    return this.isHeld ? effectiveService(this.situation.service, slot) : this.service
+  serviceOf(slot: SlotAddress): Service {
+    return this.#working.get(slot.slot || slot.nodeId) ?? this.releasedFor(slot)
+  }
+
+  releasedFor({ slot }: SlotAddress): Service {
+    return this.isHeld ? releasedService(this.situation.service, slot) : this.service
+  }
+
+  /** Judges and creates the slot's tasks by the working revision for the rest of this plan. */
+  runWorking({ slot, nodeId, tasks }: Omit<TaskSlot, 'leaving'>, working: Service): void {
+    this.#working.set(slot || nodeId, working)
+    for (const task of tasks) this.#isDirty.delete(task)
+  }
+
+  runsWorking({ slot, nodeId }: SlotAddress): boolean {
+    return this.#working.has(slot || nodeId)
+  }
+
+  /** Whether this plan creates a task of the working revision. */
+  get isReturning(): boolean {
+    return this.tasks.some(task => this.#created.has(task.id) && this.runsWorking(task))
+  }
+
+  /** Whether a pause keeps the slot's tasks from being replaced. It never prevents a return. */
+  isPausedAt(slot: SlotAddress): boolean {
+    return isPaused(this.service) && !this.runsWorking(slot)
   }
 
   /** Whether the task is outdated and must be replaced by a task with its slot's current spec. */
   isDirty(task: Task): boolean {
+    const service = this.serviceOf(task)
+    // A program that new files have broken may not load the earlier ones without a restart.
     const known =
-      this.#isDirty.get(task) ?? isDirty(task, this.serviceOf(task), this.node(task.nodeId))
+      this.#isDirty.get(task) ??
+      (isDirty(task, service, this.node(task.nodeId)) ||
+        (this.runsWorking(task) && hasOldFiles(task, service)))
     this.#isDirty.set(task, known)
     return known
   }

@@ -8,6 +8,7 @@ import { nodeMatches } from '../../../services/model/task-constraints.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
 import type { PlanDraft } from './draft.ts'
 import { isStopped, type TaskSlot, slotsOf } from './slots.ts'
+import { openSlot } from './update/slot-revision.ts'
 
 const SKIPPED_NAMES_MAX = 10
 
@@ -29,7 +30,7 @@ export function coverNodes(draft: PlanDraft): void {
     if (slots.has(node.id) || !belongs(draft, node) || !acceptsTasks(node)) continue
     if (!supports(node)) continue
     const desired = busy.has(node.id) ? TaskState.READY : TaskState.RUNNING
-    draft.create({ slot: 0, nodeId: node.id, desired, startAfterMs: 0 })
+    openSlot(draft, { slot: 0, nodeId: node.id, desired, startAfterMs: 0 })
   }
 }
 
@@ -58,9 +59,10 @@ export function skippedNodesText(draft: PlanDraft): string {
 /** Whether the service's constraints exclude the node of a global slot. */
 export function isExcluded(draft: PlanDraft, slot: TaskSlot): boolean {
   const node = draft.node(slot.nodeId)
-  return node !== undefined && !nodeMatches(draft.service, node)
+  return node !== undefined && !nodeMatches(draft.serviceOf(slot), node)
 }
 
 function belongs(draft: PlanDraft, node: Node): boolean {
-  return node.spec?.availability !== NodeAvailability.DRAIN && nodeMatches(draft.service, node)
+  const service = draft.serviceOf({ slot: 0, nodeId: node.id })
+  return node.spec?.availability !== NodeAvailability.DRAIN && nodeMatches(service, node)
 }

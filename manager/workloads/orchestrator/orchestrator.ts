@@ -44,6 +44,7 @@ import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
+import { dependenciesOf } from '../rollout/watch/dependencies.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -194,6 +195,7 @@ export function orchestrator(
       change: (tx, id, reservation, load) => {
         const service = tx.get('service', id)
         if (!service || awaitsAllocator(service, tx)) return undefined
+        let dependencies: readonly Service[] | undefined
         const input: ReconcileInput = {
           service,
           tasks: tx.tasksOfService(id),
@@ -217,6 +219,7 @@ export function orchestrator(
             ),
           hasLiveDependents: () => hasLiveDependents(tx, service),
           hasUnmetDependencies: () => hasUnmetDependencies(tx, service, nodes),
+          hasDependencies: () => (dependencies ??= dependenciesOf(tx, service)).length > 0,
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           isDataHome: task => isDataHome(tx, task),
           hasStaleSender: task => findStaleSender?.(task) !== undefined,

@@ -45,6 +45,8 @@ export interface ReconcileInput {
   /** Whether a stopped service must wait for the tasks of the services that depend on it. */
   hasLiveDependents?(): boolean
   hasUnmetDependencies?(): boolean
+  /** Whether the outage of another service could make this one fail. See rollout/watch/. */
+  hasDependencies?(): boolean
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
   /** The tasks of the services that join this one. */

@@ -82,7 +82,8 @@ function isGone(task: Task, nodes: ReadonlyMap<string, Node>): boolean {
 function surplus(service: Service, tasks: readonly Task[], historyLimit: number): readonly Task[] {
   const attempts = service.spec?.task?.restart?.maxAttempts ?? 0
   if (historyLimit < 0) return []
-  const limit = attempts > 0 ? Math.max(historyLimit, attempts + 1) : historyLimit
+  // A new revision is judged by its crashes, and its slots return to the task before them.
+  const limit = Math.max(historyLimit, attempts && attempts + 1, service.watch ? 3 : 0)
   const version = service.meta?.specVersion ?? 0
   const updating = isUpdating(service) || isPausedManually(service)
   const surplus: Task[] = []
@@ -131,7 +132,9 @@ export function reaper(deps: LoopDeps): LeaderLoop {
     if (change.kind === 'service' && !change.after && change.before) {
       dirty.add(change.before.id)
       lastSpecs.set(change.before.id, change.before.spec)
-    } else if (change.kind === 'node' && !change.after) loop.reset()
+    } else if (change.kind === 'service' && change.before?.watch && !change.after?.watch)
+      dirty.add(change.before.id)
+    else if (change.kind === 'node' && !change.after) loop.reset()
     else if (change.kind === 'task' && change.after && mayBeReaped(change.before, change.after))
       dirty.add(change.after.serviceId)
     else if (change.kind === 'cluster') loop.reset()

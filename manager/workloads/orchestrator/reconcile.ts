@@ -10,7 +10,10 @@ import { decideSlots } from './slot/decide.ts'
 import { slotsOf } from './slots.ts'
 import { awaitsStart, stopSlots } from './stopped.ts'
 import { adoptConstraints } from './update/constraints.ts'
+import { withMigrations } from './update/migration.ts'
+import { chooseRevisions } from './update/slot-revision.ts'
 import { stepUpdate } from './update/step.ts'
+import { advanceWatch } from './update/verdict.ts'
 import { reportWait } from './update/wait.ts'
 
 /**
@@ -19,7 +22,13 @@ import { reportWait } from './update/wait.ts'
  * @see docs/design/replacement.md
  */
 export function reconcile(input: ReconcileInput): ReconcilePlan {
-  const draft = new PlanDraft(input)
+  const service = withMigrations(input)
+  if (service === input.service) return planOf(new PlanDraft(input))
+  const plan = planOf(new PlanDraft({ ...input, service }))
+  return { ...plan, service: plan.service ?? service }
+}
+
+function planOf(draft: PlanDraft): ReconcilePlan {
   const { spec } = draft.service
   // A service has no tasks while its first revision is waiting to be rolled out.
   if (!spec) return draft.plan()
@@ -41,6 +50,7 @@ function runService(draft: PlanDraft, global: boolean): void {
   // A rollback changes the spec version in the store, so the tasks for the restored spec are
   // created in the next reconciliation.
   if (draft.rolledBack) return
-  const waitsFor = decideSlots(draft, slots, update?.turns)
+  const waitsFor = decideSlots(draft, slots, chooseRevisions(draft, slots, update?.turns))
   if (update) reportWait(draft, update.waitsFor || waitsFor)
+  advanceWatch(draft)
 }

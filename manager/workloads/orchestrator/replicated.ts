@@ -8,6 +8,7 @@ import { desiredReplicas } from '../../../services/model/service.ts'
 import { isPaused } from '../../../services/model/update.ts'
 import { isFailingSlot } from './update/retry.ts'
 import { localDataOf } from './slot/local-data.ts'
+import { openSlot } from './update/slot-revision.ts'
 
 const SCALED_DOWN = { cause: 'scale', removes: true } as const
 
@@ -46,7 +47,7 @@ function fill(draft: PlanDraft, slots: readonly TaskSlot[], missing: number): vo
     // If a removed task is still stopping in this slot, the new task is only prepared, and waits
     // for the removed task to stop.
     const desired = busy.has(slot) ? TaskState.READY : TaskState.RUNNING
-    draft.create({ slot, nodeId: '', desired, startAfterMs: 0 })
+    openSlot(draft, { slot, nodeId: '', desired, startAfterMs: 0 })
     made += 1
   }
 }

@@ -32,7 +32,7 @@ export const NO_CHANGES: ReconcilePlan = {
 export function isSettled(input: ReconcileInput): boolean {
   const { service, tasks, nodes } = input
   const { spec, meta } = service
-  if (service.stopped) return false
+  if (service.stopped || service.watch) return false
   if (spec?.mode !== 'replicated' || service.rollout?.number || isUpdating(service)) return false
   const [slots, filled] = [new Set<number>(), new Set<number>()]
   for (const task of tasks) {

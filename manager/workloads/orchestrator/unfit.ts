@@ -7,7 +7,7 @@ import {
   TaskState,
 } from '../../../proto/index.ts'
 import { acceptsTasks } from '../../../services/model/node.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
+import { releasedService } from '../../../services/model/rollout.ts'
 import { meetsOwnConstraints } from '../../../services/model/task-constraints.ts'
 import { byAge, holdsResources, isDesired, ownerId } from '../../../services/model/task.ts'
 import { boundPortProblem } from '../../../services/net/reserved-ports.ts'
@@ -37,7 +37,7 @@ export function violators(
     const need = sharesRoom ? NO_RESOURCES : heldBy(task)
     const service = serviceOf(task.serviceId)
     const fitsService =
-      !service || meetsOwnConstraints(task, effectiveService(service, task.slot), node)
+      !service || meetsOwnConstraints(task, releasedService(service, task.slot), node)
     if (!fitsService || !fits(need, left)) found.push(task)
     else if (boundPortProblem(task, node) !== undefined) found.push(task)
     else left = subtractResources(left, need)

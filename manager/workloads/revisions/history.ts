@@ -13,6 +13,7 @@ import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
 import { SPEC_CHANGED } from '../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 
 /** The default number of revisions to retain per service, not counting pinned revisions. */
 export const REVISION_LIMIT = 20
@@ -50,7 +51,7 @@ export function recordRevision(tx: Tx, id: string, author: string): readonly str
   const service = tx.get('service', id)
   if (!service?.meta) return []
   const origin = { objectId: id, version: SPEC_CHANGED, atMs: service.meta.updatedAtMs, author }
-  const usedBytes = serviceBytes(service.spec) + serviceBytes(service.previousSpec)
+  const usedBytes = retainedSpecs(service).reduce((sum, spec) => sum + serviceBytes(spec), 0)
   return storeHistory(tx, service, [origin], usedBytes)
 }
 

@@ -1,16 +1,12 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
-import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { redacted } from '../../../services/fields/field.ts'
-import { TASK_SPEC } from '../../../services/fields/specs.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
-import { hasPhases, isRolloutHeld } from '../../../services/model/rollout.ts'
-import { withoutLiveFiles } from '../../../services/model/live-files.ts'
+import { hasPhases, isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { isPaused, isPausedManually } from '../../../services/model/update.ts'
 import { transition } from './machine.ts'
-import { hasSamePorts } from '../../../services/routes/servers.ts'
 import { activeAutoscale } from '../../../services/model/service.ts'
+import { hasSameTasks } from '../../../services/model/same-tasks.ts'
 
 /**
  * Returns the service with a newly accepted spec and the resulting rollout state. A spec that
@@ -36,7 +32,7 @@ export function withRollout(before: Service | undefined, next: Service, nowMs: n
   const { previousSpec, previousSpecVersion } = isWaiting ? before : next
   const accepted = { ...next, previousSpec, previousSpecVersion }
   if (isSame && !isWaiting) return transition(accepted, { kind: 'amend' }, nowMs)
-  const runs = isWaiting ? before.previousSpec : (before?.spec ?? null)
+  const runs = isWaiting ? releasedService(before).spec : (before?.spec ?? null)
   if (!hasPhases(next.spec?.rollout) || hasSameTasks(runs, next.spec))
     return transition(accepted, { kind: 'supersede' }, nowMs)
   if (runs && !previousSpec)
@@ -57,23 +53,10 @@ function staysPaused(before: Service, spec: ServiceSpec | null): boolean {
 }
 
 /**
- * Whether the service can switch between the two specs without replacing any tasks. Changes to
- * credentials, and to files that are updated in place, do not require a replacement.
- */
-function hasSameTasks(
-  a: ServiceSpec | null | undefined,
-  b: ServiceSpec | null | undefined,
-): boolean {
-  if (!a?.task || !b?.task) return false
-  const [have, want] = [a.task, b.task].map(task => withoutLiveFiles(redacted(TASK_SPEC, task)))
-  return equal(have, want) && hasSamePorts(a, b)
-}
-
-/**
  * Returns `spec` with the replica count of `other`. This never turns autoscaling on, because it may
  * be unsafe for the tasks of `spec`.
  */
-function scaledAs(spec: ServiceSpec, other: ServiceSpec | null): ServiceSpec {
+export function scaledAs(spec: ServiceSpec, other: ServiceSpec | null): ServiceSpec {
   if (spec.mode !== 'replicated' || other?.mode !== 'replicated') return spec
   if (!spec.autoscale && activeAutoscale(other)) return spec
   return { ...spec, replicated: other.replicated, autoscale: spec.autoscale && other.autoscale }

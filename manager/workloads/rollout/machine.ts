@@ -16,6 +16,14 @@ import { reasonOf, reasonText } from '../../../services/model/rollout-text.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { beginRun, runsWith } from '../schedules/runs.ts'
 import { carriedScaling } from '../../../services/model/autoscale.ts'
+import { isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
+import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
+import {
+  hasFailedRevision,
+  mayReturn,
+  NO_WATCH,
+  restartedWatch,
+} from '../../../services/model/working-revision.ts'
 
 /** The result of checking the current phase. */
 export type RolloutStep =
@@ -71,7 +79,30 @@ export function transition(service: Service, event: RolloutEvent, nowMs: number)
   const record = recordOf(next.rollout)
   if (!next.spec && equal(record.rollout, rollout)) return service
   const scaling = next.spec ? carriedScaling(service, next.spec) : service.scaling
-  return { ...service, ...next, ...record, scaling }
+  const result = { ...service, ...next, ...record, scaling }
+  return { ...result, ...watchAfter(service, result, nowMs) }
+}
+
+/** Returns how a transition changes the watch. working.ts begins it, and the orchestrator ends it. */
+function watchAfter(before: Service, after: Service, nowMs: number): Partial<Service> {
+  const { watch, workingSpec, spec } = after
+  if (!watch) return {}
+  if (spec !== before.spec && behavesAlike(spec, workingSpec)) return NO_WATCH
+  if (hasFailedRevision(before) && !hasFailedRevision(after))
+    return { watch: restartedWatch(watch, nowMs) }
+  const { stage, reason } = rolloutOf(after)
+  const runsHook = stage === Stage.STAGE_BEFORE && reason?.code === RolloutCode.HOOK_RUNNING
+  const mayMigrate = runsHook && !hasSameImage(spec?.task, workingSpec?.task)
+  return mayMigrate ? { watch: { ...watch, hookRan: true } } : {}
+}
+
+/** Returns the spec that is restored automatically if the newest one fails, if there is one. */
+export function revertTarget(service: Service): ServiceSpec | null {
+  const { spec, previousSpec, workingSpec } = service
+  if (isRolloutHeld(service)) return releasedService(service).spec
+  // Going back further than the user asked for could put old code on migrated data.
+  const isSafe = mayReturn(service) || behavesAlike(spec, previousSpec)
+  return (isSafe && workingSpec) || previousSpec
 }
 
 function apply(service: Service, rollout: Rollout, event: RolloutEvent, nowMs: number): Next {
@@ -171,27 +202,26 @@ function passed(service: Service, rollout: Rollout, nowMs: number): Next {
 
 /** @param rollout the rollout, with its `reason` set to the failure */
 function failed(service: Service, rollout: Rollout, log: readonly string[], nowMs: number): Next {
-  const { previousSpec } = service
+  const target = revertTarget(service)
   const { stage, reason } = rollout
   const failure = { failed: true, logLines: log }
   // A failed `after` hook does not revert the revision, because its tasks have already replaced the
   // old ones.
   if (stage === Stage.STAGE_AFTER)
     return passed(service, { ...reported(rollout, reason), ...failure }, nowMs)
-  const message = `${previousSpec || stage >= Stage.STAGE_IDLE ? 'reverted' : 'not started'}: ${reasonText(reason)}`
+  const message = `${target || stage >= Stage.STAGE_IDLE ? 'reverted' : 'not started'}: ${reasonText(reason)}`
   const verdict = { open: false, verdict: RolloutVerdict.ROLLOUT_REVERTED, sinceMs: nowMs, message }
   const ended = rollout.open ? { ...rollout, ...verdict } : rollout
-  // Roll back to the previous spec. Tasks that still have that spec are recognized by its content
-  // and are not replaced.
-  if (stage === Stage.STAGE_UPDATING && previousSpec)
-    return returnedTo(previousSpec, reasonText(reason), { ...ended, ...rollingBack(reason, nowMs) })
+  // Tasks that still have the restored spec are recognized by its content, and are not replaced.
+  if (stage === Stage.STAGE_UPDATING && target)
+    return returnedTo(target, reasonText(reason), { ...ended, ...rollingBack(reason, nowMs) })
   // Earlier releases restored the spec first and recorded the rollout's result in a later
   // transaction.
   if (stage >= Stage.STAGE_IDLE) return { rollout: ended }
   const reverted = { ...ended, ...failure, ...NO_CANARY, ...NO_UPDATE }
   // A first revision has no spec to roll back to, so the service is left without tasks.
-  if (!previousSpec) return { rollout: { ...reverted, stage: Stage.STAGE_STOPPED } }
-  return returnedTo(previousSpec, message, {
+  if (!target) return { rollout: { ...reverted, stage: Stage.STAGE_STOPPED } }
+  return returnedTo(target, message, {
     ...reverted,
     stage: Stage.STAGE_ROLLED_BACK,
     updateStartedAtMs: rollout.updateStartedAtMs || rollout.startedAtMs,
@@ -212,6 +242,7 @@ function returnedTo(spec: ServiceSpec, message: string, rollout: Rollout): Next 
     spec,
     previousSpec: null,
     previousSpecVersion: 0,
+    rollbackVersion: 0,
     message,
     // Jobs do not use rolling updates.
     rollout: isJob(spec) ? { ...rollout, ...NO_UPDATE, stage: Stage.STAGE_IDLE } : rollout,

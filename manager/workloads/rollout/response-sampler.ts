@@ -1,12 +1,18 @@
-import { type ResponseCounts, RolloutPhase, type Service } from '../../../proto/index.ts'
+import { type ResponseCounts, RolloutPhase, type Service, type Task } from '../../../proto/index.ts'
 import { isCanarySlot } from '../../../services/model/rollout.ts'
 import { sampleCounters } from '../../nodes/proxy-counters.ts'
 import type { NodeQueryDeps } from '../../nodes/query-node.ts'
 import { servingNodes } from '../../nodes/routed-workloads.ts'
 import type { Store } from '../../state/store/types.ts'
-import { addInterval, NO_RESPONSES, responsesByTask, type TaskResponses } from './responses.ts'
+import {
+  addInterval,
+  addOthers,
+  NO_RESPONSES,
+  responsesByTask,
+  type TaskResponses,
+} from './responses.ts'
 
-type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
+export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
 
 /** The pause between two samples of a canary's responses. */
 const PAUSE_MS = 2_000
@@ -26,12 +32,22 @@ export class ResponseSampler {
   readonly #service: Service
   /** The latest sample from each node, by node ID. */
   readonly #latest = new Map<string, TaskResponses>()
+  readonly #isNew: (task: Task) => boolean
   #counts: ResponseCounts
+  #earlier = NO_RESPONSES
   #pending: Promise<void> | undefined
   #dueAtMs = 0
 
-  /** Continues from the counts that a previous leader stored, if any. */
-  constructor(deps: SamplerDeps, service: Service) {
+  /**
+   * Continues from the counts that a previous leader stored, if any.
+   * @param isNew selects the tasks that are compared with the others. Defaults to the canary's.
+   */
+  constructor(
+    deps: SamplerDeps,
+    service: Service,
+    isNew = (task: Task): boolean => isCanarySlot(service.rollout, task.slot),
+  ) {
+    this.#isNew = isNew
     this.#deps = deps
     this.#service = service
     this.#counts = service.rollout?.reason?.canary?.responses ?? NO_RESPONSES
@@ -40,6 +56,11 @@ export class ResponseSampler {
   /** Null until a response has been counted. */
   get counts(): ResponseCounts | null {
     return this.#counts.total + this.#counts.othersTotal > 0 ? this.#counts : null
+  }
+
+  /** The responses that the other tasks had sent before the first sample. */
+  get earlier(): ResponseCounts {
+    return this.#earlier
   }
 
   /** The time until the next sample is due. Infinite while a sample is being taken. */
@@ -63,7 +84,7 @@ export class ResponseSampler {
 
   async #collect(): Promise<void> {
     const { store } = this.#deps
-    const { id, rollout } = this.#service
+    const { id } = this.#service
     const nodes = store.view(servingNodes).filter(node => node.description?.proxy?.running)
     const { samples } = await sampleCounters(
       this.#deps,
@@ -71,10 +92,11 @@ export class ResponseSampler {
       [id],
     )
     const tasks = store.view(tx => tx.tasksOfService(id))
-    const isCanary = new Map(tasks.map(task => [task.id, isCanarySlot(rollout, task.slot)]))
+    const isCanary = new Map(tasks.map(task => [task.id, this.#isNew(task)]))
     for (const [nodeId, { counters }] of samples) {
       const [before, after] = [this.#latest.get(nodeId), responsesByTask(counters)]
       if (before) this.#counts = addInterval(this.#counts, [before, after], isCanary)
+      else this.#earlier = addOthers(this.#earlier, after, isCanary)
       this.#latest.set(nodeId, after)
     }
   }

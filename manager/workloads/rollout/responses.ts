@@ -58,6 +58,20 @@ export function addInterval(
   }
 }
 
+/** Adds all responses that one node has received from the tasks that are not canary tasks. */
+export function addOthers(
+  counts: ResponseCounts,
+  sample: TaskResponses,
+  isCanary: ReadonlyMap<string, boolean>,
+): ResponseCounts {
+  const others = [...sample].filter(([id]) => isCanary.get(id) === false).map(([, each]) => each)
+  return {
+    ...counts,
+    othersTotal: others.reduce((sum, { total }) => sum + total, counts.othersTotal),
+    othersErrors: others.reduce((sum, { errors }) => sum + errors, counts.othersErrors),
+  }
+}
+
 /**
  * Whether the canary's share of 5xx responses is both much higher than that of the other tasks and
  * too high to be chance. May be called after every sample.

@@ -5,6 +5,7 @@ import { withDirectoryVolumes } from '../../data/volumes/directories/mounts.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { transition } from './machine.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
+import { withWorkingRevision } from './working.ts'
 
 /**
  * Returns the service rolled back to an earlier spec. The rollback skips all phases and hooks.
@@ -18,9 +19,10 @@ export function restored(
 ): Service {
   // Another service may have published the earlier spec's ports in the meantime.
   checkPorts(tx, spec, service.id)
-  return transition(
+  const next = transition(
     withoutUnplaced(service, tx.tasksOfService(service.id)).service,
     { kind: 'rollBack', spec: withDirectoryVolumes(tx, withRelocatedPaths(tx, spec)), message },
     nowMs,
   )
+  return withWorkingRevision(tx, service, next, nowMs)
 }

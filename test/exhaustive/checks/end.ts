@@ -3,6 +3,7 @@ import { type Service, TaskState, UpdateState } from '../../../proto/index.ts'
 import { serviceFinding } from '../../../services/status/workloads.ts'
 import type { CaseStage } from '../causes.ts'
 import { NODE_IDS, type SmallCluster } from '../cluster.ts'
+import { checkFallback } from './fallback.ts'
 import {
   type ReportViolation,
   isCurrent,
@@ -17,6 +18,8 @@ import {
 export interface EndExpectation {
   /** Nothing is in the way of "app", so no reason excuses it. */
   readonly converges: boolean
+  /** The update of "app" is broken, and there is room for the revision before it. */
+  readonly fallsBack: boolean
   readonly keepsSpread: boolean
   /** A service whose revision never works, and which must leave the others their room. */
   readonly broken: string | undefined
@@ -30,6 +33,7 @@ export function checkEnd(
 ): readonly string[] {
   const { cluster } = stage
   checkSlots(stage, expected, report)
+  if (expected.fallsBack) checkFallback(stage, report)
   for (const { level, message, fields } of cluster.log.lines)
     if (level === 'error') report('logged-error', `${message} ${JSON.stringify(fields)}`)
   return cluster.store

@@ -89,6 +89,7 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
           specVersion,
           spec,
           rollback,
+          ...(rollback && { toPrevious: true }),
           refreshImage,
           checkRegistry: refreshImage,
         })

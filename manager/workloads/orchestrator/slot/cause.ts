@@ -33,7 +33,7 @@ export function violatesConstraints(draft: PlanDraft, task: Task): boolean {
   // A paused node keeps its replicas, and a move has its own time limit for placement.
   const isExempt = node.spec?.availability === NodeAvailability.PAUSE || !holdsResources(task)
   if (task.slot > 0 && isExempt) return false
-  return !meetsOwnConstraints(task, draft.serviceOf(task), node)
+  return !meetsOwnConstraints(task, draft.releasedFor(task), node)
 }
 
 /** Whether the task's node cannot start it, and another node can safely try instead. */

@@ -4,7 +4,6 @@ import { crashesAfter, restartDelayMs } from '../../../../services/model/crash.t
 import { lackedData } from '../../../../services/model/missing-data.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
 import { appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
-import { isPaused } from '../../../../services/model/update.ts'
 import { isFromFuture, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
 import { isExcluded } from '../global.ts'
 import type { SlotState } from './state.ts'
@@ -31,7 +30,7 @@ export function awaitsRetry(state: SlotState, task: Task): boolean {
 export function triesAgain(state: SlotState, task: Task): boolean {
   const { draft, slot, predecessor } = state
   if (predecessor?.cause !== 'update') return isFreeAttempt(state, task)
-  return !isPaused(draft.service) && !draft.isDirty(task) && mayRestart(task, slot.tasks)
+  return !draft.isPausedAt(slot) && !draft.isDirty(task) && mayRestart(task, slot.tasks)
 }
 
 /** A task that has to leave its node does not pay for its failed successors with its attempts. */

@@ -141,7 +141,7 @@ function notStarted(member: SlotMember, state: SlotState): Verdict | undefined {
     const isDoubtful = task.desiredState === TaskState.READY && (!hasRun || task.crashCount > 0)
     return isDoubtful && (hasTurn || state.successor) ? discard(member, state) : undefined
   }
-  const awaitsTurn = cause === 'update' && !hasTurn && !draft.beforeBackup.has(task.slot)
+  const awaitsTurn = cause === 'update' && !hasTurn
   return awaitsTurn && !members.some(isOtherThan(task)) ? KEEP : discard(member, state)
 }
 

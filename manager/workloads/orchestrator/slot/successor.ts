@@ -2,7 +2,6 @@
 import { type Task, TaskState } from '../../../../proto/index.ts'
 import { lastHolder, willBeReplaced } from '../../../../services/model/restart.ts'
 import { observedState } from '../../../../services/model/task.ts'
-import { isPaused } from '../../../../services/model/update.ts'
 import { type NewTask, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
 import type { RestartCause } from '../plan.ts'
 import { isRunning, mayBeRunning } from '../slots.ts'
@@ -24,7 +23,7 @@ export function needsSuccessor(state: SlotState, kept: readonly SlotMember[]): b
   if (holder.cause !== 'update') return true
   // A slot whose successor has just ended is still in its turn.
   return stopped.some(({ task, cause }) =>
-    cause === 'exit' ? triesAgain(state, task) : !draft.isDirty(task) && !isPaused(draft.service),
+    cause === 'exit' ? triesAgain(state, task) : !draft.isDirty(task) && !draft.isPausedAt(slot),
   )
 }
 

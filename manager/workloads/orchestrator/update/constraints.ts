@@ -13,8 +13,7 @@ export function adoptConstraints(draft: PlanDraft): void {
   const adopted = new Map<TaskSpec, TaskSpec>()
   for (const task of draft.tasks) {
     const { spec } = task
-    if (!spec || !isDesired(task) || !holdsResources(task) || draft.beforeBackup.has(task.slot))
-      continue
+    if (!spec || !isDesired(task) || !holdsResources(task) || draft.runsWorking(task)) continue
     if (equal(spec.placement?.constraints ?? [], constraints) || draft.isDirty(task)) continue
     const placement = make(v1.Placement, { ...spec.placement, constraints })
     const next = adopted.get(spec) ?? { ...spec, placement }

@@ -5,11 +5,26 @@ import { lackedData } from '../../../../services/model/missing-data.ts'
 import { isMonitored } from '../../../../services/model/monitor.ts'
 import { hasOldFiles } from '../../../../services/model/outdated.ts'
 import { isFailure, lastHolder, mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, isRunnable, observedState } from '../../../../services/model/task.ts'
+import {
+  appliedAtMs,
+  createdAtMs,
+  isRunnable,
+  observedState,
+} from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { type PlanDraft, onLostNode } from '../draft.ts'
-import { isRunning, isStopped, isUnschedulable, type TaskSlot, wanted } from '../slots.ts'
+import {
+  isRunning,
+  isStopped,
+  isUnschedulable,
+  mayBeRunning,
+  type TaskSlot,
+  wanted,
+} from '../slots.ts'
 import { isInGap } from './gaps.ts'
+import { isExcused } from './blame.ts'
+import { hasWaited } from '../slot/room.ts'
+import { LOOP_FROM } from '../../../../services/model/crash.ts'
 
 /**
  * How long an agent has to replace the files in a running container. After this timeout, the task
@@ -50,6 +65,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   const made = slot.tasks
     .filter(task => task.specVersion === version && !overdue.includes(task))
     .filter(task => isRunnable(task) || isFailure(task) || task.status?.runningAtMs)
+    .filter(task => !isExcused(draft, slot, task))
   const refreshable = live.filter(
     task => !isStopped(task) && !draft.isDirty(task) && hasOldFiles(task, draft.serviceOf(task)),
   )
@@ -57,7 +73,8 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   const isStarting = made.some(t => live.includes(t) && !isStopped(t))
   const isReplacing = awaitsSuccessor(draft, slot) && !made.some(isFailure)
   const isHeldUp =
-    live.some(task => lackedData(task) && !draft.isDirty(task)) || draft.beforeBackup.has(slot.slot)
+    live.some(task => (lackedData(task) || isExcused(draft, slot, task)) && !draft.isDirty(task)) ||
+    isRecovering(draft, live)
   const underWay = isReplacing || isHeldUp || (doneTimes.length === 0 && isStarting)
   const others = live.filter(
     task => draft.isDirty(task) || refreshable.includes(task) || overdue.includes(task),
@@ -95,6 +112,20 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
     monitored: first && isMonitored(first) && !onLostNode(draft, first) ? first : undefined,
     refreshable,
   }
+}
+
+/**
+ * Whether the slot is getting a task of the working revision, which a turn would discard. The new
+ * revision may be the fix for that task, so this ends if it fails again or cannot be prepared.
+ */
+function isRecovering(draft: PlanDraft, live: readonly Task[]): boolean {
+  const { watch } = draft.service
+  const task = live.at(-1)
+  if (!watch || task?.specVersion !== watch.workingVersion || !draft.isDirty(task)) return false
+  if (createdAtMs(task) <= watch.startedAtMs || task.crashCount >= LOOP_FROM) return false
+  if (isStopped(task) || (isRunning(task) && live.length === 1)) return false
+  if (task.status?.error && observedState(task) < TaskState.READY) return !hasWaited(draft, task)
+  return !mayBeRunning(task) || live.length > 1
 }
 
 /** Whether an outdated task is kept because its up-to-date replacement is not running yet. */

@@ -7,13 +7,12 @@ import {
   type UpdateConfig,
   UpdateFailureAction,
 } from '../../../../proto/index.ts'
-import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { CONFIRM_LIMIT_MS } from '../../../../services/model/monitor.ts'
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
 import { isRunnable, taskName } from '../../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { type RolloutEvent, transition } from '../../rollout/machine.ts'
+import { revertTarget, type RolloutEvent, transition } from '../../rollout/machine.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable, skippedNodesText } from '../global.ts'
 import { type TaskSlot, wanted } from '../slots.ts'
@@ -21,6 +20,7 @@ import { excludedTasks } from './excluded.ts'
 import { awaitsSuccessor, progressOf, reachedAtMs, type SlotProgress } from './progress.ts'
 import { chooseTurns, type UpdateTurns } from './turns.ts'
 import { completionObstacle, reportWait } from './wait.ts'
+import { type RevisionFailure, revisionFailure } from './verdict.ts'
 
 const FILES_RECHECK_MS = 500
 
@@ -29,11 +29,11 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
   if (draft.isHeld || isPaused(draft.service)) return undefined
   const progress = all.filter(slot => isServiceable(draft, slot)).map(s => progressOf(draft, s))
   const hasExcluded = excludedTasks(draft).some(task => isRunnable(task) && draft.isDirty(task))
-  if (!isUpdating(draft.service)) {
-    if (!hasExcluded && !needsUpdate(draft, progress)) return undefined
+  if (!isUpdating(draft.service) && (hasExcluded || needsUpdate(draft, progress)))
     raise(draft, { kind: 'replace' })
-  }
-  if (tooManyFailures(draft, progress, draft.updateConfig)) return undefined
+  const failure = revisionFailure(draft, progress)
+  if (failure) fail(draft, failure)
+  if (failure || !isUpdating(draft.service)) return undefined
   if (!hasExcluded && isDone(progress)) complete(draft, progress, draft.updateConfig)
   else if (draft.situation.awaitsFileRollback?.()) draft.due(draft.nowMs + FILES_RECHECK_MS)
   else return chooseTurns(draft, progress)
@@ -59,36 +59,23 @@ function isDone(progress: readonly SlotProgress[]): boolean {
   )
 }
 
-/**
- * Pauses or rolls back the update if the failure ratio is exceeded. Returns true if it did either.
- */
-function tooManyFailures(
-  draft: PlanDraft,
-  progress: readonly SlotProgress[],
-  config: UpdateConfig | null | undefined,
-): boolean {
-  const action = config?.failureAction ?? UpdateFailureAction.FAILURE_PAUSE
-  if (action === UpdateFailureAction.FAILURE_CONTINUE) return false
-  const failures = progress.flatMap(p => p.failed ?? [])
-  const touched = progress.filter(p => p.dirty || p.underWay || p.doneAtMs !== undefined).length
-  const isTolerated = failures.length / Math.max(1, touched) <= (config?.maxFailureRatio ?? 0)
-  // A task that does not listen is never restarted, so tolerating it would stall the update.
-  const failed = isTolerated ? failures.find(hasFailedToListen) : failures[0]
-  if (!failed) return false
-  const { previousSpec } = draft.service
-  const taskId = failed.id
-  const mayRollBack = action !== UpdateFailureAction.FAILURE_PAUSE && !isRollback(draft.service)
+/** Pauses or rolls back the update, even if it had already completed. */
+function fail(draft: PlanDraft, failure: RevisionFailure): void {
+  if (!isUpdating(draft.service)) raise(draft, { kind: 'replace' })
+  const { service, updateConfig, situation } = draft
+  const action = updateConfig?.failureAction ?? UpdateFailureAction.FAILURE_PAUSE
+  const mayRollBack = action !== UpdateFailureAction.FAILURE_PAUSE && !isRollback(service)
+  const target = revertTarget(service)
   const obstacle = (): string | undefined =>
-    previousSpec ? draft.situation.portConflict(previousSpec) : 'the service has no previous spec'
+    target ? situation.portConflict(target) : 'the service has no previous spec'
   const detail = mayRollBack ? obstacle() : ''
   if (detail === undefined) {
     draft.rolledBack = true
-    raise(draft, { kind: 'fail', reason: reasonOf(RolloutCode.ROLLED_BACK_BY_FAILURE, { taskId }) })
+    raise(draft, { kind: 'fail', reason: reasonOf(RolloutCode.ROLLED_BACK_BY_FAILURE, failure) })
   } else {
-    const reason = reasonOf(RolloutCode.PAUSED_BY_FAILURE, { taskId, detail })
+    const reason = reasonOf(RolloutCode.PAUSED_BY_FAILURE, { ...failure, detail })
     raise(draft, { kind: 'pause', reason })
   }
-  return true
 }
 
 function raise(draft: PlanDraft, event: RolloutEvent): void {

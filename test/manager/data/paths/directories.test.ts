@@ -5,7 +5,7 @@ import t from 'tap'
 import { rollBackStack } from '../../../../manager/api/stack/stack.ts'
 import { failoverVolume, setVolumeFailover } from '../../../../manager/api/volume/failover.ts'
 import { listVolumes, removeVolume } from '../../../../manager/api/volume/volume.ts'
-import { rolledBack } from '../../../../manager/workloads/admission/service.ts'
+import { rolledBack } from '../../../../manager/workloads/admission/revision.ts'
 import { volumeName } from '../../../../manager/workloads/stack/paths/known-locations.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, StackChange, v1 } from '../../../../proto/index.ts'
@@ -53,7 +53,9 @@ t.test('an upgrade restarts nothing, and earlier revisions follow a move', async
   t.equal((await p.deploy(second, { on: 'n2' })).revision, 0)
   t.same([names(p), versions()], [[VOLUME], before])
   await p.move('n3')
-  const previous = p.world.store.view(tx => rolledBack(tx, tx.resolve('service', 'shop_db'), 0))
+  const previous = p.world.store.view(tx =>
+    rolledBack(tx, tx.resolve('service', 'shop_db'), {}, { nowMs: 0, message: '' }),
+  )
   t.equal(previous.spec?.task?.container?.mounts[0]?.bindVolume, VOLUME)
   const request = make(v1.RollBackStackRequest, { name: 'shop', revision: 1 })
   await p.during(rollBackStack(p.deps, request, LOCAL))

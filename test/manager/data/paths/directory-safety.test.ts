@@ -7,7 +7,7 @@ import { acceptData } from '../../../../manager/api/volume/accept.ts'
 import { readSeed } from '../../../../manager/api/volume/seed.ts'
 import { removeVolume } from '../../../../manager/api/volume/volume.ts'
 import { beginChange, oldestVersion } from '../../../../manager/data/volumes/seed/versions.ts'
-import { rolledBack } from '../../../../manager/workloads/admission/service.ts'
+import { rolledBack } from '../../../../manager/workloads/admission/revision.ts'
 import { planNodeDrain } from '../../../../manager/workloads/drain/plan.ts'
 import { historyOf } from '../../../../manager/workloads/revisions/history.ts'
 import { restored } from '../../../../manager/workloads/rollout/restore.ts'
@@ -74,7 +74,10 @@ for (const remedy of ['accept', 'rename'])
     const outdated = /\/app\/data on node n2 is outdated/
     await t.rejects(rollBack(p), outdated)
     t.throws(
-      () => p.world.store.view(tx => rolledBack(tx, tx.resolve('service', 'shop_db'), 0)),
+      () =>
+        p.world.store.view(tx =>
+          rolledBack(tx, tx.resolve('service', 'shop_db'), {}, { nowMs: 0, message: '' }),
+        ),
       outdated,
     )
     await p.remove()

@@ -1,0 +1,159 @@
+// Decides which slots run the working revision instead of the newest one.
+// @see docs/design/fallback.md#which-revision-a-slot-runs
+import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
+import { withKeptVolumes } from '../../../../services/model/kept-volumes.ts'
+import { hasFailedToListen } from '../../../../services/model/listening.ts'
+import { hasOldFiles, isDirty } from '../../../../services/model/outdated.ts'
+import { exclusiveReason } from '../../../../services/model/overlap.ts'
+import { isFailure, lastHolder, willBeReplaced } from '../../../../services/model/restart.ts'
+import { maxReplicas } from '../../../../services/model/service.ts'
+import { nodeMatches } from '../../../../services/model/task-constraints.ts'
+import { byAge, observedState } from '../../../../services/model/task.ts'
+import { isPaused } from '../../../../services/model/update.ts'
+import {
+  hasFailedRevision,
+  isMigrated,
+  mayReturn,
+  workingService,
+} from '../../../../services/model/working-revision.ts'
+import { type NewTask, onDrainedNode, onLostNode, type PlanDraft } from '../draft.ts'
+import { awaitsReturn } from '../slot/lost-node.ts'
+import { hasWaited } from '../slot/room.ts'
+import {
+  isRunning,
+  isStopped,
+  keyOf,
+  mayBeRunning,
+  type SlotKey,
+  type TaskSlot,
+  wanted,
+} from '../slots.ts'
+import { writesData } from './migration.ts'
+
+/** `return` is like `working`, and the slot also needs a turn to get a task of that revision. */
+type Choice = 'new' | 'working' | 'return'
+
+interface SlotView {
+  readonly draft: PlanDraft
+  readonly slot: TaskSlot
+  readonly working: Service
+  /** The slot's newest desired task, or else the one that held it last. */
+  readonly last: Task
+}
+
+/**
+ * Tells the draft which slots run the working revision.
+ * @returns `turns`, and the slots that have to return
+ */
+export function chooseRevisions(
+  draft: PlanDraft,
+  slots: readonly TaskSlot[],
+  turns: ReadonlySet<SlotKey> = new Set(),
+): ReadonlySet<SlotKey> {
+  const working = workingService(draft.service)
+  if (!working || draft.isHeld) return turns
+  const all = new Set(turns)
+  for (const slot of slots.map(each => draft.reread(each))) {
+    const last = wanted(slot).at(-1) ?? lastHolder(slot.tasks)
+    if (!last || turns.has(keyOf(slot)) || !mayRunWorking(draft, working, slot)) continue
+    const view = { draft, slot, working, last }
+    const choice = hasFailedRevision(draft.service) ? afterFailure(view) : duringUpdate(view)
+    if (choice !== 'new') draft.runWorking(slot, working)
+    const awaitsData = (task: Task): boolean =>
+      onLostNode(draft, task) && awaitsReturn(draft, slot, task)
+    if (choice === 'return' && !wanted(slot).some(awaitsData)) all.add(keyOf(slot))
+  }
+  return all
+}
+
+/** Creates the first task of a slot. A paused update does not spread to new slots. */
+export function openSlot(draft: PlanDraft, init: NewTask): void {
+  const { service } = draft
+  const working =
+    !draft.isHeld && isPaused(service) && mayReturn(service) && workingService(service)
+  if (working && mayRunWorking(draft, working, init))
+    draft.runWorking({ ...init, tasks: [] }, working)
+  draft.create(init)
+}
+
+function mayRunWorking(
+  draft: PlanDraft,
+  working: Service,
+  slot: Pick<Task, 'slot' | 'nodeId'>,
+): boolean {
+  const { workingSpec } = working
+  if (!workingSpec || isMigrated(working, slot)) return false
+  const node = draft.node(slot.nodeId)
+  if (node) return nodeMatches(working, node)
+  // More replicas than the working revision declared could be more writers than it allows.
+  return (
+    exclusiveReason(workingSpec) === '' ||
+    slot.slot <= (maxReplicas(workingSpec) ?? 0) ||
+    draft.situation.tasks.some(task => task.slot === slot.slot && runs(draft, task, working))
+  )
+}
+
+function duringUpdate(view: SlotView): Choice {
+  const { draft, slot, last } = view
+  const isNew = (task: Task): boolean => runs(draft, task, draft.service)
+  if (wanted(slot).some(task => isRunning(task) && isNew(task))) return 'new'
+  if (isNew(last)) return isLeftEmpty(view) ? 'return' : 'new'
+  if (wanted(slot).length > 0 || isPaused(draft.service)) return 'working'
+  // The update has taken a global task off its node, or has been deployed to a stopped stack.
+  const node = draft.node(slot.nodeId)
+  return (node && !nodeMatches(draft.service, node)) || last.leaving?.suspended ? 'new' : 'working'
+}
+
+function afterFailure(view: SlotView): Choice {
+  const { draft, slot, working, last } = view
+  const live = wanted(slot)
+  const isOld = (task: Task): boolean => runs(draft, task, working)
+  if (isOld(last) || live.some(task => isOld(task) && canStay(draft, task))) return 'working'
+  const hasBadResponses = Boolean(draft.service.watch?.responses?.errors)
+  const works = (task: Task): boolean =>
+    !isOld(task) && isRunning(task) && task.crashCount === 0 && !hasBadResponses
+  if (isStartingOnData(last) || (live.some(works) && !isStopped(last)))
+    return runs(draft, last, draft.service) ? 'new' : 'working'
+  const wasTried = slot.tasks.some(task => byAge(last, task) < 0 && isOld(task) && isFailure(task))
+  return wasTried ? 'working' : 'return'
+}
+
+/** A task that has used up its time, and listens on other ports, has finished starting. */
+function isStartingOnData(task: Task): boolean {
+  if (!mayBeRunning(task) || isRunning(task) || !writesData(task) || cannotBePrepared(task))
+    return false
+  return !(hasFailedToListen(task) && task.status?.container?.listeners?.ports.length)
+}
+
+/** Whether the slot needs a task now, and only the working revision can provide one. */
+function isLeftEmpty({ draft, slot, working, last }: SlotView): boolean {
+  const live = wanted(slot)
+  if (!cannotBePrepared(last) || live.some(task => task !== last && canStay(draft, task)))
+    return false
+  const old = slot.tasks.findLast(task => task.nodeId !== '' && runs(draft, task, working))
+  if (!old?.status?.runningAtMs || !willBeReplaced(old, slot.tasks)) return false
+  if (!hasWaited(draft, last)) return false
+  const probe: Task = {
+    ...last,
+    id: `${last.id}/working`,
+    meta: null,
+    nodeId: slot.nodeId,
+    spec: old.spec,
+    endpoint: old.endpoint,
+    networks: old.networks,
+    status: last.status && { ...last.status, state: TaskState.PENDING },
+  }
+  return draft.situation.roomFor(withKeptVolumes(probe, working), live) !== 'none'
+}
+
+function cannotBePrepared(task: Task): boolean {
+  return observedState(task) < TaskState.READY && Boolean(task.status?.error) && !task.claim
+}
+
+function canStay(draft: PlanDraft, task: Task): boolean {
+  return !isStopped(task) && !onLostNode(draft, task) && !onDrainedNode(draft, task)
+}
+
+function runs(draft: PlanDraft, task: Task, service: Service): boolean {
+  return !isDirty(task, service, draft.node(task.nodeId)) && !hasOldFiles(task, service)
+}

@@ -1,0 +1,128 @@
+// Decides whether a new revision has failed or has worked.
+// @see docs/design/fallback.md#when-a-revision-fails
+import { type Task, TaskState, UpdateFailureAction } from '../../../../proto/index.ts'
+import { pluralize } from '../../../../services/format/counted.ts'
+import { hasCrashed, LOOP_FROM } from '../../../../services/model/crash.ts'
+import { hasFailedToListen, publishedTcpPorts } from '../../../../services/model/listening.ts'
+import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
+import { NO_WATCH, WATCH_MS, watchEndMs } from '../../../../services/model/working-revision.ts'
+import { MONITOR_MS } from '../../../../services/spec/defaults.ts'
+import { runTimeMs } from '../../rollout/working.ts'
+import type { PlanDraft } from '../draft.ts'
+import { isRunning, type TaskSlot } from '../slots.ts'
+import { isExcused } from './blame.ts'
+import type { SlotProgress } from './progress.ts'
+
+export interface RevisionFailure {
+  /** Empty if the revision has failed for its responses. */
+  readonly taskId: string
+  readonly failure: string
+}
+
+export function revisionFailure(
+  draft: PlanDraft,
+  progress: readonly SlotProgress[],
+): RevisionFailure | undefined {
+  const { service, updateConfig, nowMs } = draft
+  if (updateConfig?.failureAction === UpdateFailureAction.FAILURE_CONTINUE) return undefined
+  const early = isUpdating(service) ? earlyFailure(draft, progress) : undefined
+  if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
+  if (!service.watch || isRollback(service) || nowMs >= (watchEndMs(service) ?? Infinity))
+    return undefined
+  const { total = 0, errors = 0 } = service.watch.responses ?? {}
+  if (errors > 0)
+    return {
+      taskId: '',
+      failure: `${errors} of ${total} responses of the new tasks were 5xx errors`,
+    }
+  return isWatched(draft)
+    ? repeatedCrashes(
+        draft,
+        progress.map(({ slot }) => slot),
+      )
+    : undefined
+}
+
+function earlyFailure(draft: PlanDraft, progress: readonly SlotProgress[]): Task | undefined {
+  const failures = progress.flatMap(p => p.failed ?? [])
+  const touched = progress.filter(p => p.dirty || p.underWay || p.doneAtMs !== undefined).length
+  // A task that does not listen is never restarted, so tolerating it would stall the update.
+  return isTolerated(draft, failures.length, touched)
+    ? failures.find(hasFailedToListen)
+    : failures[0]
+}
+
+function repeatedCrashes(
+  draft: PlanDraft,
+  slots: readonly TaskSlot[],
+): RevisionFailure | undefined {
+  const updated = slots.filter(slot => slot.tasks.some(task => isOfNewRevision(draft, task)))
+  const crashed = updated
+    .map(slot => ({ slot, crashes: slot.tasks.filter(task => isCrash(draft, slot, task)) }))
+    .filter(({ crashes }) => crashes.length > 0)
+  const isLasting = crashed.some(
+    ({ slot, crashes }) =>
+      crashes.length >= LOOP_FROM || crashes.some(task => !mayRestart(task, slot.tasks)),
+  )
+  const isWidespread = crashed.length >= Math.max(2, updated.length / 2)
+  const all = crashed.flatMap(({ crashes }) => crashes)
+  const last = all.at(-1)
+  if (!last || !(isLasting || isWidespread) || isTolerated(draft, crashed.length, slots.length))
+    return undefined
+  const failure = `${pluralize(all.length, 'new task')} failed within a minute of starting; the last one ${failureText(last)}`
+  return { taskId: last.id, failure }
+}
+
+function isCrash(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
+  if (!isFailure(task) || appliedAtMs(task) < (draft.service.watch?.startedAtMs ?? 0)) return false
+  // Workers may exit with code 0 to be recycled, but clients depend on a server.
+  const isServer = task.routePorts.length + publishedTcpPorts(task).length > 0
+  if (!(hasCrashed(task) || isServer) || runTimeMs(task, draft.nowMs) >= WATCH_MS) return false
+  return isOfNewRevision(draft, task) && !isExcused(draft, slot, task)
+}
+
+function isOfNewRevision(draft: PlanDraft, task: Task): boolean {
+  return task.specVersion > (draft.service.watch?.workingVersion ?? 0) && !draft.isDirty(task)
+}
+
+function isTolerated({ updateConfig }: PlanDraft, failed: number, all: number): boolean {
+  return failed / Math.max(1, all) <= (updateConfig?.maxFailureRatio ?? 0)
+}
+
+/** Leaves out the output of the task and of its health check, which not every user may read. */
+function failureText(task: Task): string {
+  const { container, error, reason } = task.status ?? {}
+  if (container?.oomKilled) return 'ran out of memory'
+  if (reason === 'unhealthy') return 'failed its health check'
+  if (hasFailedToListen(task)) return `did not become ready: ${error}`
+  if (observedState(task) === TaskState.REJECTED) return `could not start: ${error}`
+  const hasExited = container?.exitCode || observedState(task) === TaskState.COMPLETE
+  return hasExited ? `exited with code ${container?.exitCode ?? 0}` : 'failed'
+}
+
+function isWatched({ service }: PlanDraft): boolean {
+  const { monitorMs, monitorSet, failureAction } = service.spec?.update ?? {}
+  const mayFail = failureAction !== UpdateFailureAction.FAILURE_CONTINUE && !isRollback(service)
+  return mayFail && monitorMs === MONITOR_MS && !monitorSet
+}
+
+/** Starts the last minute of the watch when the update has completed, and ends the watch. */
+export function advanceWatch(draft: PlanDraft): void {
+  const { service, nowMs } = draft
+  const { watch } = service
+  if (!watch || draft.isHeld || isPaused(service)) return
+  let { completedAtMs } = watch
+  if (completedAtMs === 0) {
+    if (isUpdating(service) || draft.isReturning) return
+    const tasks = draft.tasks.filter(task => isDesired(task) && isOfNewRevision(draft, task))
+    if (tasks.length === 0 || !isWatched(draft))
+      return draft.setService({ ...service, ...NO_WATCH })
+    if (!tasks.some(isRunning)) return
+    completedAtMs = nowMs
+    draft.setService({ ...service, watch: { ...watch, completedAtMs } })
+  }
+  if (nowMs < completedAtMs + WATCH_MS) draft.due(completedAtMs + WATCH_MS)
+  else draft.setService({ ...service, ...NO_WATCH })
+}

@@ -1,0 +1,74 @@
+// The services whose outage would make a good revision fail. Many Compose files declare none.
+import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
+import { hasCrashed } from '../../../../services/model/crash.ts'
+import { isSystemPath } from '../../../../services/model/host-path.ts'
+import { joinedService } from '../../../../services/model/joined.ts'
+import { hasKeptVolumes } from '../../../../services/model/kept-volumes.ts'
+import { isEngineUp } from '../../../../services/model/node.ts'
+import { nameOf } from '../../../../services/model/object-names.ts'
+import { hasSameImage } from '../../../../services/model/same-tasks.ts'
+import { isJob } from '../../../../services/model/service.ts'
+import { writtenVolumes } from '../../../../services/model/task-shutdown.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { referencedService } from '../../../state/name-binding.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
+
+/** How long a dependency needs after its start, to load its data and for clients to reconnect. */
+const WARM_UP_MS = 10_000
+/** A dependency that has been down for longer than this when the update begins excuses nothing. */
+const OUTAGE_MAX_MS = 5 * 60_000
+/** The same limit, for a dependency in a crash loop. */
+const CRASHES_MAX = 5
+
+export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
+  const { task, rollout } = service.spec ?? {}
+  const { env = [], command = [], args = [] } = task?.container ?? {}
+  const values = env.map(each => each.slice(each.indexOf('=') + 1))
+  const words = new Set([...values, ...command, ...args].join(' ').split(/[^\w-]+/))
+  const networks = new Set(task?.networks.map(({ target }) => target))
+  const isImplied = (other: Service): boolean => {
+    const spec = other.spec?.task ?? null
+    const shared = spec?.networks.filter(({ target }) => networks.has(target)) ?? []
+    // Two services that a release breaks together must not excuse each other.
+    if (shared.length === 0 || (other.watch && hasSameImage(spec, task))) return false
+    if (other.spec?.rollout?.dependsOn.some(each => each.service === nameOf(service))) return false
+    const names = [nameOf(other), ...shared.flatMap(({ aliases }) => aliases)]
+    const hasData = hasKeptVolumes(other) || !writtenVolumes({ spec }).every(isSystemPath)
+    return names.some(name => words.has(name)) || (hasData && other.owner === service.owner)
+  }
+  const declared = (rollout?.dependsOn.map(each => each.service) ?? [])
+    .concat(joinedService(task?.container) ?? [])
+    .flatMap(name => referencedService(tx, service, name) ?? [])
+  return [...new Set([...declared, ...tx.list('service').filter(isImplied)])].filter(
+    ({ id, spec }) => id !== service.id && spec !== null && !isJob(spec),
+  )
+}
+
+/**
+ * Returns the time until which clients of the dependency may have failed, in Unix ms. That is
+ * Infinity while it is down.
+ * @param startedAtMs when the client's update began
+ */
+export function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: number): number {
+  const tasks = tx.tasksOfService(dependency.id)
+  const live = tasks.filter(isDesired)
+  if (live.length === 0 || live.every(task => task.crashCount > CRASHES_MAX)) return 0
+  const isRecent = (atMs = 0): boolean => atMs > startedAtMs - OUTAGE_MAX_MS
+  const running = live.filter(task => observedState(task) === TaskState.RUNNING)
+  const nodes = running.map(({ nodeId }) => tx.get('node', nodeId))
+  const serving = running.filter((task, at) => isEngineUp(nodes[at]) && !isUnhealthy(task))
+  const changes = [
+    ...tasks.filter(hasCrashed).map(appliedAtMs),
+    ...nodes.map(node => node?.status?.sinceMs ?? 0),
+  ]
+  if (serving.length === 0) {
+    // A dependency that has never run, and cannot, is a mistake of the release that added it.
+    const isMistake = tasks.some(({ status }) => status?.error) && !tasks.some(hasRun)
+    return !isMistake && [...changes, ...tasks.map(appliedAtMs)].some(isRecent) ? Infinity : 0
+  }
+  const upSinceMs = serving.reduce((first, task) => Math.min(first, appliedAtMs(task)), Infinity)
+  return changes.reduce((a, b) => Math.max(a, b), upSinceMs) + WARM_UP_MS
+}
+
+const hasRun = ({ status }: Task): boolean => Boolean(status?.runningAtMs)
+const isUnhealthy = ({ status }: Task): boolean => status?.container?.health === 'unhealthy'

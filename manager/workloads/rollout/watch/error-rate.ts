@@ -1,0 +1,56 @@
+// Decides whether a new revision returns mostly 5xx responses where the working one did not.
+import type { ResponseCounts } from '../../../../proto/index.ts'
+import { hasMoreServerErrors } from '../responses.ts'
+
+/** Many programs listen first, and return 503 until they have started. */
+const LASTING_MS = 15_000
+/** The errors must still occur in this last part of that time. */
+const RECENT_MS = 4_000
+const ERRORS_MIN = 10
+/** The largest share of 5xx responses that counts as few. */
+const FEW = 0.1
+/** A working revision without any errors is credited with this many responses, even if idle. */
+const ASSUMED_RESPONSES = 100
+
+export interface ResponseSample {
+  /** Monotonic. */
+  readonly atMs: number
+  /** The responses of the new tasks and of the others, summed since some earlier time. */
+  readonly counts: ResponseCounts
+}
+
+/**
+ * Returns the counts that fail the revision, or undefined.
+ * @param samples oldest first. Only what followed the first one is judged.
+ * @param baseline the working revision's responses before the update, in the `others` fields
+ */
+export function failingResponses(
+  samples: readonly ResponseSample[],
+  baseline: ResponseCounts,
+): ResponseCounts | undefined {
+  const [first, last] = [samples[0], samples.at(-1)]
+  if (!first || !last) return undefined
+  const since = ({ counts }: ResponseSample, key: keyof ResponseCounts): number =>
+    last.counts[key] - counts[key]
+  const areMostErrors = (from: ResponseSample): boolean =>
+    since(from, 'errors') > since(from, 'total') / 2
+  const ago = (ms: number): ResponseSample =>
+    samples.findLast(each => each.atMs <= last.atMs - ms) ?? first
+  // The errors began before this period, and the revision may have worked before that.
+  const period = ago(LASTING_MS)
+  const before = samples[samples.indexOf(period) - 1]
+  if (!before || period.counts.errors === first.counts.errors) return undefined
+  const isSparse = since(before, 'total') < 2 * ERRORS_MIN
+  const from = isSparse ? first : before
+  const hasBegun =
+    period.counts.errors - from.counts.errors > (period.counts.total - from.counts.total) / 2
+  if (!hasBegun || !areMostErrors(from) || !areMostErrors(ago(RECENT_MS))) return undefined
+  // If the old tasks fail too, the cause is something that they share.
+  if (since(from, 'othersErrors') > since(from, 'othersTotal') / 2) return undefined
+  const counts = { ...baseline, total: since(from, 'total'), errors: since(from, 'errors') }
+  const { errors, othersErrors } = counts
+  const othersTotal = Math.max(counts.othersTotal, othersErrors === 0 ? ASSUMED_RESPONSES : 0)
+  const isWorse =
+    othersErrors <= FEW * othersTotal && hasMoreServerErrors({ ...counts, othersTotal })
+  return errors >= ERRORS_MIN && isWorse ? counts : undefined
+}

@@ -1,0 +1,93 @@
+// Decides which revision a service keeps as its working one when a spec is accepted.
+// @see docs/design/fallback.md#the-working-revision
+import { make } from '../../../proto/codec.ts'
+import { type Service, type ServiceSpec, type Task, v1 } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { LOOP_FROM } from '../../../services/model/crash.ts'
+import { isMonitored } from '../../../services/model/monitor.ts'
+import { isDirty } from '../../../services/model/outdated.ts'
+import { isFailure } from '../../../services/model/restart.ts'
+import { isRolloutHeld } from '../../../services/model/rollout.ts'
+import { behavesAlike } from '../../../services/model/same-tasks.ts'
+import { isJob } from '../../../services/model/service.ts'
+import { appliedAtMs, isTerminal, observedState } from '../../../services/model/task.ts'
+import {
+  hasFailedRevision,
+  NO_WATCH,
+  restartedWatch,
+  retainedSpecs,
+  WATCH_MS,
+} from '../../../services/model/working-revision.ts'
+import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { historyOf } from '../revisions/history.ts'
+import { scaledAs } from './begin.ts'
+
+/** @param next the service with a spec that a user has submitted or restored */
+export function withWorkingRevision(
+  tx: ReadTx,
+  before: Service,
+  next: Service,
+  nowMs: number,
+): Service {
+  if (!next.spec || isJob(next.spec)) return next
+  const tasks = tx
+    .tasksOfService(before.id)
+    .filter(task => !isDirty(task, before, tx.get('node', task.nodeId)))
+  const { watch, meta } = before
+  const hasCrashed =
+    watch && tasks.some(task => isFailure(task) && appliedAtMs(task) >= watch.startedAtMs)
+  const works =
+    !hasFailedRevision(before) && !hasCrashed && tasks.some(task => hasWorked(task, nowMs))
+  const keepsPrevious = next.previousSpecVersion !== meta?.specVersion
+  const skipsTo = works ? 0 : watch?.workingVersion
+  const result = {
+    ...next,
+    rollbackVersion: (keepsPrevious ? before.rollbackVersion : skipsTo) ?? 0,
+    ...workingFields(tx, before, next, { works, nowMs }),
+  }
+  if (!result.workingSpec) return result
+  const bytes = retainedSpecs(result).reduce((sum, spec) => sum + serviceBytes(spec), 0)
+  const isUseful = !behavesAlike(result.workingSpec, result.spec)
+  return isUseful && bytes <= 2 * LIMITS.specBytes.most ? result : { ...result, ...NO_WATCH }
+}
+
+function workingFields(
+  tx: ReadTx,
+  before: Service,
+  next: Service,
+  { works, nowMs }: { readonly works: boolean; readonly nowMs: number },
+): Pick<Service, 'workingSpec' | 'watch'> {
+  const { spec, workingSpec, watch, meta } = before
+  if (behavesAlike(spec, next.spec)) {
+    const isScaled = workingSpec && !equal(scaleOf(spec), scaleOf(next.spec))
+    return {
+      workingSpec: isScaled ? scaledAs(workingSpec, next.spec) : workingSpec,
+      watch: next.watch,
+    }
+  }
+  if (!works || isRolloutHeld(before) || watch?.completedAtMs === 0)
+    return { workingSpec, watch: watch && restartedWatch(watch, nowMs) }
+  const working = {
+    workingVersion: meta?.specVersion ?? 0,
+    workingRevision: historyOf(tx, before).at(-1)?.number ?? 0,
+  }
+  return { workingSpec: spec, watch: make(v1.RevisionWatch, { ...working, startedAtMs: nowMs }) }
+}
+
+function scaleOf(spec: ServiceSpec | null): readonly unknown[] {
+  return [spec?.replicated, spec?.autoscale]
+}
+
+/** Whether the task has run for a minute, or has passed its monitoring period and not failed. */
+export function hasWorked(task: Task, nowMs: number): boolean {
+  if (runTimeMs(task, nowMs) >= WATCH_MS) return true
+  const isDoubtful = isFailure(task) || isMonitored(task) || task.crashCount >= LOOP_FROM
+  return Boolean(task.status?.runningAtMs) && !isDoubtful
+}
+
+/** Returns how long the task has been RUNNING with its current files. */
+export function runTimeMs(task: Task, nowMs: number): number {
+  const sinceMs = task.status?.runningAtMs && Math.max(task.status.runningAtMs, task.refreshedAtMs)
+  return sinceMs ? (isTerminal(observedState(task)) ? appliedAtMs(task) : nowMs) - sinceMs : 0
+}
