@@ -1,0 +1,71 @@
+// Describes which revision serves after an update has failed, judging by the tasks that run.
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { pluralize } from '../format/counted.ts'
+import { displayName } from './object-names.ts'
+import { isDirty } from './outdated.ts'
+import { writtenVolumes } from './task-shutdown.ts'
+import { isDesired, isServing, observedState } from './task.ts'
+import { isRollback } from './update.ts'
+import { hasFailedRevision, workingService } from './working-revision.ts'
+
+/**
+ * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
+ * sentence has no capital and no period. Returns '' unless the service's update has failed.
+ */
+export function servingText(service: Service, tasks: readonly Task[]): string {
+  if (!hasFailedRevision(service) || isRollback(service)) return ''
+  const own = tasks.filter(task => task.serviceId === service.id)
+  const [serving, obstacle] = [servingRevisions(service, own), dataObstacle(service, own)]
+  return obstacle === '' ? serving : `${serving}; ${obstacle}; ${rollbackAdvice(service)}`
+}
+
+/** For example, `revision 3 is serving`. */
+export function servingRevisions(service: Service, tasks: readonly Task[]): string {
+  const serving = tasks.filter(task => isDesired(task) && isServing(task))
+  const groups = [...groupBy(serving, task => revisionName(service, task))]
+  const [first] = groups
+  if (groups.length > 1) {
+    const parts = groups.map(([name, own]) => `${name} (${pluralize(own.length, 'task')})`)
+    return `${parts.toSorted().join(' and ')} are serving`
+  }
+  const working = workingName(service)
+  const isReturning = (task: Task): boolean =>
+    isDesired(task) && observedState(task) < TaskState.RUNNING && runsWorking(service, task)
+  const suffix = first?.[0] !== working && tasks.some(isReturning)
+  return `${first?.[0] ?? 'no task'} is serving${suffix ? `, and ${working} is being restored` : ''}`
+}
+
+/** Returns why data keeps a slot on the newest revision, or '' if it does not. */
+export function dataObstacle(service: Service, tasks: readonly Task[]): string {
+  if (!service.watch) return ''
+  const prefix = `${workingName(service)} is not restored automatically, because`
+  if (service.watch.migratedSlots.length > 0)
+    return `${prefix} the new image may have changed the data`
+  const isStartingOnData = (task: Task): boolean =>
+    isDesired(task) &&
+    observedState(task) === TaskState.STARTING &&
+    writtenVolumes(task).length > 0 &&
+    !runsWorking(service, task)
+  return tasks.some(isStartingOnData) ? `${prefix} a new task is still starting on its data` : ''
+}
+
+export function rollbackAdvice(service: Service): string {
+  const name = shellQuote(displayName(service))
+  return `if ${workingName(service)} can use the data, run: skein service rollback ${name}`
+}
+
+export function workingName({ watch }: Service): string {
+  return watch?.workingRevision ? `revision ${watch.workingRevision}` : 'the last working revision'
+}
+
+function runsWorking(service: Service, task: Task): boolean {
+  const working = workingService(service)
+  return working !== undefined && !isDirty(task, working)
+}
+
+function revisionName(service: Service, task: Task): string {
+  if (runsWorking(service, task)) return workingName(service)
+  return isDirty(task, service) ? 'an earlier revision' : 'the new revision'
+}
