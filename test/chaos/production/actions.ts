@@ -4,9 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { autoscale, evict } from './capacity-actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import type { Backup, Oracle } from './oracle/oracle.ts'
-import { type Action, type App, canScaleOut, NODES, serviceOf } from './plan.ts'
+import { type Action, type App, canScaleOut, hasData, NODES, serviceOf } from './plan.ts'
 import { greetingOf } from './project.ts'
 import { push } from './push-actions.ts'
+import { releaseBug } from './release-actions.ts'
 import { mistypeImage, removeLabel } from './replacement-actions.ts'
 import type { Site } from './site.ts'
 import { type Team, WAIT } from './team.ts'
@@ -89,14 +90,19 @@ const HANDLERS: {
     const { team, episode, app, oracle } = context
     const good = team.revisions.at(-1)
     const part = flaw === 'bad-settings' ? 'settings' : 'code'
-    // Skein can protect the remaining replicas only from a flaw that it can detect.
-    if (app.replicas === 1 || !app.hasHealthCheck) episode.stopped.add(app.id)
+    if (app.replicas === 1 || !app.hasHealthCheck) {
+      // A new image stays on its data, and only a routed task starts beside the old one.
+      if (hasData(app) || (flaw === 'wrong-port' && !app.hasRoute)) episode.stopped.add(app.id)
+      else episode.badReleases.push({ fromMs: Date.now(), toMs: Infinity })
+    }
     await team.deploy(episode, team.with(app, { [part]: team.nextVersion(), flaw }), 'laptop')
     await sleep(unnoticedSeconds * 1_000)
     await oracle.checkStatus(episode)
     team.revisions = team.revisions.filter(({ apps }) => !apps.some(each => each.flaw))
     return rollBack(context, good)
   },
+
+  'release-bug': releaseBug,
 
   push,
 

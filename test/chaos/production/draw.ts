@@ -49,6 +49,12 @@ const PARAMETERS: {
       flaw: choose('crash', 'wrong-port', hasProjectFiles(app) ? 'bad-settings' : 'crash'),
       unnoticedSeconds: choose(0, 35, 0, 35, LONG_SECONDS),
     },
+  'release-bug': ({ program, hasRoute }, choose) =>
+    program === 'web' && {
+      // Only a route sees the status of responses.
+      bug: choose('crash', 'late-crash', hasRoute ? 'errors' : 'crash'),
+      next: choose('roll-back', 'resume', 'release-again'),
+    },
   push({ program }, choose) {
     const crashes = program === 'web' && choose(true, false)
     return {

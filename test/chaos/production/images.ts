@@ -10,7 +10,7 @@ import { until } from '../../support/cluster.ts'
 
 const BUILD = `mkdir root && cd root
 mkdir -p bin etc tmp www/cgi-bin && chmod 1777 tmp www
-cp "$BUSYBOX" "$PROGRAMS"/* bin && mv bin/records bin/slow www/cgi-bin
+cp "$BUSYBOX" "$PROGRAMS"/* bin && mv bin/records bin/slow bin/index.cgi www/cgi-bin
 for applet in $(bin/busybox --list); do [ -e bin/$applet ] || ln -s busybox bin/$applet; done
 printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\napp:x:2000:2000::/:/bin/sh\\n' > etc/passwd
 mkdir data && chown 2000:2000 data

@@ -38,6 +38,10 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'run-command': {},
   'search-logs': {},
   'ship-bad-version': { flaw: ['crash', 'wrong-port', 'bad-settings'], unnoticedSeconds: 'number' },
+  'release-bug': {
+    bug: ['crash', 'late-crash', 'errors'],
+    next: ['roll-back', 'resume', 'release-again'],
+  },
   push: { part, crashes: 'boolean' },
   'roll-back': {},
   restart: { via: ['cli', 'console'] },

@@ -52,6 +52,11 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'run-command' }
   | { readonly do: 'search-logs' }
   | { readonly do: 'ship-bad-version'; readonly flaw: Flaw; readonly unnoticedSeconds: number }
+  | {
+      readonly do: 'release-bug'
+      readonly bug: 'crash' | 'late-crash' | 'errors'
+      readonly next: 'roll-back' | 'resume' | 'release-again'
+    }
   | { readonly do: 'push'; readonly part: Part; readonly crashes: boolean }
   | { readonly do: 'roll-back' }
   | { readonly do: 'restart'; readonly via: 'cli' | 'console' }

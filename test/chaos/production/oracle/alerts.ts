@@ -93,6 +93,7 @@ function isCause(episode: Episode, alert: Alert, containers: readonly Container[
   if (fault) return isSerious(fault) && (alert.kind !== 'node' || affects(fault, alert.name))
   if (!apps.some(({ id }) => id === step?.app)) return false
   if (step?.do === 'mistype-constraint' || step?.do === 'mistype-image') return true
+  if (step?.do === 'release-bug') return true
   if (step?.do === 'remove-label') return apps.some(app => app.id === step.app && hasData(app))
   return step?.do === 'ship-bad-version' || (step?.do === 'roll-back' && alert.state === 'changed')
 }

@@ -62,6 +62,8 @@ export class Episode {
   readonly started = new Set<string>()
   /** The writes that the user discarded by restoring a backup. */
   readonly restored = new Map<string, Period>()
+  /** From each release of a bad version of the step's application until that version was gone. */
+  readonly badReleases: Period[] = []
   /** The containers that the fault itself killed. */
   readonly killed = new Set<Container>()
   /** The user removed a label that the step's application needs from this node. */

@@ -112,6 +112,20 @@ t.test('requests are served', async t => {
   t.notOk(fails(DB, episode(), failure(120, { via: 'route', toMs: 125_000 }), ...update))
 })
 
+t.test('a bad release may fail requests for less than 30 s', async t => {
+  const step = new Episode({ do: 'release-bug', app: 'db', bug: 'crash', next: 'resume' }, [], 0)
+  step.badReleases.push(period(100, 160), period(160, 220))
+  const fails = (app: App, from: number, length: number) => {
+    const requests = Array.from({ length }, (_, at) => failure(from + at))
+    return checkRequests(app, step, requests, []).length > 0
+  }
+  t.notOk(fails(WEB, 100, 29))
+  t.ok(fails(DB, 100, 30), 'even for a sole replica')
+  t.notOk(fails(WEB, 140, 40), 'two releases')
+  t.ok(fails(WEB, 230, 1), 'after the working version has returned')
+  t.ok(fails({ ...WEB, id: 'other' }, 100, 1))
+})
+
 t.test('status is true', async t => {
   const reported = async (
     running: Container,

@@ -9,6 +9,7 @@ import {
   isChanged,
   isPoweredOff,
   overlaps,
+  type Period,
   type Request,
   timeOf,
   type Violation,
@@ -20,6 +21,8 @@ const FAULT_GRACE_MS = 10_000
 const TRANSITION_MS = 8_000
 /** A route holds requests for at least 5 s. */
 const HELD_MS = 4_500
+/** "The first seconds after a bad release": requests must fail in fewer seconds than this. */
+const BAD_RELEASE_SECONDS = 30
 
 export function checkRequests(
   app: App,
@@ -28,7 +31,16 @@ export function checkRequests(
   containers: readonly Container[],
 ): readonly Violation[] {
   if (episode.stopped.has(app.id) || episode.removed.has(app.id)) return []
-  const failed = requests.filter(each => each.error && !isExcused(each, app, episode, containers))
+  const errors = requests.filter(({ error }) => error !== '')
+  const releases = episode.step?.app === app.id ? episode.badReleases : []
+  const causeOf = ({ fromMs, toMs }: Request): Period | undefined =>
+    releases.findLast(release => overlaps(release, fromMs - TRANSITION_MS, toMs))
+  const failed = [undefined, ...releases].flatMap(release => {
+    const outage = errors.filter(each => causeOf(each) === release)
+    if (!release) return outage.filter(each => !isExcused(each, app, episode, containers))
+    const seconds = new Set(outage.map(({ fromMs }) => Math.floor(fromMs / 1_000)))
+    return seconds.size < BAD_RELEASE_SECONDS ? [] : outage
+  })
   if (failed.length === 0) return []
   return [{ check: 'request-failed', app, evidence: describeFailures(failed, requests.length) }]
 }
