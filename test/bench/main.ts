@@ -20,6 +20,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   saturation: async () => (await import('./saturation.ts')).saturationBenchmark,
   lists: async () => (await import('./lists.ts')).listsBenchmark,
   logs: async () => (await import('./logs.ts')).logsBenchmark,
+  mistakes: async () => (await import('./mistakes.ts')).mistakesBenchmark,
   network: async () => (await import('./network.ts')).networkBenchmark,
   placement: async () => (await import('./placement.ts')).placementBenchmark,
   'project-files': async () => (await import('./project-files.ts')).projectFilesBenchmark,
@@ -44,7 +45,12 @@ const IN_PROCESS = new Set(['scheduler'])
  * three rounds, and a single round of the fleet benchmark takes 25 minutes. A round of the
  * placement benchmark is one seed.
  */
-const ROUNDS: Readonly<Record<string, number>> = { failover: 10, fleet: 1, placement: 20 }
+const ROUNDS: Readonly<Record<string, number>> = {
+  failover: 10,
+  fleet: 1,
+  mistakes: 1,
+  placement: 20,
+}
 const LAUNCHED = 'SKEIN_BENCH_LAUNCHED'
 
 const { values, positionals } = parseArgs({

@@ -1,6 +1,7 @@
 /** Number of decimal places to print for each unit. */
 const DIGITS = {
   s: 2,
+  's of outage': 0,
   MB: 0,
   MiB: 1,
   'MB/s': 0,
@@ -43,6 +44,8 @@ export interface Row {
    */
   readonly peer: readonly number[]
   readonly target?: Target
+  /** Printed in place of the target, for a row that has none. */
+  readonly note?: string
   /** The median divided by the target's baseline. Set by checked(). */
   readonly checkedRatio?: number
   /** Whether the row met its target. Set by checked() for rows that have a target. */
@@ -90,7 +93,7 @@ export function report(rows: readonly Row[]): string {
     row.what,
     figure(row.skein, row.unit),
     figure(row.peer, row.unit),
-    row.peer.length > 0 && row.skein.length > 0
+    median(row.peer) > 0 && row.skein.length > 0
       ? (median(row.skein) / median(row.peer)).toFixed(2)
       : '',
     verdict(row),
@@ -109,8 +112,8 @@ export function report(rows: readonly Row[]): string {
     .join('\n')
 }
 
-function verdict({ target, checkedRatio, passed }: Row): string {
-  if (!target) return ''
+function verdict({ target, checkedRatio, passed, note = '' }: Row): string {
+  if (!target) return note
   const ratio = checkedRatio === undefined ? '' : `${Number(checkedRatio.toPrecision(3))} `
   return `${ratio}${target.text} ${passed ? '✓' : '✗'}`
 }
@@ -119,5 +122,6 @@ function figure(values: readonly number[], unit: Row['unit']): string {
   if (values.length === 0) return '–'
   const digits = DIGITS[unit]
   const [low, high] = [Math.min(...values), Math.max(...values)]
-  return `${median(values).toFixed(digits)}${unit === '/s' ? '' : ' '}${unit} (${low.toFixed(digits)}–${high.toFixed(digits)})`
+  const range = values.length > 1 ? ` (${low.toFixed(digits)}–${high.toFixed(digits)})` : ''
+  return `${median(values).toFixed(digits)}${unit === '/s' ? '' : ' '}${unit}${range}`
 }
