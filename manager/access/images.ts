@@ -13,6 +13,7 @@ import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { permissionDenied } from './require.ts'
 import { type ContainerAccess, containerAccessOf } from './container-access.ts'
+import { retainedSpecs } from '../../services/model/working-revision.ts'
 
 const STACK_KINDS = ['service', 'container', 'network', 'volume', 'secret', 'config'] as const
 
@@ -96,8 +97,8 @@ function isReserved(tx: ReadTx, stack: string, own: string, repository: string):
 }
 
 /**
- * Returns the services and containers whose spec matches the predicate. A service's previous spec
- * is also checked, because a rollback would restore it.
+ * Returns the services and containers whose spec matches the predicate. A service's earlier specs
+ * are also checked, because it may return to them.
  */
 function workloadsWith(
   tx: ReadTx,
@@ -107,13 +108,12 @@ function workloadsWith(
     ...make(v1.Task, { serviceId }),
     spec,
   })
-  const services = tx
-    .list('service')
-    .flatMap(({ id, spec, previousSpec }) =>
-      [spec?.task ?? null, previousSpec?.task ?? null]
-        .filter(isWanted)
-        .map(task => containerAccessOf(tx, { container: null, task: taskOf(task, id) })),
-    )
+  const services = tx.list('service').flatMap(service =>
+    retainedSpecs(service)
+      .map(spec => spec.task)
+      .filter(isWanted)
+      .map(task => containerAccessOf(tx, { container: null, task: taskOf(task, service.id) })),
+  )
   const containers = tx
     .list('container')
     .filter(({ spec }) => isWanted(spec?.task ?? null))

@@ -15,6 +15,7 @@ import { requireFeature } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { hostVolumes } from './references.ts'
+import { retainedSpecs } from '../../services/model/working-revision.ts'
 
 type OptionalTaskSpec = TaskSpec | null | undefined
 
@@ -117,12 +118,11 @@ function joinedNames(tx: ReadTx, tasks: readonly OptionalTaskSpec[]): ReadonlySe
 }
 
 /** Old tasks outlive an update, and an automatic rollback does not go through admission. */
-function possibleSpecs(
-  tx: ReadTx,
-  { id, spec, previousSpec }: Service,
-): readonly OptionalTaskSpec[] {
-  const live = tx.tasksOfService(id).filter(task => !isTerminal(observedState(task)))
-  return [...new Set([spec?.task, previousSpec?.task, ...live.map(task => task.spec)])]
+function possibleSpecs(tx: ReadTx, service: Service): readonly OptionalTaskSpec[] {
+  const live = tx.tasksOfService(service.id).filter(task => !isTerminal(observedState(task)))
+  return [
+    ...new Set([...retainedSpecs(service).map(spec => spec.task), ...live.map(task => task.spec)]),
+  ]
 }
 
 /** Ignores the privileges of a VPN client, which apply only to its own network namespace. */

@@ -1,6 +1,5 @@
 // Admission of the names that are resolved later, when another stack may have taken them. These
 // checks apply to administrators too, who cannot see from a name who controls the object.
-import type { Service } from '../../proto/index.ts'
 import { objectError } from '../../runtime/errors.ts'
 import { SERVICE_SPEC, STANDALONE_CONTAINER_SPEC } from '../../services/fields/specs.ts'
 import { nameOf } from '../../services/model/object-names.ts'
@@ -19,6 +18,7 @@ import { mayWrite, requireFeature } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { permissionDenied, requireEverywhere } from './require.ts'
+import { retainedSpecs } from '../../services/model/working-revision.ts'
 
 /**
  * Checks the names that an authorized write takes or refers to, and returns the object to store.
@@ -110,7 +110,8 @@ function requireUnclaimedVolume(tx: ReadTx, name: string, stack: string): void {
     const other = storedOwner(workload)
     if (!(hasPrefix(stack, other) || hasPrefix(other, stack)) || trusts(roles, stack, other))
       continue
-    const names = [workload.spec, (workload as Partial<Service>).previousSpec].flatMap(volumeNames)
+    const specs = 'previousSpec' in workload ? retainedSpecs(workload) : [workload.spec]
+    const names = specs.flatMap(volumeNames)
     if (names.some(each => matches(each, name) || matches(name, each)))
       throw objectError(
         'AlreadyExists',

@@ -19,7 +19,7 @@ import { normalizeSecretSpec } from '../workloads/admission/secret.ts'
 import type { ControlDeps } from './deps.ts'
 import { type ObjectResponse, responseWith } from './objects.ts'
 import { checkSequence, readCommitted, failedPrecondition, requireSpec } from './sequence.ts'
-import { requireUnused, usersOf } from './usage.ts'
+import { requireUnused, usersOf, endWatchesUsing } from './usage.ts'
 import { allClaims } from '../nodes/routes/claims.ts'
 import { routeId } from '../../services/routes/identity.ts'
 
@@ -93,7 +93,7 @@ export async function removePayload(
   kind: keyof Payloads,
   request: { readonly id: string },
 ): Promise<object> {
-  await deps.store.update(tx => {
+  const usesRemoved = await deps.store.update(tx => {
     const { id, spec } = tx.resolve(kind, request.id)
     const uses = ({ container }: TaskSpec): boolean =>
       kind === 'secret'
@@ -104,7 +104,9 @@ export async function removePayload(
     if (user !== undefined)
       throw failedPrecondition(`secret ${spec?.annotations?.name} is in use by ${user}`)
     tx.delete(kind, id)
+    return uses
   })
+  await endWatchesUsing(deps.store, ({ task }) => task !== null && usesRemoved(task))
   return {}
 }
 

@@ -1,10 +1,11 @@
 // Finds the services and tasks that use an object, so that it is not removed while in use.
-import type { Task, TaskSpec } from '../../proto/index.ts'
+import type { Service, ServiceSpec, Task, TaskSpec } from '../../proto/index.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
-import type { ReadTx } from '../state/store/types.ts'
+import type { ReadTx, Store } from '../state/store/types.ts'
 import { failedPrecondition } from './sequence.ts'
+import { hasFallenBack, NO_WATCH } from '../../services/model/working-revision.ts'
 
 export interface ObjectUsers {
   readonly services: readonly string[]
@@ -23,7 +24,8 @@ export function usersOf(
 ): ObjectUsers {
   const services = new Map<string, string>()
   for (const service of tx.list('service')) {
-    if (service.spec?.task && uses(service.spec.task)) {
+    const specs = [service.spec, hasFallenBack(service) ? service.workingSpec : null]
+    if (specs.some(spec => spec?.task && uses(spec.task))) {
       services.set(service.id, displayName(service))
     }
   }
@@ -39,6 +41,25 @@ export function usersOf(
     )
     .map(taskName)
   return { services: [...services.values()], tasks }
+}
+
+/**
+ * Gives up the working revisions that used a removed object, because they could not start again.
+ * Their services may belong to other stacks, so this is not written with the caller's permissions.
+ */
+export async function endWatchesUsing(
+  store: Pick<Store, 'view' | 'update'>,
+  uses: (spec: ServiceSpec) => boolean,
+): Promise<void> {
+  const affected = (tx: ReadTx): readonly Service[] =>
+    tx.list('service').filter(({ workingSpec }) => workingSpec && uses(workingSpec))
+  if (store.view(affected).length === 0) return
+  await store.update(
+    tx => {
+      for (const service of affected(tx)) tx.update('service', { ...service, ...NO_WATCH })
+    },
+    { ownUse: true },
+  )
 }
 
 /** @throws StatusError FailedPrecondition, for example "secret key is in use by service api" */

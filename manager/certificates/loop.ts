@@ -22,6 +22,7 @@ import {
 } from './decide.ts'
 import { createSiteAuthority, issueSiteCertificate, type SigningContext } from './site-authority.ts'
 import { wantedCertificates } from './wanted.ts'
+import { retainedSpecs } from '../../services/model/working-revision.ts'
 
 /** Limits each pass, so that the first of many new names are served while the rest are signed. */
 const MAX_WRITES = 100
@@ -57,7 +58,8 @@ function affectsCertificates(change: StoreChange): boolean {
     )
   if (kind !== 'service' && kind !== 'container') return false
   const specs = [before?.spec, after?.spec]
-  if (kind === 'service') specs.push(before?.previousSpec, after?.previousSpec)
+  if (kind === 'service')
+    specs.push(...[before, after].flatMap(each => (each ? retainedSpecs(each) : [])))
   return specs.some(spec => spec && spec.routes.length > 0)
 }
 

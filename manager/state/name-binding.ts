@@ -9,6 +9,7 @@ import { matches } from '../../services/model/permissions.ts'
 import { hasPrefix, type OwnedObject, storedOwner } from './owner.ts'
 import { foldName } from './store/kinds.ts'
 import type { ReadTx } from './store/types.ts'
+import { retainedSpecs } from '../../services/model/working-revision.ts'
 
 export type ReferringWorkload = Service | StandaloneContainer
 
@@ -65,15 +66,15 @@ export function referencedNames(spec: ReferringWorkload['spec'] | undefined): re
 }
 
 /**
- * Returns the owners of the names in the workload's current and previous specs. Recorded owners are
+ * Returns the owners of the names in the workload's current and earlier specs. Recorded owners are
  * kept. Other names are bound to the owner of the service that they resolve to, if there is one.
  */
 export function boundOwners(
   tx: ReadTx,
   workload: ReferringWorkload,
 ): Readonly<Record<string, string>> {
-  const previous = 'previousSpec' in workload ? workload.previousSpec : null
-  const entries = [workload.spec, previous].flatMap(referencedNames).flatMap(name => {
+  const specs = 'previousSpec' in workload ? retainedSpecs(workload) : [workload.spec]
+  const entries = specs.flatMap(referencedNames).flatMap(name => {
     const service = referencedService(tx, workload, name)
     const owner = boundOwner(workload, name) ?? (service && storedOwner(service))
     return owner === undefined ? [] : [[name, owner] as const]

@@ -3,6 +3,7 @@
 // @see docs/design/images.md
 import type { ImageVersion, RecordedImage, Service } from '../../proto/index.ts'
 import { referenceOf } from '../docker/images/version.ts'
+import { retainedSpecs } from './working-revision.ts'
 
 /**
  * Maximum number of recorded images per service. Records for the current and previous spec are
@@ -38,7 +39,7 @@ export function withRecordedImages(service: Service, added: readonly RecordedIma
       images.push(record)
   }
   if (images.length === service.images.length) return service
-  const inUse = [service.spec, service.previousSpec].map(spec => referenceOf(spec?.task?.container))
+  const inUse = retainedSpecs(service).map(spec => referenceOf(spec.task?.container))
   const dropped = images
     .filter(({ reference }) => !inUse.includes(reference))
     .slice(0, Math.max(0, images.length - RECORDED_IMAGES_MAX))

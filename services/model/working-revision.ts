@@ -23,6 +23,20 @@ export function retainedSpecs({
   return [spec, previousSpec, workingSpec].flatMap(each => each ?? [])
 }
 
+/** Applies `change` to each retained spec. Returns the same object if nothing changes. */
+export function mapRetainedSpecs(
+  service: Service,
+  change: (spec: ServiceSpec) => ServiceSpec,
+): Service {
+  let result = service
+  for (const key of ['spec', 'previousSpec', 'workingSpec'] as const) {
+    const stored = service[key]
+    const changed = stored && change(stored)
+    if (changed !== stored) result = { ...result, [key]: changed }
+  }
+  return result
+}
+
 /** Whether the newest revision has failed, and waits for a user to replace or resume it. */
 export function hasFailedRevision(service: Service): boolean {
   return isPaused(service) && !isPausedManually(service)

@@ -14,7 +14,16 @@ const MAX_OBJECTS = 30
  */
 const DERIVED: readonly Kind[] = ['revision', 'source', 'task']
 /** Fields to skip, because the audit entry already contains the same information. */
-const SKIPPED = new Set(['id', 'meta', 'spec', 'previousSpec', 'previousSpecVersion'])
+const SKIPPED = new Set([
+  'id',
+  'meta',
+  'spec',
+  'previousSpec',
+  'previousSpecVersion',
+  'workingSpec',
+  'watch',
+  'rollbackVersion',
+])
 /** Bytes reserved for the "and N more" item of a truncated field list. */
 const MORE_BYTES = 20
 

@@ -23,7 +23,7 @@ import { removeIdleIngressNetwork, usesIngress } from '../../allocator/ingress.t
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { requireSpec, readCommitted } from '../sequence.ts'
-import { requireUnused, usersOf } from '../usage.ts'
+import { requireUnused, usersOf, endWatchesUsing } from '../usage.ts'
 
 /** Creates a network. The allocator assigns its VXLAN ID and, if none was requested, its subnet. */
 export async function createNetwork(
@@ -78,7 +78,7 @@ export async function removeNetwork(
   deps: ControlDeps,
   request: { readonly id: string },
 ): Promise<object> {
-  await deps.store.update(tx => {
+  const id = await deps.store.update(tx => {
     const network = tx.resolve('network', request.id)
     const name = displayName(network)
     const idle = tx.list('task').filter(task => isIdle(task))
@@ -105,7 +105,9 @@ export async function removeNetwork(
           networks: task.networks.filter(({ networkId }) => networkId !== network.id),
         })
     tx.delete('network', network.id)
+    return network.id
   })
+  await endWatchesUsing(deps.store, ({ task }) => !!task?.networks.some(on => on.target === id))
   return {}
 }
 

@@ -21,11 +21,11 @@ export function objectionTo(
   service: Service,
   { pin, taggedAtMs, isNamed }: TaggedImage,
 ): string | undefined {
-  const { spec, previousSpec } = service
+  const { spec, previousSpec, workingSpec } = service
   const current = versionOf(spec?.task?.container)
   if (isPinned(current, pin)) return undefined
   const revisions = revisionsOf(tx, service)
-  const hasRun = [previousSpec, ...revisions.map(each => each.spec)].some(earlier =>
+  const hasRun = [previousSpec, workingSpec, ...revisions.map(each => each.spec)].some(earlier =>
     isPinned(versionOf(earlier?.task?.container), pin),
   )
   const isBuild = pin.digest === '' && isKnownVersion(current)

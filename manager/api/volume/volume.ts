@@ -17,9 +17,10 @@ import { volumeUses } from '../../data/volumes/users.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
-import { requireUnused } from '../usage.ts'
+import { requireUnused, endWatchesUsing } from '../usage.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
+import { serviceVolumes } from '../../data/volumes/mounted.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -120,7 +121,7 @@ export async function removeVolume(
   deps: ControlDeps,
   request: { readonly id: string; readonly force: boolean; readonly nodeId: string },
 ): Promise<object> {
-  await deps.store.update(tx => {
+  const removed = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
     const name = displayName(volume)
     const isLeft = ({ nodeId }: VolumeCopy): boolean => nodeId !== request.nodeId
@@ -129,7 +130,7 @@ export async function removeVolume(
       ...withCopies(deps, tx, volume, left),
       marks: marksExcept(volume, request.nodeId),
     }
-    if (left.some(copy => !copy.unclaimed)) return tx.update('volume', rest)
+    if (left.some(copy => !copy.unclaimed)) return void tx.update('volume', rest)
     const { services = [], tasks = [], containers = [] } = volumeUses(tx).get(name) ?? {}
     const users = { services: [...services], tasks: [...tasks, ...containers] }
     // Without the record, services would return to the files that a move left behind.
@@ -137,7 +138,9 @@ export async function removeVolume(
       requireUnused(`volume ${name}`, users)
     if (left.length > 0) tx.update('volume', rest)
     else tx.delete('volume', volume.id)
+    return name
   })
+  if (removed) await endWatchesUsing(deps.store, spec => serviceVolumes(spec).includes(removed))
   return {}
 }
 

@@ -10,6 +10,7 @@ import type { ReadTx, StoreChange, Tx } from '../../state/store/types.ts'
 import { wantedCertificates } from '../wanted.ts'
 import type { AcmeState } from './decide.ts'
 import { digestOf } from './keys.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 
 export function readAcmeState(tx: ReadTx): AcmeState {
   const [cluster] = tx.list('cluster')
@@ -36,8 +37,8 @@ export function affectsAcme(change: StoreChange, dnsHook: string | undefined): b
     return [change.before, change.after].some(each => each?.spec?.routes.length)
   if (change.kind !== 'service') return false
   return [change.before, change.after]
-    .flatMap(each => [each?.spec, each?.previousSpec])
-    .some(spec => spec?.routes.length || spec?.annotations?.name === dnsHook)
+    .flatMap(each => (each ? retainedSpecs(each) : []))
+    .some(spec => spec.routes.length || spec.annotations?.name === dnsHook)
 }
 
 /** Returns the stored certificate, or an empty one. */

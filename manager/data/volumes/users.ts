@@ -7,6 +7,7 @@ import { expandTask } from '../../../services/template/expand.ts'
 import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { mountedVolumes, serviceVolumes, volumesOfContainer } from './mounted.ts'
+import { hasFallenBack } from '../../../services/model/working-revision.ts'
 
 /** Returns the non-terminated tasks that use the node's copy of the volume. */
 export function tasksUsing(tx: ReadTx, volume: string, nodeId: string): readonly Task[] {
@@ -71,8 +72,10 @@ export function volumeUses(tx: ReadTx): ReadonlyMap<string, VolumeUse> {
     uses.set(volume, use)
     return use
   }
-  for (const { id, spec } of tx.list('service'))
-    for (const volume of serviceVolumes(spec)) of(volume).services.add(specName(spec) || id)
+  for (const service of tx.list('service'))
+    for (const spec of [service.spec, hasFallenBack(service) ? service.workingSpec : null])
+      for (const volume of serviceVolumes(spec))
+        of(volume).services.add(specName(spec) || service.id)
   for (const task of tx.list('task'))
     if (isLive(task))
       for (const volume of namesOf(task, tx.get('node', task.nodeId))) {

@@ -10,6 +10,7 @@ import { isLive } from '../dispatcher/assignments.ts'
 import { bundleContent } from './bundles.ts'
 import type { StoredContent } from './content.ts'
 import { imageContent } from './images.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 
 export interface ContentNeed {
   readonly content: StoredContent
@@ -58,7 +59,8 @@ export function contentNeeds(tx: ReadTx): ReadonlyMap<string, ContentNeed> {
     ))
       serviceIds.add(service.id)
   for (const service of services)
-    add(service.previousSpec?.task?.container, ownerOf(tx, 'service', service), service)
+    for (const { task } of retainedSpecs(service))
+      add(task?.container, ownerOf(tx, 'service', service), service)
   for (const revision of tx.list('revision')) {
     const stack = ownerOf(tx, 'revision', revision)
     add(revision.spec?.task?.container, stack, tx.get('service', revision.serviceId))

@@ -15,6 +15,7 @@ import { isDesired, observedState } from '../../../services/model/task.ts'
 import { credentialsOf, isSameRegistry } from '../../../services/spec/credentials.ts'
 import { repositoryOf, shortName } from '../../../services/spec/image.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 
 /** A use of the image that only a registry could satisfy after the image is removed. */
 export interface ImageNeed {
@@ -51,8 +52,7 @@ export function imageNeeds(tx: ReadTx, image: ImageRemoval, nodeId: string): Ima
   const byName = new Map<string, Service>()
   for (const service of tx.list('service')) {
     byName.set(specName(service.spec), service)
-    addSpec(service.spec, service)
-    addSpec(service.previousSpec, service)
+    for (const spec of retainedSpecs(service)) addSpec(spec, service)
   }
   for (const { spec, serviceId, stack } of tx.list('revision')) {
     addSpec(spec, tx.get('service', serviceId))

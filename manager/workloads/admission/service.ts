@@ -30,6 +30,7 @@ import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
 import { checkAutoscale } from './autoscale.ts'
 import { carriedScaling, withoutUnplaced } from '../../../services/model/autoscale.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -175,14 +176,14 @@ function checkFeatures(tx: ReadTx, spec: ServiceSpec): void {
 
 /**
  * Restores registry credentials in a spec. Responses never contain credentials, so a spec that a
- * client sends back has none. The credentials are copied from the service's current or previous
- * spec if that spec uses the same registry.
+ * client sends back has none. The credentials are copied from the service's newest retained
+ * spec that uses the same registry.
  */
 export function keepCredentials(spec: ServiceSpec, service: Service | undefined): ServiceSpec {
   const container = spec.task?.container
   if (!spec.task || !container || container.pull?.registryAuth) return spec
-  const pull = [service?.spec, service?.previousSpec]
-    .map(stored => stored?.task?.container)
+  const pull = (service ? retainedSpecs(service) : [])
+    .map(stored => stored.task?.container)
     .find(
       stored => stored && credentialsOf(stored) && isSameRegistry(stored.image, container.image),
     )?.pull

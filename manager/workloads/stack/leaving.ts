@@ -17,6 +17,7 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { backupSecrets } from '../../data/volumes/backup/secrets.ts'
 import { PART_KINDS, isPartKind, partsOf } from './labels.ts'
 import { certificateSecrets } from '../../../services/routes/claims.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 
 /**
  * The IDs of all objects that are referenced by a service or used by a task that has not
@@ -43,10 +44,10 @@ export function inUse(tx: ReadTx): InUse {
   return ids
 }
 
-/** Returns the IDs referenced by a service's current spec and by its rollback spec. */
-export function referredBy({ spec, previousSpec }: Service): readonly string[] {
-  return [spec, previousSpec].flatMap(each => [
-    ...(each?.task ? referencesOf(each.task) : []),
+/** Returns the IDs referenced by the specs that a service runs or may return to. */
+export function referredBy(service: Service): readonly string[] {
+  return retainedSpecs(service).flatMap(each => [
+    ...(each.task ? referencesOf(each.task) : []),
     ...certificatesOf(each),
   ])
 }

@@ -7,10 +7,11 @@ import {
 } from '../../../proto/index.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import type { Tx } from '../../state/store/types.ts'
+import { retainedSpecs } from '../../../services/model/working-revision.ts'
 
 /** Returns a force-update counter that replaces every task, even one of a reverted update. */
-export function nextForceUpdate({ spec, previousSpec }: Service, tasks: readonly Task[]): number {
-  const specs = [spec?.task, previousSpec?.task, ...tasks.map(task => task.spec)]
+export function nextForceUpdate(service: Service, tasks: readonly Task[]): number {
+  const specs = [...retainedSpecs(service).map(spec => spec.task), ...tasks.map(task => task.spec)]
   return specs.reduce((highest, each) => Math.max(highest, each?.forceUpdate ?? 0), 0) + 1
 }
 

@@ -20,6 +20,7 @@ import {
   withoutErrors,
 } from '../engines/request.ts'
 import { forwardPrune, pruneEach } from '../engines/prune.ts'
+import { retainedSpecs } from '../../../../services/model/working-revision.ts'
 
 const MEASURE_LIMIT_MS = 30_000
 
@@ -68,7 +69,7 @@ async function pinsOfRevisions({ control }: Backend): Promise<readonly ImageVers
       revisions.push(...(await revisionsOf(control.listStackRevisions({ name }))))
   }
   const containers = [
-    ...services.flatMap(({ spec, previousSpec }) => [spec, previousSpec]),
+    ...services.flatMap(retainedSpecs),
     ...revisions.flatMap(({ spec, stack }) => [spec, ...(stack?.services ?? [])]),
   ].flatMap(spec => spec?.task?.container ?? [])
   const references = new Set(

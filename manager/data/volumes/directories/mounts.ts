@@ -24,6 +24,7 @@ import { nameOf } from '../../../../services/model/object-names.ts'
 import { FILE_LABEL } from '../../../../services/model/project-path.ts'
 import { isGlobal } from '../../../../services/model/service.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { mapRetainedSpecs } from '../../../../services/model/working-revision.ts'
 
 /** Returns the volumes for the relative paths that the stack has bound on a node. */
 export function directoriesOf(tx: ReadTx, stack: string | undefined): readonly Volume[] {
@@ -59,12 +60,9 @@ export function withDirectoryVolumes(tx: ReadTx, spec: ServiceSpec): ServiceSpec
   return task === spec.task ? spec : { ...spec, task }
 }
 
-/** Like withDirectoryVolumes(), but for both specs of a service. */
+/** Like withDirectoryVolumes(), but for all specs of a service. */
 export function linkedService(tx: ReadTx, service: Service): Service {
-  const spec = service.spec && withDirectoryVolumes(tx, service.spec)
-  const previousSpec = service.previousSpec && withDirectoryVolumes(tx, service.previousSpec)
-  const isSame = spec === service.spec && previousSpec === service.previousSpec
-  return isSame ? service : { ...service, spec, previousSpec }
+  return mapRetainedSpecs(service, spec => withDirectoryVolumes(tx, spec))
 }
 
 /** Returns the volume that a bind mount belongs to. */

@@ -24,6 +24,7 @@ import {
   usesEachNode,
 } from '../../../data/volumes/directories/mounts.ts'
 import { withRelocatedPaths } from '../../../data/volumes/directories/relocated.ts'
+import { mapRetainedSpecs } from '../../../../services/model/working-revision.ts'
 
 const { EMPTY, CONTENT } = v1.PathCopy.State
 const FORMER_PATHS_MAX = 32
@@ -119,10 +120,11 @@ export function rebindDirectory(
     formerPaths: vacatedPaths(tx, volume),
   })
   tx.update('volume', { ...volume, copies, directory, marks: [] })
-  // A failed update returns to the previous spec without passing through admission.
+  // A failed update returns to an earlier spec without passing through admission.
   for (const service of partsOf(tx, 'service', stack)) {
-    const previousSpec = service.previousSpec && withRelocatedPaths(tx, service.previousSpec)
-    if (previousSpec !== service.previousSpec) tx.update('service', { ...service, previousSpec })
+    const earlier = { ...service, spec: null }
+    const moved = mapRetainedSpecs(earlier, spec => withRelocatedPaths(tx, spec))
+    if (moved !== earlier) tx.update('service', { ...moved, spec: service.spec })
   }
   linkServices(tx, stack)
 }

@@ -29,6 +29,7 @@ import {
   linkedService,
   directoriesOf,
 } from '../../../data/volumes/directories/mounts.ts'
+import { retainedSpecs } from '../../../../services/model/working-revision.ts'
 
 const RESPONSE_TIMEOUT_MS = 3_000
 const RETRY_MS = 10_000
@@ -128,9 +129,7 @@ function hasBinds(task: TaskSpec | null | undefined): boolean {
 function bindingServices(tx: ReadTx): readonly Service[] {
   return tx
     .list('service')
-    .filter(
-      each => stackOf(each) && (hasBinds(each.spec?.task) || hasBinds(each.previousSpec?.task)),
-    )
+    .filter(each => stackOf(each) && retainedSpecs(each).some(({ task }) => hasBinds(task)))
 }
 
 function unlinkedTasks(tx: ReadTx): readonly Task[] {

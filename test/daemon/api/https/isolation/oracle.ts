@@ -81,7 +81,12 @@ export class Oracle {
       const ofCluster = ['cluster', 'node', 'user', 'role'].includes(kind)
       if (ofCluster || /bank|vault/.test(textOf(object)))
         this.#foreign.set(object.id, { kind, object, content: contentOf(object) })
-      const specs = [object.spec, object.previousSpec, ...(object.stack?.services ?? [])]
+      const specs = [
+        object.spec,
+        object.previousSpec,
+        object.workingSpec,
+        ...(object.stack?.services ?? []),
+      ]
       const tasks = specs.flatMap(spec => (spec?.task ? [taskOf({ ...object, spec })] : []))
       for (const task of kind === 'task' ? [object] : tasks) this.#approved.add(programOf(task))
     }
