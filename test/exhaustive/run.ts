@@ -179,9 +179,12 @@ class CaseRun {
     const lacksRoom = isBound && (hasLostNode || (cause.needsRoom && event !== 'undo'))
     // The crash of a new task may pause an update.
     const converges = isSound && !lacksRoom && event !== 'crash-new'
+    // The watch may be over before a lost node is fenced.
+    const outlastsWatch =
+      this.#fault === 'crashes-late' && hasLostNode && shape.mounts?.[0]?.volumeExclusive
     return {
       converges,
-      fallsBack: !isSound && !lacksRoom && cause.deploys === 'app',
+      fallsBack: !isSound && !lacksRoom && !outlastsWatch && cause.deploys === 'app',
       keepsSpread: converges && !hasLostNode && cause.keepsSpread === true,
       broken: isSound || hasLostNode ? undefined : cause.deploys,
     }

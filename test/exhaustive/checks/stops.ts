@@ -132,7 +132,8 @@ export class StopCheck {
     )
     if (victim.slot === 0 && movable)
       this.#report('global-evicted', `${labelOf(victim)} is evicted, not ${labelOf(movable)}`)
-    if (faultOf(evictor) === 'sound') return
+    // A revision has passed its trial once a task has outlasted the monitoring period.
+    if (faultOf(evictor) === 'sound' || faultOf(evictor) === 'crashes-late') return
     // A task that was lost with its node has not shown that its revision is broken.
     if (this.#evictors.add(slotOf(evictor)).size > 1 + Number(this.#cluster.hasLostNode))
       this.#report(
