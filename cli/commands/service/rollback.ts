@@ -13,7 +13,7 @@ interface RollbackFlags extends WaitFlags {
 /** `service rollback` restores an earlier spec and waits for the service to converge. */
 export function command(context: CommandContext): Command {
   return addMessageOption(addWaitOptions(new Command('rollback')))
-    .description('Roll back a service to its previous spec or to a specific revision')
+    .description('Roll back a service to the last revision that worked, or to a specific one')
     .argument('<service>', 'name or ID')
     .option(
       '--to <revision>',
