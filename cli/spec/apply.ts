@@ -1,7 +1,7 @@
 import { v1 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
 import { parseBytes, parseNanoCpus } from '../../services/resource/parse.ts'
-import { defaultUpdate, taskWithDefaults } from '../../services/spec/defaults.ts'
+import { defaultUpdate, monitorFields, taskWithDefaults } from '../../services/spec/defaults.ts'
 import { usage } from '../failure.ts'
 import { rebalanceConfig } from '../flags/rebalance.ts'
 import { applyRollout } from '../flags/rollout.ts'
@@ -180,8 +180,12 @@ function applyUpdate(spec: SpecDraft, flags: Flags, kind: 'update' | 'rollback')
   const actions = kind === 'update' ? FAILURE_ACTIONS : ['pause', 'continue']
   config.parallelism = flags.number(`${kind}Parallelism`) ?? config.parallelism
   config.delayMs = flags.durationMs(`${kind}Delay`) ?? config.delayMs
-  config.monitorMs = flags.durationMs(`${kind}Monitor`) ?? config.monitorMs
+  if (flags.has(`${kind}Monitor`)) {
+    delete config.monitorSet
+    Object.assign(config, monitorFields(flags.durationMs(`${kind}Monitor`)))
+  }
   config.failureAction = flags.choice(`${kind}FailureAction`, actions) ?? config.failureAction
   config.maxFailureRatio = flags.value(`${kind}MaxFailureRatio`, ratio) ?? config.maxFailureRatio
   config.order = flags.choice(`${kind}Order`, UPDATE_ORDERS) ?? config.order
+  if (flags.has(`${kind}Order`)) delete config.defaultOrder
 }

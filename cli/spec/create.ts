@@ -1,4 +1,5 @@
 import type { ServiceSpec, ServiceSpecInit } from '../../proto/index.ts'
+import { withUpdateConfigs } from '../../services/spec/default-order.ts'
 import { withDefaults } from '../../services/spec/defaults.ts'
 import { usage } from '../failure.ts'
 import { scheduleOf } from '../flags/schedule.ts'
@@ -23,12 +24,14 @@ export interface CreateInput {
 export function createSpec(input: CreateInput): ServiceSpec {
   const { flags } = input
   const spec = draftOf(
-    withDefaults({
-      annotations: { name: input.name, labels: {} },
-      ...modeOf(flags),
-      // Set the schedule first, because the default restart policy depends on it.
-      schedule: scheduleOf(null, flags),
-    }),
+    withDefaults(
+      withUpdateConfigs({
+        annotations: { name: input.name, labels: {} },
+        ...modeOf(flags),
+        // Set the schedule first, because the default restart policy depends on it.
+        schedule: scheduleOf(null, flags),
+      }),
+    ),
   )
   applyFlags(spec, flags, input.references, input.env)
   if (spec.task?.container != null) {

@@ -157,9 +157,12 @@ const SINGLES: readonly FlagDeclaration[] = [
   ['--update-max-failure-ratio <ratio>', 'fraction of tasks that may fail during an update'],
   [
     '--update-monitor <duration>',
-    'how long to monitor each task for failure after it is updated (default: 5s)',
+    'how long to monitor each updated task (default: 5s, then the revision is watched for 1m)',
   ],
-  ['--update-order <order>', 'update order: start-first or stop-first'],
+  [
+    '--update-order <order>',
+    'update order: start-first (default if created with a route, where safe) or stop-first',
+  ],
   ['--update-parallelism <n>', 'maximum number of tasks to update concurrently (0 for all)'],
   [
     '--wait-limit <duration>',

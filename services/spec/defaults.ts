@@ -79,6 +79,16 @@ export function defaultUpdate(): UpdateConfig {
   return make(v1.UpdateConfig, { parallelism: 1, monitorMs: MONITOR_MS })
 }
 
+/** Returns the fields of an update config for the monitoring period that the user gave, if any. */
+export function monitorFields(givenMs?: number): Pick<UpdateConfig, 'monitorMs' | 'monitorSet'> {
+  return { monitorMs: givenMs ?? MONITOR_MS, ...(givenMs === MONITOR_MS && { monitorSet: true }) }
+}
+
+/** Whether the user set no monitoring period, so that a new revision is watched for a minute. */
+export function hasDefaultMonitor({ monitorMs, monitorSet }: UpdateConfig): boolean {
+  return monitorMs === MONITOR_MS && !monitorSet
+}
+
 function updateWithDefaults(
   config: UpdateConfig | null,
   given: ServiceSpecInit['update'],

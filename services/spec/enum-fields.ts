@@ -24,6 +24,8 @@ export const SPEC_ENUM_FIELDS: ReadonlyMap<string, readonly string[]> = new Map(
     'update.failureAction': FAILURE_ACTIONS,
     'update.order': UPDATE_ORDERS,
     'rollback.failureAction': FAILURE_ACTIONS,
+    'update.defaultOrder': UPDATE_ORDERS,
+    'rollback.defaultOrder': UPDATE_ORDERS,
     'rollback.order': UPDATE_ORDERS,
     'endpoint.mode': ENDPOINT_MODES,
     'endpoint.ports.protocol': PROTOCOLS,

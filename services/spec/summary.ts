@@ -21,9 +21,13 @@ export function summarizeSpecs(
 ): readonly SpecChange[] {
   const all = withProjectFiles(diffSpecs(before, after, hidesValues), [before, after])
   const paths = new Set(all.map(({ path }) => path))
-  const changes = all.filter(
-    ({ path }) => !/\.(?:config|secret)Id$/.test(path) || !paths.has(path.replace(/Id$/, 'Name')),
-  )
+  const changes = all
+    .filter(
+      ({ path }) => !path.endsWith('.defaultOrder') || !paths.has(path.replace(/\w+$/, 'order')),
+    )
+    .filter(
+      ({ path }) => !/\.(?:config|secret)Id$/.test(path) || !paths.has(path.replace(/Id$/, 'Name')),
+    )
   const image = imageChange(before, after)
   if (!image) return changes
   const isOfImage = ({ path }: SpecChange): boolean =>

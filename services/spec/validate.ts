@@ -10,7 +10,6 @@ import {
   type TaskSpec,
   type UpdateConfig,
   UpdateFailureAction,
-  UpdateOrder,
 } from '../../proto/index.ts'
 import { ErrorCollector } from '../../runtime/error-collector.ts'
 import { checkBridgeName, checkObjectName, checkPayloadName } from '../model/names.ts'
@@ -30,6 +29,7 @@ import {
   failFor,
   within,
 } from './check.ts'
+import { isExplicitStartFirst } from './default-order.ts'
 import { containerBytes, type SpecLimit, LIMITS } from './limits.ts'
 import { validateIpv6 } from './validate-ipv6.ts'
 import { validateEndpoint, validatePorts } from './validate-ports.ts'
@@ -124,7 +124,7 @@ function validateAgainstNetworks(spec: ServiceSpec, fail: FailValidation): void 
   if (maxReplicas(spec) === undefined)
     fail(path, 'static IP addresses are assigned per slot, and a global service has no slots')
   for (const order of ['update', 'rollback'] as const)
-    if (spec[order]?.order === UpdateOrder.START_FIRST)
+    if (isExplicitStartFirst(spec[order]))
       fail(
         `${order}.order`,
         'start-first runs the old and new task at the same time, so it cannot be used with a static IP address',

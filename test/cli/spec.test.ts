@@ -10,6 +10,7 @@ import { referencesIn } from '../../cli/spec/references.ts'
 import { updateSpec } from '../../cli/spec/update.ts'
 import { codec, make } from '../../proto/codec.ts'
 import { type Service, type ServiceSpec, v1 } from '../../proto/index.ts'
+import { withUpdateConfigs } from '../../services/spec/default-order.ts'
 import { withDefaults } from '../../services/spec/defaults.ts'
 import { equal } from '../../runtime/equal.ts'
 import { validateService } from '../../services/spec/validate.ts'
@@ -55,11 +56,13 @@ function fails(t: Test, work: () => unknown, about: RegExp): void {
 
 t.test('create without flags produces a valid spec with only the defaults', async t => {
   const spec = create()
-  const expected = withDefaults({
-    annotations: { name: 'web', labels: {} },
-    replicated: { replicas: 1 },
-    task: { container: { image: 'img:1', args: ['run'] } },
-  })
+  const expected = withDefaults(
+    withUpdateConfigs({
+      annotations: { name: 'web', labels: {} },
+      replicated: { replicas: 1 },
+      task: { container: { image: 'img:1', args: ['run'] } },
+    }),
+  )
   t.same(spec, expected)
   validateService(spec)
 })

@@ -2,6 +2,8 @@ import type { ConsoleServiceRow } from '../../proto/console.ts'
 import { UpdateFailureAction, UpdateOrder } from '../../proto/index.ts'
 import type { RolloutRecord } from '../../services/model/rollout-record.ts'
 import { isPaused, isPausedManually, isRollback, isUpdating } from '../../services/model/update.ts'
+import { WATCH_MS } from '../../services/model/working-revision.ts'
+import { hasDefaultMonitor } from '../../services/spec/defaults.ts'
 import { count } from './text.ts'
 import { span } from './time.ts'
 
@@ -39,5 +41,9 @@ export function policyText(service: RolloutRecord & Pick<ConsoleServiceRow, 'spe
     order === UpdateOrder.START_FIRST
       ? 'new tasks start before old ones stop'
       : 'old tasks stop before new ones start'
-  return `${many}${pause}; ${first}. If a new task fails within ${span(monitorMs)}, ${afterFailure}.`
+  const watch =
+    what === 'update' && hasDefaultMonitor(config)
+      ? ` Repeated crashes or mostly 5xx responses count as a failure until ${span(WATCH_MS)} after the update.`
+      : ''
+  return `${many}${pause}; ${first}. If a new task fails within ${span(monitorMs)}, ${afterFailure}.${watch}`
 }

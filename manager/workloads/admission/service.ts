@@ -5,6 +5,7 @@ import { displayName, specName } from '../../../services/model/object-names.ts'
 import { objectError } from '../../../runtime/errors.ts'
 import { modeName } from '../../../services/model/service.ts'
 import { isPaused } from '../../../services/model/update.ts'
+import { withChosenOrders, withUpdateConfigs } from '../../../services/spec/default-order.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { checkBytes, failFor } from '../../../services/spec/check.ts'
 import { credentialsOf, isSameRegistry } from '../../../services/spec/credentials.ts'
@@ -39,7 +40,7 @@ import { retainedSpecs } from '../../../services/model/working-revision.ts'
 export function normalizeServiceSpec(submitted: ServiceSpec): ServiceSpec {
   // Derived routes may be outdated. resolveReferences() derives them again.
   const routes = submitted.routes.filter(route => !route.fromLabels)
-  const spec = withDefaults({ ...submitted, routes })
+  const spec = withDefaults(withUpdateConfigs({ ...submitted, routes }))
   validateService(spec)
   return spec
 }
@@ -63,7 +64,7 @@ export function admitNewService(
 ): Service {
   checkFeatures(tx, requested)
   const resolved = resolveReferences(tx, withHiddenValues(requested, null))
-  const spec = withImageId(resolved, undefined, images)
+  const spec = withImageId(withChosenOrders(resolved, null), undefined, images)
   checkPorts(tx, spec, '')
   checkVolumes(tx, spec)
   checkAutoscale(spec)
@@ -110,7 +111,7 @@ export function admitServiceUpdate(
   }
   checkFeatures(tx, submitted)
   const spec = withImageId(
-    keepCredentials(resolveReferences(tx, submitted), service),
+    keepCredentials(withChosenOrders(resolveReferences(tx, submitted), before), service),
     service,
     images,
   )

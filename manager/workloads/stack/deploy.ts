@@ -16,6 +16,7 @@ import {
 import { ErrorCollector } from '../../../runtime/error-collector.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
+import { orderSuggestions } from '../../../services/spec/default-order.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { phaseTexts, effectiveService } from '../../../services/model/rollout.ts'
 import { mapBackups } from '../../../services/model/backup-destinations.ts'
@@ -257,7 +258,8 @@ class Deploy {
     const causes = changedFileTargets(tx, this.#declared, found).map(
       target => `restarts because ${target} changes`,
     )
-    this.#steps.push({ ...step, details: [...causes, ...step.details] })
+    const advice = step.replacesTasks && next.spec ? orderSuggestions(spec, next.spec) : []
+    this.#steps.push({ ...step, details: [...causes, ...step.details, ...advice] })
   }
 
   /** Whether deploying the declared service would replace the stored service's tasks. */

@@ -1,5 +1,6 @@
 // Makes the services of a deploy keep or renew their anonymous volumes.
-import { type Service, UpdateOrder, type Task } from '../../../proto/index.ts'
+import type { Service, Task } from '../../../proto/index.ts'
+import { isExplicitStartFirst } from '../../../services/spec/default-order.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { normalPath } from '../../../services/model/host-path.ts'
 import {
@@ -80,7 +81,7 @@ function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
     risks.push(
       'is lost if its node fails or is drained; use a named volume for data that must survive',
     )
-  if (spec.update?.order === UpdateOrder.START_FIRST)
+  if (isExplicitStartFirst(spec.update))
     risks.push(
       'can have only one writer, so updates are stop-first; mount a tmpfs there if the data is not needed',
     )

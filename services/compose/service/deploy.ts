@@ -4,10 +4,10 @@ import {
   type ServiceSpecInit,
   type TaskSpecInit,
   UpdateFailureAction,
-  UpdateOrder,
 } from '../../../proto/index.ts'
 import { ENDPOINT_MODES, FAILURE_ACTIONS, UPDATE_ORDERS } from '../../docker/swarm/enum-names.ts'
-import { MONITOR_MS, RESTART_DELAY_MS } from '../../spec/defaults.ts'
+import { orderFields } from '../../spec/default-order.ts'
+import { monitorFields, RESTART_DELAY_MS } from '../../spec/defaults.ts'
 import { DEPLOY, PLACEMENT, PREFERENCE, RESTART_POLICY, UPDATE_CONFIG } from '../keys.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { readServiceResources, type ServiceResources } from './resources.ts'
@@ -101,9 +101,9 @@ function readUpdate(reader: ComposeReader | undefined): ServiceSpecInit['update'
     delayMs: reader.get('delay')?.durationMs() ?? 0,
     failureAction:
       reader.given('failure_action')?.word(FAILURE_ACTIONS) ?? UpdateFailureAction.FAILURE_PAUSE,
-    monitorMs: reader.get('monitor')?.durationMs() ?? MONITOR_MS,
+    ...monitorFields(reader.get('monitor')?.durationMs()),
     maxFailureRatio: reader.get('max_failure_ratio')?.number() ?? 0,
-    order: reader.given('order')?.word(UPDATE_ORDERS) ?? UpdateOrder.STOP_FIRST,
+    ...orderFields(reader.given('order')?.word(UPDATE_ORDERS)),
   }
 }
 

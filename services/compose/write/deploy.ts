@@ -9,7 +9,8 @@ import { equal } from '../../../runtime/equal.ts'
 import { CONDITIONS, FAILURE_ACTIONS, UPDATE_ORDERS } from '../../docker/swarm/enum-names.ts'
 import { isJob, modeName } from '../../model/service.ts'
 import { formatDuration } from '../../resource/parse.ts'
-import { defaultUpdate, taskWithDefaults } from '../../spec/defaults.ts'
+import { hasDefaultOrder, suitsStartFirst } from '../../spec/default-order.ts'
+import { defaultUpdate, hasDefaultMonitor, taskWithDefaults } from '../../spec/defaults.ts'
 import { duration, section, type ComposeMapping } from './values.ts'
 
 /**
@@ -59,14 +60,21 @@ function restartPolicy(policy: TaskSpec['restart']): ComposeMapping | undefined 
 }
 
 function updateConfig(config: UpdateConfig | null, spec: ServiceSpec): ComposeMapping | undefined {
+  if (!config) return undefined
+  const isOpen = hasDefaultOrder(config)
+  const { order, defaultOrder } = config
+  // A service that would be start-first in another cluster must state that it is stop-first.
+  const isDefault = isOpen
+    ? equal(config, { ...defaultUpdate(), order, defaultOrder })
+    : equal(config, defaultUpdate()) && !suitsStartFirst(spec)
   // Jobs have no default update config, so a job's update config is always written.
-  if (!config || (!isJob(spec) && equal(config, defaultUpdate()))) return undefined
+  if (isDefault && !isJob(spec)) return undefined
   return {
     parallelism: config.parallelism,
     delay: formatDuration(config.delayMs),
     failure_action: FAILURE_ACTIONS[config.failureAction],
-    monitor: formatDuration(config.monitorMs),
+    monitor: hasDefaultMonitor(config) ? undefined : formatDuration(config.monitorMs),
     max_failure_ratio: config.maxFailureRatio || undefined,
-    order: UPDATE_ORDERS[config.order],
+    order: isOpen ? undefined : UPDATE_ORDERS[order],
   }
 }

@@ -1,14 +1,16 @@
 import type { Port, ServiceSpec, ServiceSpecInit } from '../../../proto/index.ts'
 import { CLIENT_IPS, PROTOCOLS, PUBLISH_MODES } from '../../format/ports.ts'
 import { CATCH_UPS, OVERLAPS } from '../../schedule/enum-names.ts'
+import { withUpdateConfigs } from '../../spec/default-order.ts'
 import { withDefaults } from '../../spec/defaults.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { type JsonFieldReader, readObject, invalidField } from '../fields.ts'
 import { readNetwork, readTask } from './read-task.ts'
+import { preserveUpdate, readUpdate } from './read-update.ts'
 import { readRolloutConfig, withLabelledOrder } from './rollout.ts'
 import { serviceSpecObject } from './write-service.ts'
 import { taskSpecObject } from './write-task.ts'
-import { ENDPOINT_MODES, FAILURE_ACTIONS, UPDATE_ORDERS } from './enum-names.ts'
+import { ENDPOINT_MODES } from './enum-names.ts'
 import { readRoute } from './routes.ts'
 
 /** Query parameters that dockerode also copies into the body. */
@@ -27,7 +29,8 @@ export function readServiceSpec(
   before: ServiceSpec | null,
   unread?: string[],
 ): ServiceSpec {
-  const spec = withDefaults(readObject(body, '', fields => readSpec(fields, before), unread))
+  const given = readObject(body, '', fields => readSpec(fields, before), unread)
+  const spec = withDefaults(withUpdateConfigs(given))
   return before === null ? spec : preserveUnchanged(spec, before)
 }
 
@@ -44,8 +47,8 @@ function readSpec(fields: JsonFieldReader, before: ServiceSpec | null): ServiceS
     task,
     networksBesideTask,
     explicitZeroWindow: task.restart?.windowMs === 0 || undefined,
-    update: fields.object('UpdateConfig', readUpdate),
-    rollback: fields.object('RollbackConfig', readUpdate),
+    update: fields.object('UpdateConfig', given => readUpdate(given, before?.update)),
+    rollback: fields.object('RollbackConfig', given => readUpdate(given, before?.rollback)),
     drainWaitMs: fields.milliseconds('DrainWait') ?? before?.drainWaitMs,
     priority: fields.optionalInteger('Priority') ?? before?.priority,
     rebalance: fields.object('Rebalance', readRebalance) ?? before?.rebalance,
@@ -129,22 +132,6 @@ function atLeastOne(fields: JsonFieldReader, name: string): number | undefined {
   return count
 }
 
-function readUpdate(fields: JsonFieldReader): ServiceSpecInit['update'] {
-  const delay = fields.duration('Delay')
-  const monitor = fields.duration('Monitor')
-  return {
-    parallelism: fields.count('Parallelism'),
-    delayMs: delay?.ms ?? 0,
-    delayNs: delay?.ns ?? 0,
-    failureAction: fields.word('FailureAction', FAILURE_ACTIONS) ?? 0,
-    // As in Docker, both an absent value and 0 mean the default.
-    monitorMs: monitor?.ms || undefined,
-    monitorNs: monitor?.ns ?? 0,
-    maxFailureRatio: fields.optionalNumber('MaxFailureRatio') ?? 0,
-    order: fields.word('Order', UPDATE_ORDERS) ?? 0,
-  }
-}
-
 /** Skein-specific port fields, which do not exist in the Docker API. */
 const SKEIN_FIELDS = { hostIp: '', clientIp: 0 }
 
@@ -183,8 +170,8 @@ function preserveUnchanged(spec: ServiceSpec, before: ServiceSpec): ServiceSpec 
   return {
     ...spec,
     task: sameTask && samePull(spec, before) ? before.task : spec.task,
-    update: same(part('UpdateConfig')) ? before.update : spec.update,
-    rollback: same(part('RollbackConfig')) ? before.rollback : spec.rollback,
+    update: preserveUpdate(spec.update, before.update, sameTask),
+    rollback: preserveUpdate(spec.rollback, before.rollback, sameTask),
     endpoint: same(part('EndpointSpec')) ? before.endpoint : spec.endpoint,
   }
 }

@@ -69,10 +69,11 @@ export function withEmptyBlocks(service: Json): Json {
  * Omits a RollbackConfig that equals the defaults. Clients receive it only with
  * `insertDefaults=true`.
  */
-export function withoutDefaults(service: Json): Json {
+export function withoutDefaults(service: Json, stored?: ServiceSpec | null): Json {
   const { RollbackConfig: rollback, ...spec } = service['Spec'] as Json
   const usual = updateObject(withDefaults({}).rollback)
-  return equal(rollback, usual) ? { ...service, Spec: spec } : service
+  const isDefault = equal(rollback, usual) && !stored?.rollback?.monitorSet
+  return isDefault ? { ...service, Spec: spec } : service
 }
 
 /** Converts a ServiceSpec to Docker's JSON format. */
@@ -135,7 +136,7 @@ function modeObject(spec: ServiceSpec): Json {
   return { Replicated: { Replicas: spec.mode === 'replicated' ? spec.replicated.replicas : 1 } }
 }
 
-function updateObject(config: UpdateConfig | null): Json | undefined {
+export function updateObject(config: UpdateConfig | null): Json | undefined {
   if (config === null) return undefined
   return {
     Parallelism: config.parallelism,

@@ -1,5 +1,6 @@
 import { type ServiceSpec, UpdateOrder } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
+import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 
 /** Describes what a new spec does to the tasks of a service. */
@@ -17,7 +18,7 @@ export function serviceEffect(before: ServiceSpec | undefined, after: ServiceSpe
   const { parallelism = 1, order } = after.update ?? {}
   const pace = parallelism === 0 ? 'at the same time' : `${parallelism} at a time`
   const first =
-    order === UpdateOrder.START_FIRST
+    order === UpdateOrder.START_FIRST && writtenVolumes({ spec: after.task }).length === 0
       ? 'Each new task starts before the old one stops.'
       : 'Each task stops before its replacement starts.'
   return `All tasks are replaced, ${pace}. ${first}`

@@ -41,8 +41,9 @@ export function serviceRoutes(backend: Backend, leaving: RemovedTaskCache): read
     }),
     route('GET', '/services/{id}', async call => {
       const isWhole = call.strictFlag('insertDefaults')
-      const object = serviceObject(await getService(call.id))
-      return ok(isWhole ? withEmptyBlocks(object) : withoutDefaults(object))
+      const service = await getService(call.id)
+      const object = serviceObject(service)
+      return ok(isWhole ? withEmptyBlocks(object) : withoutDefaults(object, service.spec))
     }),
     route('POST', '/services/create', async call => {
       const unread: string[] = []

@@ -1,0 +1,52 @@
+// Reads UpdateConfig and RollbackConfig. Docker's JSON does not show whether a value is a default,
+// so a value that a client sends back unchanged keeps the meaning that it had.
+import { type ServiceSpecInit, type UpdateConfig, UpdateOrder } from '../../../proto/index.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { hasDefaultOrder, orderFields } from '../../spec/default-order.ts'
+import { hasDefaultMonitor, MONITOR_MS, monitorFields } from '../../spec/defaults.ts'
+import type { JsonFieldReader } from '../fields.ts'
+import { FAILURE_ACTIONS, UPDATE_ORDERS } from './enum-names.ts'
+import { updateObject } from './write-service.ts'
+
+export function readUpdate(
+  fields: JsonFieldReader,
+  before: UpdateConfig | null | undefined,
+): ServiceSpecInit['update'] {
+  const delay = fields.duration('Delay')
+  const monitor = fields.duration('Monitor')
+  const failureAction = fields.word('FailureAction', FAILURE_ACTIONS)
+  const order = fields.word('Order', UPDATE_ORDERS)
+  // With any --update-* flag, `docker service create` fills in the defaults of all other fields.
+  const isComplete = failureAction !== undefined && order !== undefined
+  const isFilledIn =
+    isComplete && monitor?.ms === MONITOR_MS && (!before || hasDefaultMonitor(before))
+  return {
+    parallelism: fields.count('Parallelism'),
+    delayMs: delay?.ms ?? 0,
+    delayNs: delay?.ns ?? 0,
+    failureAction: failureAction ?? 0,
+    // As in Docker, both an absent value and 0 mean the default.
+    ...monitorFields(isFilledIn ? undefined : monitor?.ms || undefined),
+    monitorNs: monitor?.ns ?? 0,
+    maxFailureRatio: fields.optionalNumber('MaxFailureRatio') ?? 0,
+    ...orderFields(order),
+  }
+}
+
+/**
+ * Keeps what the JSON of an unchanged config, or of an unchanged order, cannot express.
+ * @param isSameTask if false, `stop-first` is explicit, because a default could become start-first
+ */
+export function preserveUpdate(
+  config: UpdateConfig | null,
+  before: UpdateConfig | null,
+  isSameTask: boolean,
+): UpdateConfig | null {
+  if (!config || !before) return config
+  const { order, monitorSet } = config
+  const wasDefault = hasDefaultOrder(before) && order === before.order
+  if (wasDefault && order === UpdateOrder.STOP_FIRST && !isSameTask) return config
+  if (monitorSet === before.monitorSet && equal(updateObject(config), updateObject(before)))
+    return before
+  return wasDefault ? { ...config, defaultOrder: order } : config
+}

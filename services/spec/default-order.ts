@@ -1,0 +1,76 @@
+// The update order of a service whose user gave none. Clients mark such an order with
+// `defaultOrder`, and the manager chooses it, because only the manager derives routes from labels.
+import {
+  type ServiceSpec,
+  type ServiceSpecInit,
+  type UpdateConfig,
+  UpdateOrder,
+} from '../../proto/index.ts'
+import { exclusiveReason } from '../model/overlap.ts'
+import { defaultUpdate } from './defaults.ts'
+
+const { START_FIRST, STOP_FIRST } = UpdateOrder
+
+/** Returns the fields of an update config for the order that the user gave, if any. */
+export function orderFields(given?: UpdateOrder): Pick<UpdateConfig, 'order' | 'defaultOrder'> {
+  return given === undefined ? { order: STOP_FIRST, defaultOrder: STOP_FIRST } : { order: given }
+}
+
+export function hasDefaultOrder(config: UpdateConfig | null | undefined): boolean {
+  return config?.defaultOrder !== undefined && config.defaultOrder === config.order
+}
+
+export function isExplicitStartFirst(config: UpdateConfig | null): boolean {
+  return config?.order === START_FIRST && !hasDefaultOrder(config)
+}
+
+/** Adds the update configs that a request omits, and leaves their orders to the manager. */
+export function withUpdateConfigs<T extends ServiceSpec | ServiceSpecInit>(spec: T): T {
+  if (spec.replicatedJob || spec.globalJob) return spec
+  const omitted = (): UpdateConfig => ({ ...defaultUpdate(), ...orderFields() })
+  return { ...spec, update: spec.update ?? omitted(), rollback: spec.rollback ?? omitted() }
+}
+
+/** Whether a new service with this spec is start-first by default. */
+export function suitsStartFirst(spec: ServiceSpec): boolean {
+  return spec.routes.length > 0 && mayOverlap(spec)
+}
+
+/** Unlike a drain, an update can put both tasks on one node, where they would share devices. */
+function mayOverlap(spec: ServiceSpec): boolean {
+  const { devices = [], deviceRequests = [] } = spec.task?.container ?? {}
+  return devices.length + deviceRequests.length === 0 && exclusiveReason(spec) === ''
+}
+
+/**
+ * Chooses the orders that the user left open. `defaultOrder` is stored only for a service that has
+ * been start-first by default. Such a service is stop-first while its tasks must not overlap.
+ * @param spec includes the routes that are derived from labels
+ * @param stored null for a new service
+ */
+export function withChosenOrders(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
+  const choose = (kind: 'update' | 'rollback', isAllowed: boolean): UpdateConfig | null => {
+    const [given, before] = [spec[kind], stored?.[kind]]
+    if (given?.defaultOrder === undefined) return given
+    const { defaultOrder: _defaultOrder, ...unmarked } = given
+    if (!hasDefaultOrder(given)) return unmarked
+    // A rollback to an earlier revision requests a default that has already been chosen.
+    const wasChosen = hasDefaultOrder(before) || given.order === START_FIRST
+    const isStopFirst = stored !== null && before?.order !== START_FIRST
+    if (!wasChosen && (isStopFirst || !isAllowed || spec.routes.length === 0)) return unmarked
+    const order = isAllowed ? START_FIRST : STOP_FIRST
+    return { ...given, order, defaultOrder: order }
+  }
+  const isSafe = mayOverlap(spec)
+  const update = choose('update', isSafe)
+  // If updates must not overlap two versions, rollbacks must not either.
+  return { ...spec, update, rollback: choose('rollback', isSafe && update?.order === START_FIRST) }
+}
+
+/** Suggests start-first for a service that is stop-first only because it already exists. */
+export function orderSuggestions(requested: ServiceSpec, accepted: ServiceSpec): readonly string[] {
+  const isKept = hasDefaultOrder(requested.update) && accepted.update?.order === STOP_FIRST
+  return isKept && suitsStartFirst(accepted)
+    ? ['to keep each old task until its replacement is ready, set update_config.order: start-first']
+    : []
+}
