@@ -51,7 +51,10 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
     if (change.kind === 'node' && !change.after) examinedMs = -Infinity
     if (change.kind === 'network' || change.kind === 'service' || change.kind === 'cluster')
       return true
-    if (change.kind === 'container') return !change.before && !!change.after?.spec?.routes.length
+    if (change.kind === 'container')
+      return change.before
+        ? change.before.portsTakenAtMs < (change.after?.portsTakenAtMs ?? 0)
+        : !!change.after?.spec?.routes.length
     if (change.kind === 'node')
       return (
         !change.after ||

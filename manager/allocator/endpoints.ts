@@ -13,6 +13,9 @@ import type { ReadTx, Tx } from '../state/store/types.ts'
 import type { AddressReservation } from './addresses.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { checkUnallocated, isDynamic, unavailablePorts, resolvePorts } from './ports.ts'
+import { trafficSpec } from '../../services/routes/working.ts'
+import { outgoingSpec } from '../../services/model/working-revision.ts'
+import { workingPortsOf } from './working-ports.ts'
 
 /**
  * Allocates `service.endpoint`: a number for each published port that the user left unspecified
@@ -21,13 +24,14 @@ import { checkUnallocated, isDynamic, unavailablePorts, resolvePorts } from './p
  */
 export function allocateService(tx: Tx, reservation: AddressReservation, service: Service): void {
   if (isEndpointAllocated(tx, service)) return
-  const spec = effectiveService(service).spec?.endpoint ?? null
+  const spec = trafficSpec(service)?.endpoint ?? null
   const has = service.endpoint?.virtualIps ?? []
   try {
     const before = service.endpoint?.ports ?? []
     const wanted = spec?.ports ?? []
     checkUnallocated(tx, wanted, service.id)
-    const known = [...before, ...(service.endpoint?.formerPorts ?? [])]
+    const former = service.endpoint?.formerPorts ?? []
+    const known = [...before, ...former, ...(service.watch?.workingPorts ?? [])]
     const ports =
       wanted.length > 0 ? resolvePorts(wanted, known, unavailablePorts(tx, service.id)) : []
     const isLeft = ({ published }: Port): boolean =>
@@ -38,8 +42,13 @@ export function allocateService(tx: Tx, reservation: AddressReservation, service
         takeVirtualIp(tx, reservation, id, service.id) ??
         [],
     )
-    const endpoint = { spec, ports, virtualIps, formerPorts: before.filter(isLeft) }
-    tx.update('service', { ...service, blockedBy: '', endpoint })
+    const formerPorts = equal(spec, service.endpoint?.spec) ? former : before.filter(isLeft)
+    const endpoint = { spec, ports, virtualIps, formerPorts }
+    const watch = service.watch && {
+      ...service.watch,
+      workingPorts: workingPortsOf(tx, service, ports),
+    }
+    tx.update('service', { ...service, blockedBy: '', endpoint, watch })
   } catch (error) {
     block(tx, service.id, messageOf(error))
   }
@@ -61,9 +70,10 @@ export function servicesToAllocate(tx: ReadTx): readonly string[] {
 
 /** Whether `service.endpoint` matches the spec. */
 function isEndpointAllocated(tx: ReadTx, service: Service): boolean {
-  const { endpoint } = service
-  const { spec } = effectiveService(service)
+  const { endpoint, watch } = service
+  const spec = trafficSpec(service)
   if (!endpoint || !equal(endpoint.spec, spec?.endpoint ?? null)) return false
+  if (watch && !equal(watch.workingPorts, workingPortsOf(tx, service, endpoint.ports))) return false
   const wanted = virtualNetworks(tx, service)
   const has = endpoint.virtualIps
   return has.length === wanted.length && wanted.every(id => has.some(vip => vip.networkId === id))
@@ -86,9 +96,10 @@ function block(tx: Tx, serviceId: string, blockedBy: string): void {
 
 /** Returns the IDs of the networks on which the service needs a virtual IP. */
 function virtualNetworks(tx: ReadTx, service: Service): readonly string[] {
-  const { spec } = effectiveService(service)
-  if (spec?.endpoint?.mode === EndpointMode.DNSRR) return []
-  const targets = new Set((spec?.task?.networks ?? []).map(({ target }) => target))
+  const networks = [effectiveService(service).spec, outgoingSpec(service)].flatMap(spec =>
+    spec?.endpoint?.mode === EndpointMode.DNSRR ? [] : (spec?.task?.networks ?? []),
+  )
+  const targets = new Set(networks.map(({ target }) => target))
   return [...targets].filter(id => {
     const network = tx.get('network', id)
     return network !== undefined && isOverlay(network) && isAllocated(network)

@@ -29,11 +29,13 @@ export function isMeshPort(port: Port): boolean {
 
 /**
  * Whether the service publishes routing mesh ports. This includes ports from the previous spec,
- * which tasks continue to serve until the new spec is allocated.
+ * which tasks continue to serve until the new spec has replaced them.
  */
-export function publishesMeshPorts({ spec, endpoint }: Service): boolean {
+export function publishesMeshPorts({ spec, endpoint, watch }: Service): boolean {
   return (
-    spec?.endpoint?.ports.some(isMeshPort) === true || endpoint?.ports.some(isMeshPort) === true
+    spec?.endpoint?.ports.some(isMeshPort) === true ||
+    endpoint?.ports.some(isMeshPort) === true ||
+    Boolean(watch?.workingPorts.length)
   )
 }
 

@@ -116,7 +116,10 @@ export interface UnavailablePorts {
 export function unavailablePorts(tx: ReadTx, serviceId: string): UnavailablePorts {
   const services = tx.list('service').filter(({ id }) => id !== serviceId)
   const containers = tx.list('container').flatMap(({ spec }) => spec?.ports ?? [])
-  const former = services.flatMap(({ endpoint }) => endpoint?.formerPorts ?? [])
+  const former = services.flatMap(({ endpoint, watch }) => [
+    ...(endpoint?.formerPorts ?? []),
+    ...(watch?.workingPorts ?? []),
+  ])
   const proxy = Object.values(proxyPorts(tx.list('cluster')[0])).map(port => hostPort(port))
   return {
     taken: new PortSet([...portsOfServices(tx, serviceId), ...containers, ...skeinPorts(tx)]),

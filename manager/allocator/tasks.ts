@@ -20,6 +20,7 @@ import { ingressNetwork, isMeshPort } from './ingress.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { statusIn } from '../state/task-status.ts'
 import { isStandby, isStandbyFor } from '../../services/model/standby.ts'
+import { portsOfWorkingTask } from './working-ports.ts'
 
 /**
  * Moves a task from NEW to PENDING by allocating an IP and MAC address on each of its networks and
@@ -37,7 +38,7 @@ export function allocateTask(
   if (!isDesired(task)) return ''
   try {
     const service = task.serviceId === '' ? undefined : tx.get('service', task.serviceId)
-    tx.update('task', allocated(tx, reservation, task, endpointOf(task, service), nowMs))
+    tx.update('task', allocated(tx, reservation, task, endpointOf(tx, task, service), nowMs))
     return ''
   } catch (error) {
     const reason = messageOf(error)
@@ -89,7 +90,7 @@ function allocated(
   }
 }
 
-function endpointOf(task: Task, service: Service | undefined): Task['endpoint'] {
+function endpointOf(tx: ReadTx, task: Task, service: Service | undefined): Task['endpoint'] {
   if (!service) return task.endpoint
   if (!service.endpoint)
     throw new StatusError(
@@ -97,8 +98,10 @@ function endpointOf(task: Task, service: Service | undefined): Task['endpoint'] 
       service.blockedBy ||
         `service ${task.serviceName}: waiting for ports and virtual IPs to be allocated`,
     )
-  const current = equal(service.endpoint.spec, task.endpoint?.spec ?? null)
-  return current ? service.endpoint : task.endpoint
+  const spec = task.endpoint?.spec ?? null
+  if (equal(service.endpoint.spec, spec)) return service.endpoint
+  if (!service.workingSpec || !equal(service.workingSpec.endpoint, spec)) return task.endpoint
+  return { ...service.endpoint, spec, ports: portsOfWorkingTask(tx, service) }
 }
 
 /**

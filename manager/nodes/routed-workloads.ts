@@ -3,8 +3,9 @@ import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import { isLostNode } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
-import { effectiveService } from '../../services/model/rollout.ts'
 import type { ReadTx } from '../state/store/types.ts'
+import { routesInForce } from './routes/in-force.ts'
+import { allClaims, type RouteClaim } from './routes/claims.ts'
 
 export interface RoutedWorkload {
   readonly kind: 'service' | 'container'
@@ -21,8 +22,9 @@ export interface RoutedWorkload {
  */
 export function routedWorkloads(tx: ReadTx): readonly RoutedWorkload[] {
   const found: RoutedWorkload[] = []
+  let claims: readonly RouteClaim[] | undefined
   for (const service of tx.list('service')) {
-    const routes = effectiveService(service).spec?.routes ?? []
+    const routes = routesInForce(tx, service, () => (claims ??= allClaims(tx)))
     const { id, owner } = service
     if (routes.length > 0) found.push({ kind: 'service', id, name: nameOf(service), owner, routes })
   }

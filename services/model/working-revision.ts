@@ -47,6 +47,12 @@ export function hasFallenBack(service: Service): boolean {
   return hasFailedRevision(service) && mayReturn(service)
 }
 
+/** Returns the working revision while its tasks may serve: during the update, or once it failed. */
+export function outgoingSpec(service: Service): ServiceSpec | null {
+  const { watch, workingSpec } = service
+  return watch && (watch.completedAtMs === 0 || hasFailedRevision(service)) ? workingSpec : null
+}
+
 /** Whether there is a working revision, and no other image has run on the data of any slot. */
 export function mayReturn({ workingSpec, watch }: Service): boolean {
   return workingSpec !== null && watch?.migratedSlots.length === 0

@@ -1,13 +1,14 @@
 // What a workload holds because of its routes.
 import type { RouteSecret, Service, WebRoute } from '../../proto/index.ts'
 import { isRolloutHeld } from '../model/rollout.ts'
+import { outgoingRoutes } from './working.ts'
 
 /**
- * Returns the routes that a service owns: those of its spec and, while a rollout holds back that
- * spec, those of the previous revision, which are still in force.
+ * Returns the routes that a service may serve: those of its spec, of an outgoing revision and,
+ * while a rollout holds back the spec, of the previous revision.
  */
 export function claimedRoutes(service: Service): readonly WebRoute[] {
-  const routes = service.spec?.routes ?? []
+  const routes = [...(service.spec?.routes ?? []), ...outgoingRoutes(service)]
   return isRolloutHeld(service) ? [...routes, ...(service.previousSpec?.routes ?? [])] : routes
 }
 

@@ -132,17 +132,24 @@ function meshPort(
   const known = protocol !== undefined && isPort(port.published) && isPort(port.target)
   if (!known || port.mode === PublishMode.HOST) return undefined
   const hostIp = bindsAllAddresses(port) || bindsSubnet(port) ? '' : canonicalIp(port.hostIp)
-  const backends = backendsOf(ready, serviceId, nodeId)
-    .filter(entry => port.mode !== PublishMode.LOCAL || entry.nodeId === nodeId)
-    .map(({ address, ports }) => {
-      const own = ports.find(
-        other =>
-          other.protocol === port.protocol &&
-          other.published === port.published &&
-          other.hostIp === port.hostIp,
-      )
-      return { address: canonicalIp(address), target: own?.target ?? port.target }
-    })
+  const tasks = backendsOf(ready, serviceId, nodeId).filter(
+    entry => port.mode !== PublishMode.LOCAL || entry.nodeId === nodeId,
+  )
+  // During an update, the tasks of the other revision may not listen on the port.
+  const declaring = tasks.filter(
+    ({ ports }) =>
+      ports.length === 0 ||
+      ports.some(({ published, target }) => published === port.published || target === port.target),
+  )
+  const backends = (declaring.length > 0 ? declaring : tasks).map(({ address, ports }) => {
+    const own = ports.find(
+      other =>
+        other.protocol === port.protocol &&
+        other.published === port.published &&
+        other.hostIp === port.hostIp,
+    )
+    return { address: canonicalIp(address), target: own?.target ?? port.target }
+  })
   return { protocol, published: port.published, hostIp, clientIp: port.clientIp, backends }
 }
 

@@ -36,6 +36,7 @@ import { type EndpointRow, EndpointRows } from './endpoint-rows.ts'
 import { projectOfService, projectOfTask } from '../../../services/model/compose-project.ts'
 import { awaitsPorts, hasFailedToListen } from '../../../services/model/listening.ts'
 import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
+import { openMeshPorts } from './open-ports.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -233,9 +234,7 @@ function serviceEntry(tx: ReadTx, id: string, network: Network): ServiceEntry | 
     name: nameOf(service),
     virtualIp: virtualIp?.address ?? '',
     mode: spec?.endpoint?.mode ?? EndpointMode.VIP,
-    ports: (service.endpoint?.ports ?? []).filter(
-      port => !network.spec?.ingress || isMeshPort(port),
-    ),
+    ports: network.spec?.ingress ? openMeshPorts(tx, service) : (service.endpoint?.ports ?? []),
     aliases: spec?.task?.networks.find(({ target }) => target === network.id)?.aliases ?? [],
     project: projectOfService(service),
   }

@@ -1,11 +1,15 @@
-import { type Node, NodeAvailability, type Task } from '../../../proto/index.ts'
+import { type Node, NodeAvailability, type Service, type Task } from '../../../proto/index.ts'
 import { matchesAll } from '../../../services/constraint/match.ts'
 import { type Constraint, parseConstraint } from '../../../services/constraint/parse.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
 import { isServing, isStandalone } from '../../../services/model/task.ts'
 import { NO_ROUTES, type RouteTable } from '../../../services/routes/table.ts'
 import { buildRouteTable } from '../routes/table.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
+import { claimedRoutes } from '../../../services/routes/claims.ts'
+import { takesRequests } from '../routes/in-force.ts'
+import { outgoingSpec } from '../../../services/model/working-revision.ts'
+import { trafficSpec } from '../../../services/routes/working.ts'
+import { equal } from '../../../runtime/equal.ts'
 
 /**
  * The nodes' route tables. They differ only in two flags, so all nodes share at most four table
@@ -18,6 +22,8 @@ export class RouteTables {
   /** The variants of `#table`, keyed by their flags. */
   readonly #variants = new Map<string, RouteTable>()
   #isStale = true
+  /** The services whose routes depend on which of their tasks are ready. */
+  #changing: ReadonlySet<string> = new Set()
 
   reset(): void {
     this.#isStale = true
@@ -25,15 +31,23 @@ export class RouteTables {
 
   /** Returns whether the change may affect the tables, in which case refresh() must be called. */
   notice(change: StoreChange): boolean {
-    const isAffected = affectsRoutes(change, this.#table.routes.size > 0)
+    const isAffected =
+      affectsRoutes(change, this.#table.routes.size > 0) || this.#shiftsTraffic(change)
     this.#isStale ||= isAffected
     return isAffected
+  }
+
+  #shiftsTraffic({ kind, before, after }: StoreChange): boolean {
+    if (kind !== 'task' || !this.#changing.has((after ?? before)?.serviceId ?? '')) return false
+    return (!!before && takesRequests(before)) !== (!!after && takesRequests(after))
   }
 
   /** Rebuilds the tables if necessary. Returns whether any node's table may have changed. */
   refresh(tx: ReadTx): boolean {
     if (!this.#isStale) return false
     this.#isStale = false
+    const changing = tx.list('service').filter(changesRoutes)
+    this.#changing = new Set(changing.map(({ id }) => id))
     const before = this.#table
     this.#table = buildRouteTable(tx, before)
     if (this.#table !== before) this.#variants.clear()
@@ -59,11 +73,15 @@ export class RouteTables {
   }
 }
 
+function changesRoutes(service: Service): boolean {
+  const outgoing = outgoingSpec(service)
+  return outgoing !== null && !equal(outgoing.routes, trafficSpec(service)?.routes)
+}
+
 /** @param hasRoutes if true, any workload matters, because routes may refer to other workloads */
 function affectsRoutes(change: StoreChange, hasRoutes: boolean): boolean {
   const { kind, before, after } = change
-  if (kind === 'service')
-    return hasRoutes || Boolean(after && effectiveService(after).spec?.routes.length)
+  if (kind === 'service') return hasRoutes || Boolean(after && claimedRoutes(after).length)
   if (kind === 'container') return hasRoutes || Boolean(after?.spec?.routes.length)
   if (kind === 'task') return hasRoutes && isRunningContainer(before) !== isRunningContainer(after)
   return kind === 'certificate' || kind === 'cluster' || (hasRoutes && kind === 'role')

@@ -1,7 +1,6 @@
 // Finds the Traefik middlewares that the labels of the cluster's workloads define.
 import type { ServiceSpec, StandaloneContainerSpec } from '../../../proto/index.ts'
 import { addTo } from '../../../runtime/collections.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
 import {
   sectionOf,
   type TraefikOptions,
@@ -9,6 +8,7 @@ import {
 } from '../../../services/routes/labels/sections.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { trafficSpec } from '../../../services/routes/working.ts'
 
 export interface MiddlewareDefinition {
   readonly owner: string
@@ -32,7 +32,7 @@ export function middlewareDefinitions(
     for (const [name, options] of section) addTo(found, name, { owner: owner(), options })
   }
   for (const service of tx.list('service'))
-    add(effectiveService(service).spec, () => ownerOf(tx, 'service', service))
+    add(trafficSpec(service), () => ownerOf(tx, 'service', service))
   const containers = tx
     .list('container')
     .toSorted((a, b) => (b.meta?.createdAtMs ?? 0) - (a.meta?.createdAtMs ?? 0))

@@ -59,7 +59,7 @@ function portInUse(port: number, { kind, name }: RouteClaim): string {
   return `port ${port} cannot be published, because the proxy listens on it while routes exist (${kind} ${name} has one); use a route instead, or publish another port`
 }
 
-function isPublishing(tx: ReadTx, { kind, id }: RouteClaim): boolean {
+export function isPublishing(tx: ReadTx, { kind, id }: RouteClaim): boolean {
   const container = kind === 'container' ? tx.get(kind, id) : undefined
   return !container || holdsPorts(container, tx.get('task', container.taskId))
 }

@@ -32,6 +32,7 @@ import { withErrorContext } from './error-context.ts'
 import { checkAutoscale } from './autoscale.ts'
 import { carriedScaling, withoutUnplaced } from '../../../services/model/autoscale.ts'
 import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { withWithdrawnRoutes } from '../../../services/routes/working.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -132,7 +133,8 @@ export function admitServiceUpdate(
     blockedBy: '',
     message,
   }
-  return withWorkingRevision(tx, service, withRollout(service, next, nowMs), nowMs)
+  const accepted = withWorkingRevision(tx, service, withRollout(service, next, nowMs), nowMs)
+  return withWithdrawnRoutes(service, accepted)
 }
 
 /** @throws StatusError FailedPrecondition for the job of a one-off command, which runs only once */

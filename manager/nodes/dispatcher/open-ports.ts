@@ -1,0 +1,36 @@
+// Decides which of a service's ports the routing mesh opens.
+// @see docs/design/handover.md
+import type { Port, Service } from '../../../proto/index.ts'
+import { portKey, portsConflict } from '../../../services/model/port.ts'
+import { hasFallenBack, outgoingSpec } from '../../../services/model/working-revision.ts'
+import { isMeshPort } from '../../allocator/ingress.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { takesRequests } from '../routes/in-force.ts'
+import { proxyPortAmong } from '../routes/proxy-ports.ts'
+
+export function openMeshPorts(tx: ReadTx, service: Service): readonly Port[] {
+  const allocated = service.endpoint?.ports ?? []
+  const mesh = allocated.filter(isMeshPort)
+  const working = outgoingSpec(service)
+  if (!working) return mesh
+  const isBack = hasFallenBack(service)
+  const isServed = (port: Port): boolean =>
+    tx
+      .tasksOfService(service.id)
+      .some(
+        task =>
+          takesRequests(task) &&
+          task.endpoint?.ports.some(each => isMeshPort(each) && portKey(each) === portKey(port)),
+      )
+  // The mesh would take the port away from the working revision's containers, or from the proxy.
+  const displaces = (port: Port): boolean =>
+    working.endpoint?.ports.some(each => !isMeshPort(each) && portsConflict(each, port))
+      ? isBack || !isServed(port)
+      : isBack && working.routes.length > 0 && proxyPortAmong(tx, [port]) !== undefined
+  // Nodes bind the ports of the mesh, so a new task in host mode needs its port to be closed.
+  const newer = isBack ? mesh : allocated
+  const kept = (service.watch?.workingPorts ?? []).filter(
+    port => !newer.some(each => portsConflict(each, port)),
+  )
+  return [...mesh.filter(port => !displaces(port)), ...kept]
+}

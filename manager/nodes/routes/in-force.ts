@@ -1,0 +1,74 @@
+// Decides which routes a service has while two of its revisions may serve.
+// @see docs/design/handover.md
+import { RouteTls, type Service, type Task, type WebRoute } from '../../../proto/index.ts'
+import { isDesired, isServing } from '../../../services/model/task.ts'
+import { hasFallenBack, outgoingSpec } from '../../../services/model/working-revision.ts'
+import { routeId } from '../../../services/routes/identity.ts'
+import { routePortsOf } from '../../../services/routes/servers.ts'
+import { outgoingRoutes, trafficSpec, withBackendOf } from '../../../services/routes/working.ts'
+import { ownerOf } from '../../state/owner.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import type { RouteClaim } from './claims.ts'
+import { isPublishing, proxyPortAmong } from './proxy-ports.ts'
+
+export function takesRequests(task: Task): boolean {
+  return isDesired(task) && isServing(task)
+}
+
+/** @param claims returns the claims of all workloads */
+export function routesInForce(
+  tx: ReadTx,
+  service: Service,
+  claims: () => readonly RouteClaim[],
+): readonly WebRoute[] {
+  const newest = trafficSpec(service)?.routes ?? []
+  const working = outgoingSpec(service)?.routes ?? []
+  if (working.length === 0) return newest
+  const ready = tx.tasksOfService(service.id).filter(takesRequests)
+  const updated = ready.filter(task => task.specVersion > (service.watch?.workingVersion ?? 0))
+  const prefersWorking =
+    ready.length > 0 ? 2 * updated.length < ready.length : hasFallenBack(service)
+  // A task with one port serves every route on it, which would bypass the rules of its own route.
+  const isMisdirected = ({ port, redirectHost }: WebRoute): boolean =>
+    redirectHost === '' &&
+    routePortsOf(working).length > 1 &&
+    updated.some(({ routePorts }) => routePorts.length === 1 && routePorts[0] !== port)
+  return [
+    ...(prefersWorking ? newest.map(route => withBackendOf(route, working)) : newest),
+    ...outgoingRoutes(service)
+      .filter(route => !isMisdirected(route))
+      .flatMap(route => unclaimed(tx, service, route, claims()) ?? []),
+  ]
+}
+
+/** An outgoing route is not reserved, so it yields to whatever a workload has claimed since. */
+function unclaimed(
+  tx: ReadTx,
+  service: Service,
+  route: WebRoute,
+  claims: readonly RouteClaim[],
+): WebRoute | undefined {
+  const takesProxyPort = (claim: RouteClaim): boolean =>
+    proxyPortAmong(tx, claim.ports) !== undefined &&
+    isPublishing(tx, claim) &&
+    !(claim.id === service.id && hasFallenBack(service))
+  if (claims.some(takesProxyPort)) return undefined
+  const sameHost = claims.flatMap(({ owner, routes, heldRoutes }) =>
+    [...routes, ...heldRoutes]
+      .filter(({ host }) => host === route.host)
+      .map(other => ({ owner, other })),
+  )
+  const own = ownerOf(tx, 'service', service)
+  const hasHostMoved = sameHost.length > 0 && sameHost.every(({ owner }) => owner !== own)
+  const isTaken = claims.some(
+    ({ id, routes, heldRoutes }) =>
+      id !== service.id &&
+      [...routes, ...heldRoutes].some(other => routeId(other) === routeId(route)),
+  )
+  if (hasHostMoved || isTaken) return undefined
+  const keepsCertificate =
+    sameHost.length === 0 && route.certificate.every(({ secretId }) => tx.get('secret', secretId))
+  return keepsCertificate || route.tls === RouteTls.TLS_OFF
+    ? route
+    : { ...route, tls: RouteTls.TLS_AUTO, certificate: [] }
+}
