@@ -1,9 +1,10 @@
-import type { Node } from '../../proto/index.ts'
+import type { Node, Task } from '../../proto/index.ts'
 import { identifies, SHORT_ID_LENGTH } from '../../services/model/id-reference.ts'
 import { nodeName } from '../../services/model/object-names.ts'
 import { isUnreachable } from '../../services/status/replicas.ts'
 import { Failure } from '../failure.ts'
 import { didYouMean } from '../suggest.ts'
+import { taskLabel } from '../../services/model/task.ts'
 
 /** Shortens an ID for listings. */
 export function shortId(id: string, noTrunc = false): string {
@@ -22,6 +23,10 @@ export class NodeNameLookup {
 
   of(id: string): string {
     return id === '' ? '' : (this.#names.get(id) ?? shortId(id))
+  }
+
+  ofTask(task: Task): string {
+    return taskLabel(task, this.#nodes.get(task.nodeId))
   }
 
   /** Whether the node's last report may be outdated. */

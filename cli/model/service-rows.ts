@@ -6,6 +6,8 @@ import { naturalCompare } from '../../services/format/natural.ts'
 import { servicePortsText } from '../../services/format/ports.ts'
 import { displayName } from '../../services/model/object-names.ts'
 import { modeName } from '../../services/model/service.ts'
+import { isDesired, isServing } from '../../services/model/task.ts'
+import { hasFailedRevision } from '../../services/model/working-revision.ts'
 import { countReplicas } from '../../services/status/replicas.ts'
 import { requireValidValues, matchExact, matchPrefix } from '../filters.ts'
 import type { ListField } from '../output/list.ts'
@@ -21,6 +23,8 @@ export interface ServiceListRow {
   readonly replicas: string
   /** Describes the autoscaling range, the tasks that are not running, and a job's next run. */
   readonly detail: string
+  /** The spec's image or, after a failed update, the images that serve. */
+  readonly images: string
 }
 
 /** Builds the rows of `service ls`, sorted by name. */
@@ -49,9 +53,25 @@ export function serviceRows(
       const detail =
         autoscaleDetail(service) +
         replicaDetail(count, own, nodesById, nowMs) +
+        (hasFailedRevision(service) ? ' (update failed)' : '') +
         nextRunText(service, nowMs)
-      return { service, replicas: replicasText(service, count), detail }
+      return {
+        service,
+        replicas: replicasText(service, count),
+        detail,
+        images: imagesOf(service, own),
+      }
     })
+}
+
+function imagesOf(service: Service, tasks: readonly Task[]): string {
+  const serving = hasFailedRevision(service) ? tasks.filter(isDesired).filter(isServing) : []
+  const images = new Set(serving.map(({ spec }) => imageOf(spec)))
+  return [...images].toSorted().join(', ') || imageOf(service.spec?.task)
+}
+
+function imageOf(spec: Task['spec'] | undefined): string {
+  return imageText(spec?.container?.image ?? '')
 }
 
 export function serviceFields(noTrunc: boolean): readonly ListField<ServiceListRow>[] {
@@ -66,7 +86,7 @@ export function serviceFields(noTrunc: boolean): readonly ListField<ServiceListR
       // because scripts depend on that format.
       inTable: row => `${row.replicas}${row.detail}`,
     },
-    { name: 'Image', value: row => imageText(row.service.spec?.task?.container?.image ?? '') },
+    { name: 'Image', value: row => imageOf(row.service.spec?.task), inTable: row => row.images },
     { name: 'Ports', value: row => servicePortsText(row.service.endpoint?.ports ?? []) },
   ]
 }

@@ -5,10 +5,12 @@ import { byId } from '../../runtime/collections.ts'
 import { brokenPaths, pathsToTasks, sortedNodeNames } from '../../services/model/broken-paths.ts'
 import { updateStateName } from '../../services/model/enum-names.ts'
 import { displayName, nodeName } from '../../services/model/object-names.ts'
-import { rolloutText } from '../../services/model/rollout.ts'
+import { effectiveService, rolloutText } from '../../services/model/rollout.ts'
+import { failedTask, servingText } from '../../services/model/serving-text.ts'
 import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
 import { isTerminal, observedState, stateName, taskName } from '../../services/model/task.ts'
 import { pauseText } from '../../services/model/update.ts'
+import { hasFallenBack, watchEndMs } from '../../services/model/working-revision.ts'
 import { countReplicas } from '../../services/status/replicas.ts'
 import type { Api } from '../connection.ts'
 import { unlessMissing } from '../failure.ts'
@@ -21,6 +23,19 @@ import { scalingObject } from '../../services/docker/swarm/scaling.ts'
 /** Maximum number of slots to explain. The leader evaluates every node for each of them. */
 const SLOTS_MAX = 100
 const CONCURRENCY = 4
+
+/** After a fallback, a slot is as it should be if it runs the working revision. */
+export function explainedSlots(
+  service: Service,
+  tasks: readonly Task[],
+  nodes: readonly Node[],
+): readonly SlotView[] {
+  return slotsOf({
+    service: hasFallenBack(service) ? effectiveService(service) : service,
+    tasks,
+    nodes,
+  })
+}
 
 /** Returns an earlier task of the slot that shows why the slot is not running. */
 export function earlierFailure(slot: SlotView, task: Task | undefined): Task | undefined {
@@ -58,7 +73,7 @@ export async function whyServiceReport(
   const { tasks } = await api.control.listTasks({ serviceId: service.id })
   const names = new NodeNameLookup(nodes)
   const count = countReplicas(service, tasks, byId(nodes))
-  const slots = slotsOf({ service, tasks, nodes }).toSorted(
+  const slots = explainedSlots(service, tasks, nodes).toSorted(
     (a, b) => Number(a.isDone) - Number(b.isDone),
   )
   const explained = await pLimit(CONCURRENCY).map(slots.slice(0, SLOTS_MAX), async slot => {
@@ -71,6 +86,11 @@ export async function whyServiceReport(
       Explanation: task ? await explain(api, task) : null,
     }
   })
+  const serving = servingText(
+    service,
+    tasks.filter(task => !names.isLost(task.nodeId)),
+  )
+  const [cause, watchEnd] = [failedTask(service, tasks), watchEndMs(service)]
   return {
     Service: {
       ID: service.id,
@@ -82,6 +102,14 @@ export async function whyServiceReport(
       UpdateMessage: pauseText(service) || (service.updateStatus?.message ?? ''),
       Rollout: rolloutText(service, nowMs) || (service.rollout?.message ?? ''),
       BlockedBy: service.blockedBy,
+      ...(serving !== '' && {
+        FailedUpdate: {
+          Cause: service.rollout?.pause?.failure ?? '',
+          Serving: serving,
+          Task: cause ? taskReport(cause, names) : null,
+        },
+      }),
+      ...(watchEnd !== undefined && { WatchedUntil: timeReport(watchEnd) }),
       ...(service.spec?.autoscale && { Autoscaling: scalingObject(service) }),
       BrokenPaths: pathsToTasks(brokenPaths(nodes), tasks).map(({ from, to, port }) => ({
         From: sortedNodeNames(from),

@@ -2,7 +2,6 @@
 import type { Node, Service, Task } from '../../proto/index.ts'
 import { occupyingTasks } from '../../services/model/drain.ts'
 import { displayName } from '../../services/model/object-names.ts'
-import { taskName } from '../../services/model/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { unlessMissing } from '../failure.ts'
@@ -50,7 +49,7 @@ export async function waitUntilGone(
     total = Math.max(total, there.length)
     const names = new NodeNameLookup(nodes)
     const lines = there.map(task => ({
-      name: taskName(task),
+      name: names.ofTask(task),
       text: `stopping on ${names.of(task.nodeId)}`,
       mark: 'busy' as const,
     }))

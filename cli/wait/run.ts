@@ -212,7 +212,7 @@ export function taskWhy(task: Task, names: NodeNameLookup): readonly string[] {
   const exit = code === 0 || reason.includes(String(code)) ? '' : ` (exit code ${code})`
   const log = container?.lastLogLines ?? []
   const advice = hasExitedEarly(task) ? [EARLY_EXIT_ADVICE] : []
-  return [`${taskName(task)}${where}: ${reason}${exit}`, ...lastLines(log), ...advice]
+  return [`${names.ofTask(task)}${where}: ${reason}${exit}`, ...lastLines(log), ...advice]
 }
 
 function lastLines(log: readonly string[]): readonly string[] {

@@ -2,6 +2,7 @@
 // output, so they are never copied.
 import { type AlertItem, type Event, GitState, type Revision } from '../../proto/index.ts'
 import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
+import { rolledBackText } from '../../services/status/updates.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { revisionsOf } from '../workloads/stack/history.ts'
 
@@ -24,8 +25,11 @@ interface Wording {
 
 function wordingOf(tx: ReadTx, { kind, action, objectId, fields }: Event): Wording | undefined {
   switch (`${kind} ${action}`) {
-    case 'service rollback-complete':
-      return { ...ROLLED_BACK, command: 'service history' }
+    case 'service rollback-complete': {
+      const service = tx.get('service', objectId)
+      const message = (service && rolledBackText(service)) || ROLLED_BACK.message
+      return { ...ROLLED_BACK, message, command: 'service history' }
+    }
     case 'stack deploy-rolled-back': {
       const isFailed = ({ outcome }: Revision): boolean => Boolean(outcome?.restoredRevision)
       const { commit } = revisionsOf(tx, objectId).findLast(isFailed) ?? {}

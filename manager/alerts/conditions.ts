@@ -36,6 +36,9 @@ const TOPICS: Readonly<Record<string, readonly ProblemCode[]>> = {
     'crash-loop',
     'job-failed',
     'update-paused',
+    'update-failing',
+    'update-waiting',
+    'tasks-starting',
     'tasks-pending',
     'unhealthy',
     'replicas-missing',
@@ -46,10 +49,10 @@ const TOPICS: Readonly<Record<string, readonly ProblemCode[]>> = {
 const codes = (...list: readonly ProblemCode[]): ReadonlySet<string> => new Set(list)
 const NODE_FAILURES = codes('node-down', 'node-unresponsive', 'node-unable')
 const TASK_SHORTAGES = codes('replicas-missing', 'tasks-pending', 'route-failing')
-const TASK_FAILURES = codes('crash-loop', 'unhealthy', 'route-failing')
+const TASK_FAILURES = codes('crash-loop', 'unhealthy', 'tasks-starting', 'route-failing')
 const VOLUME_FAILURES = codes('failover-blocked', 'backup-failed', 'backup-overdue')
 /** Problems whose cause has already been sent as a completed change. */
-const ANNOUNCED = codes('git-rolled-back')
+const ANNOUNCED = codes('git-rolled-back', 'update-rolled-back')
 /** Lost redundancy, which is normal for a while after a node has failed or was drained. */
 export const ADVISORIES = codes(
   'replicas-on-one-node',

@@ -17,6 +17,10 @@ const DELAYS_MS: Readonly<Record<string, number>> = {
   'backup-unprotected': 600_000,
   'replicas-on-one-node': 3_600_000,
 } satisfies Partial<Record<ProblemCode, number>>
+/** A failed update does not recover by itself. This only lets an atomic deploy roll back first. */
+const FAILED_UPDATE_MS = 5_000
+/** A slow start without an outage usually succeeds or fails its update within this time. */
+const SLOW_MS = 180_000
 /** A condition that a failed node explains is due with the node, once it has lasted this long. */
 const EFFECT_DELAY_MS = 15_000
 /** The delay after its node has returned. An unstable node accepts no tasks for another minute. */
@@ -65,7 +69,11 @@ export function dueAt(sightings: Sightings, { key, item, cause }: Condition): nu
   const sighting = sightings.get(key)
   if (!sighting) return Infinity
   const { presentMs, unexplainedMs, criticalMs } = sighting
-  const delayMs = DELAYS_MS[cause?.item.code ?? item.code] ?? DELAY_MS
+  const is = (...codes: readonly ProblemCode[]): boolean => codes.some(each => each === item.code)
+  if (is('update-paused', 'update-failing') && isCritical(item))
+    return criticalMs + FAILED_UPDATE_MS
+  const isSlow = is('tasks-starting', 'update-waiting') && !isCritical(item) && !cause
+  const delayMs = isSlow ? SLOW_MS : (DELAYS_MS[cause?.item.code ?? item.code] ?? DELAY_MS)
   const causeMs = cause && (sightings.get(cause.key)?.presentMs ?? presentMs)
   const ownDelayMs = unexplainedMs > presentMs ? Math.max(delayMs, RETURN_DELAY_MS) : delayMs
   const dueMs =

@@ -2,7 +2,7 @@
 import type { Revision } from '../../proto/index.ts'
 import { stacksOfLabels } from '../../services/model/compose-project.ts'
 import { crashText, hasCrashed } from '../../services/model/crash.ts'
-import { byAge, taskName } from '../../services/model/task.ts'
+import { byAge, taskLabel } from '../../services/model/task.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
 const SERVICES_MAX = 5
@@ -17,7 +17,7 @@ export function failureLines(tx: ReadTx, { stack, atMs }: Revision): readonly st
   return [...latest.values()]
     .slice(0, SERVICES_MAX)
     .flatMap(task => [
-      `Task ${taskName(task)} failed: ${crashText(task)}`,
+      `Task ${taskLabel(task, tx.get('node', task.nodeId))} failed: ${crashText(task)}`,
       ...(task.status?.container?.lastLogLines ?? []).map(line => `  ${line}`),
     ])
 }

@@ -11,7 +11,7 @@ import { eligibleNodes } from './global.ts'
 import { abandonedTask } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
 import { isGlobal, isJob } from './service.ts'
-import { isVacating, observedState, taskName } from './task.ts'
+import { isVacating, observedState, taskLabel } from './task.ts'
 import { isDirty } from './outdated.ts'
 import { activeConfig, isUpdating } from './update.ts'
 
@@ -56,11 +56,11 @@ export function permanentFailureReason(
     const newest = slot.at(-1) as Task
     const abandoned = abandonedTask(service, slot, nodes)
     if (abandoned !== undefined)
-      return `${taskName(abandoned)} stopped and will not be restarted: ${crashText(abandoned)}`
+      return `${taskLabel(abandoned, nodes.get(abandoned.nodeId))} stopped and will not be restarted: ${crashText(abandoned)}`
     if (isDirty(newest, service, nodes.get(newest.nodeId))) continue
     const reason =
       crashReason(service, slot) ?? (isFreeingCapacity ? undefined : unplaced(newest, nowMs))
-    if (reason !== undefined) return `${taskName(newest)} ${reason}`
+    if (reason !== undefined) return `${taskLabel(newest, nodes.get(newest.nodeId))} ${reason}`
   }
   return undefined
 }

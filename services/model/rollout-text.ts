@@ -80,7 +80,8 @@ const TEXTS: Readonly<Record<RolloutCode, (reason: RolloutReason) => string>> = 
   [RolloutCode.PAUSED_BY_USER]: r => `${direction(r)} paused by ${r.name}`,
   [RolloutCode.PAUSED_BY_FAILURE]: r =>
     `${direction(r)} paused ${dueTo(r)}${r.detail && `; cannot roll back: ${r.detail}`}`,
-  [RolloutCode.ROLLED_BACK_BY_FAILURE]: r => `update rolled back ${dueTo(r)}`,
+  [RolloutCode.ROLLED_BACK_BY_FAILURE]: r =>
+    `update rolled back ${dueTo(r)}${r.taskId && cause(r.failure ?? '')}`,
   [RolloutCode.STOPPING_FIRST]: r =>
     `update in progress; ${r.name} stops before its replacement starts: ${r.detail}`,
   [RolloutCode.TASKS_REPLACED]: r =>

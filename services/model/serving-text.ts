@@ -3,12 +3,15 @@ import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { pluralize } from '../format/counted.ts'
+import { hasCrashed } from './crash.ts'
 import { displayName } from './object-names.ts'
 import { isDirty } from './outdated.ts'
-import { writtenVolumes } from './task-shutdown.ts'
-import { isDesired, isServing, observedState } from './task.ts'
+import { rolloutOf } from './rollout-record.ts'
+import { byAge, isDesired, isServing, observedState } from './task.ts'
 import { isRollback } from './update.ts'
+import { migrationText, workingName } from './watch-text.ts'
 import { hasFailedRevision, workingService } from './working-revision.ts'
+import { writesData } from './written-data.ts'
 
 /**
  * Returns which revision serves and, if data keeps a slot from returning, the rollback command. The
@@ -33,22 +36,22 @@ export function servingRevisions(service: Service, tasks: readonly Task[]): stri
   const working = workingName(service)
   const isReturning = (task: Task): boolean =>
     isDesired(task) && observedState(task) < TaskState.RUNNING && runsWorking(service, task)
-  const suffix = first?.[0] !== working && tasks.some(isReturning)
-  return `${first?.[0] ?? 'no task'} is serving${suffix ? `, and ${working} is being restored` : ''}`
+  const isRestoring = first?.[0] !== working && tasks.some(isReturning)
+  return `${first?.[0] ?? 'no task'} is serving${isRestoring ? `, and ${working} is being restored` : ''}`
 }
 
 /** Returns why data keeps a slot on the newest revision, or '' if it does not. */
 export function dataObstacle(service: Service, tasks: readonly Task[]): string {
   if (!service.watch) return ''
-  const prefix = `${workingName(service)} is not restored automatically, because`
-  if (service.watch.migratedSlots.length > 0)
-    return `${prefix} the new image may have changed the data`
+  if (service.watch.migratedSlots.length > 0) return migrationText(service)
   const isStartingOnData = (task: Task): boolean =>
     isDesired(task) &&
     observedState(task) === TaskState.STARTING &&
-    writtenVolumes(task).length > 0 &&
+    writesData(task) &&
     !runsWorking(service, task)
-  return tasks.some(isStartingOnData) ? `${prefix} a new task is still starting on its data` : ''
+  return tasks.some(isStartingOnData)
+    ? `${workingName(service)} is not restored automatically, because a new task is still starting on its data`
+    : ''
 }
 
 export function rollbackAdvice(service: Service): string {
@@ -56,13 +59,21 @@ export function rollbackAdvice(service: Service): string {
   return `if ${workingName(service)} can use the data, run: skein service rollback ${name}`
 }
 
-export function workingName({ watch }: Service): string {
-  return watch?.workingRevision ? `revision ${watch.workingRevision}` : 'the last working revision'
+/** Returns the task that made the update fail or, once that is deleted, the latest like it. */
+export function failedTask(service: Service, tasks: readonly Task[]): Task | undefined {
+  const { taskId = '' } = rolloutOf(service).pause ?? {}
+  if (taskId === '') return undefined
+  return (
+    tasks.find(({ id }) => id === taskId) ??
+    tasks.toSorted(byAge).findLast(task => hasCrashed(task) && !isDirty(task, service))
+  )
 }
 
-function runsWorking(service: Service, task: Task): boolean {
+export function runsWorking(service: Service, task: Task): boolean {
   const working = workingService(service)
-  return working !== undefined && !isDirty(task, working)
+  if (!working || isDirty(task, working)) return false
+  // The specs look alike if they differ only in live files, or in values that the user may not read.
+  return task.specVersion <= (service.watch?.workingVersion ?? 0) || isDirty(task, service)
 }
 
 function revisionName(service: Service, task: Task): string {

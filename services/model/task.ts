@@ -1,4 +1,5 @@
 import { type Node, NodeState, type Task, TaskState } from '../../proto/index.ts'
+import { nodeName } from './object-names.ts'
 
 // Predicates on a task's desired and observed state. As in Swarm, resource reservations depend on
 // the observed state, and the task counts used for spreading depend on the desired state.
@@ -143,6 +144,11 @@ export function ownerId(task: Task): string {
 export function taskName(task: Task): string {
   if (isStandalone(task)) return task.serviceName
   return `${task.serviceName}.${task.slot === 0 ? task.nodeId : task.slot}`
+}
+
+/** Like taskName(), for messages: a global task is named after its node's host name. */
+export function taskLabel(task: Task, node: Node | undefined): string {
+  return taskName(node ? { ...task, nodeId: nodeName(node) } : task)
 }
 
 /** The name of the slot whose data the task uses. A one-off command uses another service's slot. */

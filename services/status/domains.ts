@@ -34,7 +34,9 @@ export function routeCheck(
     return STOPPED_EXIT_CODES.includes(exitCode) && !oomKilled && !crashLoop
   }
   return route => {
-    const { reason = '', next = '' } = route.problems[0] ?? {}
+    const { part, reason = '', next = '' } = route.problems[0] ?? {}
+    if (part === 'responses')
+      return { code: 'route-failing', message: `is returning errors: ${reason}`, remedy: next }
     if (route.state === 'serving' || route.state === 'stopped') return undefined
     if (route.state === 'no node' && isProxyExpected) return undefined
     if (route.state === 'no task' && route.readyTasks === 0 && isIdle(route)) return undefined

@@ -15,6 +15,9 @@ export interface StatusState {
   cluster(): Cluster
 }
 
+/** How long a start or a wait is normal. Status must report a failure within 30 s. */
+export const REPORT_AFTER_MS = 25_000
+
 type Severity = 'critical' | 'warning'
 
 /** The default severity of each code. */
@@ -36,6 +39,10 @@ export const PROBLEM_CODES = {
   'crash-loop': 'critical',
   'job-failed': 'critical',
   'update-paused': 'critical',
+  'update-failing': 'critical',
+  'update-waiting': 'warning',
+  'update-rolled-back': 'warning',
+  'tasks-starting': 'warning',
   'tasks-pending': 'warning',
   unhealthy: 'critical',
   'replicas-missing': 'warning',

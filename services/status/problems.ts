@@ -11,6 +11,7 @@ import { linkFinding } from './git.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
 import { spreadCheck } from './spread.ts'
+import { rolledBackFinding } from './updates.ts'
 import { containerFinding, serviceFinding } from './workloads.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
@@ -58,8 +59,10 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     const finding = serviceFinding(state, service, nodes, nowMs)
     if (finding) failing.add(service.id)
     const { contentProblem = '' } = service
+    const rollback = rolledBackFinding(service, nowMs)
+    const isReportedByLink = rollback && state.byName('link', service.owner).some(linkFinding)
     return [
-      finding ?? checkSpread(service),
+      finding ?? (isReportedByLink ? undefined : rollback) ?? checkSpread(service),
       contentProblem !== '' && {
         code: 'content-copies-missing',
         message: `is missing copies: ${contentProblem}`,

@@ -5,7 +5,9 @@ import {
   type Service,
   type StandaloneContainer,
   type Task,
+  type TaskSpec,
   TaskState,
+  type Volume,
 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
@@ -15,7 +17,6 @@ import { backupsOf } from '../model/backup-destinations.ts'
 import { hasCrashed, LOOP_FROM, STABLE_RUN_MS } from '../model/crash.ts'
 import { awaitsEligibleNode } from '../model/global.ts'
 import { joinedService } from '../model/joined.ts'
-import { awaitsPorts } from '../model/listening.ts'
 import { acceptsTasks } from '../model/node.ts'
 import { displayName } from '../model/object-names.ts'
 import { abandonedTask } from '../model/restart.ts'
@@ -30,17 +31,18 @@ import {
   isVacating,
   observedState,
 } from '../model/task.ts'
-import { isPaused, isPausedManually, isRollback, pauseText } from '../model/update.ts'
+import { runsWorking } from '../model/serving-text.ts'
+import { hasFailedRevision } from '../model/working-revision.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
 import { stalledReplacement } from './replacement.ts'
+import { outageFinding, slowStartFinding } from './starts.ts'
+import { dataFinding, pauseFinding, waitFinding } from './updates.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
 /** The shortest run that ends a crash loop. */
 const RECOVERY_MS = 60_000
-/** How long a replacement may take to start while its service has no running task. */
-const OUTAGE_MS = 45_000
 
 /** The tasks of one slot, or of one node for a global service, oldest first. */
 type Slot = readonly Task[]
@@ -72,7 +74,8 @@ export function serviceFinding(
   const stuck = slots.flatMap(slot => slot.filter(task => isStuck(state, task, slot, nowMs)))
   const counts = { running, desired }
   const severity = running === 0 && !isJob(spec) ? 'critical' : undefined
-  const known = crashFinding(slots, name, nowMs) ?? pauseFinding(service, name)
+  const reachable = tasks.filter(task => !isUnreachable(nodes.get(task.nodeId)))
+  const known = failureFinding(service, slots, reachable, nowMs)
   if (known) return { ...known, ...counts }
   if (stuck[0]) {
     const subject = stuck.length === 1 ? 'a pending task' : `${stuck.length} pending tasks`
@@ -82,12 +85,13 @@ export function serviceFinding(
     const fields = { ...counts, tasks: stuck.length }
     return { code: 'tasks-pending', severity, message, remedy, sinceMs, ...fields }
   }
-  const [stalled] = slots.flatMap(slot => stalledReplacement(slot, nowMs) ?? [])
+  const [stalled] = slots.flatMap(slot => stalledReplacement(slot, nodes, nowMs) ?? [])
   if (stalled)
     return {
       code: 'blocked',
       severity: severity ?? 'warning',
-      message: `is stuck: ${stalled}`,
+      message: `is stuck: ${stalled.reason}`,
+      output: [stalled.output ?? ''],
       remedy,
       ...counts,
     }
@@ -109,26 +113,30 @@ export function serviceFinding(
   const missing =
     running === 0 && unknown > 0 ? desired : missingTasks(service, slots, nodes, nowMs)
   if (missing <= 0) {
-    const outage = running === 0 && outageFinding(slots, remedy, nowMs)
-    return outage ? { ...outage, tasks: desired, ...counts } : undefined
+    const isDown = running === 0 && !volumesOf(state, spec.task).some(isStoppedForBackup)
+    const outage = isDown && outageFinding(service, slots, remedy, nowMs)
+    if (outage) return { ...outage, tasks: desired, ...counts }
+    const delay =
+      waitFinding(service, tasks, nowMs) ?? slowStartFinding(service, reachable, remedy, nowMs)
+    return delay && { ...delay, ...counts }
   }
   const message = `is missing ${pluralize(missing, 'task')}${unknown > 0 ? ' and has tasks on an unreachable node' : ''}`
   return { code: 'replicas-missing', severity, message, remedy, tasks: missing, ...counts }
 }
 
-/** Reports a service that used to run, and whose replacement tasks are slow to start. */
-function outageFinding(slots: readonly Slot[], remedy: string, nowMs: number): Finding | undefined {
-  for (const slot of slots) {
-    const [task, previous] = [slot.at(-1), slot.at(-2)]
-    if (!task || !previous?.status?.runningAtMs || previous.leaving?.suspended) continue
-    if (!isStarting(task) || observedState(task) !== TaskState.STARTING) continue
-    if (nowMs - appliedAtMs(task) < OUTAGE_MS) continue
-    const cause = (awaitsPorts(task) && task.status?.error) || 'its new task is not ready yet'
-    const message = `has no running task: ${cause}`
-    const sinceMs = appliedAtMs(previous)
-    return { code: 'replicas-missing', severity: 'critical', message, remedy, sinceMs }
-  }
-  return undefined
+/** A failed update explains the crashes of its own tasks, but not those of the working revision. */
+function failureFinding(
+  service: Service,
+  slots: readonly Slot[],
+  reachable: readonly Task[],
+  nowMs: number,
+): Finding | undefined {
+  const name = shellQuote(displayName(service))
+  const paused = pauseFinding(service, reachable)
+  if (!service.watch || !hasFailedRevision(service))
+    return dataFinding(service, reachable, nowMs) ?? crashFinding(slots, name, nowMs) ?? paused
+  const restored = slots.filter(slot => slot.slice(-2).every(task => runsWorking(service, task)))
+  return crashFinding(restored, name, nowMs) ?? paused
 }
 
 function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Finding | undefined {
@@ -170,21 +178,6 @@ function exitText(exitCode: number | undefined, isOutOfMemory = false): string {
   return ` (exit code ${exitCode}${isOutOfMemory ? ', out of memory' : ''})`
 }
 
-function pauseFinding(service: Service, name: string): Finding | undefined {
-  if (!isPaused(service)) return undefined
-  const [code, resume] = ['update-paused', `skein service resume ${name}`] as const
-  if (isPausedManually(service)) {
-    const message = `has ${isRollback(service) ? 'a' : 'an'} ${pauseText(service)}`
-    return { code, severity: 'warning', message, remedy: resume }
-  }
-  return {
-    code,
-    message: `has ${isRollback(service) ? 'a rollback' : 'an update'} that was paused because tasks failed`,
-    remedy: `find the cause with: skein why ${name}; then update the service again, or run: ${isRollback(service) ? resume : `skein service rollback ${name}`}`,
-    output: [pauseText(service)],
-  }
-}
-
 /** Whether a task is pending for a reason that is not about to end. */
 function isStuck(state: StatusState, task: Task, slot: Slot, nowMs: number): boolean {
   if (!isDesired(task) || observedState(task) >= TaskState.ASSIGNED) return false
@@ -194,9 +187,19 @@ function isStuck(state: StatusState, task: Task, slot: Slot, nowMs: number): boo
   // A service that cannot start has a problem of its own.
   const [joined] = state.byName('service', joinedService(container) ?? '')
   if (joined && state.tasksOfService(joined.id).some(isStarting)) return false
-  return !container?.mounts
-    .flatMap(({ source, bindVolume }) => state.byName('volume', bindVolume.split('/')[0] || source))
-    .some(each => each.move?.error === '' || backupsOf(each).some(b => b.stoppedSinceMs > 0))
+  return !volumesOf(state, task.spec).some(
+    each => each.move?.error === '' || isStoppedForBackup(each),
+  )
+}
+
+function volumesOf(state: StatusState, spec: TaskSpec | null): readonly Volume[] {
+  return (spec?.container?.mounts ?? []).flatMap(({ source, bindVolume }) =>
+    state.byName('volume', bindVolume.split('/')[0] || source),
+  )
+}
+
+function isStoppedForBackup(volume: Volume): boolean {
+  return backupsOf(volume).some(({ stoppedSinceMs }) => stoppedSinceMs > 0)
 }
 
 function isStarting(task: Task): boolean {

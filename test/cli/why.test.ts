@@ -4,8 +4,9 @@
 import t from 'tap'
 import { explanationLines } from '../../cli/output/explanation.ts'
 import { make } from '../../proto/codec.ts'
-import { TaskState, v1 } from '../../proto/index.ts'
-import { aTask } from './builders.ts'
+import { RolloutCode, RolloutStage, TaskState, v1 } from '../../proto/index.ts'
+import { recordOf } from '../../services/model/rollout-record.ts'
+import { aService, aTask } from './builders.ts'
 import { started } from './started.ts'
 
 t.test("for a running service, compares each task's node with the next best node", async t => {
@@ -84,4 +85,33 @@ t.test('a service that keeps exiting with 0: the wait and `why` give the same ad
   const created = await skein('service', 'create', '--name', 'seed', 'img:1')
   t.match(created, { code: 1, stderr: advice })
   t.match(await skein('why', 'seed'), { code: 0, stdout: advice })
+})
+
+t.test('after a fallback, `why`, `ls` and `ps` show the revision that serves', async t => {
+  const { daemon, skein } = await started(t)
+  const spec = { global: {} }
+  const old = aService({ spec, image: 'img:1', specVersion: 2 })
+  const pause = { code: RolloutCode.PAUSED_BY_FAILURE, taskId: 'bad', failure: 'a new task failed' }
+  const service = {
+    ...aService({ spec, image: 'img:2' }),
+    ...recordOf(make(v1.Rollout, { stage: RolloutStage.STAGE_UPDATING, pause })),
+    workingSpec: old.spec,
+    watch: make(v1.RevisionWatch, { workingVersion: 2, workingRevision: 1 }),
+  }
+  const failed = { state: TaskState.FAILED, desired: TaskState.SHUTDOWN, log: ['no such table'] }
+  daemon.putService(service)
+  for (const id of ['n1', 'n2']) daemon.putTask(aTask(old, { id, nodeId: id, slot: 0 }))
+  daemon.putTask(aTask(service, { ...failed, id: 'bad', slot: 0, order: 2, exitCode: 1 }))
+  const { stdout } = await skein('why', 'web')
+  t.match(
+    stdout,
+    /cause: a new task failed\n +web\.host-n1 .*no such table\nrevision 1 is serving/s,
+  )
+  t.match(stdout, /^web\.host-n1 +running/m)
+  t.match(JSON.parse((await skein('why', 'web', '--format', 'json')).stdout), {
+    Service: { FailedUpdate: { Serving: 'revision 1 is serving', Task: { ID: 'bad' } } },
+  })
+  t.match((await skein('service', 'ls')).stdout, /2\/2 \(update failed\) +img:1/)
+  t.equal((await skein('service', 'ls', '--format', '{{.Image}}')).stdout, 'img:2\n')
+  t.match((await skein('service', 'ps', 'web')).stderr, 'web: revision 1 is serving')
 })

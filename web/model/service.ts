@@ -93,13 +93,19 @@ function problemSummary(problem: Problem): readonly StatusSummary[] {
     'crash-loop': `failed ${failures} times in a row`,
     'job-failed': 'last run failed',
     'update-paused': 'update paused',
+    'update-failing': 'update failing',
+    'update-waiting': 'update waiting',
+    'update-rolled-back': 'rolled back',
+    'tasks-starting': `${tasks} not ready`,
     'tasks-pending': `${tasks} pending`,
     unhealthy: `${tasks} unhealthy`,
     'replicas-missing': `${tasks} missing`,
   }
   const text = labels[problem.code as ProblemCode]
   if (text === undefined) return []
-  const reason = problem.output.at(-1)
+  // These messages include the cause and the revision that serves.
+  const isComplete = problem.code === 'update-paused' || problem.code === 'update-failing'
+  const reason = !isComplete && problem.output.at(-1)
   const detail = reason ? `${text}: ${reason}` : problem.message
   return [{ look: problemLook(problem), text, detail }]
 }

@@ -2,8 +2,10 @@
 // servers, and are lost when it reloads or deletes a server.
 import type { RequestCounters, RouteCounters, TaskCounters } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { groupBy } from '../../../runtime/collections.ts'
 import { sumCounters } from '../../../services/routes/counters.ts'
-import { serverOutcomes } from './outcomes.ts'
+import { SurgeTracker } from './error-surge.ts'
+import { type ServerOutcomes, serverOutcomes } from './outcomes.ts'
 import { BACKEND_ROW, COUNTS, type HaproxyStatRow, type ProxyCounts } from './socket/stats.ts'
 import type { HaproxyBackend, HaproxyPlan } from './types.ts'
 
@@ -16,6 +18,7 @@ type RecentOutcomes = Pick<TaskCounters, 'failureStreak' | 'idleMs'>
 interface RouteTotals {
   readonly backend: string
   readonly counts: ProxyCounts
+  readonly surge: SurgeTracker
   readonly tasks: Map<string, ProxyCounts>
   /** The task of each server, including servers that are waiting to be deleted. */
   readonly servers: Map<string, string>
@@ -69,6 +72,7 @@ export class RouteLedger {
   record(rows: readonly HaproxyStatRow[]): void {
     const atMs = this.#clock.monotonic()
     const outcomes = serverOutcomes(rows, row => this.#previousOf(row))
+    this.#recordSurges(outcomes, atMs)
     for (const { row, successes, failures } of outcomes) {
       const totals = this.#totalsOf(row)
       if (!totals || (row.server === BACKEND_ROW && !this.#hadTasks(row.backend))) continue
@@ -109,6 +113,10 @@ export class RouteLedger {
       }
   }
 
+  hasSurge(backend: string): boolean {
+    return Boolean(this.#routeOf(backend)?.surge.current(this.#clock.monotonic()))
+  }
+
   backendOf(routeId: string): string | undefined {
     return this.#routes.get(routeId)?.backend
   }
@@ -134,12 +142,24 @@ export class RouteLedger {
     return {
       routeId,
       total: { ...total, inFlight },
+      surge: route.surge.current(nowMs),
       ...this.#latestOf(route.counts, nowMs),
       tasks: [...route.tasks].map(([taskId, counts]) => ({
         taskId,
         counters: summarize(counts, byTask.get(taskId) ?? []),
         ...this.#latestOf(counts, nowMs),
       })),
+    }
+  }
+
+  #recordSurges(outcomes: readonly ServerOutcomes[], atMs: number): void {
+    const active = outcomes.filter(
+      ({ row, successes, failures }) => row.server !== BACKEND_ROW && successes + failures > 0,
+    )
+    for (const [backend, own] of groupBy(active, ({ row }) => row.backend)) {
+      const errors = own.reduce((sum, { failures }) => sum + failures, 0)
+      const total = own.reduce((sum, { successes }) => sum + successes, errors)
+      this.#routeOf(backend)?.surge.record({ total, errors }, atMs)
     }
   }
 
@@ -167,7 +187,15 @@ export class RouteLedger {
     let route = this.#routes.get(routeId)
     if (route?.backend !== name) {
       const counts = route?.counts ?? noCounts()
-      route = { backend: name, counts, tasks: new Map(), servers: new Map(), departed: new Map() }
+      const surge = route?.surge ?? new SurgeTracker()
+      route = {
+        backend: name,
+        counts,
+        surge,
+        tasks: new Map(),
+        servers: new Map(),
+        departed: new Map(),
+      }
       this.#routes.set(routeId, route)
     }
     for (const [server, { taskId }] of servers) {

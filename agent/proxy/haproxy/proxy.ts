@@ -134,9 +134,14 @@ export class HaproxyProxy implements NodeProxy {
   async #sampleCounters(): Promise<void> {
     const { clock, log } = this.#deps
     const nowMs = clock.monotonic()
-    if (!this.#inForce || nowMs - (this.#sampledMs ??= nowMs) < SAMPLE_INTERVAL_MS) return
-    this.#sampledMs = nowMs
-    const used = [...this.#inForce.plan.backends].filter(([, { servers }]) => servers.size > 0)
+    if (!this.#inForce) return
+    const isDue = nowMs - (this.#sampledMs ??= nowMs) >= SAMPLE_INTERVAL_MS
+    if (isDue) this.#sampledMs = nowMs
+    // Only frequent samples distinguish lasting errors from a burst.
+    const used = [...this.#inForce.plan.backends].filter(
+      ([name, { servers }]) => servers.size > 0 && (isDue || this.#instance?.ledger.hasSurge(name)),
+    )
+    if (!isDue && used.length === 0) return
     await this.#instance
       ?.recordCounters(used.map(([name]) => name))
       .catch((error: unknown) =>
@@ -208,7 +213,10 @@ export class HaproxyProxy implements NodeProxy {
     const oldRows = acrossReloads ? await instance.readOldWorkers() : []
     return routeIds
       .flatMap(id => instance.ledger.countersOf(id, oldRows) ?? [])
-      .filter(route => !failingOnly || [route, ...route.tasks].some(each => each.failureStreak))
+      .filter(
+        route =>
+          !failingOnly || route.surge || [route, ...route.tasks].some(each => each.failureStreak),
+      )
   }
 
   #publish(revision = this.#appliedRevision, condition: ProxyCondition | null): void {

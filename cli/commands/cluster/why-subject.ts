@@ -81,7 +81,10 @@ async function findTask(api: Api, reference: string): Promise<Task | undefined> 
     const serviceId = reference.slice(0, dot)
     const tasks = (await unlessMissing(api.control.listTasks({ serviceId })))?.tasks ?? []
     const named = tasks.filter(task => taskName(task) === reference).toSorted(newestFirst)
-    return named.find(isDesired) ?? named[0]
+    if (named.length > 0) return named.find(isDesired) ?? named[0]
+    // The manager also resolves `SERVICE.HOSTNAME`, which is how messages refer to global tasks.
+    const onHost = (await api.control.getTask({ id: reference }).catch(unlessUnknown))?.task
+    return onHost?.slot === 0 && !isStandalone(onHost) ? onHost : undefined
   }
   const unlessRejected = ignoreCodes('NotFound', 'InvalidArgument', 'FailedPrecondition')
   const task = (await api.control.getTask({ id: reference }).catch(unlessRejected))?.task

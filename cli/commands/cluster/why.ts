@@ -13,8 +13,11 @@ import { projectOfService } from '../../../services/model/compose-project.ts'
 import { shutdownDelayText } from '../../../services/model/task-shutdown.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
-import { isTerminal, observedState, taskName } from '../../../services/model/task.ts'
-import { pauseText } from '../../../services/model/update.ts'
+import { isTerminal, observedState } from '../../../services/model/task.ts'
+import { failedTask, rollbackAdvice, servingText } from '../../../services/model/serving-text.ts'
+import { isPaused, pauseText } from '../../../services/model/update.ts'
+import { watchText } from '../../../services/model/watch-text.ts'
+import { dataFinding, rolledBackText } from '../../../services/status/updates.ts'
 import { countReplicas } from '../../../services/status/replicas.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
@@ -22,7 +25,12 @@ import { NodeNameLookup } from '../../model/lookup.ts'
 import { replicasText } from '../../model/replicas.ts'
 import { taskStateText, updateStateName } from '../../../services/model/enum-names.ts'
 import { routeReports } from '../../model/route-report.ts'
-import { earlierFailure, whyServiceReport, whyTaskReport } from '../../model/why-report.ts'
+import {
+  earlierFailure,
+  explainedSlots,
+  whyServiceReport,
+  whyTaskReport,
+} from '../../model/why-report.ts'
 import { renderObject } from '../../output/object.ts'
 import { type ReportFlags, formatOption } from '../../output/report.ts'
 import { ago } from '../../output/ago.ts'
@@ -30,7 +38,7 @@ import { explanationLines } from '../../output/explanation.ts'
 import { routeLines } from '../../output/routes.ts'
 import { linesText } from '../../output/table.ts'
 import { hasExitedEarly } from '../../wait/early-exit.ts'
-import { type SlotView, slotsOf } from '../../wait/view.ts'
+import type { SlotView } from '../../wait/view.ts'
 import { taskWhy } from '../../wait/run.ts'
 import { findSubject } from './why-subject.ts'
 import { autoscaleLines } from '../../output/autoscale.ts'
@@ -96,6 +104,7 @@ async function whyService(
   if (status !== null && status.state !== 0) {
     lines.push(pauseText(service) || `update ${updateStateName(status.state)}: ${status.message}`)
   }
+  lines.push(...revisionLines(service, tasks, names, context.clock.now()))
   const waits = rolloutText(service, context.clock.now()) || service.rollout?.message
   if (waits) lines.push(`rollout: ${waits}`)
   if (service.blockedBy !== '') lines.push(`blocked: ${service.blockedBy}`)
@@ -103,7 +112,7 @@ async function whyService(
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)
   for (const path of pathsToTasks(brokenPaths(nodes), tasks).slice(0, TASKS_MAX))
     lines.push(`broken path: ${brokenPathText(path)}`, `  next: ${brokenPathRemedy(path)}`)
-  const slots = slotsOf({ service, tasks, nodes })
+  const slots = explainedSlots(service, tasks, nodes)
   const missing = slots.filter(slot => !slot.isDone)
   let lastPrinted: readonly string[] = []
   for (const slot of missing.slice(0, TASKS_MAX)) {
@@ -116,7 +125,7 @@ async function whyService(
       lastPrinted = reasons
     }
     const failed = earlierFailure(slot, task)
-    if (failed !== undefined) {
+    if (failed !== undefined && failed !== failedTask(service, tasks)) {
       lines.push(
         ...taskWhy(failed, names).map((line, i) => `  ${i === 0 ? 'before: ' : ''}${line}`),
       )
@@ -126,6 +135,28 @@ async function whyService(
   // All replicas are up, so explain how the running tasks were placed instead.
   if (missing.length === 0) lines.push(...(await whyPlaced(context, api, slots, nodes)))
   return lines
+}
+
+/** Describes a running watch, or why the update has failed and which revision serves. */
+function revisionLines(
+  service: Service,
+  tasks: readonly Task[],
+  names: NodeNameLookup,
+  nowMs: number,
+): readonly string[] {
+  const { taskId, failure = '' } = service.rollout?.pause ?? {}
+  const failed = failedTask(service, tasks)
+  const reachable = tasks.filter(task => !names.isLost(task.nodeId))
+  const early = !isPaused(service) && dataFinding(service, reachable, nowMs)
+  return [
+    // Without a task, the pause's own text gives the cause.
+    taskId && failure ? `cause: ${failure}` : '',
+    ...(failed ? taskWhy(failed, names).map(line => `  ${line}`) : []),
+    early ? `the service ${early.message}; ${rollbackAdvice(service)}` : '',
+    servingText(service, reachable),
+    rolledBackText(service) && service.message,
+    watchText(service, nowMs),
+  ].filter(Boolean)
 }
 
 async function whyPlaced(
@@ -160,7 +191,7 @@ async function whyTask(
   const state = observedState(task)
   const where = task.nodeId === '' ? '' : ` on ${names.of(task.nodeId)}`
   const when = ago(task.status?.observedAtMs ?? 0, context.clock.now())
-  const head = `${taskName(task)}  ${taskStateText(state).toLowerCase()}${where}, ${when.toLowerCase()}`
+  const head = `${names.ofTask(task)}  ${taskStateText(state).toLowerCase()}${where}, ${when.toLowerCase()}`
   const lines = [head.replace(/, $/, '')]
   if (names.isLost(task.nodeId)) {
     lines.push(`  node ${names.of(task.nodeId)} is down, so the task's status may be out of date`)

@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { rolloutText } from '../../../services/model/rollout.ts'
+import { servingText } from '../../../services/model/serving-text.ts'
 import { pauseText } from '../../../services/model/update.ts'
 import { toFailure } from '../../failure.ts'
 import { parseFilters } from '../../filters.ts'
@@ -25,8 +26,10 @@ export function command(context: CommandContext): Command {
       const failure = await forEach(context, names, async name => {
         const service = await getService(api, name)
         const waits = rolloutText(service, context.clock.now()) || pauseText(service)
-        if (waits !== '') context.stderr.write(`${name}: ${waits}\n`)
-        tasks.push(...(await api.control.listTasks({ serviceId: service.id })).tasks)
+        const own = (await api.control.listTasks({ serviceId: service.id })).tasks
+        for (const note of [waits, servingText(service, own)])
+          if (note !== '') context.stderr.write(`${name}: ${note}\n`)
+        tasks.push(...own)
         return undefined
       }).catch(toFailure)
       if (failure === undefined || tasks.length > 0) {

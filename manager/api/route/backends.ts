@@ -41,7 +41,9 @@ export function backendsOf(tx: ReadTx, resolved: ResolvedRoute): RouteBackends {
   const ready = running.filter(task => portOfTask(route, task) && !closedPortProblem(route, task))
   // A starting task has an error once its port has been closed for unusually long.
   const late = tasks.filter(task => awaitsPorts(task) && task.status?.error)
-  const [closed] = [...running, ...late].flatMap(task => closedPortProblem(route, task) ?? [])
+  const [closed] = [...running, ...late].flatMap(
+    task => closedPortProblem(route, task, tx.get('node', task.nodeId)) ?? [],
+  )
   const counts = {
     port: route.port || (ports[0] ?? 0),
     readyTasks: ready.length,

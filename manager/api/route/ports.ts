@@ -1,7 +1,7 @@
 // Finds problems with the container port to which a route forwards requests.
-import type { RouteProblem, Task, WebRoute } from '../../../proto/index.ts'
+import type { Node, RouteProblem, Task, WebRoute } from '../../../proto/index.ts'
 import { closedPortsText, portsText } from '../../../services/model/listening.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { taskLabel } from '../../../services/model/task.ts'
 import { isUnlikelyHttpPort, portlessRouteIds } from '../../../services/routes/derive.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { onlyExposedPort, serverPort } from '../../../services/routes/servers.ts'
@@ -15,14 +15,18 @@ export function portOfTask(route: WebRoute, task: Task): number | undefined {
   return serverPort(route, { routePorts: task.routePorts, exposedPort: onlyExposedPort(task) })
 }
 
-export function closedPortProblem(route: WebRoute, task: Task): RouteProblem | undefined {
+export function closedPortProblem(
+  route: WebRoute,
+  task: Task,
+  node?: Node,
+): RouteProblem | undefined {
   const port = portOfTask(route, task)
   const listeners = task.status?.container?.listeners
   if (!port || !listeners || listeners.ports.includes(port)) return undefined
   const remedy = listeners.ports.length > 0 ? SET_PORT : "check the application's logs"
   return {
     part: 'tasks',
-    reason: `${taskName(task)}: ${closedPortsText([port], listeners)}`,
+    reason: `${taskLabel(task, node)}: ${closedPortsText([port], listeners)}`,
     next: listeners.loopbackPorts.includes(port) ? '' : remedy,
   }
 }

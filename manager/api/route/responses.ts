@@ -1,13 +1,18 @@
-// Detects a route whose tasks fail every request, from the counters of the nodes' proxies.
-import type { RouteCounters, RouteProblem, RouteStatus } from '../../../proto/index.ts'
+// Detects a route whose tasks fail every request, or far more than usual, from the proxies' counters.
+import type { ErrorSurge, RouteCounters, RouteProblem, RouteStatus } from '../../../proto/index.ts'
 import { portsText } from '../../../services/model/listening.ts'
 import { isDesired, isServing } from '../../../services/model/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { hasMoreServerErrors } from '../../workloads/rollout/responses.ts'
 import { FORWARD_AUTH_FEATURE } from './status.ts'
 
 const MIN_FAILURES = 3
 /** Older failures say little about the present. */
 const MAX_AGE_MS = 10 * 60_000
+/** The least that a surge of errors needs to be a problem. */
+const SURGE = { durationMs: 10_000, errors: 10, share: 0.1 }
+/** A route that has had no errors is credited with this many responses. */
+const ASSUMED_RESPONSES = 100
 
 type Streak = Pick<RouteCounters, 'failureStreak' | 'idleMs'>
 
@@ -23,7 +28,25 @@ export function withResponses(
   const ageMs = nowMs - (tx.get('service', route.ownerId)?.meta?.updatedAtMs ?? -Infinity)
   const sinceUpdate = own.filter(({ idleMs = Infinity }) => idleMs < ageMs)
   const problem = authProblem(route, sinceUpdate) ?? taskProblem(tx, route, own)
-  return problem ? { ...route, state: 'failing', problems: [problem, ...route.problems] } : route
+  if (problem) return { ...route, state: 'failing', problems: [problem, ...route.problems] }
+  const surges = own.flatMap(({ surge }) => (surge && surge.idleMs < ageMs ? surge : []))
+  const jump = surgeProblem(route, surges)
+  return jump ? { ...route, problems: [jump, ...route.problems] } : route
+}
+
+function surgeProblem(route: RouteStatus, surges: readonly ErrorSurge[]): RouteProblem | undefined {
+  if (!surges.some(({ durationMs }) => durationMs >= SURGE.durationMs)) return undefined
+  const sum = (key: keyof ErrorSurge): number => surges.reduce((all, each) => all + each[key], 0)
+  const [total, errors, othersErrors] = [sum('total'), sum('errors'), sum('usualErrors')]
+  const othersTotal = Math.max(sum('usualTotal'), othersErrors === 0 ? ASSUMED_RESPONSES : 0)
+  if (errors < Math.max(SURGE.errors, SURGE.share * total)) return undefined
+  if (!hasMoreServerErrors({ total, errors, othersTotal, othersErrors })) return undefined
+  const usual = Math.round((100 * othersErrors) / othersTotal)
+  return {
+    part: 'responses',
+    reason: `${errors} of ${total} recent requests got a 5xx status or no response, compared with ${usual}% before`,
+    next: `skein logs --tail 20 ${route.ownerName}`,
+  }
 }
 
 /** While a route has ready tasks, only its auth service can make the proxy respond with a 5xx. */

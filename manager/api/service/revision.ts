@@ -1,6 +1,7 @@
 import type { Revision } from '../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { displayName } from '../../../services/model/object-names.ts'
+import { servingText } from '../../../services/model/serving-text.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import {
   historyOf,
@@ -17,7 +18,16 @@ export async function listRevisions(
   request: { readonly id: string },
 ): Promise<{ revisions: readonly Revision[] }> {
   const { events } = store
-  return store.view(tx => ({ revisions: historyOf(tx, tx.resolve('service', request.id), events) }))
+  return store.view(tx => {
+    const service = tx.resolve('service', request.id)
+    const revisions = historyOf(tx, service, events)
+    const serving = servingText(service, tx.tasksOfService(service.id))
+    const newest = revisions.at(-1)
+    if (serving === '' || !newest) return { revisions }
+    // This result is not stored, because the update can be resumed.
+    const result = `failed: ${service.rollout?.pause?.failure ?? 'the update is paused'}; ${serving}`
+    return { revisions: revisions.with(-1, { ...newest, result }) }
+  })
 }
 
 /** @throws StatusError NotFound if the revision does not exist or is no longer retained */

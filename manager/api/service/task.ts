@@ -11,6 +11,7 @@ import type { ControlDeps } from '../deps.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { evictionNotes } from '../../workloads/scheduler/priority/notes.ts'
+import { predecessorNotes } from '../../../services/status/replacement.ts'
 
 export async function getTask(
   deps: ControlDeps,
@@ -53,7 +54,11 @@ export async function explainTask(
       deps.permits?.('view', ownerOf(tx, 'task', other)) ?? true
     const explanation = deps.explain?.(tx, task, mayView) ?? storedExplanation(tx, task)
     const notes = isDesired(task)
-      ? [...lostHomeNotes(tx, task, deps.clock.now()), ...missingDataNotes(tx, task)]
+      ? [
+          ...lostHomeNotes(tx, task, deps.clock.now()),
+          ...missingDataNotes(tx, task),
+          ...predecessorNotes(tx, task),
+        ]
       : []
     const all = [...evictionNotes(tx, task, mayView), ...explanation.notes, ...notes]
     return { explanation: { ...explanation, notes: all } }

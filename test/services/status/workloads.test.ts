@@ -122,18 +122,19 @@ t.test('a crash loop is one problem until a task keeps running', async t => {
 })
 
 for (const [replicas, seen] of [
-  [1, ['', 'replicas-missing web']],
-  [2, ['']],
+  [1, ['tasks-starting web', 'replicas-missing web']],
+  [2, ['tasks-starting web']],
 ] as const)
-  t.test(`a slow start in an update of ${replicas} replicas is a problem if none runs`, async t => {
+  t.test(`a slow start in an update of ${replicas} replicas is an outage if none runs`, async t => {
     const w = await aWorld(t, ['n1'])
     const update = { parallelism: 1, order: UpdateOrder.STOP_FIRST }
     const web = await w.create(aService('web', { ...replicated(replicas), update }))
     await w.until(() => w.running(web.id).length === replicas, 5_000)
     w.agent('n1').outcome = () => TaskState.STARTING
     await w.update(web.id, () => ({ task: make(v1.TaskSpec, { container: { image: 'web:2' } }) }))
-    t.same(await during(w, 40_000), [''])
-    t.same(await during(w, 20_000), seen)
+    t.same(await during(w, 20_000), [''])
+    await w.run(10_000)
+    t.same(await during(w, 30_000), seen)
   })
 
 for (const mode of [replicated(1), { global: {} }])
@@ -205,7 +206,7 @@ t.test('replicas on one node are a problem only if they could be spread', async 
   t.same(await during(w, 1_000), ['replicas-on-one-node web'])
 })
 
-t.test('a route without a task is a problem only if its service has one', async t => {
+t.test('a route that was scaled to 0 is not a problem, but one with a pending task is', async t => {
   const w = await aWorld(t, ['n1'])
   const web = await w.create(aService('web', { ...replicated(0), routes: ROUTES }))
   await w.store.update(tx => {
@@ -217,4 +218,13 @@ t.test('a route without a task is a problem only if its service has one', async 
   const task = make(v1.TaskSpec, aTaskSpec({ placement: { constraints: ['node.id==none'] } }))
   await w.update(web.id, () => ({ ...replicated(1), task }))
   t.same(await during(w, 10_000), ['', 'tasks-pending web,route-failing web.test'])
+})
+
+t.test('a task that does not become healthy is a problem after its start period', async t => {
+  const w = await aWorld(t, ['n1'])
+  w.agent('n1').outcome = () => TaskState.STARTING
+  const healthcheck = { test: ['CMD', 'false'], startPeriodMs: 50_000 }
+  await w.create(aService('web', { task: aTaskSpec({ container: { image: 'a', healthcheck } }) }))
+  await w.run(48_000)
+  t.same(await during(w, 4_000), ['', 'tasks-starting web'])
 })

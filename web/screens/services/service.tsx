@@ -1,6 +1,7 @@
 import { History, Pencil, ScrollText, SquareTerminal } from 'lucide-preact'
 import { capitalize } from '../../../services/model/enum-names.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
+import { watchText } from '../../../services/model/watch-text.ts'
 import { useDays } from '../../live/day.ts'
 import { now, services, tasksByService, taskTitle } from '../../live/store.ts'
 import { eventsPath } from '../../model/moment.ts'
@@ -45,7 +46,9 @@ export function ServicePage({ id }: { readonly id: string }) {
   const isCrashing = failed !== undefined && view.tasks.some(({ crashes }) => crashes > 0)
   const isExplainedBelow =
     pending !== undefined || isCrashing || (isRolloutHeld(service) && look !== 'failed')
-  const status = isExplainedBelow ? text : detail
+  const isUpdateFailing = look === 'failed' && Boolean(service.watch)
+  const status = isExplainedBelow && !isUpdateFailing ? text : detail
+  const watch = watchText(service, now.value)
   return (
     <Page
       title={name}
@@ -53,6 +56,7 @@ export function ServicePage({ id }: { readonly id: string }) {
       lead={<Status look={look} text={capitalize(status)} />}
       actions={<Actions view={view} />}
     >
+      {watch !== '' && <p class="notice wait">{capitalize(watch)}.</p>}
       {pending && (
         <Section title={`Why ${taskTitle(pending)} is pending`}>
           <Why taskId={pending.id} version={pending.version} />
@@ -79,7 +83,7 @@ export function ServicePage({ id }: { readonly id: string }) {
         id={service.id}
         name={name}
         stack={stackOf(service)}
-        at={service.meta?.specVersion}
+        at={`${service.meta?.specVersion} ${service.rollout?.pause ? detail : ''}`}
       />
       <TaskHistory all={all} />
     </Page>

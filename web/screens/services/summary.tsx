@@ -10,6 +10,7 @@ import { PortLinks } from '../../parts/port-links.tsx'
 import { Strip } from '../../parts/strip.tsx'
 import { Ago } from '../../parts/time.tsx'
 import { TaskState } from '../../../proto/index.ts'
+import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import './services.css'
 
 /** The card at the top of a service's page. */
@@ -64,6 +65,11 @@ export function ServiceLinks({
   return <PortLinks ports={endpoint?.ports} routes={spec?.routes} nodeIds={nodeIds} max={max} />
 }
 
-export function imageOf({ service }: ServiceView): string {
-  return shortImage(service.spec?.task?.container?.image ?? '')
+/** After a failed update, the spec's image may not be the one that runs. */
+export function imageOf({ service, tasks }: ServiceView): string {
+  const running = hasFailedRevision(service)
+    ? tasks.filter(({ state }) => state === TaskState.RUNNING)
+    : []
+  const images = new Set(running.map(({ image }) => shortImage(image)))
+  return [...images].join(', ') || shortImage(service.spec?.task?.container?.image ?? '')
 }

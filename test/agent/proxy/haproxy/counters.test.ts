@@ -115,3 +115,16 @@ t.test('a route is failing while its auth service does not respond', async t => 
   ledger.assign(backends('r', 'task'))
   t.equal(after(6, 9).state, 'serving', 'requests that failed without a task are not its fault')
 })
+
+t.test("a surge counts the errors of a route's tasks", async t => {
+  const clock = new SimClock()
+  const ledger = new RouteLedger(clock)
+  ledger.assign(backends('r', 'task'))
+  const surges = ['100,100,0', '110,105,5', '120,112,8'].map(counts => {
+    clock.advance(2_000)
+    ledger.record(parseStats(`# pxname,svname,stot,hrsp_2xx,hrsp_5xx\nb,task,${counts}`))
+    return ledger.hasSurge('b')
+  })
+  t.same(surges, [false, true, true])
+  t.match(ledger.countersOf('r')?.surge, { total: 10, errors: 3, usualTotal: 100 })
+})

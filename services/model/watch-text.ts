@@ -1,0 +1,24 @@
+// Describes the watch of a new revision. The console imports this, so it has few dependencies.
+import { type Service, UpdateFailureAction } from '../../proto/index.ts'
+import { watchEndMs } from './working-revision.ts'
+
+/** Describes the watch that follows a completed update, or returns '' if none is running. */
+export function watchText(service: Service, nowMs: number): string {
+  const seconds = Math.ceil(((watchEndMs(service) ?? 0) - nowMs) / 1_000)
+  if (seconds <= 0) return ''
+  const rollsBack = service.spec?.update?.failureAction === UpdateFailureAction.FAILURE_ROLLBACK
+  const effect = rollsBack
+    ? 'the service is rolled back'
+    : migrationText(service) || `${workingName(service)} is restored`
+  return `the new revision is being watched for another ${seconds}s; if it fails, ${effect}`
+}
+
+/** Returns '' unless the data of a slot may no longer fit the working revision. */
+export function migrationText(service: Service): string {
+  if (!service.watch?.migratedSlots.length) return ''
+  return `${workingName(service)} is not restored automatically, because the new image may have changed the data`
+}
+
+export function workingName({ watch }: Service): string {
+  return watch?.workingRevision ? `revision ${watch.workingRevision}` : 'the last working revision'
+}

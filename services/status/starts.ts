@@ -1,0 +1,97 @@
+// The problems of services whose tasks take too long to become ready.
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { pluralize } from '../format/counted.ts'
+import { awaitsPorts } from '../model/listening.ts'
+import { effectiveService, isRolloutHeld } from '../model/rollout.ts'
+import { servingRevisions } from '../model/serving-text.ts'
+import {
+  appliedAtMs,
+  createdAtMs,
+  isDesired,
+  isRunnable,
+  isTerminal,
+  observedState,
+} from '../model/task.ts'
+import { routePortsOf } from '../routes/servers.ts'
+import { type Finding, REPORT_AFTER_MS } from './problem.ts'
+
+/** How long a replacement may take to start while a service without routes has no running task. */
+const OUTAGE_MS = 45_000
+
+/** Whether the task's container has been started, and should be ready by now. */
+export function isSlowToStart(task: Task, nowMs: number): boolean {
+  if (!isDesired(task) || observedState(task) !== TaskState.STARTING) return false
+  const startPeriodMs = task.spec?.container?.healthcheck?.startPeriodMs ?? 0
+  return nowMs - appliedAtMs(task) >= Math.max(REPORT_AFTER_MS, startPeriodMs)
+}
+
+export function unreadyCause(task: Task): string {
+  const { error, container } = task.status ?? {}
+  if (awaitsPorts(task) && error) return error
+  if (container?.health === 'starting') return 'its health check has not passed yet'
+  const isPreparing = observedState(task) === TaskState.PREPARING
+  return `its new task is ${isPreparing ? 'still being prepared' : 'not ready yet'}`
+}
+
+/** @param tasks those on reachable nodes */
+export function slowStartFinding(
+  service: Service,
+  tasks: readonly Task[],
+  remedy: string,
+  nowMs: number,
+): Finding | undefined {
+  const slow = tasks.filter(task => isSlowToStart(task, nowMs))
+  if (!slow[0]) return undefined
+  const serving = service.watch ? `; ${servingRevisions(service, tasks)}` : ''
+  const message = `has ${pluralize(slow.length, 'task')} still starting: ${unreadyCause(slow[0])}${serving}`
+  const sinceMs = appliedAtMs(slow[0])
+  return { code: 'tasks-starting', message, remedy, sinceMs, tasks: slow.length }
+}
+
+/**
+ * Reports a service without a running task that has routes, or that used to run.
+ * @param slots each oldest first
+ */
+export function outageFinding(
+  service: Service,
+  slots: readonly (readonly Task[])[],
+  remedy: string,
+  nowMs: number,
+): Finding | undefined {
+  const tasks = slots.flat()
+  const { routes = [] } = effectiveService(service).spec ?? service.spec ?? {}
+  const sinceMs = outageStartMs(service, tasks)
+  const isDue =
+    routePortsOf(routes).length > 0
+      ? nowMs - sinceMs >= REPORT_AFTER_MS
+      : slots.some(slot => hasLateReplacement(slot, nowMs))
+  if (!isDue) return undefined
+  const task = tasks.findLast(isRunnable)
+  const held = isRolloutHeld(service) ? service.rollout : null
+  const cause = task ? unreadyCause(task) : held && 'its rollout has not started any yet'
+  const message = `has no running task${cause ? `: ${cause}` : ''}`
+  const output = held ? [held.message] : []
+  return { code: 'replicas-missing', severity: 'critical', message, remedy, sinceMs, output }
+}
+
+function hasLateReplacement(slot: readonly Task[], nowMs: number): boolean {
+  const [task, previous] = [slot.at(-1), slot.at(-2)]
+  if (!task || !previous?.status?.runningAtMs || previous.leaving?.suspended) return false
+  const isStarting = isDesired(task) && observedState(task) === TaskState.STARTING
+  return isStarting && nowMs - appliedAtMs(task) >= OUTAGE_MS
+}
+
+/** Returns when the last task stopped serving, or when the service was asked to run. */
+function outageStartMs({ meta }: Service, all: readonly Task[]): number {
+  const latest = (times: readonly number[]): number => times.reduce((a, b) => Math.max(a, b), 0)
+  const stoppedMs = latest(all.map(({ leaving }) => (leaving?.suspended ? leaving.sinceMs : 0)))
+  const tasks = all.filter(
+    task => task.desiredState !== TaskState.REMOVE && createdAtMs(task) > stoppedMs,
+  )
+  if (tasks.length === 0) return meta?.updatedAtMs ?? 0
+  const endOf = (task: Task): number =>
+    task.leaving?.sinceMs ??
+    (isTerminal(observedState(task)) ? appliedAtMs(task) : (task.meta?.updatedAtMs ?? 0))
+  const endedMs = latest(tasks.filter(({ status }) => status?.runningAtMs).map(endOf))
+  return endedMs || tasks.map(createdAtMs).reduce((a, b) => Math.min(a, b))
+}

@@ -1,0 +1,133 @@
+// The problems of updates that have failed, are paused or cannot proceed.
+import { RolloutCode, type Service, type Task } from '../../proto/index.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import { errorExcerpt } from '../logs/crash-output.ts'
+import { hasCrashed } from '../model/crash.ts'
+import { displayName } from '../model/object-names.ts'
+import { rolloutOf } from '../model/rollout-record.ts'
+import { isRolloutHeld, rolloutOutcome } from '../model/rollout.ts'
+import {
+  dataObstacle,
+  failedTask,
+  rollbackAdvice,
+  runsWorking,
+  servingRevisions,
+} from '../model/serving-text.ts'
+import { appliedAtMs } from '../model/task.ts'
+import { isPaused, isPausedManually, isRollback, isUpdating, pauseText } from '../model/update.ts'
+import { isMigrated } from '../model/working-revision.ts'
+import { type Finding, REPORT_AFTER_MS } from './problem.ts'
+import { isSlowToStart, unreadyCause } from './starts.ts'
+
+/** Nothing acknowledges an automatic rollback, so it is listed for a limited time. */
+const ROLLED_BACK_MS = 3_600_000
+
+const PHASE_WAITS: Partial<Readonly<Record<RolloutCode, string>>> = {
+  [RolloutCode.DEPENDENCIES_UNMET]: 'its dependencies',
+  [RolloutCode.HOOK_QUEUED]: 'the hook of an earlier revision',
+}
+
+const quotedName = (service: Service): string => shellQuote(displayName(service))
+
+/** @param tasks those on reachable nodes */
+export function pauseFinding(service: Service, tasks: readonly Task[]): Finding | undefined {
+  if (!isPaused(service)) return undefined
+  const name = quotedName(service)
+  const [code, resume] = ['update-paused', `skein service resume ${name}`] as const
+  if (isPausedManually(service)) {
+    const message = `has ${isRollback(service) ? 'a' : 'an'} ${pauseText(service)}`
+    return { code, severity: 'warning', message, remedy: resume }
+  }
+  const paused = `that was paused because ${rolloutOf(service).pause?.failure ?? 'tasks failed'}`
+  const output = [pauseText(service), ...outputOf(failedTask(service, tasks))]
+  const retry = `find the cause with: skein why ${name}; then update the service again, or run:`
+  if (isRollback(service))
+    return { code, message: `has a rollback ${paused}`, remedy: `${retry} ${resume}`, output }
+  const message = `has an update ${paused}; ${servingRevisions(service, tasks)}`
+  const obstacle = dataObstacle(service, tasks)
+  return obstacle === ''
+    ? { code, message, remedy: `${retry} skein service rollback ${name}`, output }
+    : { code, message: `${message}; ${obstacle}`, remedy: dataRemedy(service), output }
+}
+
+/**
+ * Reports a new task that does not work and that its data keeps in place. Only a user can end
+ * that, so this does not wait for the update to fail.
+ * @param tasks those on reachable nodes
+ */
+export function dataFinding(
+  service: Service,
+  tasks: readonly Task[],
+  nowMs: number,
+): Finding | undefined {
+  const { watch } = service
+  if (!watch || isRollback(service)) return undefined
+  const fresh = tasks.filter(task => !runsWorking(service, task))
+  const slow = fresh.find(task => isSlowToStart(task, nowMs) && dataObstacle(service, [task]))
+  const blamedFromMs = Math.max(watch.startedAtMs, watch.excusedAtMs)
+  const task =
+    slow ??
+    fresh.findLast(
+      each => hasCrashed(each) && isMigrated(service, each) && appliedAtMs(each) > blamedFromMs,
+    )
+  if (!task) return undefined
+  const symptom = slow ? `is still starting: ${unreadyCause(slow)}` : 'has crashed'
+  return {
+    code: 'update-failing',
+    message: `has a new revision that ${symptom}; ${servingRevisions(service, tasks)}; ${dataObstacle(service, tasks)}`,
+    remedy: dataRemedy(service),
+    output: outputOf(task),
+    sinceMs: appliedAtMs(task),
+  }
+}
+
+function dataRemedy(service: Service): string {
+  return `find the cause with: skein why ${quotedName(service)}; ${rollbackAdvice(service)}`
+}
+
+function outputOf(task: Task | undefined): readonly string[] {
+  if (!task || !hasCrashed(task)) return []
+  const { container, error = '', reason } = task.status ?? {}
+  const lines = errorExcerpt(container?.lastLogLines ?? [], 3)
+  return lines.length === 0 || reason === 'unhealthy' ? [...lines, error] : lines
+}
+
+export function waitFinding(
+  service: Service,
+  tasks: readonly Task[],
+  nowMs: number,
+): Finding | undefined {
+  const { rollout } = service
+  if (!rollout) return undefined
+  const { reason, updateReason, sinceMs, updateStartedAtMs } = rollout
+  const remedy = `skein why ${quotedName(service)}`
+  const awaited = rollout.open && reason && PHASE_WAITS[reason.code]
+  if (awaited && nowMs - sinceMs >= REPORT_AFTER_MS) {
+    const message = `has a new revision that is waiting for ${awaited}`
+    return { code: 'update-waiting', message, remedy, sinceMs, output: [rollout.message] }
+  }
+  if (!isUpdating(service) || isRollback(service) || isRolloutHeld(service)) return undefined
+  if (updateReason?.code !== RolloutCode.REASON_TEXT) return undefined
+  if (nowMs - updateStartedAtMs < REPORT_AFTER_MS) return undefined
+  const finding = { code: 'blocked', severity: 'warning', remedy } as const
+  // The reason may quote the output of a task that has failed.
+  return tasks.some(hasCrashed)
+    ? { ...finding, message: 'is stuck: its update cannot proceed', output: [updateReason.detail] }
+    : { ...finding, message: `is stuck: its update is ${updateReason.detail}` }
+}
+
+/** Describes a completed rollback that the failure action began, or returns '' if there is none. */
+export function rolledBackText(service: Service): string {
+  // The message of a failed hook or canary may quote its output.
+  if (rolloutOutcome(service) !== 'reverted' || rolloutOf(service).failed) return ''
+  return `was rolled back to its previous revision${service.message && ` (${service.message})`}`
+}
+
+/** The command that began the update may have reported success before the revision failed. */
+export function rolledBackFinding(service: Service, nowMs: number): Finding | undefined {
+  const sinceMs = rolloutOf(service).updateCompletedAtMs
+  const message = nowMs - sinceMs < ROLLED_BACK_MS && !service.stopped && rolledBackText(service)
+  if (!message) return undefined
+  const remedy = `skein service ps --no-trunc ${quotedName(service)}`
+  return { code: 'update-rolled-back', message, remedy, sinceMs }
+}
