@@ -58,7 +58,7 @@ export function findPortConflict(
  * @throws StatusError FailedPrecondition, with the other service in the message
  */
 export function checkUnallocated(tx: ReadTx, ports: readonly Port[], serviceId: string): void {
-  if (ports.length === 0) return
+  if (ports.length === 0 || tx.get('service', serviceId)?.retiring) return
   const allocated = ({ endpoint }: Service): readonly Port[] => endpoint?.ports ?? []
   const conflict = conflictWithServices(tx, new PortSet(ports), serviceId, allocated)
   if (conflict !== undefined) throw new StatusError('FailedPrecondition', conflict)
@@ -71,7 +71,7 @@ function conflictWithServices(
   held: (service: Service) => readonly Port[],
 ): string | undefined {
   for (const other of tx.list('service')) {
-    if (other.id === serviceId) continue
+    if (other.id === serviceId || other.retiring) continue
     for (const port of held(other)) {
       const mine = own.find(port)
       if (!mine || (mine.mode === PublishMode.HOST && port.mode === PublishMode.HOST)) continue

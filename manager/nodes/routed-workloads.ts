@@ -6,6 +6,8 @@ import { nameOf } from '../../services/model/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { routesInForce } from './routes/in-force.ts'
 import { allClaims, type RouteClaim } from './routes/claims.ts'
+import { trafficHandovers } from './routes/retiring.ts'
+import { routeId } from '../../services/routes/identity.ts'
 
 export interface RoutedWorkload {
   readonly kind: 'service' | 'container'
@@ -23,8 +25,16 @@ export interface RoutedWorkload {
 export function routedWorkloads(tx: ReadTx): readonly RoutedWorkload[] {
   const found: RoutedWorkload[] = []
   let claims: readonly RouteClaim[] | undefined
+  const handovers = trafficHandovers(tx)
   for (const service of tx.list('service')) {
-    const routes = routesInForce(tx, service, () => (claims ??= allClaims(tx)))
+    if (service.retiring) continue
+    const own = routesInForce(tx, service, () => (claims ??= allClaims(tx)))
+    // A retiring service serves these routes even while the successor's rollout is held.
+    const inherited = handovers.flatMap(each => (each.to.id === service.id ? each.routes : []))
+    const routes = [
+      ...own,
+      ...inherited.filter(route => !own.some(it => routeId(it) === routeId(route))),
+    ]
     const { id, owner } = service
     if (routes.length > 0) found.push({ kind: 'service', id, name: nameOf(service), owner, routes })
   }

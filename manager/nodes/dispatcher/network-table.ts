@@ -37,6 +37,7 @@ import { projectOfService, projectOfTask } from '../../../services/model/compose
 import { awaitsPorts, hasFailedToListen } from '../../../services/model/listening.ts'
 import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
 import { openMeshPorts } from './open-ports.ts'
+import { type TrafficHandover, trafficHandovers } from '../routes/retiring.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -50,6 +51,7 @@ export function tableOf(
 ): NetworkTable {
   const owners = rows.owners()
   for (const id of services) owners.add(id)
+  const handovers = network.spec?.ingress ? trafficHandovers(tx) : []
   return {
     networkId: network.id,
     name: displayName(network),
@@ -61,7 +63,7 @@ export function tableOf(
     internal: network.spec?.internal ?? false,
     gateways: network.gateways,
     endpoints: rows.entries,
-    services: [...owners].sort().flatMap(id => serviceEntry(tx, id, network) ?? []),
+    services: [...owners].sort().flatMap(id => serviceEntry(tx, id, network, handovers) ?? []),
     ingress: network.spec?.ingress ?? false,
     addedSubnets: subnetsOf(network)
       .slice(1)
@@ -224,7 +226,12 @@ function shortIdOf(task: Task): string {
  * Builds a service's table entry. On ordinary networks its ports are used to answer SRV queries; on
  * the ingress network they are load-balanced.
  */
-function serviceEntry(tx: ReadTx, id: string, network: Network): ServiceEntry | undefined {
+function serviceEntry(
+  tx: ReadTx,
+  id: string,
+  network: Network,
+  handovers: readonly TrafficHandover[],
+): ServiceEntry | undefined {
   const service = tx.get('service', id)
   if (!service) return containerEntry(tx, id, network)
   const { spec } = effectiveService(service)
@@ -234,7 +241,9 @@ function serviceEntry(tx: ReadTx, id: string, network: Network): ServiceEntry | 
     name: nameOf(service),
     virtualIp: virtualIp?.address ?? '',
     mode: spec?.endpoint?.mode ?? EndpointMode.VIP,
-    ports: network.spec?.ingress ? openMeshPorts(tx, service) : (service.endpoint?.ports ?? []),
+    ports: network.spec?.ingress
+      ? openMeshPorts(tx, service, handovers)
+      : (service.endpoint?.ports ?? []),
     aliases: spec?.task?.networks.find(({ target }) => target === network.id)?.aliases ?? [],
     project: projectOfService(service),
   }

@@ -7,8 +7,20 @@ import { isMeshPort } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { takesRequests } from '../routes/in-force.ts'
 import { proxyPortAmong } from '../routes/proxy-ports.ts'
+import type { TrafficHandover } from '../routes/retiring.ts'
 
-export function openMeshPorts(tx: ReadTx, service: Service): readonly Port[] {
+export function openMeshPorts(
+  tx: ReadTx,
+  service: Service,
+  handovers: readonly TrafficHandover[],
+): readonly Port[] {
+  const side = service.retiring ? 'from' : 'to'
+  const handed = handovers.flatMap(each => (each[side].id === service.id ? each.ports : []))
+  if (service.retiring) return handed
+  return ownPorts(tx, service).filter(port => !handed.some(each => portsConflict(each, port)))
+}
+
+function ownPorts(tx: ReadTx, service: Service): readonly Port[] {
   const allocated = service.endpoint?.ports ?? []
   const mesh = allocated.filter(isMeshPort)
   const working = outgoingSpec(service)

@@ -16,8 +16,9 @@ export interface RouteClaim extends RoutedWorkload {
 }
 
 export function serviceClaim(tx: ReadTx, service: Service): RouteClaim {
-  const { id, spec } = service
-  const held = isRolloutHeld(service) ? service.previousSpec : null
+  const { id, retiring } = service
+  const spec = retiring ? null : service.spec
+  const held = isRolloutHeld(service) && !retiring ? service.previousSpec : null
   return {
     kind: 'service',
     id,

@@ -1,5 +1,5 @@
 // Resolves the routes of all workloads into the entries that the proxies receive.
-import type { RouteEntry, WebRoute } from '../../../proto/index.ts'
+import type { RouteEntry, Service, WebRoute } from '../../../proto/index.ts'
 import { groupBy } from '../../../runtime/collections.ts'
 import { isServing } from '../../../services/model/task.ts'
 import { routeId } from '../../../services/routes/identity.ts'
@@ -8,6 +8,10 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { areRivals } from './claims.ts'
 import { authResolver } from './forward-auth.ts'
 import { middlewareResolver } from './middlewares.ts'
+import { trafficHandovers } from './retiring.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { effectiveService } from '../../../services/model/rollout.ts'
+import { withBackendOf } from '../../../services/routes/working.ts'
 
 /** A route as one workload declares it. */
 interface Declaration {
@@ -29,6 +33,7 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
   )
   const withMiddlewares = middlewareResolver(tx)
   const withAuthOwner = authResolver(tx, workloads)
+  const handovers = trafficHandovers(tx)
   return [...groupBy(declarations, ({ route }) => routeId(route))].flatMap(([id, all]) => {
     const [first, ...others] = all.toSorted((a, b) => precedence(tx, a.workload, b.workload))
     if (!first) return []
@@ -45,8 +50,32 @@ export function resolveRoutes(tx: ReadTx): readonly ResolvedRoute[] {
       peerIds: peers.map(peer => peer.id).sort(),
       ...withAuthOwner({ ...route, certificate: [] }, workload, authStack),
     }
-    return [{ ...first, entry, peers }]
+    const handover = handovers.find(
+      ({ to, routes }) => to.id === workload.id && routes.some(each => routeId(each) === id),
+    )
+    const resolved = { ...first, entry, peers }
+    return [handover ? servedBy(handover.from, resolved) : resolved]
   })
+}
+
+/** Sends the route's requests to the tasks of a retiring service. */
+function servedBy(
+  service: Service,
+  { workload, route, entry, peers }: ResolvedRoute,
+): ResolvedRoute {
+  const [id, name] = [service.id, nameOf(service)]
+  const earlier = effectiveService(service).spec?.routes ?? []
+  return {
+    workload: { ...workload, id, name },
+    route: withBackendOf(route, earlier),
+    entry: {
+      ...entry,
+      ownerId: id,
+      ownerName: name,
+      route: entry.route && withBackendOf(entry.route, earlier),
+    },
+    peers,
+  }
 }
 
 /**

@@ -9,6 +9,7 @@ import {
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { trafficSpec } from '../../../services/routes/working.ts'
+import { trafficHandovers } from './retiring.ts'
 
 export interface MiddlewareDefinition {
   readonly owner: string
@@ -31,8 +32,12 @@ export function middlewareDefinitions(
     sections.set(spec, section)
     for (const [name, options] of section) addTo(found, name, { owner: owner(), options })
   }
+  const successors = new Set(trafficHandovers(tx).map(({ to }) => to.id))
   for (const service of tx.list('service'))
-    add(trafficSpec(service), () => ownerOf(tx, 'service', service))
+    if (!service.retiring)
+      add(trafficSpec(service) ?? (successors.has(service.id) ? service.spec : null), () =>
+        ownerOf(tx, 'service', service),
+      )
   const containers = tx
     .list('container')
     .toSorted((a, b) => (b.meta?.createdAtMs ?? 0) - (a.meta?.createdAtMs ?? 0))

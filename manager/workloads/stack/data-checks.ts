@@ -31,7 +31,8 @@ export function checkData(
   return earlier.flatMap(old => {
     if (declared.has(old.id))
       return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
-    if (tx.get('service', old.id)) return added.flatMap(service => checkLeftOver(old, service))
+    const current = tx.get('service', old.id)
+    if (current && !current.retiring) return added.flatMap(service => checkLeftOver(old, service))
     if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
     const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
     if (left === '') return []

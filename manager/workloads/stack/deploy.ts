@@ -33,7 +33,7 @@ import { updatedWithoutRestart, withCreatedSources } from './paths/compat.ts'
 import { deployNetwork } from './networks.ts'
 import { deployPaths } from './paths/deploy.ts'
 import type { Tables, Tx } from '../../state/store/types.ts'
-import { deleteService, recordRevision } from '../revisions/history.ts'
+import { recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep } from './change-step.ts'
 import { checkData } from './data-checks.ts'
@@ -61,6 +61,7 @@ import {
 import { checkServiceRoutes } from '../admission/route-checks.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
+import { reinstate, removeRetired, retiringWarning, takeOutService } from './retiring.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -117,7 +118,7 @@ class Deploy {
     // Report these errors first, because services that use a rejected resource would only add
     // follow-on errors.
     parts.throwAny()
-    const earlier = partsOf(this.#tx, 'service', name)
+    const earlier = partsOf(this.#tx, 'service', name).filter(({ retiring }) => !retiring)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
     // Remove resources before creating services, so that a new service can reuse a removed
     // service's port.
@@ -128,6 +129,7 @@ class Deploy {
     )
     for (const service of kept.services) errors.run(() => this.#service(service))
     errors.throwAny()
+    const retiring = this.#retiring()
     for (const { spec } of services) errors.run(() => checkJoined(this.#tx, spec))
     errors.run(() => checkServiceRoutes(this.#tx, this.#before, nowMs))
     // Stop at the first error, so that a dependency cycle is reported only once.
@@ -140,7 +142,7 @@ class Deploy {
       ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
-    this.#record(leaving)
+    this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))])
     const steps = restartDependents(this.#tx, this.#steps, this.#services, (service, spec) =>
       this.#changed(service, spec, admitServiceUpdate),
     )
@@ -170,6 +172,7 @@ class Deploy {
         ...sourceWarnings,
         ...kept.warnings,
         ...dataWarnings,
+        ...retiring.map(service => retiringWarning(this.#tx, service)),
         ...[...this.#before].flatMap(([id, before]) =>
           autoscaleWarnings(before, this.#tx.get('service', id)).map(
             text => `service ${nameOf(before)}: ${text}`,
@@ -248,8 +251,10 @@ class Deploy {
     this.#keep('service', found.id)
     this.#services.push(found.id)
     const next = this.#updated(found, declared)
-    if (!next) return this.#step('service', StackChange.KEEP, name)
-    tx.update('service', next, { spec: true })
+    if (next) tx.update('service', next, { spec: true })
+    if (found.retiring) reinstate(tx, found.id)
+    if (!next)
+      return this.#step('service', found.retiring ? StackChange.ADD : StackChange.KEEP, name)
     const isRollout =
       !this.#declared.isRollback &&
       next.rollout !== found.rollout &&
@@ -305,8 +310,8 @@ class Deploy {
   }
 
   /**
-   * Removes resources that are no longer declared. Services are removed immediately, and other
-   * resources once they are unused.
+   * Removes resources that are no longer declared. Services are removed unless they may have a
+   * successor, and other resources once they are unused.
    * @returns the resources whose removal is deferred
    */
   #takeOut(superseded: ReadonlySet<string>): readonly StackPart[] {
@@ -322,7 +327,7 @@ class Deploy {
         if ('rollout' in object && object.rollout?.hookOf) continue
         if (kind === 'service' && declared.has(name.toLowerCase())) continue
         const shouldRemove = prune || superseded.has(object.id) || earlier.has(object.id)
-        if (shouldRemove && kind === 'service') deleteService(this.#tx, object.id)
+        if (shouldRemove && kind === 'service') takeOutService(this.#tx, object.id)
         else if (shouldRemove) leaving.push({ kind, id: object.id })
         else this.#keep(kind, object.id)
         if (!superseded.has(object.id) && !earlier.has(object.id))
@@ -330,6 +335,14 @@ class Deploy {
       }
     }
     return leaving
+  }
+
+  /** Returns the removed services that keep serving for a successor, and deletes the others. */
+  #retiring(): readonly Service[] {
+    const { name, nowMs } = this.#declared
+    const ids = partsOf(this.#tx, 'service', name).flatMap(each => (each.retiring ? each.id : []))
+    removeRetired(this.#tx, ids, nowMs)
+    return ids.flatMap(id => this.#tx.get('service', id) ?? [])
   }
 
   #record(leaving: readonly StackPart[]): void {

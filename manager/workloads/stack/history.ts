@@ -115,9 +115,9 @@ function awaited(
   return services.map(specName).filter(name => names.has(name))
 }
 
-/** Returns a stack's services, excluding hook jobs. */
+/** Returns a stack's services, excluding hook jobs and services that a deploy has removed. */
 export function servicesOf(tx: ReadTx, stack: string): readonly Service[] {
-  return partsOf(tx, 'service', stack).filter(({ rollout }) => !rollout?.hookOf)
+  return partsOf(tx, 'service', stack).filter(each => !each.rollout?.hookOf && !each.retiring)
 }
 
 /** Returns the stack's contents, excluding resources that are pending removal. */

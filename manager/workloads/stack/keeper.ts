@@ -5,20 +5,29 @@ import type { StoreChange } from '../../state/store/types.ts'
 import type { Stack } from '../../../proto/index.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
+import { removeRetired } from './retiring.ts'
+import { trafficHandovers } from '../../nodes/routes/retiring.ts'
 
 const DEBOUNCE_MS = 50
+/** A successor that has crashed before becomes ready by running for long enough. */
+const RECHECK_MS = 10_000
 
 /**
  * Deletes resources that a stack no longer declares, once the last task that uses them has stopped.
  */
 export function stackReconciler(deps: LoopDeps): LeaderLoop {
-  const { store } = deps
+  const { store, clock } = deps
   /** Whether any stack has resources pending removal. If not, task changes are ignored. */
   let isWaiting = false
+  /** The services that a retiring service is waiting for. */
+  let successors: ReadonlySet<string> = new Set()
   return new Reconciler(deps, {
     name: 'stacks',
     debounceMs: DEBOUNCE_MS,
-    notice: change => change.kind === 'stack' || (isWaiting && mayFree(change)),
+    notice: change =>
+      change.kind === 'stack' ||
+      (isWaiting && mayFree(change)) ||
+      (change.kind === 'task' && successors.has(change.after?.serviceId ?? '')),
     reset: () => {
       isWaiting = true
     },
@@ -29,11 +38,19 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
         begin: tx => {
           used = inUse(tx)
         },
-        change: (tx, { id }) => removeUnused(tx, used, [id]),
+        change: (tx, { id, leaving }) => {
+          removeRetired(
+            tx,
+            leaving.map(part => part.id),
+            clock.now(),
+          )
+          removeUnused(tx, used, [id])
+        },
       }
       await writer.all(store.view(waitingStacks), work)
       isWaiting = store.view(waitingStacks).length > 0
-      return undefined
+      successors = new Set(store.view(trafficHandovers).map(({ to }) => to.id))
+      return successors.size > 0 ? clock.now() + RECHECK_MS : undefined
     },
   })
 }

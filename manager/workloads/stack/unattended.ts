@@ -25,14 +25,15 @@ export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Ser
   const added = all.filter(each => !known.has(each.id) && isServer(each))
   const risks = earlier.flatMap(old => {
     const current = tx.get('service', old.id)
-    const texts = current
-      ? [
-          ...abandonedData(tx, old, current),
-          ...emptyCopies(tx, old, current),
-          ...placementRisks(tx, old, current),
-          ...routeRisks(old, current, all),
-        ]
-      : removalRisks(tx, old, added)
+    const texts =
+      current && !current.retiring
+        ? [
+            ...abandonedData(tx, old, current),
+            ...emptyCopies(tx, old, current),
+            ...placementRisks(tx, old, current),
+            ...routeRisks(old, current, all),
+          ]
+        : removalRisks(tx, old, current ? [] : added)
     return texts.map(text => `service ${nameOf(old)}: ${text}`)
   })
   if (risks.length === 0) return

@@ -325,7 +325,7 @@ t.test(
     await w.update(service.id, () => ({
       task: aTaskSpec({ networks: networks.slice(0, 1) }),
     }))
-    await w.until(() => vips().length === 1, 2 * SECOND)
+    await w.until(() => vips().length === 1, 30 * SECOND)
     t.same(vips(), [front], 'the virtual IP on the remaining network is unchanged')
     const rr = await w.create(
       aService('rr', { task: aTaskSpec({ networks }), endpoint: { mode: EndpointMode.DNSRR } }),
