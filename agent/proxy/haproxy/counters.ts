@@ -73,9 +73,12 @@ export class RouteLedger {
     const atMs = this.#clock.monotonic()
     const outcomes = serverOutcomes(rows, row => this.#previousOf(row))
     this.#recordSurges(outcomes, atMs)
-    for (const { row, successes, failures } of outcomes) {
+    for (const { row, successes, failures, uncounted } of outcomes) {
       const totals = this.#totalsOf(row)
-      if (!totals || (row.server === BACKEND_ROW && !this.#hadTasks(row.backend))) continue
+      if (!totals) continue
+      totals.requests += uncounted
+      totals.status_5xx += uncounted
+      if (row.server === BACKEND_ROW && !this.#hadTasks(row.backend)) continue
       if (successes + failures === 0) continue
       const streak = (this.#latest.get(totals)?.failureStreak ?? 0) + failures
       this.#latest.set(totals, { failureStreak: successes > 0 ? 0 : streak, atMs })

@@ -1,54 +1,80 @@
 // Determines how each server's requests ended between two samples of HAProxy's counters.
+import { groupBy } from '../../../runtime/collections.ts'
 import { BACKEND_ROW, type HaproxyStatRow } from './socket/stats.ts'
 
 export interface ServerOutcomes {
   readonly row: HaproxyStatRow
   readonly successes: number
-  /** Requests that ended with a 5xx status, or that the server closed without a response. */
+  /** Requests that ended with a 5xx status, or without a response. */
   readonly failures: number
+  /** The failures that the row's own counters omit. */
+  readonly uncounted: number
 }
 
-/**
- * No counter shows that a server closed a request without a response, so this looks for attempts
- * that are not accounted for. Those include retries. The backend's row counts each request once,
- * with a status even if the client cancels it, and therefore limits the failures of its servers.
- */
+type Measure = (row: HaproxyStatRow) => number
+type Increase = (row: HaproxyStatRow, of: Measure) => number
+
 export function serverOutcomes(
   rows: readonly HaproxyStatRow[],
   previousOf: (row: HaproxyStatRow) => HaproxyStatRow | undefined,
 ): readonly ServerOutcomes[] {
-  const increase = (row: HaproxyStatRow, of: (row: HaproxyStatRow) => number): number => {
+  const increase: Increase = (row, of) => {
     const previous = previousOf(row)
     return Math.max(0, of(row) - (previous ? of(previous) : 0))
   }
-  const limits = new Map<string, number>()
-  for (const row of rows.filter(({ server }) => server === BACKEND_ROW)) {
-    const failed = increase(
-      row,
-      ({ attempts, inFlight, counts }) => attempts - inFlight - counts.requests + counts.status_5xx,
-    )
-    limits.set(row.backend, failed)
-  }
-  const reached = new Set<string>()
-  const servers = rows.flatMap(row => {
-    if (row.server === BACKEND_ROW) return []
-    if (increase(row, ({ attempts }) => attempts) > 0) reached.add(row.backend)
-    const errors = increase(row, ({ counts }) => counts.status_5xx)
-    const lost = increase(row, each => each.attempts - each.clientAborts - successesOf(each))
-    const limit = limits.get(row.backend)
-    const failures = Math.min(limit ?? errors, Math.max(errors, lost - row.inFlight))
-    if (limit) limits.set(row.backend, limit - failures)
-    return { row, successes: increase(row, successesOf), failures }
+  return [...groupBy(rows, row => row.backend).values()].flatMap(group =>
+    backendOutcomes(group, increase),
+  )
+}
+
+/**
+ * A server's row counts only the task's own responses, so this looks for attempts that are not
+ * accounted for. Those include retries. The backend's row counts each request once, with a status
+ * even if the client cancels it, so its other failures are divided among those attempts.
+ */
+function backendOutcomes(rows: readonly HaproxyStatRow[], increase: Increase): ServerOutcomes[] {
+  const backend = rows.find(({ server }) => server === BACKEND_ROW)
+  const servers = rows.filter(row => row !== backend)
+  const sum = (of: Measure): number => servers.reduce((all, row) => all + increase(row, of), 0)
+  const lost = sum(lostAttemptsOf)
+  const dropped = backend ? Math.min(lost, increase(backend, droppedOf)) : 0
+  const failed = backend ? increase(backend, errorsOf) + dropped - sum(errorsOf) : lost
+  // HAProxy also counts a client abort if a 502 interrupts the request's body.
+  const weightOf = failed > lost ? unansweredOf : lostAttemptsOf
+  let weights = sum(weightOf)
+  let remaining = Math.max(0, Math.min(failed, weights))
+  const outcomes = servers.map(row => {
+    const own = increase(row, weightOf)
+    const uncounted = own && Math.round((remaining * own) / weights)
+    weights -= own
+    remaining -= uncounted
+    const failures = increase(row, errorsOf) + uncounted
+    return { row, successes: increase(row, successesOf), failures, uncounted }
   })
+  if (!backend) return outcomes
   // A backend's own outcomes are its proxy's responses. Reaching any server counts as a success.
-  const backends = rows
-    .filter(({ server }) => server === BACKEND_ROW)
-    .map(row => ({
-      row,
-      successes: increase(row, successesOf) + Number(reached.has(row.backend)),
-      failures: increase(row, ({ counts }) => counts.status_5xx),
-    }))
-  return [...servers, ...backends]
+  const successes = increase(backend, successesOf) + sum(({ attempts }) => attempts)
+  const failures = increase(backend, errorsOf)
+  return [...outcomes, { row: backend, successes, failures, uncounted: dropped }]
+}
+
+/** A server's attempts that have ended without a response. */
+function unansweredOf({ attempts, counts, inFlight }: HaproxyStatRow): number {
+  // A request in flight already has its response if it is a download or a WebSocket.
+  return Math.max(0, attempts - counts.requests - inFlight)
+}
+
+function lostAttemptsOf(row: HaproxyStatRow): number {
+  return unansweredOf(row) - row.clientAborts
+}
+
+/** A backend's requests that have ended without any status. */
+function droppedOf({ attempts, counts, inFlight }: HaproxyStatRow): number {
+  return attempts - counts.requests - inFlight
+}
+
+function errorsOf({ counts }: HaproxyStatRow): number {
+  return counts.status_5xx
 }
 
 function successesOf({ counts }: HaproxyStatRow): number {

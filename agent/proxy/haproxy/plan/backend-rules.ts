@@ -17,8 +17,6 @@ export function backendRules(dir: string, httpsPort: number, log: AccessLogRules
   acl is_redirect ${field(3)} -m str redirect
   acl has_policy ${field(4)} -m len 2:
   acl has_no_server be_name,nbsrv eq 0
-  # A request that may have reached a task is repeated only if its method is safe.
-  http-request disable-l7-retry unless { method GET HEAD OPTIONS }
   # Most requests need no further rules.
   acl is_served var(txn.route) -m end :serve:forward:-:-
   acl is_forwarded var(txn.route) -m end :forward:-:-

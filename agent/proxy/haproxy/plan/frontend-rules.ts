@@ -23,10 +23,11 @@ export const HOST = 'req.fhdr(host),field(1,:),rtrim(.),lower'
 /**
  * Sets these variables for the backend: txn.scheme, txn.key (the lookup key that matched) and
  * txn.route (the record). X-Real-Ip always has the client's address afterwards.
+ * @param waits rules that may delay the request, and therefore run first
  */
-export function frontendRules(dir: string, log: AccessLogRules): string {
+export function frontendRules(dir: string, log: AccessLogRules, waits: string): string {
   return `  tcp-request connection expect-proxy layer4 if { src -m ip -f ${dir}/${PROXY_PROTOCOL_ACL} }
-${log.frontend}  # A replaced worker leaves the request unchanged for its successor.
+${waits}${log.frontend}  # A replaced worker leaves the request unchanged for its successor.
   http-request set-var(txn.handover) so_name if { stopping }
   http-request allow if { var(txn.handover) -m found }
 ${ownResponses(dir, log)}

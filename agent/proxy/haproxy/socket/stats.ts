@@ -55,7 +55,7 @@ export function parseStats(csv: string): readonly HaproxyStatRow[] {
       server,
       attempts: value('stot'),
       clientAborts: value('cli_abrt'),
-      counts: countsOf(value, server === BACKEND_ROW ? 0 : failuresOf(value)),
+      counts: countsOf(value),
       inFlight: value('scur'),
       meanResponseMs: value('rtime'),
       maxResponseMs: value('rtime_max'),
@@ -65,27 +65,16 @@ export function parseStats(csv: string): readonly HaproxyStatRow[] {
 
 type Column = (name: string) => number
 
-function countsOf(value: Column, failures: number): ProxyCounts {
+function countsOf(value: Column): ProxyCounts {
   return {
-    requests: responsesOf(value) + failures,
+    requests: responsesOf(value),
     status_1xx: value('hrsp_1xx'),
     status_2xx: value('hrsp_2xx'),
     status_3xx: value('hrsp_3xx'),
     status_4xx: value('hrsp_4xx'),
-    status_5xx: value('hrsp_5xx') + failures,
+    status_5xx: value('hrsp_5xx'),
   }
 }
 
 const responsesOf = (value: Column): number =>
   ['1xx', '2xx', '3xx', '4xx', '5xx', 'other'].reduce((sum, kind) => sum + value(`hrsp_${kind}`), 0)
-
-/**
- * Returns how often HAProxy responded with 502, 503 or 504 because a server failed. A backend's row
- * includes these responses, but a server's row has only error counters. HAProxy 3.0 counts some
- * errors twice, so the result is limited to the number of requests that got no response.
- */
-function failuresOf(value: Column): number {
-  const errors = value('econ') + value('eresp') - value('srv_abrt')
-  const unanswered = value('stot') - value('wretr') - value('wredis') - responsesOf(value)
-  return Math.max(0, Math.min(errors, unanswered))
-}

@@ -128,3 +128,23 @@ t.test("a surge counts the errors of a route's tasks", async t => {
   t.same(surges, [false, true, true])
   t.match(ledger.countersOf('r')?.surge, { total: 10, errors: 3, usualTotal: 100 })
 })
+
+t.test("the proxy's own errors are divided among the tasks that did not respond", async t => {
+  const ledger = new RouteLedger(new SimClock())
+  ledger.assign(backends('r', 'old', 'a', 'b'))
+  const errorsAfter = (...lines: string[]) => {
+    const header = '# pxname,svname,scur,stot,hrsp_2xx,hrsp_5xx'
+    ledger.record(parseStats([header, ...lines.map(line => `b,${line}`)].join('\n')))
+    return ledger.countersOf('r')?.tasks.map(({ counters }) => counters?.status_5xx)
+  }
+  t.strictSame(
+    errorsAfter('old,5,9,9,0', 'a,0,2,0,0', 'b,0,2,0,0', 'BACKEND,5,9,4,0'),
+    [0, 0, 0],
+    'another task served the retries',
+  )
+  t.strictSame(
+    errorsAfter('old,0,10,9,1', 'a,0,14,0,0', 'b,0,14,0,0', 'BACKEND,0,16,9,7'),
+    [1, 3, 3],
+    'downloads from the old task ended meanwhile',
+  )
+})

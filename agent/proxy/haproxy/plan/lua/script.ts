@@ -8,6 +8,7 @@ import { PATHS_LUA } from './paths.ts'
 import { POLICIES_LUA } from './policies.ts'
 import { RELAY_LUA } from './relay.ts'
 import { HOLD_LUA } from './hold.ts'
+import { UNANSWERED_LUA } from './unanswered.ts'
 
 let script: string | undefined
 
@@ -21,6 +22,7 @@ export function luaScript(): string {
     CORS_LUA,
     PATHS_LUA,
     ACTIONS_LUA,
+    UNANSWERED_LUA,
   ].join('')
   return script
 }

@@ -1,0 +1,35 @@
+// If a task closes a connection without responding, HAProxy tells the client to resend the request
+// (see "A request runs once" in docs/design/proxy.md). These rules respond with 502 instead.
+import type { HaproxyHost } from '../types.ts'
+
+const IS_SAFE = '{ method GET HEAD OPTIONS }'
+/** A body of this size fits in the request's buffer, unless the headers are unusually large. */
+const SMALL_BODY_BYTES = 20_000
+/** Leaves it to the idle timeout to end a wait. */
+const UNLIMITED = '20d'
+
+/** For a backend or its defaults. */
+export const UNSAFE_METHOD_RULES = `  # A request that may have reached a task is repeated only if its method is safe.
+  http-request disable-l7-retry unless ${IS_SAFE}
+  tcp-response inspect-delay ${UNLIMITED}
+  tcp-response content set-var(txn.sent_ms,ifnotexists) date(0,ms) unless ${IS_SAFE}
+`
+
+/**
+ * Returns a rule that waits until a response arrives or the connection closes. Every backend must
+ * repeat it, because HAProxy skips the rules of a defaults section after one of them has waited.
+ */
+export function unansweredRule(idleMs: number): string {
+  const condition = '{ var(txn.sent_ms) -m found } !{ status gt 0 }'
+  return `  tcp-response content lua.report_unanswered ${idleMs} if ${condition}\n`
+}
+
+/**
+ * HAProxy 2.6 runs no rule if a task resets the connection before the client has sent the whole
+ * body, so small bodies are received first. This must precede routing, which may change meanwhile.
+ */
+export function smallBodyRule({ version: [major] }: HaproxyHost): string {
+  if (major >= 3) return ''
+  const isSmall = `{ req.hdr_val(content-length) 1:${SMALL_BODY_BYTES} }`
+  return `  http-request wait-for-body time ${UNLIMITED} if !${IS_SAFE} ${isSmall}\n`
+}
