@@ -11,7 +11,7 @@ import { eligibleNodes } from './global.ts'
 import { abandonedTask } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
 import { isGlobal, isJob } from './service.ts'
-import { isVacating, observedState, taskLabel } from './task.ts'
+import { isVacating, observedState, taskLabel, taskName } from './task.ts'
 import { isDirty } from './outdated.ts'
 import { activeConfig, isUpdating } from './update.ts'
 
