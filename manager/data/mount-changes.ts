@@ -101,11 +101,11 @@ function movedMounts(tx: ReadTx, before: Service, after: Service): readonly stri
   })
 }
 
-function dataName({ mount, location }: DataMount): string {
+export function dataName({ mount, location }: DataMount): string {
   return mount.type === MountType.VOLUME ? `volume ${location}` : location
 }
 
-function holdersOf(tx: ReadTx, mount: Mount): readonly string[] {
+export function holdersOf(tx: ReadTx, mount: Mount): readonly string[] {
   const volume = volumeOfMount(mount)
   const { path = '', nodeId: home } = volumeOfBind(tx, mount)?.directory ?? {}
   const bound = tx.get('path', path)?.copies.find(copy => copy.nodeId === home)

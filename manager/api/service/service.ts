@@ -37,6 +37,7 @@ import { storeLateRevisions } from './revision.ts'
 import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
 import { mountChangeWarnings } from '../../data/mount-changes.ts'
+import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
 
@@ -112,6 +113,7 @@ export async function updateService(
     if (next?.spec && (requested || !equal(next.spec, service.previousSpec)))
       checkJoined(tx, next.spec)
     if (next?.spec && requested) checkOrder(tx, next.spec)
+    if (requested) checkChangedSources(tx, service)
     checkBackedUpVolumes(tx, new Map([[service.id, service]]))
     checkServiceRoutes(tx, new Map([[service.id, service]]), nowMs)
     const reason = `service ${nameOf(service)} was rolled back`

@@ -59,6 +59,7 @@ import {
   volumesWithPolicy,
 } from './volumes.ts'
 import { checkServiceRoutes } from '../admission/route-checks.ts'
+import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { reinstate, removeRetired, retiringWarning, takeOutService } from './retiring.ts'
@@ -137,6 +138,7 @@ class Deploy {
     for (const part of this.#declared.volumes) errors.run(() => this.#volume(part, applySettings))
     errors.throwAny()
     checkBackedUpVolumes(this.#tx, this.#before)
+    if (!this.#declared.isRollback) for (const old of earlier) checkChangedSources(this.#tx, old)
     if (this.#declared.isUnattended) checkUnattended(this.#tx, name, earlier)
     const dataWarnings = [
       ...checkData(this.#tx, earlier, this.#before, nowMs),
