@@ -21,6 +21,7 @@ import { usedKeys } from './objects/used-keys.ts'
 import { readVolumes } from './objects/volumes.ts'
 import { backupSecretKeys } from './x-skein/volume-policy.ts'
 import { type ComposeProject, readProject } from './merge/whole-tree.ts'
+import { EXTENSION_KEYS } from './x-skein/extensions.ts'
 import { readPathSettings } from './x-skein/paths.ts'
 import { certificateKeys } from './x-skein/routes.ts'
 
@@ -146,7 +147,8 @@ function readStack(
   return {
     name: stack,
     ...writtenName(root, stack, options),
-    isAtomic: root.get('x-skein')?.only(FILE_EXTRA).get('atomic')?.boolean() ?? false,
+    isAtomic:
+      root.get('x-skein')?.only(FILE_EXTRA, EXTENSION_KEYS).get('atomic')?.boolean() ?? false,
     services,
     networks: new Map([...context.networks].filter(([, { name }]) => used.has(name))),
     secrets: context.secrets,

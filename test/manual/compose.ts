@@ -169,7 +169,7 @@ is stopped even if a \`pre_stop\` command fails.
 
 ## Keys
 A deploy reports each problem with its file and line. An unknown key is rejected, and the error suggests the most similar known key. Keys
-that begin with \`x-\`, other than \`x-skein\`, are free for your own use.
+that begin with \`x-\`, other than \`x-skein\`, are free for your own use; a misspelled or misplaced \`x-skein\` causes a warning.
 
 ### Rejected keys
 ${reasonTable('refused')}

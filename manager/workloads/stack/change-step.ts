@@ -2,6 +2,7 @@ import { make } from '../../../proto/codec.ts'
 import { type Service, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { phaseTexts } from '../../../services/model/rollout.ts'
+import { routeId } from '../../../services/routes/identity.ts'
 import { describeChange, diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
 import { summarizeSpecs } from '../../../services/spec/summary.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
@@ -18,13 +19,18 @@ export function changeStep(
 ): StackStep {
   const step = { kind: 'service', change: StackChange.CHANGE, name: specName(after) }
   if (!before || !after) return make(v1.StackStep, step)
-  const summary = summarizeSpecs(before, after, hidesValues)
+  const kept = new Set(after.routes.map(routeId))
+  const removed = before.routes.map(routeId).filter(id => !kept.has(id))
+  const summary = summarizeSpecs(before, after, hidesValues).filter(
+    ({ path }) => !removed.some(id => path === `routes[${id}]`),
+  )
   const more = summary.length - DETAILS_MAX
   const [had, has] = [desiredReplicas(before, scaling), desiredReplicas(after, carried)]
   const isRescaled = had !== has && (before.autoscale !== null || after.autoscale !== null)
   return make(v1.StackStep, {
     ...step,
     details: [
+      ...removed.map(id => `stops serving ${id} (route removed)`),
       ...(isRescaled ? [`tasks: ${had} → ${has}`] : []),
       ...summary.slice(0, DETAILS_MAX).map(describeChange),
       ...(more > 0 ? [`and ${more} more`] : []),

@@ -1,11 +1,11 @@
 import { messageOf } from '../../../runtime/errors.ts'
 import { parseBytes, parseLongDurationMs } from '../../resource/parse.ts'
 import type { ComposeKeyTable } from '../key-support.ts'
-import { nearest } from '../../format/suggest.ts'
 import type { ComposeVariables } from '../file/interpolate.ts'
 import type { SourcePosition, ComposeNode } from '../file/tree.ts'
 import type { ComposeLimit } from '../limits.ts'
 import { readFileMode } from './file-mode.ts'
+import { extensionWarning, unknownKeyError } from './unknown-key.ts'
 
 /** Maximum number of characters of an invalid value to show in an error. */
 const SHOWN_MAX = 60
@@ -182,8 +182,9 @@ export class ComposeReader {
    * Validates the keys of a map. Records an error for each unknown key (suggesting the closest
    * match) and each unsupported key (suggesting an alternative), and warns about ignored keys. Keys
    * that start with `x-` are reserved for users.
+   * @param misplaced see UnknownKeyContext
    */
-  only(keys: ComposeKeyTable): this {
+  only(keys: ComposeKeyTable, misplaced: ComposeKeyTable = {}): this {
     if (this.#tree.kind !== 'map') {
       if (!this.isNull) this.fail(`must be a mapping, got ${this.#what()}`)
       return this
@@ -193,10 +194,11 @@ export class ComposeReader {
       const path = join(this.#path, key)
       const fate = Object.hasOwn(keys, key) ? keys[key] : undefined
       if (fate === undefined) {
-        if (key.startsWith('x-')) continue
-        const near = nearest(key, Object.keys(keys))
-        const hint = near === undefined ? '' : `; did you mean "${near}"?`
-        source.reportError(pos, `${path}: unknown key "${key}"${hint}`)
+        const context = { path: this.#path, keys, misplaced }
+        if (key.startsWith('x-')) {
+          const warning = extensionWarning(key, context)
+          if (warning) source.warn(pos, `${path}: ${warning}`)
+        } else source.reportError(pos, `${path}: ${unknownKeyError(key, context)}`)
       } else if (fate.kind !== 'honoured' && !new ComposeReader(value, path).isOff) {
         if (fate.kind === 'refused') source.reportError(pos, `${path}: ${fate.why}`)
         else source.warn(pos, `${path}: ${fate.why}`)

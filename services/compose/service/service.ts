@@ -7,11 +7,12 @@ import {
 } from '../../../proto/index.ts'
 import { serviceOfMode } from '../../model/joined.ts'
 import type { ComposeContext } from '../context.ts'
+import { keys } from '../key-support.ts'
 import { LOGGING, SERVICE } from '../keys.ts'
 import { warnIfNameShortened } from '../objects/identity.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { IMAGE_LABEL, serviceName, STACK_LABEL } from '../stack.ts'
-import { withExtensions } from '../x-skein/extensions.ts'
+import { EXTENSION_KEYS, withExtensions } from '../x-skein/extensions.ts'
 import { readContainer } from './container.ts'
 import { readDependencies } from './dependencies.ts'
 import { readDeploy } from './deploy.ts'
@@ -22,13 +23,15 @@ import { readPorts } from './ports.ts'
 import { readReferences } from './references.ts'
 import { exposeLabel } from '../x-skein/routes.ts'
 
+const SERVICE_KEYS = { ...SERVICE, ...keys('x-skein') }
+
 /** Converts one `services:` entry to a spec, without applying Skein's defaults. */
 export function readService(
   name: string,
   service: ComposeReader,
   context: ComposeContext,
 ): ServiceSpecInit {
-  service.only(SERVICE)
+  service.only(SERVICE_KEYS, EXTENSION_KEYS)
   warnIfNameShortened(context.stack, name, service)
   const deploy = service.attempt(undefined, () =>
     readDeploy(service.get('deploy'), service, context.oneOffs.has(name)),

@@ -156,3 +156,12 @@ t.test('the options of log format 6 require a finished upgrade', async t => {
     ['192.0.2.1/32'],
   )
 })
+
+t.test('a plan shows the route that a misspelled key removes', async t => {
+  const { deploy, files, skein } = await routedCluster(t)
+  await deploy({ a: routed('x.example') })
+  files.set('/f.yml', String(files.get('/f.yml')).replace('x-skein', 'x-skien'))
+  const { stdout, stderr } = await skein('deploy', '--dry-run', '/f.yml')
+  t.match(stdout, 'stops serving x.example (route removed)')
+  t.match(stderr, 'did you mean "x-skein"?')
+})
