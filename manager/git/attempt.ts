@@ -32,9 +32,10 @@ export function hasFailedRollout(attempt: GitAttempt | null): boolean {
 /** Changes the link's attempt. A commit status never quotes a message, because it may be public. */
 export function withAttempt(link: GitLink, change: Partial<GitAttempt>, nowMs: number): GitLink {
   const before = link.attempt
-  const next = { ...before, ...change } as GitAttempt
+  const { watched, ...next } = { ...before, ...change } as GitAttempt
   const attempt = {
     ...next,
+    ...(watched && next.state === GitState.GIT_SUCCEEDED && { watched }),
     message: next.message.slice(0, MESSAGE_CHARACTERS_MAX),
     endedAtMs: isUnderway(next) ? 0 : next.endedAtMs || nowMs,
   }

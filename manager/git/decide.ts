@@ -7,7 +7,7 @@ import {
   GitState,
   type Revision,
 } from '../../proto/index.ts'
-import { outcomeLines } from '../../services/model/deploy-outcome.ts'
+import { isFailure, isProvisional, outcomeLines } from '../../services/model/deploy-outcome.ts'
 import { isPreparing, withAttempt } from './attempt.ts'
 import type { GitCheckout } from './runner.ts'
 
@@ -85,6 +85,21 @@ export function withOutcome(
   const next = withAttempt(link, { state, message: isRoutine ? '' : lines.join('\n') }, nowMs)
   if (state !== GitState.GIT_SUCCEEDED) return next
   return { ...next, deployedCommit: attempt.commit, deployedRevision: attempt.revision }
+}
+
+/** Follows the revision of a successful attempt for as long as it can still fail. */
+export function withWatch(
+  link: GitLink,
+  outcome: DeployOutcome | undefined,
+  nowMs: number,
+): GitLink {
+  if (link.attempt?.state !== GitState.GIT_SUCCEEDED) return link
+  const { watched, ...attempt } = link.attempt
+  if (isProvisional(outcome)) return { ...link, attempt: { ...attempt, watched: true } }
+  if (!watched || !outcome?.services.some(isFailure)) return { ...link, attempt }
+  const message = outcomeLines(outcome).join('\n')
+  const failure = { state: STATES[outcome.state], message, endedAtMs: nowMs }
+  return withAttempt({ ...link, attempt, deployedCommit: '', deployedRevision: 0 }, failure, nowMs)
 }
 
 /** A deploy counts as rolled back when its rollback starts. Corrects that if the rollback fails. */

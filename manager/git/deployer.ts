@@ -15,7 +15,7 @@ import type { ReadTx, Tx } from '../state/store/types.ts'
 import { revisionId } from '../workloads/revisions/history.ts'
 import { repeatedOutcome } from '../workloads/stack/outcome-state.ts'
 import { hasFailedRollout } from './attempt.ts'
-import { isDeployDue, withOutcome, withRollback } from './decide.ts'
+import { isDeployDue, withOutcome, withRollback, withWatch } from './decide.ts'
 import { failureLines } from './failures.ts'
 import { OutputTail } from './output.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
@@ -86,7 +86,7 @@ function followedLinks(tx: ReadTx): readonly GitLink[] {
   return tx.list('link').filter(link => {
     const rollback = rollbackOf(tx, link)
     if (rollback) return isUndecided(rollback) || rollback.state === DeployState.DEPLOY_FAILED
-    return link.attempt?.state === GitState.GIT_ROLLING_OUT
+    return link.attempt?.state === GitState.GIT_ROLLING_OUT || link.attempt?.watched === true
   })
 }
 
@@ -112,7 +112,9 @@ function followRollout(tx: Tx, id: string, isRunning: boolean, nowMs: number): v
   const outcome = outcomeOf(tx, link, nowMs)
   // The command still needs its token, and has not stored the end of its output.
   if (isRunning && outcome?.state === DeployState.DEPLOY_SUCCEEDED) return
-  const next = withRollback(withOutcome(link, outcome, nowMs), outcome, rollbackOf(tx, link), nowMs)
+  const stored = revisionOf(tx, link)?.outcome ?? undefined
+  const followed = withWatch(withOutcome(link, outcome, nowMs), stored, nowMs)
+  const next = withRollback(followed, outcome, rollbackOf(tx, link), nowMs)
   if (!equal(next, link)) tx.update('link', withFailureLines(tx, next))
 }
 

@@ -5,7 +5,7 @@ import { type Credential, CredentialKind, type GitLink, v1 } from '../../proto/i
 import { formatUserToken, hashOfSecret } from '../../proto/user-token.ts'
 import { equal } from '../../runtime/equal.ts'
 import { newId, type Random } from '../../runtime/random.ts'
-import { isUndecided } from '../../services/model/deploy-outcome.ts'
+import { isProvisional, isUndecided } from '../../services/model/deploy-outcome.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import { newSecret } from '../access/credentials.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
@@ -50,6 +50,6 @@ export function unusedTokens(tx: ReadTx): readonly Credential[] {
     if (attempt && isUnderway(attempt)) used.add(attempt.credentialId)
   }
   for (const { outcome } of tx.list('revision'))
-    if (outcome && isUndecided(outcome)) used.add(outcome.credentialId)
+    if (outcome && (isUndecided(outcome) || isProvisional(outcome))) used.add(outcome.credentialId)
   return tokens.filter(({ id }) => !used.has(id))
 }

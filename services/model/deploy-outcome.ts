@@ -42,9 +42,16 @@ export function isFailure({ result }: ServiceOutcome): boolean {
   return result === ServiceResult.SERVICE_FAILED || result === ServiceResult.SERVICE_REVERTED
 }
 
-/** Whether the deploy has no final state yet. */
+/** Whether the deploy is still rolling out. */
 export function isUndecided({ state }: DeployOutcome): boolean {
   return state <= DeployState.DEPLOY_AWAITING_PROMOTION
+}
+
+/** Whether the deploy has succeeded, but fails if a revision that is still watched does. */
+export function isProvisional(outcome: DeployOutcome | null | undefined): boolean {
+  return (
+    outcome?.state === DeployState.DEPLOY_SUCCEEDED && outcome.services.some(each => each.watched)
+  )
 }
 
 /**

@@ -24,6 +24,14 @@ const SAME_FAILURES = 3
 /** How long a task may remain unscheduled before the client stops waiting for it. */
 const UNPLACED_MS = 60_000
 
+/** Causes outside the spec, after which the service can still converge. */
+export interface FailureExcuses {
+  /** Whether a node that could run the tasks is unavailable. */
+  awaitsNode(): boolean
+  /** Whether the task has crashed while a dependency was unavailable. */
+  isExcused(task: Task): boolean
+}
+
 /**
  * Returns a user-facing explanation of why the service cannot converge with its current spec, or
  * undefined if it can still converge.
@@ -35,12 +43,14 @@ export function permanentFailureReason(
   tasks: readonly Task[],
   nodes: ReadonlyMap<string, Node>,
   nowMs: number,
+  excuses?: FailureExcuses,
 ): string | undefined {
   if (endsByItself(service) || service.spec === null) return undefined
   const eligible = isGlobal(service.spec)
     ? new Set(eligibleNodes(service, [...nodes.values()]).map(node => node.id))
     : undefined
   if (eligible?.size === 0) {
+    if (excuses?.awaitsNode()) return undefined
     const ageMs = nowMs - (service.meta?.updatedAtMs ?? nowMs)
     return ageMs >= UNPLACED_MS ? 'no node satisfies its placement constraints' : undefined
   }
@@ -58,8 +68,9 @@ export function permanentFailureReason(
     if (abandoned !== undefined)
       return `${taskLabel(abandoned, nodes.get(abandoned.nodeId))} stopped and will not be restarted: ${crashText(abandoned)}`
     if (isDirty(newest, service, nodes.get(newest.nodeId))) continue
+    const mayBePlaced = isFreeingCapacity || excuses?.awaitsNode()
     const reason =
-      crashReason(service, slot) ?? (isFreeingCapacity ? undefined : unplaced(newest, nowMs))
+      crashReason(service, slot, excuses) ?? (mayBePlaced ? undefined : unplaced(newest, nowMs))
     if (reason !== undefined) return `${taskLabel(newest, nodes.get(newest.nodeId))} ${reason}`
   }
   return undefined
@@ -80,7 +91,11 @@ function slotsOf(tasks: readonly Task[]): readonly (readonly Task[])[] {
   return [...groupBy(byAge, taskName).values()]
 }
 
-function crashReason(service: Service, slot: readonly Task[]): string | undefined {
+function crashReason(
+  service: Service,
+  slot: readonly Task[],
+  excuses?: FailureExcuses,
+): string | undefined {
   const newest = slot.at(-1)
   if (newest === undefined) return undefined
   if (observedState(newest) === TaskState.RUNNING) return undefined
@@ -89,7 +104,8 @@ function crashReason(service: Service, slot: readonly Task[]): string | undefine
 
   const failed = slot.filter(hasCrashed)
   const last = failed.at(-1)
-  if (last && failed.length >= SAME_FAILURES && newest.crashCount >= SAME_FAILURES)
+  if (!last || excuses?.isExcused(last)) return undefined
+  if (failed.length >= SAME_FAILURES && newest.crashCount >= SAME_FAILURES)
     return `failed ${newest.crashCount} times in a row: ${crashText(last)}`
   return undefined
 }

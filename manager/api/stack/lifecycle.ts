@@ -11,6 +11,7 @@ import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { isJob } from '../../../services/model/service.ts'
 import { byAge, isRunnable, observedState } from '../../../services/model/task.ts'
 import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import { hasFailedRevision, hasFallenBack } from '../../../services/model/working-revision.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { admitServiceUpdate } from '../../workloads/admission/service.ts'
@@ -130,6 +131,10 @@ function requireRestartable(service: Service): void {
       `service ${name} is stopped; to start it, run: skein stack start ${stackOf(service)}`,
     )
   const { open, restart } = rolloutOf(service)
+  if (!restart && hasFailedRevision(service))
+    throw failedPrecondition(
+      `service ${name} has a failed update; first undo it (skein service rollback ${name}) or try it again (skein service resume ${name})`,
+    )
   if (!restart && (open || isUpdating(service) || isPaused(service) || isRolloutHeld(service)))
     throw failedPrecondition(
       `service ${name} has an unfinished update; wait for it, or resume or roll it back (see: skein why ${name})`,
@@ -148,7 +153,7 @@ function restartable(tx: ReadTx, services: readonly Service[]): readonly Service
 }
 
 function hasOutdatedTasks(tx: ReadTx, service: Service): boolean {
-  if (isRolloutHeld(service) || rolloutOf(service).restart) return false
+  if (isRolloutHeld(service) || hasFallenBack(service) || rolloutOf(service).restart) return false
   return tx
     .tasksOfService(service.id)
     .some(task => isRunnable(task) && isDirty(task, service, tx.get('node', task.nodeId)))

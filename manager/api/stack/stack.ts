@@ -26,7 +26,7 @@ import { deployInto, type StackDeployResult } from '../../workloads/stack/deploy
 import { declaredAt, revisionAt, revisionsOf } from '../../workloads/stack/history.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from '../../workloads/stack/labels.ts'
 import { referredBy } from '../../workloads/stack/leaving.ts'
-import { recordSuccess } from '../../workloads/stack/outcome-loop.ts'
+import { recordOutcomes } from '../../workloads/stack/outcome-loop.ts'
 import { deleteSources } from '../../workloads/stack/source.ts'
 import { endPolicy, volumesWithPolicy } from '../../workloads/stack/volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
@@ -133,7 +133,7 @@ async function applyStack(
     const hidesValues = link !== undefined || deps.permits?.('secrets', name) === false
     const declared = { ...declaredIn(tx), hidesValues }
     const { nowMs, isRollback } = declared
-    recordSuccess(tx, name, nowMs)
+    recordOutcomes(tx, name, nowMs)
     const result = deployInto(tx, declared, declaredSettings(caller, nowMs))
     if (link) recordAttemptDeploy(tx, link, result.revision, nowMs)
     const notices = isRollback

@@ -14,7 +14,11 @@ import {
 import { StatusError, objectError } from '../../../runtime/errors.ts'
 import { redacted } from '../../../services/fields/field.ts'
 import { TASK_SPEC } from '../../../services/fields/specs.ts'
-import { isUnfinished, rollbackTarget } from '../../../services/model/deploy-outcome.ts'
+import {
+  isProvisional,
+  isUnfinished,
+  rollbackTarget,
+} from '../../../services/model/deploy-outcome.ts'
 import { nameOf, specName } from '../../../services/model/object-names.ts'
 import { NO_POLICY, policyOf } from '../../../services/model/volume-policy.ts'
 import { withPlainBinds } from '../../../services/model/bound-volume.ts'
@@ -68,7 +72,7 @@ export function recordStackRevision(
   const content = contentOf(tx, stack)
   const outcome = changed
     ? make(v1.DeployOutcome, {
-        services: awaited(content, changed, kept.at(-1)).map(name => ({ name })),
+        services: awaited(tx, content, changed, kept.at(-1)).map(name => ({ name })),
         atomic: atomic !== undefined,
         ...atomic,
       })
@@ -93,17 +97,26 @@ export function recordStackRevision(
   }
   const limit = cluster?.spec?.revisionLimit || REVISION_LIMIT
   const target = atomic && rollbackTarget(kept, number)
+  // A target that is still watched can fail together with this deploy.
+  const proven =
+    atomic &&
+    rollbackTarget(
+      kept.filter(each => !isProvisional(each.outcome)),
+      number,
+    )
   const unpinned = [...kept, whole].filter(({ pinned }) => !pinned)
-  for (const old of unpinned.slice(0, -limit)) if (old !== target) tx.delete('revision', old.id)
+  for (const old of unpinned.slice(0, -limit))
+    if (old !== target && old !== proven) tx.delete('revision', old.id)
   const skips = `stack ${content.name}: revision ${number - 1} has not succeeded, so if this deploy fails, the stack will be rolled back to revision ${target?.number}`
   return { revision: number, warnings: target && target !== kept.at(-1) ? [skips] : [] }
 }
 
 /**
  * Returns the services to wait for: the changed services, plus any services that the previous
- * deploy reverted or left unfinished.
+ * deploy reverted or left unfinished, or that are still watched.
  */
 function awaited(
+  tx: ReadTx,
   { services }: StackContent,
   changed: readonly string[],
   before: Revision | undefined,
@@ -111,7 +124,10 @@ function awaited(
   const inherited = (before?.outcome?.services ?? [])
     .filter(each => isUnfinished(each) || each.result === ServiceResult.SERVICE_REVERTED)
     .map(({ name }) => name)
-  const names = new Set([...changed, ...inherited])
+  const watched = (before?.outcome?.services ?? [])
+    .filter(each => each.watched && tx.byName('service', each.name)[0]?.watch)
+    .map(({ name }) => name)
+  const names = new Set([...changed, ...inherited, ...watched])
   return services.map(specName).filter(name => names.has(name))
 }
 

@@ -7,7 +7,7 @@ import {
 import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { isUndecided, isUnfinished } from '../../../services/model/deploy-outcome.ts'
+import { isProvisional, isUndecided, isUnfinished } from '../../../services/model/deploy-outcome.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { transactionFor } from '../../access/caller-store.ts'
 import type { CallerIdentity } from '../../access/principal.ts'
@@ -17,7 +17,7 @@ import type { LoopWriter } from '../../loops/writer.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deployInto } from './deploy.ts'
 import { declaredAt, revisionsOf } from './history.ts'
-import { outcomeNow } from './outcome-state.ts'
+import { outcomeNow, withVerdict } from './outcome-state.ts'
 import type { ApplyBackupSettings } from './volumes.ts'
 
 const NAME = 'deploys'
@@ -39,6 +39,8 @@ export function deployOutcomes(
    * ignored.
    */
   let watched = new Set<string>()
+  /** Those of them that are not deployed yet, so that their tasks matter too. */
+  let unfinished = new Set<string>()
 
   /**
    * Rolls back using the current permissions of the user who ran the deploy, as `stack rollback`
@@ -87,13 +89,17 @@ export function deployOutcomes(
       if (change.kind === 'revision') return Boolean(change.after?.outcome)
       if (watched.size === 0) return false
       if (change.kind === 'volume') return !equal(change.before?.seed, change.after?.seed)
-      if (change.kind === 'task') return watched.has(change.after?.serviceName ?? '')
+      if (change.kind === 'task') return unfinished.has(change.after?.serviceName ?? '')
       return change.kind === 'service' && watched.has(specName(change.before?.spec))
     },
     pass: async writer => {
       const open = store.view(openRevisions)
-      const unfinished = open.flatMap(({ outcome }) => outcome?.services.filter(isUnfinished) ?? [])
-      watched = new Set(unfinished.map(({ name }) => name))
+      const results = open.flatMap(({ outcome }) => outcome?.services ?? [])
+      unfinished = new Set(results.filter(isUnfinished).map(({ name }) => name))
+      watched = new Set([
+        ...unfinished,
+        ...results.flatMap(each => (each.watched ? each.name : [])),
+      ])
       for (const revision of open) await settle(writer, revision)
       return open.length > 0 ? clock.now() + RECHECK_MS : undefined
     },
@@ -101,12 +107,17 @@ export function deployOutcomes(
 }
 
 /**
- * Records a successful deploy that the loop has not processed yet, before a new deploy supersedes
- * it.
+ * Records a success or a late failure that the loop has not processed yet, before a new deploy
+ * replaces the evidence.
  */
-export function recordSuccess(tx: Tx, name: string, nowMs: number): void {
+export function recordOutcomes(tx: Tx, name: string, nowMs: number): void {
   const [stack] = tx.byName('stack', name)
-  const revision = stack && revisionsOf(tx, stack.id).at(-1)
+  const revisions = stack ? revisionsOf(tx, stack.id) : []
+  for (const each of revisions) {
+    const next = withVerdict(tx, each, nowMs)
+    if (next.outcome?.state !== each.outcome?.state) tx.update('revision', next)
+  }
+  const revision = revisions.at(-1)
   if (!revision?.outcome || !isUndecided(revision.outcome)) return
   const outcome = outcomeNow(tx, revision, revision.outcome, nowMs)
   if (outcome.state === DeployState.DEPLOY_SUCCEEDED)
@@ -114,14 +125,15 @@ export function recordSuccess(tx: Tx, name: string, nowMs: number): void {
 }
 
 /**
- * Returns the revisions whose outcome is undecided, plus a stack's newest revision if it has failed
- * but some services are still updating.
+ * Returns the revisions whose outcome can still change, plus a stack's newest revision if it has
+ * failed but some services are still updating.
  */
 function openRevisions(tx: ReadTx): readonly Revision[] {
   const all = tx.list('revision')
   return all.filter(({ outcome, stackId, number }) => {
     if (!outcome) return false
-    if (outcome.state !== DeployState.DEPLOY_FAILED) return isUndecided(outcome)
+    if (outcome.state !== DeployState.DEPLOY_FAILED)
+      return isUndecided(outcome) || isProvisional(outcome)
     return outcome.services.some(isUnfinished) && revisionsOf(tx, stackId).at(-1)?.number === number
   })
 }

@@ -1,26 +1,40 @@
 // Compares a stack revision with the services as they are now.
 import { make } from '../../../proto/codec.ts'
 import { type DeployOutcome, DeployState, type Revision, v1 } from '../../../proto/index.ts'
-import { rollbackTarget } from '../../../services/model/deploy-outcome.ts'
+import { isProvisional, rollbackTarget } from '../../../services/model/deploy-outcome.ts'
 import { specName } from '../../../services/model/object-names.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 import { versionedVolumes } from '../../data/volumes/seed/versions.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { contentOf, portable, revisionsOf, servicesOf } from './history.ts'
+import { excusesOf } from './outcome-blame.ts'
 import { decideOutcome, differs, type StackService } from './outcome.ts'
 
 export function outcomeNow(
   tx: ReadTx,
-  { stackId, number, stack }: Revision,
+  { stackId, number, stack, atMs }: Revision,
   outcome: DeployOutcome,
   nowMs: number,
 ): DeployOutcome {
-  const services = stackServices(tx, stack)
+  const services = stackServices(tx, stack, atMs)
   const revisions = revisionsOf(tx, stackId)
-  const target = rollbackTarget(revisions, number)?.number
   const isNewest = revisions.at(-1)?.number === number
+  // The same failure may fail earlier deploys, whose outcomes have not been stored yet.
+  const earlier = isNewest ? revisions.slice(0, -1).map(each => withVerdict(tx, each, nowMs)) : []
+  const target = rollbackTarget(earlier, number)?.number
   return decideOutcome({ outcome, services, nodes: nodesById(tx), target, isNewest, nowMs })
+}
+
+/** Returns the revision with what its watch has found, but never with a rollback. */
+export function withVerdict(tx: ReadTx, revision: Revision, nowMs: number): Revision {
+  const { outcome, stack, atMs } = revision
+  if (!outcome || !isProvisional(outcome)) return revision
+  const state = { services: stackServices(tx, stack, atMs), nodes: nodesById(tx), nowMs }
+  return {
+    ...revision,
+    outcome: decideOutcome({ ...state, outcome, target: undefined, isNewest: false }),
+  }
 }
 
 /**
@@ -42,7 +56,7 @@ export function repeatedOutcome(
   const names = content.services.map(spec => ({ name: specName(spec) }))
   return decideOutcome({
     outcome: make(v1.DeployOutcome, { services: names }),
-    services: stackServices(tx, content),
+    services: stackServices(tx, content, nowMs),
     nodes: nodesById(tx),
     target: undefined,
     isNewest: true,
@@ -51,17 +65,21 @@ export function repeatedOutcome(
 }
 
 /** Returns the names of the services that were added, changed, scaled or removed since. */
-export function changedServices(tx: ReadTx, { stack }: Revision): readonly string[] {
+export function changedServices(tx: ReadTx, { stack, atMs }: Revision): readonly string[] {
   const isScaled = ({ deployedSpec, currentSpec }: StackService): boolean =>
     !!deployedSpec &&
     !!currentSpec &&
     desiredReplicas(deployedSpec) !== desiredReplicas(currentSpec)
-  return [...stackServices(tx, stack)]
+  return [...stackServices(tx, stack, atMs)]
     .filter(([, each]) => !each.service?.oneOff && (differs(each) || isScaled(each)))
     .map(([name]) => name)
 }
 
-function stackServices(tx: ReadTx, stack: Revision['stack']): ReadonlyMap<string, StackService> {
+function stackServices(
+  tx: ReadTx,
+  stack: Revision['stack'],
+  atMs: number,
+): ReadonlyMap<string, StackService> {
   const deployed = new Map(stack?.services.map(spec => [specName(spec), spec]))
   const current = new Map(servicesOf(tx, stack?.name ?? '').map(one => [specName(one.spec), one]))
   const services = new Map<string, StackService>()
@@ -74,6 +92,7 @@ function stackServices(tx: ReadTx, stack: Revision['stack']): ReadonlyMap<string
       service,
       tasks: service ? tx.tasksOfService(service.id) : [],
       files: volumes.flatMap(({ seed }) => seed ?? []),
+      excuses: service && excusesOf(tx, service, atMs),
     })
   }
   return services

@@ -17,9 +17,17 @@ import {
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { hasCrashed } from '../../../services/model/crash.ts'
-import { isFailure, isUndecided, isUnfinished } from '../../../services/model/deploy-outcome.ts'
+import {
+  isFailure,
+  isProvisional,
+  isUndecided,
+  isUnfinished,
+} from '../../../services/model/deploy-outcome.ts'
 import { awaitsEligibleNode, eligibleNodes } from '../../../services/model/global.ts'
-import { permanentFailureReason } from '../../../services/model/permanent-failure.ts'
+import {
+  type FailureExcuses,
+  permanentFailureReason,
+} from '../../../services/model/permanent-failure.ts'
 import { isMonitored, RECOVERY_MS } from '../../../services/model/monitor.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
@@ -31,6 +39,8 @@ import { appliedAtMs, isDesired, observedState } from '../../../services/model/t
 import { isPausedManually, isRollback } from '../../../services/model/update.ts'
 import { isReverting } from '../../../services/model/seed.ts'
 import { withoutUnplaced } from '../../../services/model/autoscale.ts'
+import { behavesAlike } from '../../../services/model/same-tasks.ts'
+import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 
 /**
  * A service that exists in the stack revision, in the cluster, or in both. Its specs are in the
@@ -43,6 +53,7 @@ export interface StackService {
   readonly tasks: readonly Task[]
   /** The state of the files that deploys copied into the service's volumes. */
   readonly files?: readonly SeedHistory[]
+  readonly excuses?: FailureExcuses | undefined
 }
 
 export interface DeployOutcomeInput {
@@ -63,15 +74,17 @@ export interface DeployOutcomeInput {
  */
 export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
   const { outcome, target } = input
-  if (!input.isNewest)
+  if (!input.isNewest && !isProvisional(outcome))
     return isUndecided(outcome) ? { ...outcome, state: DeployState.DEPLOY_SUPERSEDED } : outcome
   const services = failStuckServices(
     input,
-    outcome.services.map(each => (isUnfinished(each) ? evaluateService(input, each) : each)),
+    outcome.services.map(each =>
+      isUnfinished(each) ? evaluateService(input, each) : followWatch(input, each),
+    ),
   )
   const next = { ...outcome, services, state: stateOf(services) }
-  if (next.state !== DeployState.DEPLOY_FAILED || !outcome.atomic || !isUndecided(outcome))
-    return next
+  const wasOpen = input.isNewest && (isUndecided(outcome) || isProvisional(outcome))
+  if (next.state !== DeployState.DEPLOY_FAILED || !outcome.atomic || !wasOpen) return next
   if (target === undefined) return { ...next, obstacle: RollbackObstacle.OBSTACLE_NO_REVISION }
   const isReverted = (name: string): boolean =>
     services.some(each => each.name === name && each.result === ServiceResult.SERVICE_REVERTED)
@@ -83,6 +96,24 @@ export function decideOutcome(input: DeployOutcomeInput): DeployOutcome {
       obstacleDetail: changed[0],
     }
   return { ...next, state: DeployState.DEPLOY_ROLLED_BACK, restoredRevision: target }
+}
+
+/** Only the managers' verdict fails a deployed service. A user's change ends the deploy's watch. */
+function followWatch({ services }: DeployOutcomeInput, before: ServiceOutcome): ServiceOutcome {
+  const { watched, ...settled } = before
+  const { service, deployedSpec, currentSpec } = services.get(before.name) ?? {}
+  if (!watched || !service || service.stopped) return settled
+  const failed = (result: ServiceResult): ServiceOutcome => ({
+    ...settled,
+    result,
+    reason: failureOf(service),
+  })
+  if (!behavesAlike(deployedSpec, currentSpec))
+    return isRollback(service) && !service.previousSpec
+      ? failed(ServiceResult.SERVICE_REVERTED)
+      : settled
+  if (!service.watch) return settled
+  return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
 }
 
 function stateOf(services: readonly ServiceOutcome[]): DeployState {
@@ -118,7 +149,8 @@ function evaluateService(
   if (found.files?.some(isReverting)) return as(ServiceResult.SERVICE_IN_PROGRESS)
   if (outcome === 'awaitingPromotion') return as(ServiceResult.SERVICE_AWAITING_PROMOTION)
   const isDone = outcome !== 'inProgress' && outcome !== 'paused' && isUp(service, tasks, nodes)
-  return as(isDone ? ServiceResult.SERVICE_DEPLOYED : ServiceResult.SERVICE_IN_PROGRESS)
+  if (!isDone) return as(ServiceResult.SERVICE_IN_PROGRESS)
+  return { ...as(ServiceResult.SERVICE_DEPLOYED), ...(service.watch && { watched: true }) }
 }
 
 /**
@@ -184,7 +216,7 @@ function failStuckServices(
   if (nowMs < lastStartMs + RECOVERY_MS) return results
   const reasons = new Map<string, RolloutReason>()
   for (const { name, result } of results) {
-    const { service, tasks = [], files } = services.get(name) ?? {}
+    const { service, tasks = [], files, excuses } = services.get(name) ?? {}
     if (result !== ServiceResult.SERVICE_IN_PROGRESS) continue
     if (!service || isRolloutHeld(service) || isPausedManually(service)) continue
     if (files?.some(isReverting)) return results
@@ -195,9 +227,11 @@ function failStuckServices(
     // Ignore the update state, because an update never finishes while one of its tasks cannot be
     // scheduled.
     const idle = { ...service, rollout: null, updateStatus: null }
-    const detail = permanentFailureReason(idle, withoutUnplaced(service, tasks).tasks, nodes, nowMs)
-    if (detail === undefined) return results
-    reasons.set(name, reasonOf(RolloutCode.REASON_TEXT, { detail }))
+    const placed = withoutUnplaced(service, tasks).tasks
+    if (permanentFailureReason(idle, placed, nodes, nowMs) === undefined) return results
+    // A service with an excuse keeps waiting, but does not delay the verdict on the others.
+    const detail = permanentFailureReason(idle, placed, nodes, nowMs, excuses)
+    if (detail !== undefined) reasons.set(name, reasonOf(RolloutCode.REASON_TEXT, { detail }))
   }
   return results.map(each => {
     const reason = reasons.get(each.name)

@@ -16,6 +16,7 @@ import {
 import { duplexPair } from '../../../runtime/duplex.ts'
 import { linkFindings } from '../../../services/git/link-text.ts'
 import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { WATCH_MS } from '../../../services/model/working-revision.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, SHOP, web } from './fixture.ts'
@@ -38,9 +39,10 @@ t.test('a push is deployed and reported, and idle polls write nothing', async t 
   t.match(revisions, [{ commit: 'c1' }, { commit: 'c2', message: 'subject of c2' }])
   t.same([s.tokens(), s.server.checkouts], [1, 0])
 
+  await s.run(WATCH_MS)
   const [polls, version] = [s.server.polls, s.w.store.view(tx => tx.version)]
-  await s.run(160 * SECOND)
-  t.ok(s.server.polls - polls >= 100)
+  await s.run(100 * SECOND)
+  t.ok(s.server.polls - polls >= 60)
   t.equal(
     s.w.store.view(tx => tx.version),
     version,
@@ -347,4 +349,18 @@ t.test('a commit status survives an outage, and a rejected one is shown', async 
   s.server.statusCode = 403
   await s.push('c3', [web('v3')])
   t.match((await s.status()).link, { reportError: /status 403/, reports: { length: 0 } })
+})
+
+t.test('a commit that fails while it is watched is rolled back and reported', async t => {
+  const s = await deployed(t)
+  await s.push('c2', [web('v2')])
+  await s.changeLeader()
+  for (let crashes = 0; crashes < 2; crashes++) {
+    for (const task of s.w.running(s.service('shop_web').id))
+      s.w.agent('n1').report(task, TaskState.FAILED)
+    await s.run(20 * SECOND)
+  }
+  t.same([s.image(), await s.attempt()], ['v1', '2 c2 GIT_ROLLED_BACK'])
+  t.same(s.server.statuses.slice(-2), ['c2 success', 'c2 failure'])
+  t.equal((await s.status()).commit, 'c1')
 })

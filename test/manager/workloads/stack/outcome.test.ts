@@ -1,12 +1,10 @@
 // Goal: a deploy has a single outcome, a rollback runs no hooks, and an atomic deploy is all or
 // nothing.
 // Method: run the leader's loops and the Control API with in-memory agents in virtual time.
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import {
   CredentialKind,
-  type DeployStackRequestInit,
-  DeployState,
   type Revision,
   RolloutStage,
   type ServiceSpecInit,
@@ -14,91 +12,14 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
-import {
-  isUnfinished,
-  resultText,
-  rollbackTarget,
-} from '../../../../services/model/deploy-outcome.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
 import { recordOf } from '../../../../services/model/rollout-record.ts'
 import { outcomeNow } from '../../../../manager/workloads/stack/outcome-state.ts'
-import { aSpec, caller } from '../../api/fixture.ts'
-import { SECOND, settle as drain } from '../../world.ts'
-import { aCluster } from '../rollout/cluster.ts'
+import { caller } from '../../api/fixture.ts'
+import { SECOND } from '../../world.ts'
+import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'
 
-const STEP_MS = 200
-const HOOK = { rollout: { before: { command: ['migrate'] } } }
 const MANUAL = { rollout: { canary: { tasks: 1, manual: true } } }
-const ATOMIC = { atomic: true }
-
-const spec = (name: string, image: string, more: ServiceSpecInit = {}) =>
-  aSpec(name, { ...more, task: { ...more.task, container: { ...more.task?.container, image } } })
-
-async function aStack(t: Test) {
-  const cluster = await aCluster(t, ['n1'])
-  const { w, control } = cluster
-  /** A task fails if this set contains its image, or its service name and image. */
-  const failing = new Set(['bad'])
-  for (const agent of w.agents.values()) {
-    const usual = agent.outcome
-    agent.outcome = task => {
-      const image = task.spec?.container?.image ?? ''
-      const fails = failing.has(image) || failing.has(`${task.serviceName} ${image}`)
-      return fails ? TaskState.FAILED : usual(task)
-    }
-  }
-  failing.add('web-before v2')
-  const start = (services: ServiceSpecInit[], more: DeployStackRequestInit = {}, by = caller) =>
-    control.deployStack(make(v1.DeployStackRequest, { name: 'shop', services, ...more }), by)
-  /** Advances virtual time in larger steps than World does, which takes less real time. */
-  const run = async (ms: number): Promise<void> => {
-    for (let left = ms; left > 0; left -= STEP_MS) {
-      w.clock.advance(STEP_MS)
-      await drain()
-    }
-  }
-  const isBusy = ({ outcome }: Revision): boolean =>
-    outcome?.state === DeployState.DEPLOY_IN_PROGRESS ||
-    (outcome?.state === DeployState.DEPLOY_FAILED && outcome.services.some(isUnfinished))
-  const settle = async (): Promise<void> => {
-    await run(SECOND)
-    for (let left = 300; left > 0 && revisions().some(isBusy); left--) await run(SECOND)
-  }
-  const deploy = async (...args: Parameters<typeof start>) => {
-    const response = await start(...args)
-    await settle()
-    return response
-  }
-  const revisions = () => w.store.view(tx => tx.list('revision').filter(({ stack }) => stack))
-  const results = () => revisions().map(resultText)
-  const running = () =>
-    Object.fromEntries(
-      w.store
-        .view(tx => tx.list('service').filter(({ rollout }) => !rollout?.hookOf))
-        .map(service => [nameOf(service), cluster.images(nameOf(service)).join()]),
-    )
-  const both = (image: string, web: ServiceSpecInit = HOOK) => [
-    spec('api', image),
-    spec('web', image, web),
-  ]
-  const back = async (revision: number) => {
-    await control.rollBackStack({ name: 'shop', revision, dryRun: false, message: '' }, caller)
-    await settle()
-  }
-  return {
-    ...cluster,
-    failing,
-    run,
-    settle,
-    start,
-    deploy,
-    revisions,
-    results,
-    running,
-    both,
-    back,
-  }
-}
 
 t.test('a stack rollback runs no hook, even for a service that it creates again', async t => {
   const s = await aStack(t)

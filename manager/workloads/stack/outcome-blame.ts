@@ -1,0 +1,45 @@
+// Whether a service that cannot converge says anything about the deploy that changed it.
+import { type Service, type Task, TaskState } from '../../../proto/index.ts'
+import { isReady } from '../../../services/model/node.ts'
+import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { isLargeEnough } from '../../../services/resource/demand.ts'
+import type { FailureExcuses } from '../../../services/model/permanent-failure.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { dependenciesOf, troubledUntilMs } from '../rollout/watch/dependencies.ts'
+
+/** A node that was lost longer than this before the deploy is not expected back. */
+const ABSENCE_MAX_MS = 5 * 60_000
+
+/** @param startedAtMs when the deploy was accepted */
+export function excusesOf(tx: ReadTx, service: Service, startedAtMs: number): FailureExcuses {
+  let excusedAtMs: number | undefined
+  let isNodeMissing: boolean | undefined
+  return {
+    awaitsNode: () => (isNodeMissing ??= awaitsNode(tx, service, startedAtMs)),
+    isExcused: (task: Task) => {
+      excusedAtMs ??= Math.max(
+        service.watch?.excusedAtMs ?? 0,
+        ...dependenciesOf(tx, service).map(each => troubledUntilMs(tx, each, startedAtMs)),
+      )
+      return observedState(task) === TaskState.FAILED && appliedAtMs(task) <= excusedAtMs
+    },
+  }
+}
+
+/** A node that has long been gone excuses nothing, unless it still has a task of the service. */
+function awaitsNode(tx: ReadTx, service: Service, startedAtMs: number): boolean {
+  const used = new Set(
+    tx
+      .tasksOfService(service.id)
+      .filter(isDesired)
+      .map(task => task.nodeId),
+  )
+  return tx
+    .list('node')
+    .filter(node => !isReady(node))
+    .filter(
+      ({ id, status }) => used.has(id) || (status?.sinceMs ?? 0) > startedAtMs - ABSENCE_MAX_MS,
+    )
+    .some(node => nodeMatches(service, node) && isLargeEnough(node, service.spec?.task ?? null))
+}
