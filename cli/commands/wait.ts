@@ -9,12 +9,14 @@ import { type Display, displayFor, withDisplay } from '../output/progress.ts'
 import { ServiceWaitGroup } from '../wait/wait-group.ts'
 import { waitUntilGone } from '../wait/gone.ts'
 import { type WaitOptions, waitForService } from '../wait/run.ts'
+import { watchNotice } from '../wait/watch.ts'
 import { throwLast } from './each.ts'
 
 export interface WaitFlags {
   readonly detach?: boolean
   readonly quiet?: boolean
   readonly timeout?: string
+  readonly waitWatch?: boolean
 }
 
 /** Returns the --timeout value in milliseconds, or undefined to use the default. */
@@ -73,9 +75,16 @@ export async function failuresOfAll(
           action: actionOf(service),
           timeoutMs,
           companions,
+          awaitsWatch: flags.waitWatch === true,
         }),
       ),
     )
+    const converged = results.flatMap(
+      result => (result.status === 'fulfilled' && result.value) || [],
+    )
+    const notice = watchNotice(converged, context.clock.now())
+    if (notice !== '' && results.every(({ status }) => status === 'fulfilled'))
+      display.print(notice)
     return new Map(
       results.flatMap((result, at) =>
         result.status === 'rejected'

@@ -12,6 +12,7 @@ import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
 import { atomicFailures } from '../stack/outcome.ts'
 import { poll, waitLimitMs } from '../wait/poll.ts'
+import { watchText } from '../wait/watch.ts'
 import { readLink } from './api.ts'
 import { AttemptPrinter } from './printer.ts'
 
@@ -37,11 +38,17 @@ export async function waitForAttempt(
     continues: `the managers continue to deploy ${name}`,
     next: [`skein git logs --follow ${name}`],
   }
+  let announced: number | undefined
   const attempt = await poll(context, polling, async () => {
     const link = await read()
     const current = link && servingAttempt(link, requested.generation)
     if (!current) return undefined
     printer.printOutput(current)
+    if (current.watched && announced !== current.number && !flags.quiet) {
+      announced = current.number
+      context.stderr.write(`${watchText(name)}\n`)
+    }
+    if (current.watched && flags.waitWatch) return undefined
     if (current.state > GitState.GIT_ROLLING_OUT) return current
     // The output is stored later than the state, and announces the rollout itself.
     if (current.revision === 0 || current.output.length === 0) printer.printState(current)

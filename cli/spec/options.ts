@@ -287,6 +287,14 @@ export function addWaitOptions(
     .addOption(timeoutOption(defaultTimeout))
 }
 
+/** Adds the wait flags of a command that rolls out a revision. */
+export function addRolloutWaitOptions(command: Command): Command {
+  const description = 'also wait for the minute in which a new revision can still fail'
+  return addWaitOptions(command).addOption(
+    new Option('--wait-watch', description).conflicts('detach'),
+  )
+}
+
 /** @param purpose what the command waits for, if that is not the whole operation */
 export function timeoutOption(defaultTimeout: string, purpose = ''): Option {
   const description = `maximum time to wait${purpose && ` for ${purpose}`} (default: ${defaultTimeout})`

@@ -2,12 +2,13 @@
 // rollback, even if no client is connected.
 import { type DeployOutcome, DeployState, ServiceResult } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
-import { isFailure, outcomeLines } from '../../services/model/deploy-outcome.ts'
+import { isFailure, isProvisional, outcomeLines } from '../../services/model/deploy-outcome.ts'
 import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure, isTransient } from '../failure.ts'
 import { DEFAULT_TIMEOUT_MS } from '../wait/poll.ts'
+import { RevisionWaitFailure } from '../wait/revision-failure.ts'
 
 const POLL_MS = 500
 /** How long to wait for the leader to record a failure that the client has already seen. */
@@ -33,7 +34,11 @@ export async function atomicFailures(
   const waitMs = all.some(({ exit }) => OPEN_ENDED.includes(exit))
     ? RECORD_MS
     : Math.max(RECORD_MS, limitMs)
-  const outcome = await outcomeWithin(context, api, name, revision, waitMs)
+  // The client can see a late failure before the leader has withdrawn the success.
+  const awaitsWatch =
+    flags.waitWatch === true ||
+    all.some(each => each instanceof RevisionWaitFailure && each.exit === Exit.PAUSED)
+  const outcome = await outcomeWithin(context, api, { name, number: revision, awaitsWatch }, waitMs)
   if (!outcome) {
     const exit = context.interrupt.aborted ? Exit.INTERRUPTED : (all.at(-1)?.exit ?? Exit.TIMEOUT)
     const message = `${name} is still being deployed, and will be rolled back if a service fails`
@@ -44,12 +49,13 @@ export async function atomicFailures(
   const recovered = outcome.services
     .filter(({ result }) => result === ServiceResult.SERVICE_DEPLOYED)
     .map(service => failures.get(service.name))
+    .filter(failure => !(failure instanceof RevisionWaitFailure))
   if (failed.length === 0) return all.filter(failure => !recovered.includes(failure))
   const [summary, ...why] = outcomeLines(outcome)
   const message = `deploy of ${name} ${summary}`
   if (outcome.state !== DeployState.DEPLOY_ROLLED_BACK)
     return [...all, new Failure(message, { why, next })]
-  const rollback = await outcomeWithin(context, api, name, revision + 1, limitMs)
+  const rollback = await outcomeWithin(context, api, { name, number: revision + 1 }, limitMs)
   why.push(`rollback ${rollback ? outcomeLines(rollback).join('\n') : 'is still in progress'}`)
   const isBroken = rollback?.state === DeployState.DEPLOY_FAILED
   const exit = isBroken ? Exit.ROLLBACK_FAILED : Exit.ROLLED_BACK
@@ -59,20 +65,21 @@ export async function atomicFailures(
   return [...causes.map(withoutPauseAdvice), new Failure(message, { exit, why, next })]
 }
 
-/** Keeps only the diagnostic step, because an update that was rolled back cannot be resumed. */
 function withoutPauseAdvice(failure: Failure): Failure {
-  const { message, exit, why, next } = failure
-  return exit === Exit.PAUSED
-    ? new Failure(message, { exit, why, next: next.slice(0, 1) })
-    : failure
+  return failure instanceof RevisionWaitFailure ? failure.afterRollback() : failure
+}
+
+interface AwaitedRevision {
+  readonly name: string
+  readonly number: number
+  readonly awaitsWatch?: boolean
 }
 
 /** Polls for the deploy's outcome. Returns undefined on timeout or Ctrl-C. */
 async function outcomeWithin(
   { clock, interrupt, scope }: CommandContext,
   api: Api,
-  name: string,
-  number: number,
+  { name, number, awaitsWatch }: AwaitedRevision,
   limitMs: number,
 ): Promise<DeployOutcome | undefined> {
   const endMs = clock.monotonic() + limitMs
@@ -80,7 +87,8 @@ async function outcomeWithin(
     try {
       const { revisions } = await api.control.listStackRevisions({ name })
       const outcome = revisions.find(each => each.number === number)?.outcome ?? undefined
-      if (outcome?.state !== DeployState.DEPLOY_IN_PROGRESS) return outcome
+      const isWatched = awaitsWatch && isProvisional(outcome)
+      if (outcome?.state !== DeployState.DEPLOY_IN_PROGRESS && !isWatched) return outcome
     } catch (error) {
       if (!interrupt.aborted && !isTransient(error)) throw error
     }

@@ -8,7 +8,8 @@ import { Exit, Failure } from '../failure.ts'
 import { renderObject } from '../output/object.ts'
 import type { ReportFlags } from '../output/report.ts'
 import { linesText } from '../output/table.ts'
-import { relapsedServices } from '../wait/relapsed.ts'
+import { relapsedServices, undoneServices } from '../wait/relapsed.ts'
+import type { WaitGoal } from '../wait/outcome.ts'
 import { atomicFailures } from './outcome.ts'
 import { stepLines, stepReports } from './steps.ts'
 import { isChange } from '../../services/model/stack-steps.ts'
@@ -55,12 +56,23 @@ export async function showDeploy(
       step.kind === 'service' && step.change === StackChange.KEEP ? [step.name] : [],
     ),
   )
+  const actionOf = (service: Service): WaitGoal['action'] => {
+    // An earlier deploy's revision can still fail, but a failed hook has already been reported.
+    const isOpen = service.watch && !service.rollout?.failed
+    if (kept.has(displayName(service)) && !isOpen) return 'keep'
+    return isRollback(service) ? 'rollback' : 'update'
+  }
   // Also wait for unchanged services, because an earlier deploy may have been interrupted before
   // they were running.
-  const failures = await failuresOfAll(context, api, services, left(), service => {
-    if (kept.has(displayName(service))) return 'keep'
-    return isRollback(service) ? 'rollback' : 'update'
-  })
+  let failures = await failuresOfAll(context, api, services, left(), actionOf)
+  if (failures.size === 0 && flags.detach !== true)
+    failures = await failuresOfAll(
+      context,
+      api,
+      await undoneServices(api, services),
+      left(),
+      actionOf,
+    )
   throwLast(
     context,
     atomic && revision && flags.detach !== true
@@ -69,7 +81,8 @@ export async function showDeploy(
   )
   if (flags.detach !== true)
     await waitForAll(context, api, await relapsedServices(api, services), left(), 'keep')
-  const state = flags.detach === true ? 'is being deployed' : await stateOf(api, services)
+  const state =
+    flags.detach === true ? 'is being deployed' : await stateOf(api, name, revision ?? 0, services)
   context.stdout.write(
     `${name} ${state}. ${pluralize(services.length - kept.size, 'service')} changed, ${kept.size} unchanged.\n`,
   )
@@ -80,7 +93,15 @@ export async function showDeploy(
  * Describes the stack's state after the wait. A service with a manual canary may still be awaiting
  * promotion.
  */
-async function stateOf(api: Api, deployed: readonly Service[]): Promise<string> {
+async function stateOf(
+  api: Api,
+  name: string,
+  revision: number,
+  deployed: readonly Service[],
+): Promise<string> {
+  const newest = revision > 0 && (await api.control.listStackRevisions({ name })).revisions.at(-1)
+  if (newest && newest.number > revision)
+    return `has changed again: revision ${newest.number} superseded this deploy`
   const ids = deployed.filter(({ spec }) => spec?.rollout?.canary?.manual).map(({ id }) => id)
   const current = await Promise.all(ids.map(id => api.control.getService({ id })))
   return current.some(({ service }) => service && isRolloutHeld(service))

@@ -11,7 +11,7 @@ import { groupBy } from '../../runtime/collections.ts'
 type FlagGroups = Readonly<Record<string, string>>
 
 const DEFAULT_HEADING = 'Options'
-const WAIT_FLAGS = 'detach quiet timeout'
+const WAIT_FLAGS = 'detach quiet timeout wait-watch'
 
 const SERVICE: FlagGroups = {
   [DEFAULT_HEADING]: `name image args replicas autoscale mode publish env env-file mount network secret config label force rollback message ${WAIT_FLAGS}`,

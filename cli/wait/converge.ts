@@ -81,16 +81,18 @@ export function checkConvergence(
     memory: next,
   }
   const names = new NodeNameLookup(nodes)
+  const outcome = outcomeOf(goal, seen, nowMs)
+  const isWatched = outcome.kind === 'waiting' && outcome.isWatched
   return {
     memory: next,
     progress: {
       name: displayName(service),
       running: slots.length - missing.length,
       wanted: slots.filter(slot => !slot.isSurplus).length,
-      note: noteOf(service, missing, slots),
+      note: isWatched ? 'watching for crashes and 5xx responses' : noteOf(service, missing, slots),
       lines: slots.map(slot => lineOf(service, slot, names)),
       stuck: stuckMs >= UNPLACEABLE_MS ? begun[0]?.current[0] : undefined,
-      outcome: outcomeOf(goal, seen, nowMs),
+      outcome,
     },
   }
 }

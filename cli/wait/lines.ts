@@ -5,10 +5,11 @@ import { hasCrashed } from '../../services/model/crash.ts'
 import { rolloutOf } from '../../services/model/rollout-record.ts'
 import { reasonText } from '../../services/model/rollout-text.ts'
 import { isRunnable, isTerminal, observedState, stateName } from '../../services/model/task.ts'
-import { isRollback, isUpdating } from '../../services/model/update.ts'
+import { isPaused, isRollback, isUpdating } from '../../services/model/update.ts'
 import type { NodeNameLookup } from '../model/lookup.ts'
 import { earlyExits } from './early-exit.ts'
 import { type SlotView, failureReason, isUnplaceable } from './view.ts'
+import { isExcusedFailure } from './watch.ts'
 
 export type StatusMark = 'good' | 'busy' | 'bad' | 'wait'
 
@@ -38,6 +39,11 @@ export function noteOf(
   const { updateReason } = rolloutOf(service)
   if (isUpdating(service) && isRollback(service)) return `rolling back: ${reasonText(updateReason)}`
   if (missing.length > 0 && service.blockedBy !== '') return service.blockedBy
+  if (
+    !isPaused(service) &&
+    missing.some(slot => isExcusedFailure(service, slot.current.find(hasCrashed)))
+  )
+    return 'retrying, because a dependency was unavailable when the new tasks failed'
   if (isUpdating(service))
     return missing.length > 0 ? reasonText(updateReason) : 'monitoring the new tasks'
   if (missing.length > 0 && service.spec?.mode === 'replicatedJob') {

@@ -5,6 +5,7 @@ import {
   RolloutVerdict,
   type Service,
   type Task,
+  TaskState,
 } from '../../proto/index.ts'
 import { hasCrashed } from '../../services/model/crash.ts'
 import {
@@ -23,13 +24,17 @@ import {
   rolloutOutcome,
 } from '../../services/model/rollout.ts'
 import { isJob } from '../../services/model/service.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { isDesired, observedState } from '../../services/model/task.ts'
 import { isPausedManually, isRollback, pauseText } from '../../services/model/update.ts'
 import { Exit } from '../failure.ts'
 import { EARLY_EXITS, earlyExits, hasExitedEarly, runMs } from './early-exit.ts'
 import { type WaitHistory, SAME_FAILURES } from './memory.ts'
 import { type SlotView, failureReason } from './view.ts'
 import { hasFailedToListen } from '../../services/model/listening.ts'
+import { servingText } from '../../services/model/serving-text.ts'
+import { hasFallenBack } from '../../services/model/working-revision.ts'
+import { isSuperseded } from './superseded.ts'
+import { isExcusedFailure } from './watch.ts'
 
 /**
  * How long to wait for unschedulable tasks when there is no terminal, and therefore no user who
@@ -51,10 +56,22 @@ export interface WaitGoal {
   readonly action: 'create' | 'update' | 'rollback' | 'keep'
   /** Whether a user is watching and could fix the cluster while the command waits. */
   readonly isAttended: boolean
+  /** The service as the command stored it. */
+  readonly written?: Service
+  /** Whether to wait until the new revision can no longer fail. */
+  readonly awaitsWatch?: boolean
+}
+
+/** Details of a revision that was paused, rolled back or superseded. */
+interface WaitVerdict {
+  readonly failure?: string | undefined
+  readonly serving?: string
+  /** The command that shows the cause, if no task does. */
+  readonly inspect?: string
 }
 
 export type WaitOutcome =
-  | { readonly kind: 'waiting' }
+  | { readonly kind: 'waiting'; readonly isWatched?: boolean }
   | { readonly kind: 'done' }
   /** The canary is up and is waiting for a user to promote it. */
   | { readonly kind: 'awaitingPromotion' }
@@ -71,6 +88,7 @@ export type WaitOutcome =
       readonly logLines?: readonly string[]
       /** Whether the managers will keep starting replacement tasks. */
       readonly isRetried?: boolean
+      readonly verdict?: WaitVerdict
     }
 
 /** A snapshot of a service's state, together with the values derived from it. */
@@ -96,14 +114,37 @@ export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number
     const reason = `${displayName(service)} was stopped while the command was waiting for it`
     return { kind: 'failed', exit: Exit.FAILED, reason, task: undefined }
   }
+  if (goal.action === 'keep' && hasFallenBack(service) && slots.some(isComingUp))
+    return { kind: 'waiting' }
   const outcome =
+    ofLaterUpdate(goal, service) ??
     ofRollout(goal, seen) ??
     ofUpdate(goal, service, tasks, isSteady) ??
     ofFailures(memory, slots, service) ??
     ofPlacement(goal, service, missing, stuckMs) ??
     ofSettling(memory, slots, service, nowMs)
   const isOpen = service.rollout !== null && isRolloutInProgress(service.rollout)
-  return (isOpen || hasOpenRun(service)) && outcome.kind === 'done' ? { kind: 'waiting' } : outcome
+  if (outcome.kind !== 'done') return outcome
+  if (isOpen || hasOpenRun(service)) return { kind: 'waiting' }
+  return goal.awaitsWatch && service.watch ? { kind: 'waiting', isWatched: true } : outcome
+}
+
+/** Whether the slot is starting, with any revision, and nothing has gone wrong so far. */
+function isComingUp({ newest }: SlotView): boolean {
+  if (!newest || !isDesired(newest)) return newest?.leaving?.suspended === true
+  return (
+    observedState(newest) < TaskState.RUNNING && newest.crashCount === 0 && !newest.status?.error
+  )
+}
+
+function ofLaterUpdate({ action, written }: WaitGoal, service: Service): WaitOutcome | undefined {
+  // The rollback of an update has its own exit code.
+  const applies = action === 'rollback' || (action === 'update' && !isRollback(service))
+  if (!applies || !written || !isSuperseded(written, service)) return undefined
+  const name = displayName(service)
+  const reason = `the ${action} of ${name} was superseded by a later change`
+  const verdict = { inspect: `skein service history ${name}` }
+  return { kind: 'failed', exit: Exit.FAILED, reason, task: undefined, verdict }
 }
 
 /**
@@ -154,13 +195,20 @@ function ofUpdate(
   isSteady: boolean,
 ): WaitOutcome | undefined {
   const { stage, pause, updateReason } = rolloutOf(service)
+  const { taskId, failure } = pause ?? updateReason ?? {}
+  const hasBadResponses = Boolean(failure) && taskId === ''
+  const name = displayName(service)
   const failed = (exit: Exit, reason: string): WaitOutcome => ({
     kind: 'failed',
     exit,
     reason,
-    task: culprit((pause ?? updateReason)?.taskId, tasks),
+    task: hasBadResponses ? undefined : culprit(taskId, tasks),
+    verdict: {
+      failure,
+      serving: servingText(service, tasks),
+      ...(hasBadResponses && { inspect: `skein logs ${name}` }),
+    },
   })
-  const name = displayName(service)
   if (isPausedManually(service))
     return {
       kind: 'failed',
@@ -177,7 +225,7 @@ function ofUpdate(
     const recent = tasks.filter(task => task.specVersion >= service.previousSpecVersion)
     if (service.previousSpec && !culprit(undefined, recent)) {
       const reason = `the update of ${name} was rolled back`
-      return { kind: 'failed', exit: Exit.ROLLED_BACK, reason, task: undefined }
+      return { kind: 'failed', exit: Exit.ROLLED_BACK, reason, task: undefined, verdict: {} }
     }
     return failed(Exit.ROLLED_BACK, `the update of ${name} failed and was rolled back`)
   }
@@ -217,6 +265,7 @@ function ofFailures(
       }
     }
     const exits = memory.exits.get(slot.key) ?? []
+    if (isExcusedFailure(service, last ?? exits.at(-1))) continue
     if (exits.length >= EARLY_EXITS) {
       return {
         kind: 'failed',

@@ -4,9 +4,31 @@ import { hasCrashed } from '../../services/model/crash.ts'
 import { isRolloutHeld } from '../../services/model/rollout.ts'
 import { isJob } from '../../services/model/service.ts'
 import { byAge, isRunnable, isTerminal, observedState } from '../../services/model/task.ts'
+import { isRollback } from '../../services/model/update.ts'
+import { hasFailedRevision } from '../../services/model/working-revision.ts'
 import type { Api } from '../connection.ts'
+import { unlessMissing } from '../failure.ts'
+import { isSuperseded } from './superseded.ts'
 
 const MAX_CONCURRENT_CALLS = 8
+
+/** Returns the services, as written, whose revisions have since failed or been replaced. */
+export async function undoneServices(
+  api: Api,
+  written: readonly Service[],
+): Promise<readonly Service[]> {
+  if (written.length < 2) return []
+  const undone = await pLimit(MAX_CONCURRENT_CALLS).map(written, async before => {
+    const now = (await unlessMissing(api.control.getService({ id: before.id })))?.service
+    const isUndone =
+      !now ||
+      hasFailedRevision(now) ||
+      (isRollback(now) && !isRollback(before)) ||
+      isSuperseded(before, now)
+    return isUndone ? [before] : []
+  })
+  return undone.flat()
+}
 
 /**
  * Returns the services that have crashed and have no running task. The wait for a service ends when

@@ -23,6 +23,7 @@ import { ServiceFeed } from './feed.ts'
 import { EMPTY_WAIT_HISTORY, type WaitHistory } from './memory.ts'
 import type { WaitGoal } from './outcome.ts'
 import { waitLimitMs } from './poll.ts'
+import { RevisionWaitFailure } from './revision-failure.ts'
 import { failureReason } from './view.ts'
 import { errorExcerpt } from '../../services/logs/crash-output.ts'
 
@@ -44,10 +45,12 @@ export interface WaitOptions {
    * service.
    */
   readonly companions?: ServiceWaitGroup
+  readonly awaitsWatch?: boolean
 }
 
 /**
  * Waits for one service to converge.
+ * @returns the service, unless it is waiting for a promotion
  * @throws Failure with the appropriate exit code and suggested commands for showing more details
  */
 export async function waitForService(
@@ -56,7 +59,7 @@ export async function waitForService(
   display: Display,
   service: Service,
   options: WaitOptions,
-): Promise<void> {
+): Promise<Service | undefined> {
   const { clock, interrupt } = context
   const isAttended = canRedraw(context)
   const goal: WaitGoal = {
@@ -64,6 +67,8 @@ export async function waitForService(
     version: service.meta?.version ?? 0,
     action: options.action,
     isAttended,
+    written: service,
+    awaitsWatch: options.awaitsWatch === true,
   }
   const name = displayName(service)
   const startMs = clock.monotonic()
@@ -94,7 +99,7 @@ export async function waitForService(
           display.print(
             `${name}: ${last.running} of ${last.wanted} in ${elapsedText(tookMs)}${verdict}`,
           )
-          return
+          return now
         }
         if (last.outcome.kind === 'awaitingPromotion') {
           options.companions?.awaitsPromotion(service.id)
@@ -102,7 +107,7 @@ export async function waitForService(
           display.print(
             `to continue: skein service promote ${name} (or: skein service revert ${name})`,
           )
-          return
+          return undefined
         }
         const names = new NodeNameLookup(snapshot.nodes)
         const mayRecover =
@@ -115,7 +120,7 @@ export async function waitForService(
         }
         const isWaiting = now?.rollout?.phase === RolloutPhase.ROLLOUT_WAITING
         const exit = options.companions?.waits(service.id, isWaiting)
-        if (exit === Exit.DONE) return display.print(`${name} ${waits}`)
+        if (exit === Exit.DONE) return void display.print(`${name} ${waits}`)
         if (exit !== undefined) throw blockedByDependencies(name, waits, exit)
         if (last.stuck !== undefined && explained !== last.stuck.id) {
           explained = last.stuck.id
@@ -163,7 +168,9 @@ function timedOut(name: string, last: ConvergenceProgress | undefined, passedMs:
   const isStuck = last?.stuck !== undefined
   const missing = (last?.lines ?? []).filter(line => line.mark !== 'good').slice(0, 5)
   const count = last === undefined ? '' : ` (${last.running} of ${last.wanted})`
-  return new Failure(`${name} did not converge within ${elapsedText(passedMs)}${count}`, {
+  const isWatched = last?.outcome.kind === 'waiting' && last.outcome.isWatched
+  const state = isWatched ? 'is still being watched after' : 'did not converge within'
+  return new Failure(`${name} ${state} ${elapsedText(passedMs)}${count}`, {
     exit: isStuck ? Exit.UNPLACEABLE : Exit.TIMEOUT,
     why: missing.map(line => `${line.name} ${line.text}`),
     next: [
@@ -181,7 +188,7 @@ async function failed(
   action: WaitGoal['action'],
 ): Promise<Failure> {
   if (progress.outcome.kind !== 'failed') throw new Error('expected a failed outcome')
-  const { exit, reason, task, logLines = [] } = progress.outcome
+  const { exit, reason, task, logLines = [], verdict } = progress.outcome
   if (exit === Exit.UNPLACEABLE) {
     const explanation = task === undefined ? undefined : await explain(api, task)
     const fallback = task?.status?.error || progress.note
@@ -196,11 +203,16 @@ async function failed(
       ],
     })
   }
-  return new Failure(reason, {
+  const why = task === undefined ? lastLines(logLines) : taskWhy(task, names)
+  const next = nextSteps(name, exit, task)
+  if (!verdict) return new Failure(reason, { exit, why, next })
+  const { failure, serving = '', inspect } = verdict
+  const details = {
     exit,
-    why: task === undefined ? lastLines(logLines) : taskWhy(task, names),
-    next: nextSteps(name, exit, task),
-  })
+    why: failure ? [failure, ...why] : why,
+    next: inspect ? next.with(0, inspect) : next,
+  }
+  return new RevisionWaitFailure(reason, details, serving)
 }
 
 /** Describes why a task failed: the reason, exit code, node and last log lines. */

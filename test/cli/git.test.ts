@@ -171,3 +171,13 @@ t.test("stack history shows a revision's commit", async t => {
   t.match((await play('stack history shop', [])).stdout, /COMMIT[^]*^3 .* aaaaaaa /m)
   t.match((await play('stack history shop --format json', [])).stdout, `"Commit":"${OLD}"`)
 })
+
+t.test('sync reports the watch, and waits for it with --wait-watch', async t => {
+  const { play } = await linked(t)
+  const steps = () => [
+    attempt(GitState.GIT_SUCCEEDED, { watched: true }),
+    attempt(GitState.GIT_ROLLED_BACK, { revision: 2 }),
+  ]
+  t.match(await play('git sync shop', steps()), { code: 0, stderr: 'keep watching shop' })
+  t.match(await play('git sync --wait-watch shop', steps()), { code: 4 })
+})

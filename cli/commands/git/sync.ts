@@ -2,11 +2,11 @@ import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { withGitApi } from '../../git/api.ts'
 import { waitForAttempt } from '../../git/wait.ts'
-import { addWaitOptions } from '../../spec/options.ts'
+import { addRolloutWaitOptions } from '../../spec/options.ts'
 import type { WaitFlags } from '../wait.ts'
 
 export function command(context: CommandContext): Command {
-  return addWaitOptions(new Command('sync'))
+  return addRolloutWaitOptions(new Command('sync'))
     .description(
       'Deploy the newest commit now, even if it has been tried. The exit codes are those of skein deploy',
     )

@@ -2,12 +2,12 @@ import { Command } from 'commander'
 import { isRollback } from '../../../services/model/update.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
-import { addWaitOptions } from '../../spec/options.ts'
+import { addRolloutWaitOptions } from '../../spec/options.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 
 /** `service resume` resumes a paused update and waits for it to finish. */
 export function command(context: CommandContext): Command {
-  return addWaitOptions(new Command('resume'))
+  return addRolloutWaitOptions(new Command('resume'))
     .description('Resume an update that was paused manually or because tasks failed')
     .argument('<service>', 'name or ID')
     .action(async (id: string, flags: WaitFlags) => {

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
-import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
+import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { revisionNumber } from '../../model/revision-rows.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 import { rollBack } from './update.ts'
@@ -12,7 +12,7 @@ interface RollbackFlags extends WaitFlags {
 
 /** `service rollback` restores an earlier spec and waits for the service to converge. */
 export function command(context: CommandContext): Command {
-  return addMessageOption(addWaitOptions(new Command('rollback')))
+  return addMessageOption(addRolloutWaitOptions(new Command('rollback')))
     .description('Roll back a service to the last revision that worked, or to a specific one')
     .argument('<service>', 'name or ID')
     .option(

@@ -4,7 +4,7 @@ import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, noSettings, usage } from '../../failure.ts'
 import { Flags } from '../../spec/flags.ts'
-import { addMessageOption, addServiceOptions, addWaitOptions } from '../../spec/options.ts'
+import { addMessageOption, addServiceOptions, addRolloutWaitOptions } from '../../spec/options.ts'
 import { fetchReferences } from '../../spec/references.ts'
 import { updateSpec } from '../../spec/update.ts'
 import { readEnv } from '../env.ts'
@@ -14,13 +14,13 @@ import { waitForAll, type WaitFlags } from '../wait.ts'
 import { changeService } from './change.ts'
 
 /** Flags that do not change the service's spec. */
-const NOT_CHANGES = ['message', 'detach', 'quiet', 'timeout', 'rollback']
+const NOT_CHANGES = ['message', 'detach', 'quiet', 'timeout', 'waitWatch', 'rollback']
 
 /**
  * `service update` applies the flags to a service's spec, then waits for the service to converge.
  */
 export function command(context: CommandContext): Command {
-  return addServiceOptions(addMessageOption(addWaitOptions(new Command('update'))), 'update')
+  return addServiceOptions(addMessageOption(addRolloutWaitOptions(new Command('update'))), 'update')
     .description('Update a service and replace its tasks in a rolling update')
     .argument('<service>', 'name or ID')
     .option('--args <args>', "arguments to pass to the service's command")

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
-import { addWaitOptions } from '../../spec/options.ts'
+import { addRolloutWaitOptions } from '../../spec/options.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 
 const DESCRIPTIONS = {
@@ -13,7 +13,7 @@ const DESCRIPTIONS = {
 /** Implements `service promote` and `service revert`. */
 export function command(context: CommandContext, name: 'promote' | 'revert'): Command {
   const promote = name === 'promote'
-  return addWaitOptions(new Command(name))
+  return addRolloutWaitOptions(new Command(name))
     .description(DESCRIPTIONS[name])
     .argument('<service>', 'name or ID')
     .action(async (id: string, flags: WaitFlags) => {

@@ -13,7 +13,7 @@ import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { choice } from '../../flags/values.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
-import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
+import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { composeFiles, type ReadFlags, readProject } from '../../stack/file.ts'
 import { type LocalFlags, localProject } from '../../stack/local-project.ts'
 import { withChangedFiles } from '../../stack/seed/report.ts'
@@ -47,7 +47,7 @@ export function command(context: CommandContext): Command {
 }
 
 export function addDeployOptions(command: Command): Command {
-  return addReadOptions(addMessageOption(addWaitOptions(command)))
+  return addReadOptions(addMessageOption(addRolloutWaitOptions(command)))
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
     .addOption(formatOption('--dry-run'))

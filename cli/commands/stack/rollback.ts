@@ -5,12 +5,12 @@ import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { revisionNumber } from '../../model/revision-rows.ts'
 import { formatOption, requirePlanForFormat } from '../../output/report.ts'
-import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
+import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
 
 /** `stack rollback` redeploys an earlier revision of a stack. */
 export function command(context: CommandContext): Command {
-  return addMessageOption(addWaitOptions(new Command('rollback')))
+  return addMessageOption(addRolloutWaitOptions(new Command('rollback')))
     .description('Roll back a stack to an earlier revision in a single transaction')
     .argument('<stack>')
     .option(

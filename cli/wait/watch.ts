@@ -1,0 +1,25 @@
+// What commands report about the watch of a new revision. @see docs/design/fallback.md
+import type { Service, Task } from '../../proto/index.ts'
+import { displayName } from '../../services/model/object-names.ts'
+import { appliedAtMs } from '../../services/model/task.ts'
+import { WATCH_MS, watchEndMs } from '../../services/model/working-revision.ts'
+
+/** Returns the notice that the watch continues, or '' if none of the services is watched. */
+export function watchNotice(services: readonly Service[], nowMs: number): string {
+  const watched = services.filter(service => watchEndMs(service) !== undefined)
+  if (watched.length === 0) return ''
+  const endMs = Math.max(...watched.map(service => watchEndMs(service) ?? 0))
+  return watchText(watched.map(displayName).join(', '), endMs - nowMs)
+}
+
+export function watchText(names: string, leftMs = WATCH_MS): string {
+  // The client's clock may differ from the leader's.
+  const seconds = Math.max(1, Math.ceil(Math.min(leftMs, WATCH_MS) / 1_000))
+  return `the managers keep watching ${names} for crashes and 5xx responses for up to ${seconds}s`
+}
+
+/** Whether the managers attribute the task's failure to a dependency, or are likely to. */
+export function isExcusedFailure({ watch }: Service, task: Task | undefined): boolean {
+  if (!watch || !task || watch.excusedAtMs <= watch.startedAtMs) return false
+  return Math.min(appliedAtMs(task), watch.checkedAtMs) <= watch.excusedAtMs
+}
