@@ -10,11 +10,11 @@ import { ALL_STACKS } from '../../services/model/permissions.ts'
 import { bindsAllAddresses, portKey, PortSet } from '../../services/model/port.ts'
 import { DNS_PORT, reservedPortProblem } from '../../services/net/reserved-ports.ts'
 import { skeinPorts, sshPorts } from '../allocator/node-ports.ts'
-import { proxyPortAmong } from '../nodes/routes/proxy-ports.ts'
 import { storedOwner } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { permissionDenied } from './require.ts'
+import { proxyPortAmong } from '../allocator/ports.ts'
 
 type Publisher = Service | StandaloneContainer
 

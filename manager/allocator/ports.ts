@@ -1,6 +1,7 @@
 import { objectError, StatusError } from '../../runtime/errors.ts'
 import {
   type Port,
+  PortProtocol,
   PublishMode,
   type Service,
   type ServiceSpec,
@@ -183,6 +184,16 @@ export function resolvePorts(
     own.add(made)
     return made
   })
+}
+
+/** Returns the first of the published ports that the proxy listens on. */
+export function proxyPortAmong(tx: ReadTx, ports: readonly Port[]): number | undefined {
+  if (ports.length === 0) return undefined
+  const { httpPort, httpsPort } = proxyPorts(tx.list('cluster')[0])
+  return ports.find(
+    ({ protocol, published }) =>
+      protocol === PortProtocol.TCP && (published === httpPort || published === httpsPort),
+  )?.published
 }
 
 /** Whether the port is in the dynamic allocation range. */

@@ -5,11 +5,9 @@ import { make } from '../../proto/codec.ts'
 import { type Port, type Service, v1 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { hasSameTasks } from '../../services/model/same-tasks.ts'
-import { allClaims, hasRoutes } from '../nodes/routes/claims.ts'
-import { proxyPortAmong } from '../nodes/routes/proxy-ports.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { isMeshPort } from './ingress.ts'
-import { findPortConflict } from './ports.ts'
+import { findPortConflict, proxyPortAmong } from './ports.ts'
 import { portsConflict } from '../../services/model/port.ts'
 
 /** Returns RevisionWatch.working_ports for a service that is being allocated `ports`. */
@@ -50,7 +48,9 @@ export function portsOfWorkingTask(tx: ReadTx, service: Service): readonly Port[
 function isFree(tx: ReadTx, { id }: Service, port: Port): boolean {
   const isForProxy =
     proxyPortAmong(tx, [port]) !== undefined &&
-    allClaims(tx).some(claim => claim.id !== id && hasRoutes(claim))
+    [...tx.list('service'), ...tx.list('container')].some(
+      other => other.id !== id && other.spec?.routes.length,
+    )
   return (
     !isForProxy && !findPortConflict(tx, make(v1.ServiceSpec, { endpoint: { ports: [port] } }), id)
   )

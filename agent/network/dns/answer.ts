@@ -184,7 +184,8 @@ function searches({ project, complete }: Scope): readonly NameFilter[] {
  */
 function lookup(name: string, scope: Scope): readonly string[] | undefined {
   for (const filter of searches(scope)) {
-    const found = first(scope.networks, network => network.addresses(name, filter))
+    const networks = withoutUnserved(scope.networks, name, filter)
+    const found = first(networks, network => network.addresses(name, filter))
     if (found !== undefined) return found
   }
   for (const network of scope.networks) {
@@ -196,6 +197,24 @@ function lookup(name: string, scope: Scope): readonly string[] | undefined {
     }
   }
   return undefined
+}
+
+/**
+ * During an update, a service has a virtual IP on the networks of both revisions. Skips those on
+ * which it has no task, if the name leads to its tasks on another one.
+ */
+function withoutUnserved(
+  networks: readonly NetworkNames[],
+  name: string,
+  filter: NameFilter,
+): readonly NetworkNames[] {
+  if (networks.length < 2) return networks
+  const isServed = (id: string): boolean =>
+    networks.some(each => each.hasListeningTask(id) && each.serviceIds(name, filter).includes(id))
+  return networks.filter(network => {
+    const ids = network.serviceIds(name, filter)
+    return ids.length === 0 || ids.some(id => network.hasListeningTask(id) || !isServed(id))
+  })
 }
 
 /**

@@ -115,6 +115,18 @@ export class NetworkNames {
     return rows.length === 0 ? undefined : addressesOf(rows)
   }
 
+  /** Returns the IDs of the services that have this name or alias, or whose tasks have the alias. */
+  serviceIds(name: string, { includes, hasAliases }: NameFilter): readonly string[] {
+    const aliased = hasAliases ? (this.#services.get(`l${name}`) ?? this.#rows.get(`l${name}`)) : []
+    const named: readonly (ServiceEntry | EndpointEntry)[] =
+      this.#services.get(`n${name}`) ?? aliased ?? []
+    return named.filter(includes).map(({ serviceId }) => serviceId)
+  }
+
+  hasListeningTask(serviceId: string): boolean {
+    return this.#rows.get(`s${serviceId}`)?.some(row => isReady(row) && row.weight > 0) ?? false
+  }
+
   /** Finds a service by its name, or the tasks that share an alias. */
   #service(name: string, { includes, hasAliases }: NameFilter): ServiceNames | undefined {
     const service = this.#services.get(`n${name}`)?.find(includes)

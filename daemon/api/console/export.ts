@@ -26,7 +26,7 @@ export async function exportStack(
     ])
   const isOwn = ({ spec }: Config | Secret | Service): boolean =>
     spec?.annotations?.labels[STACK_LABEL] === stack
-  const own = services.filter(isOwn)
+  const own = services.filter(service => isOwn(service) && !service.retiring)
   if (own.length === 0) throw new StatusError('NotFound', `stack ${stack} has no services`)
   const record = stacks.find(each => nameOf(each.stack) === stack)?.stack
   const leaving = new Set(record?.leaving.map(({ id }) => id))

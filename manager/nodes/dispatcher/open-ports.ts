@@ -6,8 +6,8 @@ import { hasFallenBack, outgoingSpec } from '../../../services/model/working-rev
 import { isMeshPort } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { takesRequests } from '../routes/in-force.ts'
-import { proxyPortAmong } from '../routes/proxy-ports.ts'
 import type { TrafficHandover } from '../routes/retiring.ts'
+import { proxyPortAmong } from '../../allocator/ports.ts'
 
 export function openMeshPorts(
   tx: ReadTx,

@@ -5,7 +5,8 @@ import { routeId } from '../../../services/routes/identity.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { allClaims, type RouteClaim, serviceClaim } from './claims.ts'
 import { RouteConflicts } from './conflicts.ts'
-import { proxyPortAmong, ProxyPortConflicts } from './proxy-ports.ts'
+import { ProxyPortConflicts } from './proxy-ports.ts'
+import { proxyPortAmong } from '../../allocator/ports.ts'
 
 export interface ClaimChange {
   /** Undefined for a new workload. */

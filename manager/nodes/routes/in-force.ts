@@ -9,7 +9,8 @@ import { outgoingRoutes, trafficSpec, withBackendOf } from '../../../services/ro
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { RouteClaim } from './claims.ts'
-import { isPublishing, proxyPortAmong } from './proxy-ports.ts'
+import { isPublishing } from './proxy-ports.ts'
+import { proxyPortAmong } from '../../allocator/ports.ts'
 
 export function takesRequests(task: Task): boolean {
   return isDesired(task) && isServing(task)

@@ -1,21 +1,10 @@
 // The proxy's ports are either routed or published. The packet filter would take a published port
 // away from the proxy, which runs as long as any route exists.
-import { type Port, PortProtocol } from '../../../proto/index.ts'
-import { proxyPorts } from '../../../services/routes/settings.ts'
-import { holdsPorts } from '../../allocator/ports.ts'
+import type { Port } from '../../../proto/index.ts'
+import { holdsPorts, proxyPortAmong } from '../../allocator/ports.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { allClaims, areRivals, hasRoutes, type RouteClaim } from './claims.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-
-/** Returns the first of the published ports that the proxy listens on. */
-export function proxyPortAmong(tx: ReadTx, ports: readonly Port[]): number | undefined {
-  if (ports.length === 0) return undefined
-  const { httpPort, httpsPort } = proxyPorts(tx.list('cluster')[0])
-  return ports.find(
-    ({ protocol, published }) =>
-      protocol === PortProtocol.TCP && (published === httpPort || published === httpsPort),
-  )?.published
-}
 
 /** Detects conflicts between routes and published ports. */
 export class ProxyPortConflicts {

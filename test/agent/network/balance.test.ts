@@ -138,3 +138,22 @@ t.test('the tables contain backends, reject rules, masquerading and return paths
   t.equal(nftTables(plan(vipTable)).bridge, undefined)
   t.end()
 })
+
+t.test('a port that only one revision has leads to the tasks of that revision', async t => {
+  const [old, next] = [
+    { target: 80, published: 8080 },
+    { target: 90, published: 9090 },
+  ]
+  const table = aTable(7, ['h1'], {
+    ingress: true,
+    services: [{ ...web, name: 'web', ports: [old, next] }],
+    endpoints: [
+      aTask('a', '10.7.0.2', 'h1', { ...web, ports: [old] }),
+      aTask('b', '10.7.0.3', 'h2', { ...web, ports: [next] }),
+    ],
+  })
+  t.strictSame(
+    plan(table).networks[0]?.ingress?.ports.map(({ backends }) => backends),
+    [[{ address: '10.7.0.2', target: 80 }], [{ address: '10.7.0.3', target: 90 }]],
+  )
+})

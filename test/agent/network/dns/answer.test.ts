@@ -44,7 +44,12 @@ const front = aTable(1, ['h1', 'h2'], {
       aliases: ['www'],
       state: ENDPOINT_DRAINING,
     }),
-    aTask('api1', '10.1.0.21', 'h1', { serviceId: 'api', names: ['api.1'], aliases: ['service'] }),
+    aTask('api1', '10.1.0.21', 'h1', {
+      serviceId: 'api',
+      names: ['api.1'],
+      aliases: ['service'],
+      weight: 1,
+    }),
   ],
 })
 const back = aTable(2, ['h1'], {
@@ -331,4 +336,18 @@ t.test('a link alias resolves only for the container that declares the link', as
   t.same(ask('database.net', '10.1.0.11'), { kind: 'addresses', addresses: ['10.1.0.12'] })
   t.same(ask('cache', '10.1.0.11'), { kind: 'addresses', addresses: ['10.1.0.13'] })
   t.equal(ask('database', '10.1.0.12').kind, 'nxdomain')
+})
+
+t.test('skips a virtual IP without tasks only for the same service on another network', async t => {
+  const resolve = (serviceId: string) => {
+    const joined = aTable(2, ['h1'], {
+      name: 'Added',
+      services: [{ serviceId, name: serviceId, aliases: ['service'], virtualIp: '10.2.0.200' }],
+      endpoints: [aTask('web1', '10.2.0.11', 'h1', { serviceId: 'web' })],
+    })
+    const both = nameTables('h1', [joined, front])
+    return answer({ name: 'service', type: 'A' }, '10.2.0.11', both, seededRandom(1))
+  }
+  t.has(resolve('api'), { addresses: ['10.1.0.200'] })
+  t.has(resolve('other'), { addresses: ['10.2.0.200'] })
 })
