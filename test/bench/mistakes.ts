@@ -65,10 +65,11 @@ async function measure(
   for (const host of lab.hosts) host.disk.write(`${CONFIG_DIR}/settings`, 'WORKERS=1\n')
   const platform = await PLATFORMS[system](lab)
   const round = new Map<MistakeCase, MistakeOutcome>()
-  const results = await Promise.allSettled(
+  await Promise.all(
     cases.map(async (each, at) => {
       await sleep(at * STAGGER_MS)
-      const outcome = await attempt(platform, each, repository)
+      const outcome = await attempt(platform, each, repository).catch((error: Error) => log(`  ${each.stack}: ${error.message}`))
+      if (!outcome) return
       round.set(each, outcome)
       log(`  ${each.stack}: ${outcome.outageSeconds} s, ${describeOutcome(outcome)}`)
       if (system === 'skein' && !meetsTarget(each, outcome))
@@ -76,8 +77,7 @@ async function measure(
     }),
   )
   await platform.stop()
-  const errors = results.flatMap(each => (each.status === 'rejected' ? String(each.reason) : []))
-  if (errors.length > 0) throw new Error(errors.join('\n'))
+  if (round.size < cases.length) throw new Error(`${cases.length - round.size} cases could not be measured on ${system}`)
   return round
 }
 
