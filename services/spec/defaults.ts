@@ -12,6 +12,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { normalizeRoute } from '../routes/normalize.ts'
+import { MONITOR_MS } from './default-monitor.ts'
 
 // Applies Swarm's defaults. If a block is missing, it is created with all of its defaults; if it is
 // present, only its omitted fields are filled in. An omitted field can be distinguished from zero
@@ -24,7 +25,6 @@ export const RESTART_DELAY_MS = 5000
  * the next run can start.
  */
 const SCHEDULED_ATTEMPTS = 3
-export const MONITOR_MS = 5000
 /** Default file mode for secrets and configs: readable by every user in the container. */
 export const FILE_MODE = 0o444
 
@@ -82,11 +82,6 @@ export function defaultUpdate(): UpdateConfig {
 /** Returns the fields of an update config for the monitoring period that the user gave, if any. */
 export function monitorFields(givenMs?: number): Pick<UpdateConfig, 'monitorMs' | 'monitorSet'> {
   return { monitorMs: givenMs ?? MONITOR_MS, ...(givenMs === MONITOR_MS && { monitorSet: true }) }
-}
-
-/** Whether the user set no monitoring period, so that a new revision is watched for a minute. */
-export function hasDefaultMonitor({ monitorMs, monitorSet }: UpdateConfig): boolean {
-  return monitorMs === MONITOR_MS && !monitorSet
 }
 
 function updateWithDefaults(

@@ -10,7 +10,8 @@ import { CONDITIONS, FAILURE_ACTIONS, UPDATE_ORDERS } from '../../docker/swarm/e
 import { isJob, modeName } from '../../model/service.ts'
 import { formatDuration } from '../../resource/parse.ts'
 import { hasDefaultOrder, suitsStartFirst } from '../../spec/default-order.ts'
-import { defaultUpdate, hasDefaultMonitor, taskWithDefaults } from '../../spec/defaults.ts'
+import { hasDefaultMonitor } from '../../spec/default-monitor.ts'
+import { defaultUpdate, taskWithDefaults } from '../../spec/defaults.ts'
 import { duration, section, type ComposeMapping } from './values.ts'
 
 /**
