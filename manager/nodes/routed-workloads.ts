@@ -1,22 +1,13 @@
-import type { Node, WebRoute } from '../../proto/index.ts'
+import type { Node } from '../../proto/index.ts'
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import { isLostNode } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { routesInForce } from './routes/in-force.ts'
-import { allClaims, type RouteClaim } from './routes/claims.ts'
+import { allClaims, type RouteClaim, type RoutedWorkload } from './routes/claims.ts'
 import { trafficHandovers } from './routes/retiring.ts'
 import { routeId } from '../../services/routes/identity.ts'
-
-export interface RoutedWorkload {
-  readonly kind: 'service' | 'container'
-  readonly id: string
-  readonly name: string
-  /** The stack on which permissions are checked. */
-  readonly owner: string
-  readonly routes: readonly WebRoute[]
-}
 
 /**
  * Returns the workloads that have routes in force. While a rollout holds back a service's new

@@ -4,7 +4,15 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import type { RoutedWorkload } from '../routed-workloads.ts'
+
+export interface RoutedWorkload {
+  readonly kind: 'service' | 'container'
+  readonly id: string
+  readonly name: string
+  /** The stack on which permissions are checked. */
+  readonly owner: string
+  readonly routes: readonly WebRoute[]
+}
 
 export interface RouteClaim extends RoutedWorkload {
   /** The routes of the latest spec. */

@@ -2,7 +2,7 @@
 import type { RouteEntry, WebRoute } from '../../../proto/index.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import type { RoutedWorkload } from '../routed-workloads.ts'
+import type { RoutedWorkload } from './claims.ts'
 import { referencedService, trusts } from '../../state/name-binding.ts'
 import { storedOwner } from '../../state/owner.ts'
 
