@@ -2,6 +2,7 @@
 // @see docs/design/fallback.md
 import type { RevisionWatch, Service, ServiceSpec, Task } from '../../proto/index.ts'
 import { isPaused, isPausedManually } from './update.ts'
+import { memoized } from '../../runtime/collections.ts'
 
 /** How long a revision is watched after its update has completed, unless `monitor` is set. */
 export const WATCH_MS = 60_000
@@ -60,7 +61,14 @@ export function mayReturn({ workingSpec, watch }: Service): boolean {
 
 /** Whether the slot's data may no longer fit the working revision. */
 export function isMigrated({ watch }: Service, slot: Pick<Task, 'slot' | 'nodeId'>): boolean {
-  return watch?.migratedSlots.includes(slotName(slot)) ?? false
+  return watch ? setOf(watch.migratedSlots).has(slotName(slot)) : false
+}
+
+const setOf = memoized((names: readonly string[]): ReadonlySet<string> => new Set(names))
+
+/** Whether the newest revision's responses have failed it, so that none of its tasks works. */
+export function hasBadResponses({ watch }: Service): boolean {
+  return Boolean(watch?.responses?.errors)
 }
 
 export function slotName({ slot, nodeId }: Pick<Task, 'slot' | 'nodeId'>): string {

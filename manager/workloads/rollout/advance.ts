@@ -1,4 +1,5 @@
 import {
+  DependencyCondition,
   type Rollout,
   RolloutCode,
   RolloutStage,
@@ -26,6 +27,7 @@ import {
 } from './hook.ts'
 import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
+import { hasSameImage } from '../../../services/model/same-tasks.ts'
 
 /** The changes that are needed to advance a rollout. */
 export interface RolloutChanges {
@@ -57,7 +59,7 @@ const RESTART_SKIPS: readonly RolloutStage[] = [
  * written, a second call with the same timestamp returns no changes.
  */
 export function advance(input: RolloutInput): RolloutChanges {
-  let service = begun(input.service)
+  let service = begun(withMigrationJob(input))
   let step: Checked = PASS
   const stop: Task[] = []
   for (let rollout = rolloutOf(service); rollout.open; rollout = rolloutOf(service)) {
@@ -83,6 +85,16 @@ function begun(service: Service): Service {
   const { rollout, meta } = service
   if (!rollout || rollout.specVersion !== 0 || !isRolloutInProgress(rollout)) return service
   return { ...service, rollout: { ...rollout, specVersion: meta?.specVersion ?? 0 } }
+}
+
+/** A dependency that has to complete, and runs the new image, is how Compose files write a hook. */
+function withMigrationJob({ service, find }: RolloutInput): Service {
+  const { spec, workingSpec, watch } = service
+  if (!watch || watch.hookRan || hasSameImage(spec?.task, workingSpec?.task)) return service
+  const migrates = spec?.rollout?.dependsOn
+    .filter(({ condition }) => condition === DependencyCondition.DEPENDENCY_COMPLETED)
+    .some(each => hasSameImage(find(each.service)?.service.spec?.task, spec.task))
+  return migrates ? { ...service, watch: { ...watch, hookRan: true } } : service
 }
 
 function check(input: RolloutInput, rollout: Rollout): Checked {

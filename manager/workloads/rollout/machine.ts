@@ -90,8 +90,7 @@ function watchAfter(before: Service, after: Service, nowMs: number): Partial<Ser
   if (spec !== before.spec && behavesAlike(spec, workingSpec)) return NO_WATCH
   if (hasFailedRevision(before) && !hasFailedRevision(after))
     return { watch: restartedWatch(watch, nowMs) }
-  const { stage, reason } = rolloutOf(after)
-  const runsHook = stage === Stage.STAGE_BEFORE && reason?.code === RolloutCode.HOOK_RUNNING
+  const runsHook = rolloutOf(after).reason?.code === RolloutCode.HOOK_RUNNING
   const mayMigrate = runsHook && !hasSameImage(spec?.task, workingSpec?.task)
   return mayMigrate ? { watch: { ...watch, hookRan: true } } : {}
 }

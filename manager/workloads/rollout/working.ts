@@ -10,7 +10,7 @@ import { isFailure } from '../../../services/model/restart.ts'
 import { isRolloutHeld } from '../../../services/model/rollout.ts'
 import { behavesAlike } from '../../../services/model/same-tasks.ts'
 import { isJob } from '../../../services/model/service.ts'
-import { appliedAtMs, isTerminal, observedState } from '../../../services/model/task.ts'
+import { appliedAtMs, isDesired, isTerminal, observedState } from '../../../services/model/task.ts'
 import {
   hasFailedRevision,
   NO_WATCH,
@@ -35,8 +35,9 @@ export function withWorkingRevision(
     .tasksOfService(before.id)
     .filter(task => !isDirty(task, before, tx.get('node', task.nodeId)))
   const { watch, meta } = before
-  const hasCrashed =
-    watch && tasks.some(task => isFailure(task) && appliedAtMs(task) >= watch.startedAtMs)
+  const sinceMs = watch ? Math.max(watch.startedAtMs, watch.excusedAtMs) : Infinity
+  const crashes = tasks.filter(task => isFailure(task) && appliedAtMs(task) > sinceMs).length
+  const hasCrashed = crashes > 0 && crashes >= tasks.filter(isDesired).length / 2
   const works =
     !hasFailedRevision(before) && !hasCrashed && tasks.some(task => hasWorked(task, nowMs))
   const keepsPrevious = next.previousSpecVersion !== meta?.specVersion

@@ -13,7 +13,7 @@ export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean
   if (!watch || !isFailure(task) || !mayRestart(task, slot.tasks)) return false
   const atMs = appliedAtMs(task)
   const changedAtMs = draft.node(task.nodeId)?.status?.sinceMs ?? 0
-  if (createdAtMs(task) < changedAtMs && Math.abs(atMs - changedAtMs) < CONFIRMATION_MS) return true
+  if (createdAtMs(task) < changedAtMs && atMs < changedAtMs + CONFIRMATION_MS) return true
   if (observedState(task) === TaskState.REJECTED) return false
   if (atMs <= watch.checkedAtMs) return atMs <= watch.excusedAtMs
   return draft.situation.hasDependencies?.() === true

@@ -4,7 +4,7 @@ import { UpdateOrder } from '../../../../proto/index.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
 import { appliedAtMs, byAge, isDesired } from '../../../../services/model/task.ts'
-import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
+import { hasBadResponses } from '../../../../services/model/working-revision.ts'
 import type { GateContext } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
@@ -27,8 +27,8 @@ export function gapKeeper(
     }
     if (cause !== 'update') return undefined
     if (draft.isPausedAt(successor)) return { waitsFor: '' }
-    // The slots of a failed revision all return at the same time.
-    if (!isRunning(predecessor) || hasFailedRevision(draft.service)) return undefined
+    // Tasks that return mostly errors leave no gap that is worth limiting.
+    if (!isRunning(predecessor) || hasBadResponses(draft.service)) return undefined
     // A parallelism that was chosen for start-first could stop all replicas at once.
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
     free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length

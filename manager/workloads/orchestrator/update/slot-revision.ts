@@ -8,9 +8,10 @@ import { exclusiveReason } from '../../../../services/model/overlap.ts'
 import { isFailure, lastHolder, willBeReplaced } from '../../../../services/model/restart.ts'
 import { maxReplicas } from '../../../../services/model/service.ts'
 import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { byAge, observedState } from '../../../../services/model/task.ts'
+import { appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
 import { isPaused } from '../../../../services/model/update.ts'
 import {
+  hasBadResponses,
   hasFailedRevision,
   isMigrated,
   mayReturn,
@@ -29,6 +30,11 @@ import {
   wanted,
 } from '../slots.ts'
 import { writesData } from './migration.ts'
+import { isCrash } from './verdict.ts'
+import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
+
+/** The pause before a return, if the old task made way for the new one or could not start. */
+const RETURN_DELAY_MS = 20_000
 
 /** `return` is like `working`, and the slot also needs a turn to get a task of that revision. */
 type Choice = 'new' | 'working' | 'return'
@@ -69,28 +75,26 @@ export function chooseRevisions(
 /** Creates the first task of a slot. A paused update does not spread to new slots. */
 export function openSlot(draft: PlanDraft, init: NewTask): void {
   const { service } = draft
-  const working =
-    !draft.isHeld && isPaused(service) && mayReturn(service) && workingService(service)
-  if (working && mayRunWorking(draft, working, init))
-    draft.runWorking({ ...init, tasks: [] }, working)
+  const working = !draft.isHeld && isPaused(service) && workingService(service)
+  const slot = { ...init, tasks: [] }
+  if (working && mayRunWorking(draft, working, slot)) draft.runWorking(slot, working)
   draft.create(init)
 }
 
 function mayRunWorking(
   draft: PlanDraft,
   working: Service,
-  slot: Pick<Task, 'slot' | 'nodeId'>,
+  slot: Omit<TaskSlot, 'leaving'>,
 ): boolean {
   const { workingSpec } = working
   if (!workingSpec || isMigrated(working, slot)) return false
   const node = draft.node(slot.nodeId)
-  if (node) return nodeMatches(working, node)
-  // More replicas than the working revision declared could be more writers than it allows.
-  return (
-    exclusiveReason(workingSpec) === '' ||
-    slot.slot <= (maxReplicas(workingSpec) ?? 0) ||
-    draft.situation.tasks.some(task => task.slot === slot.slot && runs(draft, task, working))
-  )
+  if (node && !nodeMatches(working, node)) return false
+  if (slot.tasks.some(task => runs(draft, task, working))) return true
+  // Any other slot may share migrated data, or be a writer that the revision did not declare.
+  const isDeclared =
+    exclusiveReason(workingSpec) === '' || slot.slot <= (maxReplicas(workingSpec) ?? 0)
+  return mayReturn(working) && isDeclared
 }
 
 function duringUpdate(view: SlotView): Choice {
@@ -109,9 +113,9 @@ function afterFailure(view: SlotView): Choice {
   const live = wanted(slot)
   const isOld = (task: Task): boolean => runs(draft, task, working)
   if (isOld(last) || live.some(task => isOld(task) && canStay(draft, task))) return 'working'
-  const hasBadResponses = Boolean(draft.service.watch?.responses?.errors)
-  const works = (task: Task): boolean =>
-    !isOld(task) && isRunning(task) && task.crashCount === 0 && !hasBadResponses
+  const isFailing =
+    hasBadResponses(draft.service) || slot.tasks.some(task => isCrash(draft, slot, task))
+  const works = (task: Task): boolean => !isOld(task) && isRunning(task) && !isFailing
   if (isStartingOnData(last) || (live.some(works) && !isStopped(last)))
     return runs(draft, last, draft.service) ? 'new' : 'working'
   const wasTried = slot.tasks.some(task => byAge(last, task) < 0 && isOld(task) && isFailure(task))
@@ -131,8 +135,11 @@ function isLeftEmpty({ draft, slot, working, last }: SlotView): boolean {
   if (!cannotBePrepared(last) || live.some(task => task !== last && canStay(draft, task)))
     return false
   const old = slot.tasks.findLast(task => task.nodeId !== '' && runs(draft, task, working))
-  if (!old?.status?.runningAtMs || !willBeReplaced(old, slot.tasks)) return false
-  if (!hasWaited(draft, last)) return false
+  if (!old || !(old.status?.runningAtMs || isFailure(old))) return false
+  if (!willBeReplaced(old, slot.tasks) || !hasWaited(draft, last)) return false
+  // The update may have stopped the old task because the new one fits only afterwards.
+  const isEarly = !isStopped(old) || draft.nowMs < appliedAtMs(old) + RETURN_DELAY_MS
+  if (isEarly && (stopFirstCause(old) === 'update' || !old.status?.runningAtMs)) return false
   const probe: Task = {
     ...last,
     id: `${last.id}/working`,

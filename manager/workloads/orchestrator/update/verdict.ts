@@ -8,7 +8,7 @@ import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
 import { NO_WATCH, WATCH_MS, watchEndMs } from '../../../../services/model/working-revision.ts'
-import { MONITOR_MS } from '../../../../services/spec/default-monitor.ts'
+import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
@@ -75,7 +75,8 @@ function repeatedCrashes(
   return { taskId: last.id, failure }
 }
 
-function isCrash(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
+/** Whether a task of the new revision has failed through its own fault soon after starting. */
+export function isCrash(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   if (!isFailure(task) || appliedAtMs(task) < (draft.service.watch?.startedAtMs ?? 0)) return false
   // Workers may exit with code 0 to be recycled, but clients depend on a server.
   const isServer = task.routePorts.length + publishedTcpPorts(task).length > 0
@@ -103,9 +104,9 @@ function failureText(task: Task): string {
 }
 
 function isWatched({ service }: PlanDraft): boolean {
-  const { monitorMs, monitorSet, failureAction } = service.spec?.update ?? {}
-  const mayFail = failureAction !== UpdateFailureAction.FAILURE_CONTINUE && !isRollback(service)
-  return mayFail && monitorMs === MONITOR_MS && !monitorSet
+  const update = service.spec?.update
+  if (!update || isRollback(service)) return false
+  return update.failureAction !== UpdateFailureAction.FAILURE_CONTINUE && hasDefaultMonitor(update)
 }
 
 /** Starts the last minute of the watch when the update has completed, and ends the watch. */
@@ -116,6 +117,8 @@ export function advanceWatch(draft: PlanDraft): void {
   let { completedAtMs } = watch
   if (completedAtMs === 0) {
     if (isUpdating(service) || draft.isReturning) return
+    // Scaling a failed revision to zero does not show that it works.
+    if (service.rollbackVersion && service.spec?.replicated?.replicas === 0) return
     const tasks = draft.tasks.filter(task => isDesired(task) && isOfNewRevision(draft, task))
     if (tasks.length === 0 || !isWatched(draft))
       return draft.setService({ ...service, ...NO_WATCH })

@@ -16,7 +16,7 @@ import type { ReadTx } from '../../../state/store/types.ts'
 /** How long a dependency needs after its start, to load its data and for clients to reconnect. */
 const WARM_UP_MS = 10_000
 /** A dependency that has been down for longer than this when the update begins excuses nothing. */
-const OUTAGE_MAX_MS = 5 * 60_000
+const OUTAGE_MAX_MS = 60_000
 /** The same limit, for a dependency in a crash loop. */
 const CRASHES_MAX = 5
 

@@ -17,6 +17,9 @@ import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
 import { dependenciesOf, troubledUntilMs } from './dependencies.ts'
 import { failingResponses, type ResponseSample } from './error-rate.ts'
+import { runTimeMs } from '../working.ts'
+import { WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 
 /** How much later than its client a dependency may be reported as failed. */
 const REPORT_MS = 1_500
@@ -78,7 +81,7 @@ export class RevisionObserver {
     const { clock } = this.#deps
     const baseline = watch.responses
     if (!service.spec?.routes.length || baseline?.errors || isRolloutHeld(service)) return {}
-    if (baseline && !tasks.some(isServing)) return {}
+    if (baseline && !isInWindow(service, tasks, clock.now())) return {}
     await this.#sampler.sample()
     if (!baseline) return { responses: this.#sampler.earlier }
     const counts = this.#sampler.counts ?? make(v1.ResponseCounts, {})
@@ -128,6 +131,15 @@ export class RevisionObserver {
     )
     return results.every(({ status }) => status === 'fulfilled')
   }
+}
+
+/** An update can wait for days, so responses count only while a task is new, and at its end. */
+function isInWindow({ spec, watch }: Service, tasks: readonly Task[], nowMs: number): boolean {
+  const windowMs =
+    !spec?.update || hasDefaultMonitor(spec.update) ? WATCH_MS : spec.update.monitorMs
+  return tasks
+    .filter(isServing)
+    .some(task => watch?.completedAtMs || runTimeMs(task, nowMs) < windowMs)
 }
 
 function isServing(task: Task): boolean {

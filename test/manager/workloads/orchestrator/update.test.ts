@@ -60,6 +60,7 @@ function updating(spec: SpecInit, state: UpdateState = UpdateState.UPDATING): Se
     { replicated: { replicas: 4 }, task: aTaskSpec({ container: { image: 'web:2' } }), ...spec },
     {
       meta: { version: 9, specVersion: 2 },
+      rollbackVersion: 0,
       previousSpec: before.spec as never,
       previousSpecVersion: 1,
       updateStatus: { state, startedAtMs: NOW - 10_000 },

@@ -3,6 +3,7 @@
 // Method: send releases through the Control API to in-memory agents, which fail chosen tasks.
 import t, { type Test } from 'tap'
 import {
+  DependencyCondition,
   MountType,
   type ServiceSpecInit,
   type Task,
@@ -115,6 +116,9 @@ t.test('old code does not return to data on which another image has run', async 
   t.equal(s.serving(), 'good', 'the same image')
   await s.release('bad-image', 'web:2')
   t.strictSame([s.serving(), s.web().watch?.migratedSlots], ['', ['1']])
+  await s.release('bad-image', 'web:2', { replicated: { replicas: 2 } })
+  t.equal(s.serving(), '', 'an added replica shares the data')
+  await s.release('bad-image', 'web:2')
   await s.release('bad-again', 'web:1')
   t.equal(s.serving(), '', 'a later failure does not forget that')
   await s.rollBack()
@@ -129,6 +133,15 @@ t.test('after a hook with another image, only the slots that were not updated re
   await s.release('bad', 'web:2', { rollout: { before: { command: ['migrate'] } } })
   await s.crash(2)
   t.strictSame([s.serving(), s.web().watch?.migratedSlots], ['good good', ['1']])
+})
+
+t.test('a dependency that runs the new image to completion counts as a hook', async t => {
+  const s = await aSite(t)
+  const spec = aSpec('migrate', { replicatedJob: {}, task: { container: { image: 'web:2' } } })
+  await s.control.createService({ spec }, caller)
+  const dependsOn = [{ service: 'migrate', condition: DependencyCondition.DEPENDENCY_COMPLETED }]
+  await s.release('bad', 'web:2', { rollout: { dependsOn } })
+  t.strictSame([s.state(), s.serving()], [UpdateState.UPDATE_PAUSED, ''])
 })
 
 t.test('a rollback reaches a revision that worked', async t => {
