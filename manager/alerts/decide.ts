@@ -116,7 +116,9 @@ function fired(
   nowMs: number,
 ): { readonly record: OpenAlert; readonly item: AlertItem } | undefined {
   const told = isOpen(last) ? last?.item : undefined
-  const isWorse = told && isCritical(current) && !isCritical(told)
+  // A failed update can stay paused for days, while the revision before it serves.
+  const isNewOutage = told?.code === 'update-paused' && current.code === 'crash-loop'
+  const isWorse = told && isCritical(current) && (!isCritical(told) || isNewOutage)
   if (last && told && !isWorse && nowMs - last.queuedAtMs < REPEAT_MS) return undefined
   const hasReturned = last !== undefined && !told && nowMs - last.resolvedAtMs < FLAPPING_MS
   const flapping = hasReturned || (isWorse === true && last?.flapping === true)

@@ -95,6 +95,8 @@ t.test('a revision that fails while it is watched is one alert', async t => {
   t.match(revisions[1]?.result, /^failed: .*; revision 1 is serving$/)
   for (const forMs of [10_000, 1_000]) await crash(forMs)
   t.match(await problemsIn(w), [{ code: 'crash-loop' }], 'the working revision fails too')
+  await w.run(15_000)
+  t.match(alerts(), [{ code: 'update-paused' }, { code: 'crash-loop' }])
 })
 
 for (const [name, outcome] of [
