@@ -126,7 +126,8 @@ export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number
   const isOpen = service.rollout !== null && isRolloutInProgress(service.rollout)
   if (outcome.kind !== 'done') return outcome
   if (isOpen || hasOpenRun(service)) return { kind: 'waiting' }
-  return goal.awaitsWatch && service.watch ? { kind: 'waiting', isWatched: true } : outcome
+  const isWatched = service.watch && slots.length > 0
+  return goal.awaitsWatch && isWatched ? { kind: 'waiting', isWatched: true } : outcome
 }
 
 /** Whether the slot is starting, with any revision, and nothing has gone wrong so far. */

@@ -18,7 +18,7 @@ import {
 import { nodeName } from '../../services/model/object-names.ts'
 import { overlapConflict } from '../../services/model/overlap.ts'
 import type { StopCause } from '../../services/model/stop-cause.ts'
-import { observedState, taskName } from '../../services/model/task.ts'
+import { observedState, taskLabel } from '../../services/model/task.ts'
 import type { TaskStop } from './stop.ts'
 
 export interface Handover {
@@ -71,9 +71,10 @@ export function orderOf(handover: Handover, context: GateContext): HandoverOrder
 export function passGate(handover: Handover, context: GateContext): TaskStop | GateWait {
   const { cause, successor } = handover
   const order = orderOf(handover, context)
-  if (order.overlaps) return context.serves(successor) ? { cause } : awaitSuccessor(successor)
+  if (order.overlaps)
+    return context.serves(successor) ? { cause } : awaitSuccessor(successor, context)
   const isPrepared = observedState(successor) >= TaskState.READY
-  if (!isPrepared && !context.fitsOnlyAfterStop(handover)) return awaitSuccessor(successor)
+  if (!isPrepared && !context.fitsOnlyAfterStop(handover)) return awaitSuccessor(successor, context)
   const obstacle = nodeObstacle(handover, context) ?? context.gapObstacle(handover)
   return obstacle ?? { cause, stopFirst: order.reason }
 }
@@ -84,10 +85,11 @@ export function isWrittenOff(task: Task, node: Node | undefined): boolean {
   return isLostNode(node) && (!hasExclusiveVolume(task) || hasEnforcedLeases(node))
 }
 
-function awaitSuccessor(successor: Task): GateWait {
+function awaitSuccessor(successor: Task, context: GateContext): GateWait {
   const { error = '' } = successor.status ?? {}
   const isStuck = error !== '' && observedState(successor) < TaskState.READY
-  return { waitsFor: isStuck ? `waiting for the new task of ${taskName(successor)}: ${error}` : '' }
+  const name = taskLabel(successor, context.node(successor.nodeId))
+  return { waitsFor: isStuck ? `waiting for the new task of ${name}: ${error}` : '' }
 }
 
 /** A gap ends only if one node can stop the predecessor, and the other can start the successor. */

@@ -45,6 +45,7 @@ import { supports } from '../../../proto/log-format.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
 import { dependenciesOf } from '../rollout/watch/dependencies.ts'
+import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -220,6 +221,13 @@ export function orchestrator(
           hasLiveDependents: () => hasLiveDependents(tx, service),
           hasUnmetDependencies: () => hasUnmetDependencies(tx, service, nodes),
           hasDependencies: () => (dependencies ??= dependenciesOf(tx, service)).length > 0,
+          isWrittenByOthers: source =>
+            tx
+              .list('service')
+              .some(
+                ({ spec, rollout }) =>
+                  !rollout?.hookOf && writtenVolumes({ spec: spec?.task ?? null }).includes(source),
+              ),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           isDataHome: task => isDataHome(tx, task),
           hasStaleSender: task => findStaleSender?.(task) !== undefined,

@@ -47,6 +47,8 @@ export interface ReconcileInput {
   hasUnmetDependencies?(): boolean
   /** Whether the outage of another service could make this one fail. See rollout/watch/. */
   hasDependencies?(): boolean
+  /** Whether another service mounts the volume or host path for writing. */
+  isWrittenByOthers?(source: string): boolean
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
   /** The tasks of the services that join this one. */

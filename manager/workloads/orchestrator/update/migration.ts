@@ -3,7 +3,6 @@
 import { make } from '../../../../proto/codec.ts'
 import { type Service, type Task, TaskState, v1 } from '../../../../proto/index.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
-import { inheritsVolumes } from '../../../../services/model/kept-volumes.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { isCanarySlot } from '../../../../services/model/rollout.ts'
 import { behavesAlike, hasSameImage } from '../../../../services/model/same-tasks.ts'
@@ -16,6 +15,7 @@ import { LIMITS, serviceBytes } from '../../../../services/spec/limits.ts'
 import { hasWorked } from '../../rollout/working.ts'
 import type { ReconcileInput } from '../plan.ts'
 import { mayBeRunning } from '../slots.ts'
+import { writesData } from '../../../../services/model/written-data.ts'
 
 /** Returns the same service if there is nothing to record. */
 export function withMigrations(input: ReconcileInput): Service {
@@ -27,16 +27,25 @@ export function withMigrations(input: ReconcileInput): Service {
     task.specVersion > watch.workingVersion && !hasSameImage(task.spec, workingSpec?.task)
   const holders = watch.hookRan ? tasks.filter(task => isDesired(task) && !isChanged(task)) : []
   const held = new Set(holders.map(slotName))
-  const migrated = tasks
+  const changed = tasks
     .filter(task => isChanged(task) && !isCanarySlot(rollout, task.slot) && mayHaveRun(task))
     .filter(task => writesData(task) || (watch.hookRan && !held.has(slotName(task))))
+  const migrated = [...changed, ...tasksWithoutData(input, service)]
   const migratedSlots = [...new Set([...watch.migratedSlots, ...migrated.map(slotName)])]
   if (migratedSlots.length === watch.migratedSlots.length) return service
   return { ...service, watch: { ...watch, migratedSlots } }
 }
 
-export function writesData(task: Task): boolean {
-  return writtenVolumes(task).some(source => !isSystemPath(source)) || inheritsVolumes(task)
+/** Returns the tasks that have given up data to another service. A return would add a writer. */
+function tasksWithoutData(input: ReconcileInput, { spec, workingSpec }: Service): readonly Task[] {
+  const kept = writtenVolumes({ spec: spec?.task ?? null })
+  const moved = writtenVolumes({ spec: workingSpec?.task ?? null }).find(
+    source => !kept.includes(source) && !isSystemPath(source) && input.isWrittenByOthers?.(source),
+  )
+  if (moved === undefined) return []
+  return input.tasks.filter(
+    task => isDesired(task) && mayHaveRun(task) && !writtenVolumes(task).includes(moved),
+  )
 }
 
 /** A task may be running before its node reports that. */

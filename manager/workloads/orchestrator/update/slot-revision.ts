@@ -29,7 +29,7 @@ import {
   type TaskSlot,
   wanted,
 } from '../slots.ts'
-import { writesData } from './migration.ts'
+import { writesData } from '../../../../services/model/written-data.ts'
 import { isCrash } from './verdict.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 

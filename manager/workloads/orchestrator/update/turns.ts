@@ -1,6 +1,6 @@
 // Chooses the slots with which an update continues. A slot counts towards `parallelism` until its
 // new task has started or exited, and for the `delay` period after that.
-import { taskName } from '../../../../services/model/task.ts'
+import { taskLabel } from '../../../../services/model/task.ts'
 import { isRollback } from '../../../../services/model/update.ts'
 import { crashText } from '../../../../services/model/crash.ts'
 import type { PlanDraft } from '../draft.ts'
@@ -26,7 +26,7 @@ export function chooseTurns(draft: PlanDraft, all: readonly SlotProgress[]): Upd
   for (const { slot, dirty, underWay, isUnplaced, givenUp, refreshable } of progress) {
     if (!dirty || underWay) continue
     if (givenUp) {
-      waitsFor ||= `waiting for another revision: the new task of ${taskName(givenUp)} failed (${crashText(givenUp)}), and its restart policy allows no more attempts`
+      waitsFor ||= `waiting for another revision: the new task of ${taskLabel(givenUp, draft.node(givenUp.nodeId))} failed (${crashText(givenUp)}), and its restart policy allows no more attempts`
       continue
     }
     if (!isUnplaced && free-- <= 0) continue
@@ -36,7 +36,8 @@ export function chooseTurns(draft: PlanDraft, all: readonly SlotProgress[]): Upd
     else turns.add(keyOf(slot))
   }
   const failed = progress.find(p => p.keepsOldTask && p.failed)?.failed
-  if (failed) waitsFor ||= `waiting for the new task of ${taskName(failed)}: ${crashText(failed)}`
+  if (failed)
+    waitsFor ||= `waiting for the new task of ${taskLabel(failed, draft.node(failed.nodeId))}: ${crashText(failed)}`
   return { turns, waitsFor }
 }
 

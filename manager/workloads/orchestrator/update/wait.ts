@@ -3,7 +3,7 @@ import { RolloutCode, type Service, type Task } from '../../../../proto/index.ts
 import { rolloutOf } from '../../../../services/model/rollout-record.ts'
 import { reasonOf } from '../../../../services/model/rollout-text.ts'
 import { isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { taskName } from '../../../../services/model/task.ts'
+import { taskLabel } from '../../../../services/model/task.ts'
 import { transition } from '../../rollout/machine.ts'
 import { type PlanDraft, onDrainedNode, onLostNode } from '../draft.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
@@ -85,7 +85,10 @@ export function reportStopFirst(draft: PlanDraft, successor: Task): void {
   const { service, nowMs } = draft
   if (draft.isHeld || !isUpdating(service) || isRollback(service)) return
   const detail = `no node can run the old and new tasks at the same time: ${successor.status?.error || 'they are mutually exclusive'}`
-  const reason = reasonOf(RolloutCode.STOPPING_FIRST, { name: taskName(successor), detail })
+  const reason = reasonOf(RolloutCode.STOPPING_FIRST, {
+    name: taskLabel(successor, draft.node(successor.nodeId)),
+    detail,
+  })
   draft.setService(transition(service, { kind: 'replace', reason }, nowMs))
 }
 

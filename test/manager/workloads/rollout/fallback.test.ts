@@ -135,6 +135,16 @@ t.test('after a hook with another image, only the slots that were not updated re
   t.strictSame([s.serving(), s.web().watch?.migratedSlots], ['good good', ['1']])
 })
 
+t.test('a slot does not return to a volume that another service has taken over', async t => {
+  const mounts = [...DATA]
+  const s = await aSite(t, {}, mounts)
+  const spec = aSpec('db', { task: { container: { image: 'db:1', mounts: mounts.splice(0) } } })
+  await s.release('second')
+  await s.control.createService({ spec }, caller)
+  for (const _ of [1, 2]) await s.crash()
+  t.strictSame([s.state(), s.serving()], [UpdateState.UPDATE_PAUSED, 'second'])
+})
+
 t.test('a dependency that runs the new image to completion counts as a hook', async t => {
   const s = await aSite(t)
   const spec = aSpec('migrate', { replicatedJob: {}, task: { container: { image: 'web:2' } } })
