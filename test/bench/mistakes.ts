@@ -20,8 +20,8 @@ import { atMost } from './targets.ts'
 
 const PLATFORMS = { skein: skeinPlatform, swarm: swarmPlatform }
 const SYSTEMS = ['skein', 'swarm'] as const
-/** The time between the starts of two cases. */
-const STAGGER_MS = 3_500
+/** The time between the starts of two cases. On Skein, each also gets a network and a route. */
+const STAGGER_MS = { skein: 6_000, swarm: 3_500 }
 
 type SystemName = (typeof SYSTEMS)[number]
 type Round = ReadonlyMap<MistakeCase, MistakeOutcome>
@@ -67,8 +67,10 @@ async function measure(
   const round = new Map<MistakeCase, MistakeOutcome>()
   await Promise.all(
     cases.map(async (each, at) => {
-      await sleep(at * STAGGER_MS)
-      const outcome = await attempt(platform, each, repository).catch((error: Error) => log(`  ${each.stack}: ${error.message}`))
+      await sleep(at * STAGGER_MS[system])
+      const outcome = await attempt(platform, each, repository).catch((error: Error) =>
+        log(`  ${each.stack}: ${error.message}`),
+      )
       if (!outcome) return
       round.set(each, outcome)
       log(`  ${each.stack}: ${outcome.outageSeconds} s, ${describeOutcome(outcome)}`)
@@ -77,7 +79,8 @@ async function measure(
     }),
   )
   await platform.stop()
-  if (round.size < cases.length) throw new Error(`${cases.length - round.size} cases could not be measured on ${system}`)
+  if (round.size < cases.length)
+    throw new Error(`${cases.length - round.size} cases could not be measured on ${system}`)
   return round
 }
 

@@ -5,7 +5,7 @@ import type { PageVisit } from './client.ts'
 import { type MistakeOutcome, outageOf } from './outcome.ts'
 import type { DeployPlatform } from './platforms.ts'
 
-const REQUESTS_PER_SECOND = 3
+const REQUESTS_PER_SECOND = 2
 const WARM_UP = { seconds: 8, rounds: 2, attempts: 12 }
 const FIRST_DEPLOY_SECONDS = 120
 /** How long requests continue after the deploy. Skein waits 2 minutes for a task to listen. */

@@ -11,7 +11,7 @@ export interface PageVisit {
 }
 
 export interface Visitor {
-  /** Uses HTTPS to `node`, or else HTTP to an address that the engine's DNS has for `name`. */
+  /** Connects to `node`, or else to an address that the engine's DNS has for `name`. */
   get(destination: { name: string; port: number; node?: string }): Promise<PageVisit>
   stop(): void
 }
@@ -31,7 +31,7 @@ export function startVisitor(enter: (argv: readonly string[]) => readonly string
     get: destination =>
       new Promise(resolve => {
         waiting.set(++lastId, resolve)
-        child.send({ id: lastId, ...destination })
+        child.send({ id: lastId, fromMs: Date.now(), ...destination })
       }),
     stop: () => child.disconnect(),
   }

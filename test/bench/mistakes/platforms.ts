@@ -23,9 +23,9 @@ export interface DeployPlatform {
   stop(): Promise<void>
 }
 
-/** Requests go to the service's route, through each node in turn. */
+/** Requests go to the service's route, through each node in turn. As for Swarm, without TLS. */
 export async function skeinPlatform(lab: Lab): Promise<DeployPlatform> {
-  const cluster = await Cluster.up(lab)
+  const cluster = await Cluster.up(lab, { managers: 1 })
   const manager = cluster.firstHost()
   const receiver = await startReceiver(lab.client)
   const create = 'alert channel create ops --type webhook --allow-http --url-stdin'.split(' ')
@@ -34,13 +34,15 @@ export async function skeinPlatform(lab: Lab): Promise<DeployPlatform> {
   const visitor = startVisitor(argv => lab.client.command(argv))
   return {
     deploy({ stack, routePort, web, volumes }, timeoutSeconds) {
-      const services = { web: { ...web, 'x-skein': { routes: [`${stack}.test:${routePort}`] } } }
+      const services = {
+        web: { ...web, 'x-skein': { routes: [`${stack}.test:${routePort},tls=off`] } },
+      }
       const file = writeProject(lab, stack, { services, volumes })
       return cluster.skein(manager, 'deploy', '--timeout', `${timeoutSeconds}s`, file)
     },
     visit({ stack }, turn) {
       const { address } = lab.hosts[turn % lab.hosts.length] ?? manager
-      return visitor.get({ name: `${stack}.test`, port: 443, node: address })
+      return visitor.get({ name: `${stack}.test`, port: 80, node: address })
     },
     alerts: () => receiver.alerts('/ops'),
     tasks: stack => cluster.run(manager, 'stack', 'ps', '--no-trunc', stack),
