@@ -140,7 +140,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
           sampler.sample().finally(() => loop.trigger()),
         )
     }
-    return dueInMs < Infinity ? clock.now() + dueInMs : undefined
+    return dueInMs < Infinity ? clock.now() + Math.ceil(dueInMs) : undefined
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {

@@ -67,7 +67,7 @@ export function revisionWatch(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
       if (leftMs > 0) dueInMs = Math.min(dueInMs, leftMs)
       else detach(log, 'revision watch', observe(id, revision))
     }
-    return dueInMs < Infinity ? clock.now() + dueInMs : undefined
+    return dueInMs < Infinity ? clock.now() + Math.ceil(dueInMs) : undefined
   }
 
   const loop = new Reconciler(deps, {
