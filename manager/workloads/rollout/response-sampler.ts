@@ -33,6 +33,8 @@ export class ResponseSampler {
   /** The latest sample from each node, by node ID. */
   readonly #latest = new Map<string, TaskResponses>()
   readonly #isNew: (task: Task) => boolean
+  readonly #isWarm: (task: Task) => boolean
+  #warm = NO_RESPONSES
   #counts: ResponseCounts
   #earlier = NO_RESPONSES
   #pending: Promise<void> | undefined
@@ -46,7 +48,9 @@ export class ResponseSampler {
     deps: SamplerDeps,
     service: Service,
     isNew = (task: Task): boolean => isCanarySlot(service.rollout, task.slot),
+    isWarm = (_: Task): boolean => true,
   ) {
+    this.#isWarm = isWarm
     this.#isNew = isNew
     this.#deps = deps
     this.#service = service
@@ -56,6 +60,11 @@ export class ResponseSampler {
   /** Null until a response has been counted. */
   get counts(): ResponseCounts | null {
     return this.#counts.total + this.#counts.othersTotal > 0 ? this.#counts : null
+  }
+
+  /** Like `counts`, but only of the tasks for which `isWarm` was true at the time. */
+  get warm(): ResponseCounts {
+    return this.#warm
   }
 
   /** The responses that the other tasks had sent before the first sample. */
@@ -93,8 +102,10 @@ export class ResponseSampler {
     )
     const tasks = store.view(tx => tx.tasksOfService(id))
     const isCanary = new Map(tasks.map(task => [task.id, this.#isNew(task)]))
+    const warm = new Map(tasks.filter(this.#isWarm).map(task => [task.id, this.#isNew(task)]))
     for (const [nodeId, { counters }] of samples) {
       const [before, after] = [this.#latest.get(nodeId), responsesByTask(counters)]
+      if (before) this.#warm = addInterval(this.#warm, [before, after], warm)
       if (before) this.#counts = addInterval(this.#counts, [before, after], isCanary)
       else this.#earlier = addOthers(this.#earlier, after, isCanary)
       this.#latest.set(nodeId, after)

@@ -1,7 +1,14 @@
 // Decides which revision a service keeps as its working one when a spec is accepted.
 // @see docs/design/fallback.md#the-working-revision
 import { make } from '../../../proto/codec.ts'
-import { type Service, type ServiceSpec, type Task, v1 } from '../../../proto/index.ts'
+import {
+  type Service,
+  type ServiceSpec,
+  type Task,
+  TaskState,
+  UpdateState,
+  v1,
+} from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { LOOP_FROM } from '../../../services/model/crash.ts'
 import { isMonitored } from '../../../services/model/monitor.ts'
@@ -39,7 +46,9 @@ export function withWorkingRevision(
   const crashes = tasks.filter(task => isFailure(task) && appliedAtMs(task) > sinceMs).length
   const hasCrashed = crashes > 0 && crashes >= tasks.filter(isDesired).length / 2
   const works =
-    !hasFailedRevision(before) && !hasCrashed && tasks.some(task => hasWorked(task, nowMs))
+    !hasFailedRevision(before) &&
+    !hasCrashed &&
+    tasks.some(task => hasWorked(task, nowMs) || (!watch && isRecovering(before, task)))
   const keepsPrevious = next.previousSpecVersion !== meta?.specVersion
   const skipsTo = works ? 0 : watch?.workingVersion
   const result = {
@@ -74,6 +83,15 @@ function workingFields(
     workingRevision: historyOf(tx, before).at(-1)?.number ?? 0,
   }
   return { workingSpec: spec, watch: make(v1.RevisionWatch, { ...working, startedAtMs: nowMs }) }
+}
+
+/**
+ * Whether a task with recent crashes runs again, or belongs to a completed update. A dependency's
+ * outage causes such crashes, and must not leave the next release without a working revision.
+ */
+function isRecovering({ updateStatus }: Service, task: Task): boolean {
+  if (updateStatus?.state === UpdateState.UPDATE_COMPLETED) return Boolean(task.status?.runningAtMs)
+  return observedState(task) === TaskState.RUNNING && !isMonitored(task)
 }
 
 function scaleOf(spec: ServiceSpec | null): readonly unknown[] {

@@ -12,6 +12,7 @@ export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean
   // Without another attempt, only the working revision can fill the slot.
   if (!watch || !isFailure(task) || !mayRestart(task, slot.tasks)) return false
   const atMs = appliedAtMs(task)
+  // Only the node's latest change is stored, so it stands for the earlier ones too.
   const changedAtMs = draft.node(task.nodeId)?.status?.sinceMs ?? 0
   if (createdAtMs(task) < changedAtMs && atMs < changedAtMs + CONFIRMATION_MS) return true
   if (observedState(task) === TaskState.REJECTED) return false

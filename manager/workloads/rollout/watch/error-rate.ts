@@ -3,7 +3,7 @@ import type { ResponseCounts } from '../../../../proto/index.ts'
 import { hasMoreServerErrors } from '../responses.ts'
 
 /** Many programs listen first, and return 503 until they have started. */
-const LASTING_MS = 15_000
+export const LASTING_MS = 15_000
 /** The errors must still occur in this last part of that time. */
 const RECENT_MS = 4_000
 const ERRORS_MIN = 10
@@ -17,6 +17,8 @@ export interface ResponseSample {
   readonly atMs: number
   /** The responses of the new tasks and of the others, summed since some earlier time. */
   readonly counts: ResponseCounts
+  /** The part of `counts` that tasks sent after they had run for LASTING_MS. */
+  readonly warm: ResponseCounts
 }
 
 /**
@@ -45,6 +47,9 @@ export function failingResponses(
   const hasBegun =
     period.counts.errors - from.counts.errors > (period.counts.total - from.counts.total) / 2
   if (!hasBegun || !areMostErrors(from) || !areMostErrors(ago(RECENT_MS))) return undefined
+  // In a rolling update, the starts of several tasks add up to more than LASTING_MS.
+  const { warm } = ago(RECENT_MS)
+  if (last.warm.errors - warm.errors <= (last.warm.total - warm.total) / 2) return undefined
   // If the old tasks fail too, the cause is something that they share.
   if (since(from, 'othersErrors') > since(from, 'othersTotal') / 2) return undefined
   const counts = { ...baseline, total: since(from, 'total'), errors: since(from, 'errors') }

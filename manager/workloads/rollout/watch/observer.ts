@@ -8,6 +8,7 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { withTimeout } from '../../../../runtime/deadline.ts'
+import { hasCode } from '../../../../runtime/errors.ts'
 import { isEngineUp } from '../../../../services/model/node.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import { isFailure } from '../../../../services/model/restart.ts'
@@ -15,11 +16,11 @@ import { isRolloutHeld } from '../../../../services/model/rollout.ts'
 import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
 import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
-import { dependenciesOf, troubledUntilMs } from './dependencies.ts'
-import { failingResponses, type ResponseSample } from './error-rate.ts'
 import { runTimeMs } from '../working.ts'
+import { dependenciesOf, troubledUntilMs } from './dependencies.ts'
 import { WATCH_MS } from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
+import { failingResponses, LASTING_MS, type ResponseSample } from './error-rate.ts'
 
 /** How much later than its client a dependency may be reported as failed. */
 const REPORT_MS = 1_500
@@ -42,7 +43,8 @@ export class RevisionObserver {
     this.#isNew = task =>
       task.specVersion > (service.watch?.workingVersion ?? 0) &&
       (task.specVersion >= (service.meta?.specVersion ?? 0) || !isDirty(task, service))
-    this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, this.#isNew)
+    const isWarm = (task: Task): boolean => runTimeMs(task, deps.clock.now()) >= LASTING_MS
+    this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, this.#isNew, isWarm)
   }
 
   /** Returns the fields of the watch that have to change. */
@@ -85,7 +87,7 @@ export class RevisionObserver {
     await this.#sampler.sample()
     if (!baseline) return { responses: this.#sampler.earlier }
     const counts = this.#sampler.counts ?? make(v1.ResponseCounts, {})
-    const sample = { atMs: clock.monotonic(), counts }
+    const sample = { atMs: clock.monotonic(), counts, warm: this.#sampler.warm }
     const hasErrors = counts.errors > (this.#samples.at(-1)?.counts.errors ?? 0)
     const isExcused = hasErrors && clock.now() <= this.#troubledUntilMs(service)
     this.#samples = isExcused ? [sample] : [...this.#samples.slice(1 - SAMPLES_MAX), sample]
@@ -129,7 +131,10 @@ export class RevisionObserver {
           ),
         ),
     )
-    return results.every(({ status }) => status === 'fulfilled')
+    // A node that rejects the query, for example because it is busy, has responded.
+    return !results.some(
+      each => each.status === 'rejected' && !hasCode(each.reason, 'ResourceExhausted'),
+    )
   }
 }
 

@@ -7,11 +7,11 @@ import type { ResponseCounts } from '../../../../proto/index.ts'
 
 function failsAt(during: (second: number) => Partial<ResponseCounts>, baseline = {}) {
   const counts = { ...NO_RESPONSES }
-  const samples = [{ atMs: 0, counts: NO_RESPONSES }]
+  const samples = [{ atMs: 0, counts: NO_RESPONSES, warm: NO_RESPONSES }]
   for (let second = 1; second <= 60; second++) {
     for (const [key, more] of Object.entries(during(second)))
       counts[key as keyof ResponseCounts] += more
-    samples.push({ atMs: second * 1_000, counts: { ...counts } })
+    samples.push({ atMs: second * 1_000, counts: { ...counts }, warm: { ...counts } })
     if (failingResponses(samples, { ...NO_RESPONSES, ...baseline })) return second
   }
   return undefined

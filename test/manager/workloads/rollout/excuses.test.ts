@@ -1,0 +1,99 @@
+// Goal: slow starts and trouble around a service neither undo a good release nor hide a bad one.
+// Method: run the leader's loops in virtual time, with in-memory agents and proxies.
+import t, { type Test } from 'tap'
+import { make } from '../../../../proto/codec.ts'
+import { TaskState, UpdateState, v1 } from '../../../../proto/index.ts'
+import { errorFrame } from '../../../../proto/status.ts'
+import { duplexPair } from '../../../../runtime/duplex.ts'
+import { StatusError } from '../../../../runtime/errors.ts'
+import type { StreamFrame } from '../../../../proto/index.ts'
+import { runProxies } from '../../../support/proxy-traffic.ts'
+import { SECOND } from '../../world.ts'
+import { aCluster } from './cluster.ts'
+
+async function aSite(t: Test) {
+  const cluster = await aCluster(t, ['n1'])
+  const { w, service } = cluster
+  const crash = async (): Promise<void> => {
+    for (const task of w.running(service('web').id)) w.agent('n1').report(task, TaskState.FAILED)
+    await w.run(13 * SECOND)
+  }
+  const release: typeof cluster.deploy = async (...args) => {
+    await cluster.deploy(...args)
+    await w.run(12 * SECOND)
+  }
+  return { ...cluster, crash, release, state: () => service('web').updateStatus?.state }
+}
+
+t.test('a revision that has recovered from crashes is the working one', async t => {
+  const { release, crash, service } = await aSite(t)
+  await release('web', 'web:1', null)
+  for (const _ of [1, 2]) await crash()
+  await release('web', 'web:2', null)
+  t.equal(service('web').workingSpec?.task?.container?.image, 'web:1')
+})
+
+t.test('a crash during a reboot stays excused after the next reboot', async t => {
+  const { w, release, crash, state } = await aSite(t)
+  for (const image of ['web:1', 'web:2']) await release('web', image, null)
+  for (const _ of [1, 2]) {
+    await w.store.update(tx => {
+      for (const node of tx.list('node'))
+        tx.update('node', {
+          ...node,
+          status: node.status && { ...node.status, sinceMs: w.clock.now() },
+        })
+    })
+    await crash()
+  }
+  await crash()
+  t.equal(state(), UpdateState.UPDATE_COMPLETED)
+})
+
+t.test("a dependency's node that rejects queries excuses nothing", async t => {
+  const { w, release, crash, state } = await aSite(t)
+  w.agent('n1').onStream = ({ id }) => {
+    const [ours] = duplexPair<StreamFrame, StreamFrame>()
+    const frame = { streamId: id, ...errorFrame(new StatusError('ResourceExhausted', 'busy')) }
+    w.dispatcher.attachStream({ nodeId: 'n1' }, make(v1.StreamFrame, frame), ours)
+  }
+  await release('db', 'db:1', null)
+  for (const image of ['web:1', 'web:2'])
+    await release('web', image, { dependsOn: [{ service: 'db' }] })
+  for (const _ of [1, 2]) await crash()
+  t.equal(state(), UpdateState.UPDATE_PAUSED)
+})
+
+for (const [seconds, expected] of [
+  [12, UpdateState.UPDATE_COMPLETED],
+  [60, UpdateState.UPDATE_PAUSED],
+] as const)
+  t.test(`a rolling update whose tasks each return 503 for ${seconds} s`, async t => {
+    const { w, deploy, release, service, state } = await aSite(t)
+    const ingress = { annotations: { name: 'ingress' }, driver: 'overlay', ingress: true }
+    await w.store.update(tx =>
+      tx.create('network', make(v1.Network, { id: 'ingress', spec: ingress })),
+    )
+    const spec = {
+      replicated: { replicas: 6 },
+      routes: [{ host: 'shop.example.com', path: '/', port: 80 }],
+      update: { parallelism: 1, monitorMs: 5 * SECOND },
+    }
+    await release('web', 'web:1', null, spec)
+    await runProxies(w, () => {
+      const tasks = w.running(service('web').id).map(({ id, spec, status }) => {
+        const total = Math.floor((w.clock.now() - (status?.runningAtMs ?? 0)) / 100)
+        const errors = spec?.container?.image === 'web:2' ? Math.min(total, seconds * 10) : 0
+        return { taskId: id, counters: { status_2xx: total - errors, status_5xx: errors } }
+      })
+      return [{ tasks }]
+    })
+    for (const agent of w.agents.values()) agent.outcome = () => TaskState.STARTING
+    await deploy('web', 'web:2', null, spec)
+    for (let round = 0; round < 14; round++) {
+      for (const task of w.tasks(service('web').id))
+        if (task.status?.state === TaskState.STARTING) w.agent('n1').report(task, TaskState.RUNNING)
+      await w.run(3 * SECOND)
+    }
+    t.equal(state(), expected)
+  })
