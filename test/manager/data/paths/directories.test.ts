@@ -56,7 +56,7 @@ t.test('an upgrade restarts nothing, and earlier revisions follow a move', async
   const previous = p.world.store.view(tx =>
     rolledBack(tx, tx.resolve('service', 'shop_db'), {}, { nowMs: 0, message: '' }),
   )
-  t.equal(previous.spec?.task?.container?.mounts[0]?.bindVolume, VOLUME)
+  t.equal(previous?.spec?.task?.container?.mounts[0]?.bindVolume, VOLUME)
   const request = make(v1.RollBackStackRequest, { name: 'shop', revision: 1 })
   await p.during(rollBackStack(p.deps, request, LOCAL))
   await p.settle()

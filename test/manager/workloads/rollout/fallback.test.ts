@@ -41,7 +41,7 @@ async function aSite(t: Test, base: ServiceSpecInit = {}, mounts: typeof DATA = 
       ...base,
       ...more,
       task: { ...more.task, container: { image, hostname, mounts } },
-    })
+    } as ServiceSpecInit)
   await control.createService({ spec: specOf('good') }, caller)
   await w.run(5 * SECOND)
   const running = () => w.running(web().id).toSorted((a, b) => a.slot - b.slot)

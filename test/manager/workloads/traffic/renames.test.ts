@@ -18,7 +18,7 @@ t.test('the successor takes over when it is ready', async t => {
   await deploy(spec('web', 'v1', on(80)))
   const rollout = { before: { command: ['migrate'] } }
   const { warnings } = await deploy(spec('held', 'bad', { ...on(90, ['10.0.0.0/8']), rollout }))
-  t.match(warnings.join(), /web: keeps serving until held/)
+  t.match(warnings?.join(), /web: keeps serving until held/)
   t.same(served(), OLD, 'while its rollout is held')
   t.same(entries()[0]?.route?.allow, ['10.0.0.0/8'])
   agent.details = () => ({ container: { listeners: { ports: [90] } } })
