@@ -15,7 +15,7 @@ import { frontendRules } from './frontend-rules.ts'
 import { luaScript } from './lua/script.ts'
 import { AUTH_SERVER_HEADER, AUTH_SOCKET, backendName, digestOf, SCRIPT_FILE } from './names.ts'
 import { PAGE_FILES, pageReply } from './pages.ts'
-import { smallBodyRule, unansweredRule, UNSAFE_METHOD_RULES } from './unanswered.ts'
+import { bodyRules, unansweredRule, UNSAFE_METHOD_RULES } from './unanswered.ts'
 
 /** The longest timeout that HAProxy accepts, about 24 days. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1
@@ -58,7 +58,7 @@ ${binds(host, ports, hasFallback)}
   clitcpka-idle 60s
   clitcpka-intvl 15s
   clitcpka-cnt 8
-${frontendRules(host.dir, log, smallBodyRule(host))}
+${frontendRules(host.dir, log, bodyRules(host))}
 ${successors(host.dir, idleMs)}
 ${authRelay(host)}
 defaults routes

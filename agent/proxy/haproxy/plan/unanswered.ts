@@ -13,6 +13,7 @@ export const UNSAFE_METHOD_RULES = `  # A request that may have reached a task i
   http-request disable-l7-retry unless ${IS_SAFE}
   tcp-response inspect-delay ${UNLIMITED}
   tcp-response content set-var(txn.sent_ms,ifnotexists) date(0,ms) unless ${IS_SAFE}
+  tcp-response content lua.await_early_response if { var(txn.is_upload) -m found }
 `
 
 /**
@@ -28,8 +29,12 @@ export function unansweredRule(idleMs: number): string {
  * HAProxy 2.6 runs no rule if a task resets the connection before the client has sent the whole
  * body, so small bodies are received first. This must precede routing, which may change meanwhile.
  */
-export function smallBodyRule({ version: [major] }: HaproxyHost): string {
+export function bodyRules({ version: [major] }: HaproxyHost): string {
   if (major >= 3) return ''
   const isSmall = `{ req.hdr_val(content-length) 1:${SMALL_BODY_BYTES} }`
-  return `  http-request wait-for-body time ${UNLIMITED} if !${IS_SAFE} ${isSmall}\n`
+  return `  http-request wait-for-body time ${UNLIMITED} if !${IS_SAFE} ${isSmall}
+  acl is_upload req.hdr_val(content-length) gt ${SMALL_BODY_BYTES}
+  acl is_upload req.hdr(transfer-encoding) -m found
+  http-request set-var(txn.is_upload) bool(1) if !${IS_SAFE} is_upload
+`
 }

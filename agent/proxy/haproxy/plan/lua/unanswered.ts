@@ -1,4 +1,4 @@
-// Lua: the action that ../unanswered.ts calls.
+// Lua: the actions that ../unanswered.ts calls.
 import { PAGE_FILES } from '../pages.ts'
 
 export const UNANSWERED_LUA = `
@@ -7,6 +7,17 @@ local GATEWAY_PAGES = {
   [504] = [[${PAGE_FILES.get('timeout.html')}]],
 }
 local REFUSED_STREAM = 7
+local EARLY_RESPONSE_MS = 10000
+
+-- While a condition is waiting, HAProxy 2.6 passes the task's close on to a client that is still
+-- sending, ahead of the response. It does not while an action is waiting. The wait is limited,
+-- because an action cannot detect an invalid response.
+core.register_action('await_early_response', { 'tcp-res' }, function(txn)
+  local left_ms = txn:get_var('txn.sent_ms') + EARLY_RESPONSE_MS - txn.f:date(0, 'ms')
+  if left_ms <= 0 or txn.f:status() or not txn.res:may_recv() then return act.CONTINUE end
+  act.wake_time(left_ms)
+  return act.YIELD
+end)
 
 core.register_action('report_unanswered', { 'tcp-res' }, function(txn, idle_ms)
   -- The client has left, which HAProxy must count as a cancelled request.

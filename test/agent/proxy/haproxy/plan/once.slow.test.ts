@@ -43,6 +43,7 @@ function failingApp(t: Test, protocol: Protocol, runs: string[]): Promise<number
     if (request.url === '/') response.end()
     if (request.url === '/close') setImmediate(() => socket?.destroy())
     if (request.url === '/reset') setImmediate(() => socket?.resetAndDestroy())
+    if (request.url === '/upload') request.resume().socket.end()
     if (request.url !== '/invalid') return
     if (request.httpVersionMajor === 2) response.destroy(new Error('resets the stream'))
     else request.socket.end('garbage\r\n\r\n')
@@ -68,11 +69,14 @@ function http2Client(t: Test, proxy: PlannedProxy): Client {
   session.on('error', () => {})
   return async (app, method, path) => {
     const headers = { ':authority': `${app}.once.test`, ':method': method, ':path': path }
+    const body = Buffer.alloc(path === '/upload' ? 9e6 : 1)
     const hasBody = method !== 'GET'
-    const request = session.request(hasBody ? { ...headers, 'content-length': 1 } : headers)
+    const request = session.request(
+      hasBody ? { ...headers, 'content-length': body.length } : headers,
+    )
     request.on('error', () => {}).resume()
     const status = once(request, 'response').then(([got]) => Number(got[':status']), String)
-    if (hasBody) request.end(await sleep(5, 'x'))
+    if (hasBody) request.end(body.length > 1 ? body : await sleep(5, body))
     return status
   }
 }
@@ -131,4 +135,8 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
   await until(async () => runs.length === 2 * NAMES.length, 30_000, proxy.output)
   await expectErrors(8, 'counts a timeout that spans samples, after a reload')
   t.strictSame(await hanging, [504, 504, 504, 504])
+
+  await proxy.reload(state)
+  for (let n = 0; n < 3; n++)
+    t.equal(await http2Client(t, proxy)('h1', 'POST', '/upload'), 502, 'a close during an upload')
 })
