@@ -120,7 +120,10 @@ export async function waitForService(
         }
         const isWaiting = now?.rollout?.phase === RolloutPhase.ROLLOUT_WAITING
         const exit = options.companions?.waits(service.id, isWaiting)
-        if (exit === Exit.DONE) return void display.print(`${name} ${waits}`)
+        if (exit === Exit.DONE) {
+          display.print(`${name} ${waits}`)
+          return undefined
+        }
         if (exit !== undefined) throw blockedByDependencies(name, waits, exit)
         if (last.stuck !== undefined && explained !== last.stuck.id) {
           explained = last.stuck.id

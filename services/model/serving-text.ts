@@ -72,7 +72,7 @@ export function failedTask(service: Service, tasks: readonly Task[]): Task | und
 export function runsWorking(service: Service, task: Task): boolean {
   const working = workingService(service)
   if (!working || isDirty(task, working)) return false
-  // The specs look alike if they differ only in live files, or in values that the user may not read.
+  // The specs look alike if they differ only in live files, or in hidden values.
   return task.specVersion <= (service.watch?.workingVersion ?? 0) || isDirty(task, service)
 }
 

@@ -99,7 +99,7 @@ t.test('after a fallback, `why`, `ls` and `ps` show the revision that serves', a
     watch: make(v1.RevisionWatch, { workingVersion: 2, workingRevision: 1 }),
   }
   const failed = { state: TaskState.FAILED, desired: TaskState.SHUTDOWN, log: ['no such table'] }
-  daemon.putService(service)
+  daemon.putService(service, false)
   for (const id of ['n1', 'n2']) daemon.putTask(aTask(old, { id, nodeId: id, slot: 0 }))
   daemon.putTask(aTask(service, { ...failed, id: 'bad', slot: 0, order: 2, exitCode: 1 }))
   const { stdout } = await skein('why', 'web')

@@ -1,4 +1,4 @@
-// Detects a route whose tasks fail every request, or far more than usual, from the proxies' counters.
+// Detects a route whose tasks fail every request, or far more than usual, from proxy counters.
 import type { ErrorSurge, RouteCounters, RouteProblem, RouteStatus } from '../../../proto/index.ts'
 import { portsText } from '../../../services/model/listening.ts'
 import { isDesired, isServing } from '../../../services/model/task.ts'

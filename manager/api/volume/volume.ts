@@ -130,7 +130,10 @@ export async function removeVolume(
       ...withCopies(deps, tx, volume, left),
       marks: marksExcept(volume, request.nodeId),
     }
-    if (left.some(copy => !copy.unclaimed)) return void tx.update('volume', rest)
+    if (left.some(copy => !copy.unclaimed)) {
+      tx.update('volume', rest)
+      return undefined
+    }
     const { services = [], tasks = [], containers = [] } = volumeUses(tx).get(name) ?? {}
     const users = { services: [...services], tasks: [...tasks, ...containers] }
     // Without the record, services would return to the files that a move left behind.

@@ -64,14 +64,14 @@ async function site(t: Test, more: ServiceSpecInit = {}, mounts: typeof DATA = [
     service,
     describe,
     alerts: () => w.store.view(tx => tx.get('channel', 'ops')?.queue ?? []).flatMap(m => m.items),
-    async release(outcome: TaskState, forMs: number) {
+    release: async (outcome: TaskState, forMs: number) => {
       agent.outcome = ({ spec }) =>
         spec?.container?.image === imageOf(2) ? outcome : TaskState.RUNNING
       const request = make(v1.UpdateServiceRequest, { id: 'web', spec: specOf(2) })
       await control.updateService(request, caller)
       await w.run(forMs)
     },
-    async crash(forMs: number) {
+    crash: async (forMs: number) => {
       for (const task of w.running(service().id)) agent.report(task, TaskState.FAILED)
       await w.run(forMs)
     },

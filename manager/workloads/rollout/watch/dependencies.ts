@@ -52,7 +52,7 @@ export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[]
 export function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: number): number {
   const tasks = tx.tasksOfService(dependency.id)
   const live = tasks.filter(isDesired)
-  if (live.length === 0 || live.every(task => task.crashCount > CRASHES_MAX)) return 0
+  if (live.every(task => task.crashCount > CRASHES_MAX)) return 0
   const isRecent = (atMs = 0): boolean => atMs > startedAtMs - OUTAGE_MAX_MS
   const running = live.filter(task => observedState(task) === TaskState.RUNNING)
   const nodes = running.map(({ nodeId }) => tx.get('node', nodeId))

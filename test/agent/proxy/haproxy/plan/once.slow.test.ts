@@ -97,7 +97,7 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
     return rows.every(({ inFlight }) => inFlight === 0)
   }
   const expectErrors = async (count: number, message: string): Promise<void> => {
-    await until(sample, 30_000, proxy.output)
+    await until(sample, 30_000, () => proxy.output())
     for (const { id, ownerId } of routes) {
       const { total, tasks } = ledger.countersOf(id) ?? {}
       const errors = [total?.status_5xx, tasks?.[0]?.counters?.status_5xx]
@@ -125,14 +125,22 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
   const cancelled = new https.Agent()
   for (const app of NAMES)
     proxy.get(`https://${app}.once.test/hang`, { method: 'POST', agent: cancelled }).catch(() => {})
-  await until(async () => runs.length === NAMES.length, 30_000, proxy.output)
+  await until(
+    async () => runs.length === NAMES.length,
+    30_000,
+    () => proxy.output(),
+  )
   cancelled.destroy()
   await expectErrors(7, 'does not count a cancelled request')
 
   await proxy.reload({ ...state, frame: { idleTimeoutMs: 1500 } })
   ledger.workerChanged()
   const hanging = Promise.all(NAMES.map(app => http1Client(t, proxy)(app, 'POST', '/hang')))
-  await until(async () => runs.length === 2 * NAMES.length, 30_000, proxy.output)
+  await until(
+    async () => runs.length === 2 * NAMES.length,
+    30_000,
+    () => proxy.output(),
+  )
   await expectErrors(8, 'counts a timeout that spans samples, after a reload')
   t.strictSame(await hanging, [504, 504, 504, 504])
 
