@@ -15,6 +15,7 @@ import { parseConstraint } from '../../services/constraint/parse.ts'
 import { isPaused } from '../../services/model/update.ts'
 import { isBetweenRuns, isJob } from '../../services/model/service.ts'
 import { isDesired, isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { hasFailedRevision, isMigrated } from '../../services/model/working-revision.ts'
 import { astray } from './promises/astray.ts'
 import { GRACE_SECONDS } from './promises/requests.ts'
 import { misreportedContainer } from './promises/status.ts'
@@ -26,6 +27,7 @@ import { lacksImage, MISSING_IMAGE, stopMsOf } from './engine.ts'
 import { drawLosses, failOver } from './failover.ts'
 import { removeAll } from './farewell.ts'
 import { hangOn } from './hanging.ts'
+import { same } from './history.ts'
 import { unfinishedHook } from './hooks.ts'
 import { Feasibility } from './feasibility.ts'
 import { takesTasks } from './invariants.ts'
@@ -170,6 +172,9 @@ function unserved(world: World, service: Service): string | undefined {
 function unsettledSlot(world: World, service: Service, slot: readonly Task[]): string | undefined {
   const [running, second] = slot.filter(serves)
   if (second) return `two tasks run in slot ${taskName(second)}`
+  const last = slot.findLast(isDesired)
+  if (!running && last && mustReturn(service, slot, last))
+    return `slot ${taskName(last)} has not returned to the working revision`
   const feasibility = new Feasibility(world.invariants)
   for (const task of slot) {
     // A task without an image fails, shows its error during the backoff, and is retried forever.
@@ -185,6 +190,14 @@ function unsettledSlot(world: World, service: Service, slot: readonly Task[]): s
       return `task ${taskName(task)} (${task.id}) in state ${state} waits (${task.status?.error}) but could run on ${node}`
   }
   return undefined
+}
+
+/** Whether an empty slot that the working revision has served is left to a failed revision. */
+function mustReturn(service: Service, slot: readonly Task[], last: Task): boolean {
+  const isWorking = ({ spec }: Task): boolean =>
+    same(spec?.container, service.workingSpec?.task?.container)
+  const hasServed = slot.some(task => isWorking(task) && task.status?.runningAtMs)
+  return hasFailedRevision(service) && hasServed && !isMigrated(service, last) && !isWorking(last)
 }
 
 function takes(world: World, nodeId: string): boolean {

@@ -3,10 +3,11 @@
 // Method: pass hand-written changes to the checkers, without a cluster.
 import t from 'tap'
 import { make } from '../../proto/codec.ts'
-import { type Node, NodeState, type Task, TaskState, v1 } from '../../proto/index.ts'
+import { type Node, NodeState, type Task, TaskState, UpdateState, v1 } from '../../proto/index.ts'
 import { SimClock } from '../../runtime/clock.ts'
 import { aNode, aService } from '../manager/world.ts'
 import { brokenPromise, type TaskChange } from './promises/availability.ts'
+import { Fallbacks } from './promises/fallback.ts'
 import type { World } from './cluster.ts'
 import { endEarly } from './early-ends.ts'
 import { SimEngine } from './engine.ts'
@@ -182,3 +183,31 @@ t.test('does not make an engine hang after fault injection has ended', async t =
   t.equal(hangs(false), true)
   t.equal(hangs(true), false)
 })
+
+t.test(
+  'allows a return only to a revision that ran, on its own data, during the watch',
+  async t => {
+    const reports: string[] = []
+    const report = (evidence: string): void => void reports.push(evidence)
+    const service = make(v1.Service, {
+      id: 'web',
+      meta: { specVersion: 3 },
+      watch: { workingVersion: 1 },
+      updateStatus: { state: UpdateState.UPDATE_COMPLETED },
+    })
+    const services = new Map([[service.id, service]])
+    const checker = new Fallbacks({ services, reportData: report, reportRevision: report })
+    const run = (specVersion: number, image: string): string => {
+      const container = { image, env: [`REVISION=${specVersion}`], mounts: [{ source: 'data' }] }
+      const task = make(v1.Task, { serviceId: 'web', slot: 1, specVersion, spec: { container } })
+      checker.changed({ kind: 'task', before: undefined, after: task })
+      checker.started({ task })
+      return reports.splice(0).join()
+    }
+    t.match(run(1, 'web:1'), /never ran/)
+    t.equal(run(2, 'web:1') + run(1, 'web:1') + run(3, 'web:2'), '')
+    t.match(run(1, 'web:1'), /starts web:1 on data that web:2 has migrated/)
+    checker.changed({ kind: 'service', before: service, after: { ...service, watch: null } })
+    t.match(run(1, 'web:1'), /after the watch/)
+  },
+)

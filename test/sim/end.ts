@@ -10,6 +10,8 @@ export class End implements Duplex<unknown, unknown> {
   readonly host: string
   /** The process that owns this end. Undefined until the server has accepted the stream. */
   life: Life | undefined
+  /** True if its process has closed this end without an error, so what it sent is delivered. */
+  isHalfClosed = false
   readonly #isClient: boolean
   #lane: Lane | undefined
   #closed: () => void = () => undefined
@@ -42,6 +44,7 @@ export class End implements Duplex<unknown, unknown> {
 
   end(error?: StatusError): void {
     if (this.#ended || this.life?.ended) return
+    this.isHalfClosed = error === undefined
     // A client that ends with an error cancels the call, so it sends no status.
     this.#lane?.push({ kind: 'end', error: this.#isClient ? undefined : error })
     this.#settle(error)

@@ -89,6 +89,7 @@ async function search(from: number, count: number, options: RunOptions): Promise
   say(
     `${count} seeds from ${from}: ${totals['seeds']} passed, ${failures.length} failed; ${minutes} virtual minutes in ${elapsed()}`,
   )
+  if (options.scenario) say(`in the seeds that passed: ${JSON.stringify(totals)}`)
   if (failures.length === 0) return 0
   say(`failed seeds: ${failures.map(({ seed }) => seed).join(' ')}`)
   say(`replay one with a trace: npm run sim -- --seed ${failures[0]?.seed}${flags}`)

@@ -122,7 +122,9 @@ export class Pipe {
 
   #open(): void {
     const server = this.#network.server(this.#address)
-    if (!server || this.near.ended || this.#far.ended) {
+    // An agent responds to a query and closes the stream without waiting for the server.
+    const isResponse = this.near.isHalfClosed && this.#service === 'Dispatcher.stream'
+    if (!server || (this.near.ended && !isResponse) || this.#far.ended) {
       this.#down.push({ kind: 'end', error: unavailable(`connection to ${this.#address} refused`) })
       return
     }

@@ -6,6 +6,8 @@ import {
   EndpointState,
   type ProxyAnswer,
   type ProxyCondition,
+  type ProxyQuestion,
+  type RouteCountersInit,
   type RouteEntry,
   v1,
 } from '../../proto/index.ts'
@@ -22,8 +24,8 @@ export class SimProxy {
   applyMs = APPLY_MS
   /** Whether the current daemon has a route table, without which it cannot change the proxy. */
   isManaged = false
-  /** Set by tests to the request counters that the proxy reports. */
-  counters: ProxyAnswer['counters'] = []
+  /** The responses since the daemon started, by route and task. */
+  readonly responses = new Map<string, { status_2xx: number; status_5xx: number }>()
   readonly #sends: (addresses: readonly string[]) => void
 
   /** @param sends called with the addresses that may receive requests from now on */
@@ -42,14 +44,34 @@ export class SimProxy {
     return routes
       .filter(({ id }) => routeId === undefined || id === routeId)
       .flatMap(entry => this.#serversOf(entry))
+      .map(({ address }) => address)
   }
 
-  #serversOf({ ownerId, peerIds, route }: RouteEntry): readonly string[] {
+  count(routeId: string, taskId: string, isError: boolean): void {
+    const key = `${routeId} ${taskId}`
+    const counts = this.responses.get(key) ?? { status_2xx: 0, status_5xx: 0 }
+    counts[isError ? 'status_5xx' : 'status_2xx'] += 1
+    this.responses.set(key, counts)
+  }
+
+  /** Returns the counters of the given workloads' routes, or of all routes. */
+  counters(ownerIds: readonly string[]): readonly RouteCountersInit[] {
+    return [...(this.state?.table.routes.values() ?? [])]
+      .filter(({ ownerId }) => ownerIds.length === 0 || ownerIds.includes(ownerId))
+      .map(entry => ({
+        routeId: entry.id,
+        tasks: this.#serversOf(entry).map(({ taskId }) => ({
+          taskId,
+          counters: { ...this.responses.get(`${entry.id} ${taskId}`) },
+        })),
+      }))
+  }
+
+  #serversOf({ ownerId, peerIds, route }: RouteEntry): ProxyState['endpoints'] {
     if (!route || route.closed !== '') return []
     return (this.state?.endpoints ?? [])
       .filter(({ serviceId }) => serviceId === ownerId || peerIds.includes(serviceId))
       .filter(row => row.state === EndpointState.ENDPOINT_READY && serverPort(route, row))
-      .map(({ address }) => address)
   }
 }
 
@@ -71,6 +93,7 @@ export class SimProxyDriver implements NodeProxy {
   constructor(deps: SimProxyDriverDeps) {
     this.#deps = deps
     deps.proxy.isManaged = false
+    deps.proxy.responses.clear()
   }
 
   update(state: ProxyState): void {
@@ -103,14 +126,14 @@ export class SimProxyDriver implements NodeProxy {
     return make(v1.ProxyCondition, { running, version: '3.0', addresses: [this.#deps.address()] })
   }
 
-  async answer({ counters }: { readonly counters: boolean }): Promise<ProxyAnswer> {
+  async answer({ counters, ownerIds, failingOnly }: ProxyQuestion): Promise<ProxyAnswer> {
     const { proxy } = this.#deps
     const { routes, certificates, frame } = proxy.state?.table ?? {}
     return make(v1.ProxyAnswer, {
       routeIds: [...(routes?.keys() ?? [])],
       certificateFingerprints: [...(certificates?.values() ?? [])].map(each => each.fingerprint),
       challengeTokens: frame?.challenges.map(({ token }) => token) ?? [],
-      counters: counters ? proxy.counters : [],
+      counters: counters && !failingOnly ? proxy.counters(ownerIds) : [],
     })
   }
 

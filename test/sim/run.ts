@@ -75,10 +75,10 @@ async function play(world: World, scenario: Scenario): Promise<Report['counts']>
   world.calm = true
   const stage = new Stage(world)
   await stage.settle()
-  await scenario.play(stage)
+  const counts = await scenario.play(stage)
   stage.nemesis.heal()
   await stage.settle()
-  return stage.nemesis.stats
+  return { ...stage.nemesis.stats, ...(counts ?? {}) }
 }
 
 /** Runs `work`, fails the simulation on any unhandled rejection, and stops all hosts afterwards. */

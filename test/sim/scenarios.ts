@@ -1,4 +1,6 @@
 import { runEvictions } from './evictions/run.ts'
+import { BAD_RELEASES } from './releases/bad.ts'
+import { GOOD_RELEASES } from './releases/good.ts'
 import { NETWORKS } from './scenarios/networks.ts'
 import { PARTITIONS } from './scenarios/partitions.ts'
 import { PLACEMENT } from './scenarios/placement.ts'
@@ -20,6 +22,8 @@ export const SCENARIOS = {
   ...SICK_NODES,
   ...SESSIONS,
   ...PARTITIONS,
+  'good-releases': GOOD_RELEASES,
+  'bad-releases': BAD_RELEASES,
   /** Scenario: priorities and short capacity, on a cheaper cluster with its own checker. */
   evictions: { run: runEvictions },
 }

@@ -10,6 +10,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { numberToIp, parseCidr } from '../../services/net/ip.ts'
+import { MONITOR_MS } from '../../services/spec/default-monitor.ts'
 import { canaryOf } from './canaries.ts'
 import type { World } from './cluster.ts'
 import { MISSING_IMAGE, STOP_LABEL } from './engine.ts'
@@ -34,6 +35,11 @@ const DEVICES = [
 ]
 const PORTS = [8000, 8001, 8002]
 export const DIGEST = `@sha256:${'0'.repeat(64)}`
+
+/** Returns an image whose digest differs from those of other versions. */
+export function pinned(name: string, version: number): string {
+  return `${name}:${version}@sha256:${String(version).padStart(64, '0')}`
+}
 
 export interface KnownNetwork {
   readonly id: string
@@ -182,7 +188,8 @@ function drawImage(world: World, name: string): string {
   if (world.chance(0.06) && !isScheduled(world.seed, name)) return MISSING_IMAGE
   // Most images have a digest, because resolving an image without one queries all nodes and waits
   // for the unreachable ones. Those waits would dominate the run.
-  return `web:${1 + world.below(3)}${world.chance(0.9) ? DIGEST : ''}`
+  const version = 1 + world.below(3)
+  return world.chance(0.9) ? pinned('web', version) : `web:${version}`
 }
 
 /** Stops that take more than a minute make a run long, so only one seed in ten has them. */
@@ -225,7 +232,7 @@ function drawUpdate(world: World, isRollback: boolean, isAlone: boolean): object
   return {
     parallelism: world.below(3),
     delayMs: world.pick([0, 100]),
-    monitorMs: world.pick([50, 500]),
+    monitorMs: world.pick([50, 50, 500, 500, MONITOR_MS]),
     order: isAlone || world.chance(0.5) ? UpdateOrder.STOP_FIRST : UpdateOrder.START_FIRST,
     failureAction: world.pick([
       UpdateFailureAction.FAILURE_CONTINUE,

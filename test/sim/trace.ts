@@ -14,9 +14,9 @@ export function describeChange(change: StoreChange, version: number): string {
   if (change.kind === 'node' && change.after)
     return `${head}: state ${change.after.status?.state} availability ${change.after.spec?.availability} ${change.after.status?.message}`
   if (change.kind === 'service' && change.after) {
-    const { spec, updateStatus, blockedBy } = change.after
+    const { spec, updateStatus, blockedBy, watch } = change.after
     const replicas = spec?.mode === 'replicated' ? spec.replicated.replicas : 'global'
-    return `${head}: ${spec?.annotations?.name} ${replicas} ${spec?.task?.container?.env[0]} spec ${change.after.meta?.specVersion} [${spec?.task?.placement?.constraints.join()}] update ${updateStatus?.state ?? '-'} ${updateStatus?.message ?? ''} ${blockedBy}`
+    return `${head}: ${spec?.annotations?.name} ${replicas} ${spec?.task?.container?.env[0]} spec ${change.after.meta?.specVersion} [${spec?.task?.placement?.constraints.join()}] update ${updateStatus?.state ?? '-'} ${updateStatus?.message ?? ''} ${blockedBy} ${watch ? JSON.stringify(watch) : ''}`
   }
   if (change.kind === 'path' && change.after)
     return `${head}: ${JSON.stringify(change.after.copies)}`

@@ -33,8 +33,8 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     edits: [
       edit(
         'manager/workloads/orchestrator/replicated.ts',
-        "draft.create({ slot, nodeId: '', desired, startAfterMs: 0 })",
-        "for (const _ of [1, 2]) draft.create({ slot, nodeId: '', desired, startAfterMs: 0 })",
+        "openSlot(draft, { slot, nodeId: '', desired, startAfterMs: 0 })",
+        "for (const _ of [1, 2]) openSlot(draft, { slot, nodeId: '', desired, startAfterMs: 0 })",
       ),
     ],
   },

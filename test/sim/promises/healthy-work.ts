@@ -6,6 +6,7 @@ import { NodeAvailability, type Service, type Task, TaskState } from '../../../p
 import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
 import { satisfies } from '../../../services/model/task-constraints.ts'
 import { isRunnable } from '../../../services/model/task.ts'
+import { hasFailedRevision } from '../../../services/model/working-revision.ts'
 import type { World } from '../cluster.ts'
 import { same } from '../history.ts'
 import { isMigration } from '../hooks.ts'
@@ -80,7 +81,8 @@ export class HealthyWorkIsLeftAlone {
   }
 
   mayStop(replica: Replica): boolean {
-    const { task } = replica
+    const { host, task } = replica
+    if (host.engine.containers.get(task.id)?.health === 'unhealthy') return true
     // A reason is not enough: the managers must have decided the stop, which handover.ts checks.
     const stored = this.#world.invariants.tasks.get(task.id)
     const isOrdered = stored?.desiredState !== TaskState.RUNNING
@@ -100,6 +102,7 @@ export class HealthyWorkIsLeftAlone {
     const { services, nodes, tasks, volumes } = this.#world.invariants
     const service = services.get(task.serviceId)
     if (!service || isOutdated(task, service)) return true
+    if (isFailedAttempt(task, service)) return true
     // availability.ts checks that a scale-down removes no more slots than requested.
     if (task.desiredState === TaskState.REMOVE) return true
     // Migrations and scheduled runs have time limits.
@@ -136,6 +139,13 @@ export class HealthyWorkIsLeftAlone {
 function changesPorts(before: Service | undefined, after: Service | undefined): boolean {
   const [was, is] = [before?.spec, after?.spec]
   return !same(was?.endpoint, is?.endpoint) || !same(was?.routes, is?.routes)
+}
+
+/** Whether the task's revision has failed, and the task does not show that it works in its slot. */
+function isFailedAttempt(task: Task, service: Service): boolean {
+  if (!service.watch || !hasFailedRevision(service)) return false
+  if (!task.status?.runningAtMs) return !isRunnable(task) && localSources(task).length === 0
+  return task.crashCount > 0 || Boolean(service.watch.responses?.errors)
 }
 
 function isOutdated(task: Task, { spec, jobStatus }: Service): boolean {

@@ -5,6 +5,7 @@ import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 import { DataIsKept } from './data.ts'
 import { entrancesOf } from './entrances.ts'
+import { Fallbacks } from './fallback.ts'
 import { Handovers } from './handover.ts'
 import { HealthyWorkIsLeftAlone } from './healthy-work.ts'
 import { StacksAreIsolated } from './isolation.ts'
@@ -20,6 +21,7 @@ export class Promises {
   readonly #data: DataIsKept
   readonly #work: HealthyWorkIsLeftAlone
   readonly #handovers: Handovers
+  readonly #fallbacks: Fallbacks
   readonly #overlap: NoForbiddenOverlap
   readonly #requests: RequestsAreServed
   readonly #status: StatusIsTrue
@@ -30,6 +32,11 @@ export class Promises {
     this.#data = new DataIsKept(world, this.#reporter('data is kept'))
     this.#work = new HealthyWorkIsLeftAlone(world, this.#reporter('healthy work is left alone'))
     this.#handovers = new Handovers(world, this.#reporter('healthy work is left alone'))
+    this.#fallbacks = new Fallbacks({
+      services: world.invariants.services,
+      reportData: this.#reporter('data is kept'),
+      reportRevision: this.#reporter('requests are served'),
+    })
     this.#overlap = new NoForbiddenOverlap(world, this.#reporter('data is kept'))
     this.#requests = new RequestsAreServed(world, this.#work, this.#reporter('requests are served'))
     this.#status = new StatusIsTrue(world, this.#reporter('status is true'))
@@ -43,6 +50,7 @@ export class Promises {
       ...this.#data.stats,
       ...this.#work.stats,
       ...this.#handovers.stats,
+      ...this.#fallbacks.stats,
       ...this.#requests.stats,
     }
   }
@@ -53,6 +61,7 @@ export class Promises {
 
   changed(change: StoreChange): void {
     this.#work.changed(change)
+    this.#fallbacks.changed(change)
     if (change.kind !== 'service' || !change.after) return
     this.#isolation.servicesChanged()
   }
@@ -67,7 +76,7 @@ export class Promises {
   containerChanged(host: Host, taskId: string): void {
     const replica = replicaOf(host, taskId)
     if (!replica) return
-    for (const checker of [this.#data, this.#overlap, this.#work, this.#isolation])
+    for (const checker of [this.#data, this.#overlap, this.#work, this.#isolation, this.#fallbacks])
       checker.started(replica)
   }
 

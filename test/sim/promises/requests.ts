@@ -98,7 +98,8 @@ export class RequestsAreServed {
   }
 
   #observe(evidence: string): void {
-    if (this.#durations.observe(evidence) >= GRACE_SECONDS) this.#report(evidence)
+    const { graceSeconds = GRACE_SECONDS } = this.#world.traits
+    if (this.#durations.observe(evidence) >= graceSeconds) this.#report(evidence)
   }
 }
 

@@ -24,7 +24,8 @@ import { DIGEST } from '../specs.ts'
  */
 export interface Scenario {
   readonly traits?: Partial<Traits>
-  play(stage: Stage): Promise<void>
+  /** May return counts of what happened. */
+  play(stage: Stage): Promise<void> | Promise<Readonly<Record<string, number>>>
 }
 
 /** Builds the spec for a replicated service. */
