@@ -1,6 +1,7 @@
 // Measures the outage that ordinary mistakes in a Compose file cause in Skein and in Docker Swarm,
 // both with default settings. Each case is a stack, and the cases overlap in one cluster.
 import { setTimeout as sleep } from 'node:timers/promises'
+import pLimit from 'p-limit'
 import { ensurePackages } from '../lab/install.ts'
 import type { Lab } from '../lab/lab.ts'
 import { attempt } from './mistakes/attempt.ts'
@@ -20,8 +21,9 @@ import { atMost } from './targets.ts'
 
 const PLATFORMS = { skein: skeinPlatform, swarm: swarmPlatform }
 const SYSTEMS = ['skein', 'swarm'] as const
-/** The time between the starts of two cases. On Skein, each also gets a network and a route. */
-const STAGGER_MS = { skein: 6_000, swarm: 3_500 }
+/** The time between the starts of two cases. */
+const STAGGER_MS = 6_000
+const CONCURRENT_CASES = 20
 
 type SystemName = (typeof SYSTEMS)[number]
 type Round = ReadonlyMap<MistakeCase, MistakeOutcome>
@@ -39,19 +41,23 @@ export const mistakesBenchmark: Benchmark = async ({ rounds, only, log }) => {
   return [...cases.map(each => caseRow(each, measured)), ...targetRows(cases, measured)]
 }
 
-/** @param names any systems, shapes and mistakes. All of a kind run if none of it is listed. */
+/** @param names systems, shapes, mistakes or cases. All of a kind run if none of it is listed. */
 function select(names: readonly string[]): { systems: SystemName[]; cases: MistakeCase[] } {
   const mistakes = [...new Set(CASES.map(({ mistake }) => mistake.name))]
   const shapes = Object.keys(SHAPES)
   const valid = [...SYSTEMS, ...shapes, ...mistakes]
-  const unknown = names.find(name => !valid.includes(name))
+  const stacks = CASES.map(({ stack }) => stack)
+  const unknown = names.find(name => !valid.includes(name) && !stacks.includes(name))
   if (unknown !== undefined)
-    throw new Error(`--only ${unknown}: expected a list of ${valid.join(', ')}`)
+    throw new Error(`--only ${unknown}: expected a list of ${valid.join(', ')} or MISTAKE-SHAPE`)
   const has = (kind: readonly string[], name: string): boolean =>
     names.includes(name) || !kind.some(other => names.includes(other))
   return {
     systems: SYSTEMS.filter(system => has(SYSTEMS, system)),
-    cases: CASES.filter(each => has(shapes, each.shape) && has(mistakes, each.mistake.name)),
+    cases: CASES.filter(
+      each =>
+        has(stacks, each.stack) && has(shapes, each.shape) && has(mistakes, each.mistake.name),
+    ),
   }
 }
 
@@ -65,10 +71,11 @@ async function measure(
   for (const host of lab.hosts) host.disk.write(`${CONFIG_DIR}/settings`, 'WORKERS=1\n')
   const platform = await PLATFORMS[system](lab)
   const round = new Map<MistakeCase, MistakeOutcome>()
+  const limit = pLimit(CONCURRENT_CASES)
   await Promise.all(
     cases.map(async (each, at) => {
-      await sleep(at * STAGGER_MS[system])
-      const outcome = await attempt(platform, each, repository).catch((error: Error) =>
+      await sleep(at * STAGGER_MS)
+      const outcome = await limit(attempt, platform, each, repository).catch((error: Error) =>
         log(`  ${each.stack}: ${error.message}`),
       )
       if (!outcome) return

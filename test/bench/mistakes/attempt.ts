@@ -39,7 +39,7 @@ export async function attempt(
     ({ body, error }, at) => body !== visits[at - 1]?.body || error !== visits[at - 1]?.error,
   )
   const evidence = [
-    `${stdout}${stderr}${await platform.tasks(stack)}`,
+    `${stdout}${stderr}${await platform.tasks(stack).catch(String)}`,
     changes.map(({ fromMs, body, error }) => `${elapsed(fromMs)} s: ${error || body}`).join('; '),
     ...alerts.map(({ atMs, message }) => `${elapsed(atMs)} s: alert: ${message}`),
   ].join('\n')
