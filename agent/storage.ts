@@ -4,6 +4,7 @@
 import * as zlib from 'node:zlib'
 import { codec, make } from '../proto/codec.ts'
 import {
+  type EndpointChange,
   type NetworkTable,
   type NodePeer,
   type Task,
@@ -30,6 +31,12 @@ export type StoredLease = 'overridden' | number | undefined
 export interface StoredNetworks {
   readonly networks: readonly NetworkTable[]
   readonly peers: readonly NodePeer[]
+}
+
+/** The endpoints that have left or joined load balancing since the tables were saved. */
+export interface StoredTableChanges {
+  readonly withdrawn: readonly string[]
+  readonly offered: readonly EndpointChange[]
 }
 
 /**
@@ -86,17 +93,13 @@ export class Storage {
     await this.#fs.write(`${this.#dir}/networks`, seal(bytes))
   }
 
-  /**
-   * Loads the tasks that have left a network since the tables were saved, in the format that
-   * TableJournal uses.
-   */
-  async loadLeft(): Promise<readonly string[]> {
+  async loadTableChanges(): Promise<StoredTableChanges> {
     const stored = await this.#load(`${this.#dir}/left`, bytes => assignments.decode(bytes))
-    return stored?.removedTasks ?? []
+    return { withdrawn: stored?.removedTasks ?? [], offered: stored?.endpoints ?? [] }
   }
 
-  async saveLeft(places: readonly string[]): Promise<void> {
-    const message = make(v1.Assignments, { removedTasks: places })
+  async saveTableChanges({ withdrawn, offered }: StoredTableChanges): Promise<void> {
+    const message = { ...make(v1.Assignments, { removedTasks: withdrawn }), endpoints: offered }
     await this.#fs.write(`${this.#dir}/left`, seal(assignments.encode(message)))
   }
 

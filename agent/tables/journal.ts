@@ -1,15 +1,14 @@
-import { EndpointState, type NetworkTable } from '../../proto/index.ts'
+import { type EndpointChange, EndpointState, type NetworkTable } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
-import { endpointOf, forEachChange } from '../../services/net/endpoint-list.ts'
+import { applyEndpointEdits, endpointOf, forEachChange } from '../../services/net/endpoint-list.ts'
 import { isOffered } from '../reachability/effective.ts'
 import { type AgentEndpointTables, NO_TABLES, storedOf, tablesOf } from './tables.ts'
-import type { Storage } from '../storage.ts'
+import type { Storage, StoredTableChanges } from '../storage.ts'
 
 /**
  * The shortest delay before the tables are saved in full. It always applies after a network change,
- * because a restarted agent needs to find its networks on disk. An agent that crashes forgets the
- * endpoints that it has not saved, until it reaches the managers again.
+ * because a restarted agent needs to find its networks on disk.
  */
 const SAVE_MS = 250
 /**
@@ -17,15 +16,20 @@ const SAVE_MS = 250
  * does not grow with the size of the tables.
  */
 const SAVE_ROW_MS = 10
+/**
+ * The number of new endpoints that are saved between full saves. After a crash in a larger burst,
+ * an agent lacks the others until it reaches the managers again.
+ */
+const OFFERED_MAX = 64
 
 export interface TableJournalDeps extends LoopContext {
   readonly storage: Storage
 }
 
 /**
- * Persists the endpoint tables. The full tables are saved periodically, but the removal of an
- * endpoint from load balancing is saved immediately. Once this node has acknowledged such a
- * removal, it never sends new connections to that task, even after an agent restart.
+ * Persists the endpoint tables. The full tables are saved periodically, but an endpoint that joins
+ * or leaves load balancing is saved immediately. Once this node has acknowledged a removal, it
+ * never sends new connections to that task, even after an agent restart.
  */
 export class TableJournal {
   readonly #deps: TableJournalDeps
@@ -34,6 +38,8 @@ export class TableJournal {
   #tables = NO_TABLES
   /** Endpoints withdrawn since the last full save, as networkId/taskId (see `endpointKey`). */
   #withdrawn = new Set<string>()
+  /** Endpoints that have joined load balancing since then, by the same keys. */
+  #offered = new Map<string, EndpointChange>()
   /** Incremented whenever `#withdrawn` changes. */
   #withdrawals = 0
   #state = 0
@@ -56,15 +62,17 @@ export class TableJournal {
   }
 
   /**
-   * Loads the endpoint tables from the last full save, and marks the endpoints that have since been
-   * withdrawn from load balancing as draining. Any other changes since that save are lost.
+   * Loads the endpoint tables from the last full save, with the endpoints that have since joined or
+   * left load balancing. Any other changes since that save are lost.
    */
   async load(): Promise<AgentEndpointTables> {
     const { storage } = this.#deps
-    this.#withdrawn = new Set(await storage.loadLeft())
+    const { withdrawn, offered } = await storage.loadTableChanges()
+    this.#withdrawn = new Set(withdrawn)
+    this.#offered = new Map(offered.map(change => [keyOf(change), change]))
     const { networks, peers } = await storage.loadNetworks()
     this.#tables = tablesOf({
-      networks: networks.map(table => without(table, this.#withdrawn)),
+      networks: networks.map(table => withOffered(without(table, this.#withdrawn), offered)),
       peers,
     })
     return this.#tables
@@ -75,7 +83,12 @@ export class TableJournal {
    * @param state the sequence number with which the tables were passed to the kernel
    */
   note(tables: AgentEndpointTables, state: number): void {
-    const withdrawn = withdrawnBetween(this.#tables, tables)
+    const { withdrawn, offered } = changesBetween(this.#tables, tables)
+    for (const key of withdrawn) this.#offered.delete(key)
+    for (const change of offered.slice(0, OFFERED_MAX - this.#offered.size)) {
+      this.#offered.set(keyOf(change), change)
+      this.#leftLoop.trigger()
+    }
     const hasNewNetworks = !hasSameKeys(this.#tables.networks, tables.networks)
     this.#tables = tables
     this.#state = state
@@ -101,6 +114,7 @@ export class TableJournal {
   async stop(): Promise<void> {
     await Promise.all([this.#wholeLoop.stop(), this.#leftLoop.stop()])
     await this.#saveWhole()
+    await this.#saveLeft()
   }
 
   /**
@@ -123,9 +137,11 @@ export class TableJournal {
 
   async #saveWhole(): Promise<void> {
     const { storage } = this.#deps
-    const covered = [...this.#withdrawn]
+    const [covered, offered] = [[...this.#withdrawn], [...this.#offered]]
     await storage.saveNetworks(storedOf(this.#tables))
-    if (covered.length === 0) return
+    if (covered.length + offered.length === 0) return
+    for (const [key, change] of offered)
+      if (this.#offered.get(key) === change) this.#offered.delete(key)
     for (const id of covered) this.#withdrawn.delete(id)
     this.#withdrawals += 1
     this.#leftLoop.trigger()
@@ -136,7 +152,10 @@ export class TableJournal {
     const state = this.#state
     const withdrawals = this.#withdrawals
     try {
-      await storage.saveLeft([...this.#withdrawn])
+      await storage.saveTableChanges({
+        withdrawn: [...this.#withdrawn],
+        offered: [...this.#offered.values()],
+      })
     } catch (error) {
       // Continue despite the error. Otherwise, a disk failure on this node would block the whole
       // cluster.
@@ -160,24 +179,36 @@ function hasSameKeys(a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, unk
 /** Identifies a task in one network, since a container may leave one network and stay in others. */
 const endpointKey = (networkId: string, taskId: string): string => `${networkId}/${taskId}`
 
-/**
- * Returns the endpoints that stopped accepting new connections, in networks that exist in both
- * `before` and `after`.
- */
-function withdrawnBetween(
+const keyOf = ({ networkId, entry }: EndpointChange): string =>
+  endpointKey(networkId, entry?.taskId ?? '')
+
+/** Considers only the networks that exist in both `before` and `after`. */
+function changesBetween(
   before: AgentEndpointTables,
   after: AgentEndpointTables,
-): readonly string[] {
+): StoredTableChanges {
   const withdrawn: string[] = []
+  const offered: EndpointChange[] = []
   for (const [id, table] of after.networks) {
     const old = before.networks.get(id)
     if (old === undefined || old === table) continue
     forEachChange(old.endpoints, table.endpoints, (row, isAdded) => {
-      if (!isAdded && isOffered(row) && !isOffered(endpointOf(table.endpoints, row.taskId)))
-        withdrawn.push(endpointKey(id, row.taskId))
+      if (!isOffered(row) || (isAdded && offered.length >= OFFERED_MAX)) return
+      if (isOffered(endpointOf((isAdded ? old : table).endpoints, row.taskId))) return
+      if (isAdded) offered.push({ networkId: id, entry: row, removed: false })
+      else withdrawn.push(endpointKey(id, row.taskId))
     })
   }
-  return withdrawn
+  return { withdrawn, offered }
+}
+
+/** A saved endpoint whose address a newer one has taken over is gone. */
+function withOffered(table: NetworkTable, offered: readonly EndpointChange[]): NetworkTable {
+  const rows = offered.flatMap(each => (each.networkId === table.networkId && each.entry) || [])
+  const addresses = new Set(rows.map(({ address }) => address).filter(Boolean))
+  const others = table.endpoints.filter(({ address }) => !addresses.has(address))
+  const edits = rows.map(entry => ({ taskId: entry.taskId, entry }))
+  return { ...table, endpoints: applyEndpointEdits(others, edits) }
 }
 
 function without(table: NetworkTable, withdrawn: ReadonlySet<string>): NetworkTable {

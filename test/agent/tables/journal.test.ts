@@ -33,7 +33,7 @@ const readyIn = ({ networks }: AgentEndpointTables): string[] =>
   (networks.get('net')?.endpoints ?? []).filter(r => r.state === READY).map(r => r.taskId)
 
 t.test(
-  'writes a removal to disk before reporting its revision as persisted, and a small table soon afterwards',
+  'writes a removal to disk before reporting its revision as persisted, together with the replacement',
   async t => {
     const [fs, clock] = [new MemoryFs(), new SimClock(1_000_000)]
     const { journal } = journalOn(fs, clock)
@@ -46,7 +46,7 @@ t.test(
     t.equal(journal.durableState, 1)
     await advance(clock, 20)
     t.equal(journal.durableState, 3)
-    t.strictSame(readyIn(await journalOn(fs, clock).journal.load()), ['web2'])
+    t.strictSame(readyIn(await journalOn(fs, clock).journal.load()), ['web2', 'web3'])
     await advance(clock, 300, 50)
     t.strictSame(readyIn(await journalOn(fs, clock).journal.load()), ['web2', 'web3'])
   },
@@ -62,7 +62,7 @@ t.test('a growing table is written no more often than a large table', async t =>
   journal.note(tablesOf(rows.slice(0, 2)), 2)
   journal.note(tablesOf(rows), 3)
   await advance(clock, 29_000, 500)
-  t.equal(await stored(), 1)
+  t.equal(await stored(), 65, 'only the first additions')
   await advance(clock, 2_000, 500)
   t.equal(await stored(), 3_000)
 })
