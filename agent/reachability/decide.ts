@@ -21,7 +21,7 @@ const UNCONFIRMED_ENDPOINT_MS = 5_000
 export const IDLE_ROUNDS = 10
 
 /** The reasons for a probe, each with the number of subjects that one round may probe for it. */
-const BUDGETS = { suspect: 8, unreachable: 4, used: 4, unconfirmed: 4, idle: 1 }
+const BUDGETS = { suspect: 8, retried: 8, unreachable: 4, used: 4, unconfirmed: 4, idle: 1 }
 type ProbeReason = keyof typeof BUDGETS
 
 export interface ProbeHistory {
@@ -104,7 +104,7 @@ function reasonFor(
     addresses !== undefined && addresses.size > 0 && subject.addresses.some(a => addresses.has(a))
   if (history.losses > 0) return 'unreachable'
   if (subject.via !== '') {
-    if (isIn(traffic?.retried)) return 'suspect'
+    if (isIn(traffic?.retried)) return 'retried'
     const isDue = subject.hasUnconfirmed && nowMs - history.probedMs >= UNCONFIRMED_ENDPOINT_MS
     return isDue ? 'unconfirmed' : undefined
   }

@@ -43,8 +43,6 @@ export interface Traits {
   readonly isHeavy: boolean
   /** If true, the agents report their usage (see usage.ts). */
   readonly isMeasured?: boolean
-  /** Replaces GRACE_SECONDS (see promises/requests.ts). */
-  readonly graceSeconds?: number
 }
 
 export interface WorldOptions {

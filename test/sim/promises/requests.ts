@@ -98,8 +98,7 @@ export class RequestsAreServed {
   }
 
   #observe(evidence: string): void {
-    const { graceSeconds = GRACE_SECONDS } = this.#world.traits
-    if (this.#durations.observe(evidence) >= graceSeconds) this.#report(evidence)
+    if (this.#durations.observe(evidence) >= GRACE_SECONDS) this.#report(evidence)
   }
 }
 

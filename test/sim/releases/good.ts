@@ -12,8 +12,7 @@ const SITES = 10
 export const RELEASES_PER_SEED = 20
 
 export const GOOD_RELEASES: Scenario = {
-  // An agent probes only eight suspects per second, and an isolated host has dozens here.
-  traits: { isMeasured: true, graceSeconds: 20 },
+  traits: { isMeasured: true },
   async play(stage) {
     const { world } = stage
     const programs = new Programs(world)
