@@ -107,7 +107,10 @@ export class World {
     this.secondRuns = new SecondRuns(this.invariants, fail)
     const { tasks, networks } = this.invariants
     const works = (nodeId: string): boolean => this.invariants.works(nodeId)
-    const sessionOf = (host: Host): string => this.sessionOf(host)
+    // A stalled agent keeps its session ID even if the same manager has been elected again.
+    const sessionOf = (host: Host): string =>
+      this.sessionOf(host) &&
+      `${this.sessionOf(host)}/${this.leader()?.daemon?.manager?.member.leadership.term}`
     this.traffic = new Traffic({ tasks, networks, works, sessionOf, fail })
     this.history = new History({
       fail,
