@@ -40,6 +40,7 @@ import { mountChangeWarnings } from '../../data/mount-changes.ts'
 import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
+import { withChosenOrders } from '../../../services/spec/default-order.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -163,10 +164,8 @@ async function imagesFor(
     const isForced = requested.task?.forceUpdate !== before.task?.forceUpdate
     if (isForced && request.refreshImage === false && imageOf(before) === imageOf(requested))
       return undefined
-    const kept = withPinOf(
-      before,
-      keepCredentials(resolveReferences(tx, withHiddenValues(requested, before)), service),
-    )
+    const resolved = resolveReferences(tx, withHiddenValues(requested, before))
+    const kept = withPinOf(before, keepCredentials(withChosenOrders(resolved, before), service))
     if (equal(before, kept)) return 'builds'
     if (!replacesTasks(before, kept)) return undefined
     return kept.task?.container?.pull?.policy === 'always' ? 'registry' : 'nodes'
