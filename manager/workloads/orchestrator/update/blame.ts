@@ -5,6 +5,10 @@ import { appliedAtMs, createdAtMs, observedState } from '../../../../services/mo
 import type { PlanDraft } from '../draft.ts'
 import type { TaskSlot } from '../slots.ts'
 import { CONFIRMATION_MS } from '../slot/lost-node.ts'
+import { hasCrashed } from '../../../../services/model/crash.ts'
+import { publishedTcpPorts } from '../../../../services/model/listening.ts'
+import { WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { runTimeMs } from '../../rollout/working.ts'
 
 /** Whether the task has failed, and its node or a dependency is, or may still be, the cause. */
 export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
@@ -18,4 +22,17 @@ export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean
   if (observedState(task) === TaskState.REJECTED) return false
   if (atMs <= watch.checkedAtMs) return atMs <= watch.excusedAtMs
   return draft.situation.hasDependencies?.() === true
+}
+
+/** Whether a task of the new revision has failed through its own fault soon after starting. */
+export function isCrash(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
+  if (!isFailure(task) || appliedAtMs(task) < (draft.service.watch?.startedAtMs ?? 0)) return false
+  // Workers may exit with code 0 to be recycled, but clients depend on a server.
+  const isServer = task.routePorts.length + publishedTcpPorts(task).length > 0
+  if (!(hasCrashed(task) || isServer) || runTimeMs(task, draft.nowMs) >= WATCH_MS) return false
+  return isOfNewRevision(draft, task) && !isExcused(draft, slot, task)
+}
+
+export function isOfNewRevision(draft: PlanDraft, task: Task): boolean {
+  return task.specVersion > (draft.service.watch?.workingVersion ?? 0) && !draft.isDirty(task)
 }

@@ -30,7 +30,7 @@ import {
   wanted,
 } from '../slots.ts'
 import { writesData } from '../../../../services/model/written-data.ts'
-import { isCrash } from './verdict.ts'
+import { isCrash } from './blame.ts'
 import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
 
 /** The pause before a return, if the old task made way for the new one or could not start. */

@@ -2,17 +2,16 @@
 // @see docs/design/fallback.md#when-a-revision-fails
 import { type Task, TaskState, UpdateFailureAction } from '../../../../proto/index.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
-import { hasCrashed, LOOP_FROM } from '../../../../services/model/crash.ts'
-import { hasFailedToListen, publishedTcpPorts } from '../../../../services/model/listening.ts'
-import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../../services/model/task.ts'
+import { LOOP_FROM } from '../../../../services/model/crash.ts'
+import { hasFailedToListen } from '../../../../services/model/listening.ts'
+import { mayRestart } from '../../../../services/model/restart.ts'
+import { isDesired, observedState } from '../../../../services/model/task.ts'
 import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
 import { NO_WATCH, WATCH_MS, watchEndMs } from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
-import { runTimeMs } from '../../rollout/working.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
-import { isExcused } from './blame.ts'
+import { isCrash, isOfNewRevision } from './blame.ts'
 import type { SlotProgress } from './progress.ts'
 
 export interface RevisionFailure {
@@ -73,19 +72,6 @@ function repeatedCrashes(
     return undefined
   const failure = `${pluralize(all.length, 'new task')} failed within a minute of starting; the last one ${failureText(last)}`
   return { taskId: last.id, failure }
-}
-
-/** Whether a task of the new revision has failed through its own fault soon after starting. */
-export function isCrash(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
-  if (!isFailure(task) || appliedAtMs(task) < (draft.service.watch?.startedAtMs ?? 0)) return false
-  // Workers may exit with code 0 to be recycled, but clients depend on a server.
-  const isServer = task.routePorts.length + publishedTcpPorts(task).length > 0
-  if (!(hasCrashed(task) || isServer) || runTimeMs(task, draft.nowMs) >= WATCH_MS) return false
-  return isOfNewRevision(draft, task) && !isExcused(draft, slot, task)
-}
-
-function isOfNewRevision(draft: PlanDraft, task: Task): boolean {
-  return task.specVersion > (draft.service.watch?.workingVersion ?? 0) && !draft.isDirty(task)
 }
 
 function isTolerated({ updateConfig }: PlanDraft, failed: number, all: number): boolean {
