@@ -68,7 +68,9 @@ t.test('a command that waits has --timeout and --detach', async t => {
     const [group = '', name = ''] = file.replace(/\.ts$/, '').split('/').slice(-2)
     const source = readFileSync(file, 'utf8')
     const built = commands.find(({ path }) => path === `${group} ${name}` || path === name)
-    const isBounded = built ? has(built.command, '--timeout') : source.includes('addWaitOptions(')
+    const isBounded = built
+      ? has(built.command, '--timeout')
+      : /add(?:Rollout)?WaitOptions\(/.test(source)
     t.ok(isBounded, `${group}/${name}`)
   }
   t.same(

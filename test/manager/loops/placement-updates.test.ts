@@ -160,7 +160,7 @@ for (const shape of [THREE, GLOBAL]) {
   })
 }
 
-t.test('a waiting update is shown again after a later revision is reverted', async t => {
+t.test('a revert skips a waiting update that never ran', async t => {
   const { w, control, service, deploy } = await aCluster(t, ['n1'])
   await deploy('web', 'web:1', {})
   const update = { order: UpdateOrder.START_FIRST }
@@ -169,8 +169,8 @@ t.test('a waiting update is shown again after a later revision is reverted', asy
   await w.run(SECOND)
   await deploy('web', 'web:3', { dependsOn: [{ service: 'db' }], waitLimitMs: SECOND })
   await w.run(2 * SECOND)
-  t.equal(service('web').spec?.task?.container?.image, 'web:2')
-  t.ok(isUpdating(service('web')))
+  t.equal(service('web').spec?.task?.container?.image, 'web:1')
+  t.notOk(isUpdating(service('web')))
 })
 
 t.test('the CLI keeps waiting for an update that lacks only capacity', async t => {

@@ -240,7 +240,7 @@ t.test('an update pauses after two tasks when the failure ratio exceeds a quarte
   const slots = new Set(
     w.tasks(id).flatMap(task => (task.spec?.container?.image === 'bad' ? [task.slot] : [])),
   )
-  t.same([slots.size, w.running(id).length], [2, 3])
+  t.same([slots.size, w.running(id).length], [2, 4])
 })
 
 t.test('a network can be removed after an update detaches a running service from it', async t => {

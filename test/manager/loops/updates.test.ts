@@ -82,7 +82,7 @@ t.test('a failing update pauses after the first failure and leaves the rest alon
   const status = w.store.view(tx => tx.get('service', service.id)?.updateStatus)
   t.equal(status?.state, UpdateState.UPDATE_PAUSED)
   t.match(status?.message, /update paused due to failure or early termination of task/)
-  t.equal(w.running(service.id).length, 3)
+  t.equal(w.running(service.id).length, 4, 'the failed slot has fallen back')
 
   for (const agent of w.agents.values()) agent.outcome = () => TaskState.RUNNING
   await w.store.update(tx => {
@@ -121,7 +121,7 @@ for (const [how, outcome] of Object.entries({ crash: TaskState.FAILED, hang: Tas
         })
       })
       await w.run(20 * SECOND)
-      t.equal(w.running(id).length, image === 'good' ? 3 : 2, `attempt ${attempt}`)
+      t.equal(w.running(id).length, 3, `attempt ${attempt}`)
     }
   })
 

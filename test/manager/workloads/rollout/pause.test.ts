@@ -60,7 +60,7 @@ t.test('scaling leaves the update paused and preserves the previous spec', async
   const ann = await anAdmin(w.store, 'ann')
   await deploy('web', 'web:2', null, at(4))
   await w.run(30 * SECOND)
-  t.same(images('web'), ['web:1', 'web:1', 'web:2', 'web:2'])
+  t.same(images('web'), ['web:1', 'web:1', 'web:1', 'web:2'])
   t.equal(service('web').updateStatus?.state, UpdateState.UPDATE_PAUSED)
   await control.updateService({ id: 'web', specVersion: 0, spec: null, rollback: true }, ann)
   await w.run(MINUTE)
