@@ -36,7 +36,7 @@ export async function readDataDir(dataDir: string, { convert = false } = {}): Pr
   const storage = new Storage({ fs: systemFs, log, dir: agentDir(dataDir) })
   const { networks, peers } = await storage.loadNetworks()
   const tasks = (await storage.loadTasks()).toSorted((a, b) => (a.id < b.id ? -1 : 1))
-  const agent = { tasks, networks, peers, left: await storage.loadLeft() }
+  const agent = { tasks, networks, peers, left: (await storage.loadTableChanges()).withdrawn }
   refuseErrors(log)
   return {
     identity: { nodeId, clusterId, role },

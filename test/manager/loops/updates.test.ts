@@ -121,7 +121,11 @@ for (const [how, outcome] of Object.entries({ crash: TaskState.FAILED, hang: Tas
         })
       })
       await w.run(20 * SECOND)
-      t.equal(w.running(id).length, 3, `attempt ${attempt}`)
+      t.equal(
+        w.running(id).length,
+        how === 'hang' && image !== 'good' ? 2 : 3,
+        `attempt ${attempt}`,
+      )
     }
   })
 

@@ -81,13 +81,7 @@ export const ENDPOINTS: readonly Mistake[] = [
     name: 'an agent reverts to older endpoint tables when it restarts',
     scenario: 'crash-after-withdrawal',
     reports: /sends new connections to task .* which has left/,
-    edits: [
-      edit(
-        'agent/tables/journal.ts',
-        'this.#withdrawn = new Set(await storage.loadLeft())',
-        'await storage.loadLeft()',
-      ),
-    ],
+    edits: [edit('agent/tables/journal.ts', 'this.#withdrawn = new Set(withdrawn)', '')],
   },
   {
     name: 'an agent keeps its stale endpoint tables after it reconnects',
