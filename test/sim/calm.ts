@@ -314,7 +314,9 @@ function checkAcknowledged(world: World, workload: Workload): void {
   for (const { name, revisions, former } of workload.beliefs) {
     const service = byName.get(name)
     const is = service ? revisionOf(service.spec) : 0
+    // A node that returns after the rollback begins another update, which replaces the state.
     const wentBack =
+      service?.message.startsWith('update rolled back') ||
       (service?.updateStatus?.state ?? 0) >= UpdateState.ROLLBACK_STARTED ||
       service?.rollout?.verdict === RolloutVerdict.ROLLOUT_REVERTED
     if (!revisions.has(is) && !(wentBack && former.has(is)))
