@@ -77,7 +77,11 @@ export async function swarmPlatform(lab: Lab): Promise<DeployPlatform> {
     visit: ({ stack, routePort }) => visitor.get({ name: `${stack}_web`, port: routePort }),
     alerts: () => [],
     tasks: stack => manager.docker('stack', 'ps', '--no-trunc', stack),
-    remove: stack => manager.docker('stack', 'rm', stack),
+    // Removing a service can crash the leader of Docker 28.5, so only its tasks are stopped.
+    remove(stack) {
+      const flags = '-d --constraint-add node.id==none --update-parallelism 0'.split(' ')
+      return manager.docker('service', 'update', ...flags, `${stack}_web`)
+    },
     stop: async () => visitor.stop(),
   }
 }
