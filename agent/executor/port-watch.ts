@@ -15,6 +15,8 @@ const RUNNING_POLL_MS = 10_000
 const QUIET_MS = 15_000
 /** How long further published ports are awaited after the first, since some open only on demand. */
 const FURTHER_PORTS_MS = 10_000
+/** How long a busy engine may still report a container as running after its process has exited. */
+const EXIT_REPORT_MS = 10_000
 /** The number of undeclared ports in a report. */
 const OTHER_PORTS_MAX = 16
 
@@ -35,6 +37,7 @@ export class PortWatch {
   #pid = 0
   #startedMs: number | undefined
   #usableMs: number | undefined
+  #hiddenMs: number | undefined
 
   constructor(task: Task, deps: PortWatchDeps) {
     this.#task = task
@@ -52,7 +55,7 @@ export class PortWatch {
   /**
    * Adds the state of the ports to an observation.
    * @param isVisible whether the kernel's table shows the container's sockets. If it does not, the
-   * task neither waits nor is reported.
+   * task's ports are neither awaited nor reported.
    */
   annotate(seen: Observation, isVisible: boolean): Observation {
     const { container } = seen
@@ -63,7 +66,12 @@ export class PortWatch {
     const routed = routedPorts(this.#task.routePorts, container.exposedPorts)
     const listeners = isVisible && this.#read(container.pid, [...routed, ...this.#published])
     const reported = { ...seen, container: { ...container, listeners: this.#listeners } }
-    if (!listeners || seen.health === 'starting') return reported
+    if (seen.health === 'starting') return reported
+    if (!listeners)
+      return this.#mayHaveExited(seen)
+        ? { ...reported, portWait: 'awaiting-port', recheckInMs: STARTING_POLL_MS }
+        : reported
+    this.#hiddenMs = undefined
 
     const nowMs = this.#deps.clock.monotonic()
     const ageMs = nowMs - (this.#startedMs ??= nowMs)
@@ -93,6 +101,13 @@ export class PortWatch {
       portError: isError ? closedPortsText(closed, listeners) : '',
       ...(!this.#isReady && { portWait: isOverdue ? 'not-listening' : 'awaiting-port' }),
     }
+  }
+
+  /** The sockets of the predecessor were visible, so this task's process is probably gone. */
+  #mayHaveExited({ phase }: Observation): boolean {
+    if (this.#isReady || phase !== 'running' || !this.#task.portWait?.required) return false
+    const nowMs = this.#deps.clock.monotonic()
+    return nowMs - (this.#hiddenMs ??= nowMs) < EXIT_REPORT_MS
   }
 
   /**

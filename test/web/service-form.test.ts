@@ -25,6 +25,7 @@ import { serviceEffect } from '../../web/screens/form/service-effects.ts'
 import { NEW_SERVICE, serviceForm } from '../../web/screens/form/service-form.ts'
 import { type FormContext, validateForm } from '../../web/screens/form/validate.ts'
 import { withDotEnv } from '../../web/screens/form/variables.ts'
+import { withUpdateConfigs } from '../../services/spec/default-order.ts'
 
 const ids = (...names: string[]) => new Map(names.map(name => [name, `id-${name}`]))
 const objects = (all: ReadonlyMap<string, string>) =>
@@ -59,7 +60,9 @@ function run(line: string, stored?: ServiceSpec): ServiceSpec {
 }
 
 const differences = (a: ServiceSpec, b: ServiceSpec): readonly string[] =>
-  diffSpecs(withDefaults(a), withDefaults(b)).map(describeChange)
+  diffSpecs(withDefaults(withUpdateConfigs(a)), withDefaults(withUpdateConfigs(b))).map(
+    describeChange,
+  )
 const service = (flags: string): ServiceSpec =>
   run(`skein service create --name web ${flags} img:1 sh -c 'echo "$A" b'`)
 

@@ -27,6 +27,7 @@ function rig(t: Test, init: TaskInit, Config: object = {}, HostConfig: object = 
     resets: 0,
     scans: 0,
     isWell: false,
+    isAlive: true,
     probes: [] as unknown[],
   }
   const Health = 'Healthcheck' in Config ? { Status: 'starting' } : undefined
@@ -55,7 +56,7 @@ function rig(t: Test, init: TaskInit, Config: object = {}, HostConfig: object = 
           app.probes.push(command) > 0 && app.isWell,
       },
       kernelFiles: { read },
-      processes: { hasExited: () => false, isRunning: () => true },
+      processes: { hasExited: () => false, isRunning: () => app.isAlive },
       changed: () => manager.poke(),
     } as unknown as ConstructorParameters<typeof DockerController>[2],
   )
@@ -116,6 +117,13 @@ t.test('one of several published ports is enough after a while', async t => {
   app.sockets = [PORT_22]
   t.has(await after(9), { state: STARTING })
   t.has(await after(20), { state: RUNNING, error: '' })
+})
+
+t.test('a new version whose process is gone does not run while the engine lags', async t => {
+  const { app, after } = rig(t, { ...ROUTED, portWait: { ...ROUTED.portWait, required: true } })
+  app.isAlive = false
+  t.has(await after(8), { state: STARTING })
+  t.has(await after(4), { state: RUNNING }, 'the agent may be unable to see the process')
 })
 
 t.test('UDP ports and sandboxed containers are not checked', async t => {
