@@ -2,11 +2,11 @@
 // (see "A request runs once" in docs/design/proxy.md). These rules respond with 502 instead.
 import type { HaproxyHost } from '../types.ts'
 
-const IS_SAFE = '{ method GET HEAD OPTIONS }'
+export const IS_SAFE = '{ method GET HEAD OPTIONS }'
 /** A body of this size fits in the request's buffer, unless the headers are unusually large. */
-const SMALL_BODY_BYTES = 20_000
+export const SMALL_BODY_BYTES = 20_000
 /** Leaves it to the idle timeout to end a wait. */
-const UNLIMITED = '20d'
+export const UNLIMITED = '20d'
 
 /** For a backend or its defaults. */
 export const UNSAFE_METHOD_RULES = `  # A request that may have reached a task is repeated only if its method is safe.

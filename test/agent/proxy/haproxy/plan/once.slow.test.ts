@@ -1,11 +1,14 @@
 // Goal: a request that is not idempotent runs once and gets 502 or 504 if its task does not
 // respond, and every such failure is counted for that task.
 // Method: real HAProxy between each client protocol and each task protocol, on reused connections.
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import http from 'node:http'
 import http2 from 'node:http2'
 import https from 'node:https'
 import type { Socket } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import { finished } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { RouteLedger } from '../../../../../agent/proxy/haproxy/counters.ts'
@@ -43,7 +46,6 @@ function failingApp(t: Test, protocol: Protocol, runs: string[]): Promise<number
     if (request.url === '/') response.end()
     if (request.url === '/close') setImmediate(() => socket?.destroy())
     if (request.url === '/reset') setImmediate(() => socket?.resetAndDestroy())
-    if (request.url === '/upload') request.resume().socket.end()
     if (request.url !== '/invalid') return
     if (request.httpVersionMajor === 2) response.destroy(new Error('resets the stream'))
     else request.socket.end('garbage\r\n\r\n')
@@ -61,22 +63,29 @@ function http1Client(t: Test, proxy: PlannedProxy): Client {
     proxy.reach(`https://${app}.once.test${path}`, { method, agent, body: 'x' }).catch(String)
 }
 
-/** Sends the body after the headers, so that a task could fail in between. */
-function http2Client(t: Test, proxy: PlannedProxy): Client {
-  const options = { servername: 'any.once.test', rejectUnauthorized: false }
+function http2Session(t: Test, proxy: PlannedProxy): http2.ClientHttp2Session {
+  // HAProxy cannot read a window update that is queued behind a blocked upload.
+  const settings = { initialWindowSize: 2 ** 24 }
+  const options = { servername: 'any.once.test', rejectUnauthorized: false, settings }
   const session = http2.connect(`https://127.0.0.1:${proxy.httpsPort}`, options)
   t.teardown(() => session.destroy())
-  session.on('error', () => {})
+  session.on('connect', () => session.setLocalWindowSize(settings.initialWindowSize))
+  return session.on('error', () => {})
+}
+
+function statusOf(request: http2.ClientHttp2Stream): Promise<number | string> {
+  return once(request, 'response').then(([got]) => Number(got[':status']), String)
+}
+
+/** Sends the body after the headers, so that a task could fail in between. */
+function http2Client(t: Test, proxy: PlannedProxy): Client {
+  const session = http2Session(t, proxy)
   return async (app, method, path) => {
     const headers = { ':authority': `${app}.once.test`, ':method': method, ':path': path }
-    const body = Buffer.alloc(path === '/upload' ? 9e6 : 1)
     const hasBody = method !== 'GET'
-    const request = session.request(
-      hasBody ? { ...headers, 'content-length': body.length } : headers,
-    )
-    request.on('error', () => {}).resume()
-    const status = once(request, 'response').then(([got]) => Number(got[':status']), String)
-    if (hasBody) request.end(body.length > 1 ? body : await sleep(5, body))
+    const request = session.request(hasBody ? { ...headers, 'content-length': 1 } : headers)
+    const status = statusOf(request.on('error', () => {}).resume())
+    if (hasBody) request.end(await sleep(5, 'x'))
     return status
   }
 }
@@ -143,8 +152,65 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
   )
   await expectErrors(8, 'counts a timeout that spans samples, after a reload')
   t.strictSame(await hanging, [504, 504, 504, 504])
+})
 
-  await proxy.reload(state)
-  for (let n = 0; n < 3; n++)
-    t.equal(await http2Client(t, proxy)('h1', 'POST', '/upload'), 502, 'a close during an upload')
+testEachVersion(t, 'an HTTP/2 upload runs once', async (t, version) => {
+  const runs: http.IncomingMessage[] = []
+  const app = http.createServer({ maxHeaderSize: 65_536 }, (request, response) => {
+    const { url, socket } = request
+    runs.push(request)
+    if (url === '/echo') return void request.pipe(response)
+    request.resume()
+    if (url === '/close') socket.end()
+    if (url === '/reset') socket.resetAndDestroy()
+    if (url === '/invalid') socket.write('garbage\r\n\r\n', () => socket.resetAndDestroy())
+    if (url === '/early')
+      socket.end('HTTP/1.1 413 \r\nconnection: close\r\ncontent-length: 0\r\n\r\n')
+  })
+  const state = {
+    routes: [routeEntry('web', { host: 'web.once.test' })],
+    endpoints: [endpointEntry('web', await listen(t, app))],
+    certificates: [certificate],
+  }
+  const proxy = await startProxy(t, version, state)
+  const body = randomBytes(9e6)
+  const upload = (path: string, headers = {}): http2.ClientHttp2Stream =>
+    http2Session(t, proxy)
+      .request({
+        ':authority': 'web.once.test',
+        ':method': 'POST',
+        ':path': path,
+        'content-length': body.length,
+        ...headers,
+      })
+      .on('error', () => {})
+  const statuses = { '/close': 502, '/reset': 502, '/invalid': 502, '/early': 413 }
+  for (const [path, status] of Object.entries(statuses))
+    t.strictSame([await statusOf(upload(path).end(body)), runs.splice(0).length], [status, 1], path)
+
+  for (const length of [body.length, undefined]) {
+    const cancelled = upload('/hang', { 'content-length': length })
+    cancelled.write(body.subarray(0, 100_000))
+    const [request] = (await once(app, 'request')) as [http.IncomingMessage]
+    cancelled.session?.destroy()
+    await t.rejects(finished(request), `a cancelled upload of length ${length} is incomplete`)
+  }
+
+  const echoed = upload('/echo', { cookie: 'x'.repeat(20_000) })
+  const received = buffer(echoed)
+  echoed.write(body.subarray(0, 100_000))
+  t.equal(await statusOf(echoed), 200, 'responds during the upload')
+  t.hasStrict(runs.at(-1)?.headers, {
+    host: 'web.once.test',
+    'x-forwarded-for': '127.0.0.1',
+    'x-forwarded-proto': 'https',
+    'x-forwarded-port': String(proxy.httpsPort),
+  })
+  const log = await proxy.command('show events requests')
+  t.equal(log.match(/\/early$/gm)?.length, 1, 'logs an upload once')
+  await proxy.reload({ ...state, frame: { idleTimeoutMs: 1500 } })
+  echoed.end(body.subarray(100_000))
+  t.ok(body.equals(await received), 'streams in both directions across a reload')
+  const hanging = upload('/hang', { 'content-length': 50_000 }).end(body.subarray(0, 50_000))
+  t.equal(await statusOf(hanging), 504)
 })
