@@ -78,7 +78,7 @@ async function play(world: World, scenario: Scenario): Promise<Report['counts']>
   const counts = await scenario.play(stage)
   stage.nemesis.heal()
   await stage.settle()
-  return { ...stage.nemesis.stats, ...(counts ?? {}) }
+  return { ...stage.nemesis.stats, ...counts }
 }
 
 /** Runs `work`, fails the simulation on any unhandled rejection, and stops all hosts afterwards. */

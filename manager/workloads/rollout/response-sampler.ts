@@ -48,7 +48,7 @@ export class ResponseSampler {
     deps: SamplerDeps,
     service: Service,
     isNew = (task: Task): boolean => isCanarySlot(service.rollout, task.slot),
-    isWarm = (_: Task): boolean => true,
+    isWarm: (task: Task) => boolean = () => true,
   ) {
     this.#isWarm = isWarm
     this.#isNew = isNew
