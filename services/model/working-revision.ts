@@ -12,7 +12,7 @@ export const NO_WATCH = { workingSpec: null, watch: null } as const
 /** Returns the watch for another attempt. What is known about the data and the baseline stays. */
 export function restartedWatch(watch: RevisionWatch, nowMs: number): RevisionWatch {
   const responses = watch.responses && { ...watch.responses, total: 0, errors: 0 }
-  return { ...watch, startedAtMs: nowMs, completedAtMs: 0, responses }
+  return { ...watch, startedAtMs: nowMs, completedAtMs: 0, responses, doubtful: false }
 }
 
 /** Returns every spec that the service runs or may return to. What they refer to must be kept. */

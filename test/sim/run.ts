@@ -75,7 +75,7 @@ async function play(world: World, scenario: Scenario): Promise<Report['counts']>
   world.calm = true
   const stage = new Stage(world)
   await stage.settle()
-  const counts = await scenario.play(stage)
+  const counts = (await scenario.play(stage)) ?? {}
   stage.nemesis.heal()
   await stage.settle()
   return { ...stage.nemesis.stats, ...counts }

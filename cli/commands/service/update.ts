@@ -79,12 +79,16 @@ export async function rollBack(
   reference: string,
   { revision, message = '' }: { readonly revision?: number; readonly message?: string | undefined },
 ): Promise<Service> {
-  const { service, warnings } = await changeService(api, reference, ({ previousSpec }) => {
-    if (revision === undefined && previousSpec === null) {
-      throw new Failure(`service ${reference} does not have a previous spec`)
-    }
-    return { rollback: true, message, ...(revision !== undefined && { revision }) }
-  })
+  const { service, warnings } = await changeService(
+    api,
+    reference,
+    ({ previousSpec, workingSpec }) => {
+      if (revision === undefined && !previousSpec && !workingSpec) {
+        throw new Failure(`service ${reference} does not have a previous spec`)
+      }
+      return { rollback: true, message, ...(revision !== undefined && { revision }) }
+    },
+  )
   for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
   return service
 }

@@ -32,7 +32,7 @@ export class ResponseSampler {
   readonly #service: Service
   /** The latest sample from each node, by node ID. */
   readonly #latest = new Map<string, TaskResponses>()
-  readonly #isNew: (task: Task) => boolean
+  readonly #isNew: (task: Task) => boolean | undefined
   readonly #isWarm: (task: Task) => boolean
   #warm = NO_RESPONSES
   #counts: ResponseCounts
@@ -43,11 +43,12 @@ export class ResponseSampler {
   /**
    * Continues from the counts that a previous leader stored, if any.
    * @param isNew selects the tasks that are compared with the others. Defaults to the canary's.
+   * A task for which it returns undefined is in neither group.
    */
   constructor(
     deps: SamplerDeps,
     service: Service,
-    isNew = (task: Task): boolean => isCanarySlot(service.rollout, task.slot),
+    isNew = (task: Task): boolean | undefined => isCanarySlot(service.rollout, task.slot),
     isWarm: (task: Task) => boolean = () => true,
   ) {
     this.#isWarm = isWarm

@@ -39,7 +39,7 @@ export function responsesByTask(routes: readonly RouteCounters[]): TaskResponses
 export function addInterval(
   counts: ResponseCounts,
   [before, after]: readonly [TaskResponses, TaskResponses],
-  isCanary: ReadonlyMap<string, boolean>,
+  isCanary: ReadonlyMap<string, boolean | undefined>,
 ): ResponseCounts {
   const changes = [...after].flatMap(([taskId, { total, errors }]) => {
     const [earlier, canary] = [before.get(taskId), isCanary.get(taskId)]
@@ -62,7 +62,7 @@ export function addInterval(
 export function addOthers(
   counts: ResponseCounts,
   sample: TaskResponses,
-  isCanary: ReadonlyMap<string, boolean>,
+  isCanary: ReadonlyMap<string, boolean | undefined>,
 ): ResponseCounts {
   const others = [...sample].filter(([id]) => isCanary.get(id) === false).map(([, each]) => each)
   return {

@@ -48,6 +48,7 @@ export function withWorkingRevision(
   const works =
     !hasFailedRevision(before) &&
     !hasCrashed &&
+    !watch?.doubtful &&
     tasks.some(task => hasWorked(task, nowMs) || (!watch && isRecovering(before, task)))
   const keepsPrevious = next.previousSpecVersion !== meta?.specVersion
   const skipsTo = works ? 0 : watch?.workingVersion
@@ -56,10 +57,14 @@ export function withWorkingRevision(
     rollbackVersion: (keepsPrevious ? before.rollbackVersion : skipsTo) ?? 0,
     ...workingFields(tx, before, next, { works, nowMs }),
   }
-  if (!result.workingSpec) return result
-  const bytes = retainedSpecs(result).reduce((sum, spec) => sum + serviceBytes(spec), 0)
-  const isUseful = !behavesAlike(result.workingSpec, result.spec)
-  return isUseful && bytes <= 2 * LIMITS.specBytes.most ? result : { ...result, ...NO_WATCH }
+  return isWorthKeeping(result) ? result : { ...result, ...NO_WATCH }
+}
+
+/** Whether the working revision differs from the spec, and can be stored beside the others. */
+export function isWorthKeeping(service: Service): boolean {
+  if (!service.workingSpec || behavesAlike(service.workingSpec, service.spec)) return false
+  const bytes = retainedSpecs(service).reduce((sum, spec) => sum + serviceBytes(spec), 0)
+  return bytes <= 2 * LIMITS.specBytes.most
 }
 
 function workingFields(

@@ -63,6 +63,7 @@ import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { reinstate, removeRetired, retiringWarning, takeOutService } from './retiring.ts'
+import { removedDependencyWarnings } from './removed-dependencies.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -174,6 +175,7 @@ class Deploy {
         ...sourceWarnings,
         ...kept.warnings,
         ...dataWarnings,
+        ...removedDependencyWarnings(this.#tx, earlier),
         ...retiring.map(service => retiringWarning(this.#tx, service)),
         ...[...this.#before].flatMap(([id, before]) =>
           autoscaleWarnings(before, this.#tx.get('service', id)).map(

@@ -108,10 +108,13 @@ function followWatch({ services }: DeployOutcomeInput, before: ServiceOutcome): 
     result,
     reason: failureOf(service),
   })
-  if (!behavesAlike(deployedSpec, currentSpec))
-    return isRollback(service) && !service.previousSpec
-      ? failed(ServiceResult.SERVICE_REVERTED)
+  if (!behavesAlike(deployedSpec, currentSpec)) {
+    if (isRollback(service) && !service.previousSpec) return failed(ServiceResult.SERVICE_REVERTED)
+    // A revision that was replaced while it was failing is no target for a rollback.
+    return service.rollbackVersion
+      ? { ...settled, result: ServiceResult.SERVICE_SUPERSEDED }
       : settled
+  }
   if (!service.watch) return settled
   return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
 }

@@ -1,6 +1,6 @@
 // Defers the removal of a renamed service until its successors are ready.
 // @see docs/design/handover.md#renamed-services
-import type { Service, Task } from '../../../proto/index.ts'
+import { DependencyCondition, type Service, type Task, v1 } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isLostNode } from '../../../services/model/node.ts'
@@ -16,7 +16,10 @@ import { takesRequests } from '../../nodes/routes/in-force.ts'
 import { type TrafficHandover, trafficHandovers } from '../../nodes/routes/retiring.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { deleteService } from '../revisions/history.ts'
-import { hasWorked } from '../rollout/working.ts'
+import { hasWorked, isWorthKeeping } from '../rollout/working.ts'
+import { portsConflict } from '../../../services/model/port.ts'
+import { make } from '../../../proto/codec.ts'
+import { withBackendOf } from '../../../services/routes/working.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
@@ -50,8 +53,45 @@ export function reinstate(tx: Tx, id: string): void {
 export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): void {
   const retiring = ids.filter(id => tx.get('service', id)?.retiring)
   if (retiring.length === 0) return
-  const waiting = trafficHandovers(tx).filter(handover => !isReady(tx, handover, nowMs))
-  for (const id of retiring) if (!waiting.some(({ from }) => from.id === id)) deleteService(tx, id)
+  const handovers = trafficHandovers(tx)
+  for (const id of retiring) {
+    const own = handovers.filter(({ from }) => from.id === id)
+    if (!own.every(handover => isReady(tx, handover, nowMs))) continue
+    for (const handover of own) passOnRevision(tx, handover, nowMs)
+    deleteService(tx, id)
+  }
+}
+
+/** A new service gets its first requests only now, so it may still have to fall back. */
+function passOnRevision(tx: Tx, handover: TrafficHandover, nowMs: number): void {
+  const { from, ports } = handover
+  const [to, old] = [tx.get('service', handover.to.id), effectiveService(from)]
+  const workingVersion = old.meta?.specVersion ?? 0
+  if (!to?.spec?.task || !old.spec?.task || to.watch) return
+  if ((to.meta?.specVersion ?? 0) <= workingVersion) return
+  const { task, routes, endpoint, rollout } = to.spec
+  // A service that has served other routes before is no rename.
+  if (to.previousSpec && routes.length > handover.routes.length) return
+  // The tasks keep the aliases of the new name.
+  const networks = old.spec.task.networks.map(
+    each => task.networks.find(({ target }) => target === each.target) ?? each,
+  )
+  const workingSpec = {
+    ...to.spec,
+    task: { ...old.spec.task, networks },
+    routes: routes.map(route => withBackendOf(route, old.spec?.routes ?? [])),
+    endpoint: endpoint && {
+      ...endpoint,
+      ports: endpoint.ports.map(port => ports.find(each => portsConflict(each, port)) ?? port),
+    },
+  }
+  const hasJob = rollout?.dependsOn.some(
+    ({ condition }) => condition === DependencyCondition.DEPENDENCY_COMPLETED,
+  )
+  const hookRan = Boolean(rollout?.before || rollout?.after || hasJob)
+  const watch = make(v1.RevisionWatch, { workingVersion, hookRan, startedAtMs: nowMs })
+  const next = { ...to, workingSpec, watch }
+  if (isWorthKeeping(next)) tx.update('service', next)
 }
 
 export function retiringWarning(tx: ReadTx, service: Service): string {

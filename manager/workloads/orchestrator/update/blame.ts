@@ -10,6 +10,9 @@ import { publishedTcpPorts } from '../../../../services/model/listening.ts'
 import { WATCH_MS } from '../../../../services/model/working-revision.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 
+/** The exit codes of a command that is not executable, or was not found. */
+const NOT_EXECUTED: readonly number[] = [126, 127]
+
 /** Whether the task has failed, and its node or a dependency is, or may still be, the cause. */
 export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   const { watch } = draft.service
@@ -20,6 +23,7 @@ export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean
   const changedAtMs = draft.node(task.nodeId)?.status?.sinceMs ?? 0
   if (createdAtMs(task) < changedAtMs && atMs < changedAtMs + CONFIRMATION_MS) return true
   if (observedState(task) === TaskState.REJECTED) return false
+  if (NOT_EXECUTED.includes(task.status?.container?.exitCode ?? 0)) return false
   if (atMs <= watch.checkedAtMs) return atMs <= watch.excusedAtMs
   return draft.situation.hasDependencies?.() === true
 }

@@ -1,5 +1,5 @@
 // The services whose outage would make a good revision fail. Many Compose files declare none.
-import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
+import { type Service, type Task, type TaskSpec, TaskState } from '../../../../proto/index.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { joinedService } from '../../../../services/model/joined.ts'
@@ -22,9 +22,7 @@ const CRASHES_MAX = 5
 
 export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
   const { task, rollout } = service.spec ?? {}
-  const { env = [], command = [], args = [] } = task?.container ?? {}
-  const values = env.map(each => each.slice(each.indexOf('=') + 1))
-  const words = new Set([...values, ...command, ...args].join(' ').split(/[^\w-]+/))
+  const words = wordsOf(task)
   const networks = new Set(task?.networks.map(({ target }) => target))
   const isImplied = (other: Service): boolean => {
     const spec = other.spec?.task ?? null
@@ -42,6 +40,13 @@ export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[]
   return [...new Set([...declared, ...tx.list('service').filter(isImplied)])].filter(
     ({ id, spec }) => id !== service.id && spec !== null && !isJob(spec),
   )
+}
+
+/** Returns what could be a host name in the task's environment and command. */
+export function wordsOf(task: TaskSpec | null | undefined): ReadonlySet<string> {
+  const { env = [], command = [], args = [] } = task?.container ?? {}
+  const values = env.map(each => each.slice(each.indexOf('=') + 1))
+  return new Set([...values, ...command, ...args].join(' ').split(/[^\w-]+/))
 }
 
 /**

@@ -9,7 +9,8 @@ const RECENT_MS = 4_000
 const ERRORS_MIN = 10
 /** The largest share of 5xx responses that counts as few. */
 const FEW = 0.1
-/** A working revision without any errors is credited with this many responses, even if idle. */
+const STRAY_MAX = 4
+/** A working revision with only stray errors is credited with this many responses, even if idle. */
 const ASSUMED_RESPONSES = 100
 
 export interface ResponseSample {
@@ -51,11 +52,22 @@ export function failingResponses(
   const { warm } = ago(RECENT_MS)
   if (last.warm.errors - warm.errors <= (last.warm.total - warm.total) / 2) return undefined
   // If the old tasks fail too, the cause is something that they share.
-  if (since(from, 'othersErrors') > since(from, 'othersTotal') / 2) return undefined
+  if (since(period, 'othersErrors') > since(period, 'othersTotal') / 2) return undefined
   const counts = { ...baseline, total: since(from, 'total'), errors: since(from, 'errors') }
   const { errors, othersErrors } = counts
-  const othersTotal = Math.max(counts.othersTotal, othersErrors === 0 ? ASSUMED_RESPONSES : 0)
+  const othersTotal = Math.max(
+    counts.othersTotal,
+    othersErrors <= STRAY_MAX ? ASSUMED_RESPONSES : 0,
+  )
   const isWorse =
     othersErrors <= FEW * othersTotal && hasMoreServerErrors({ ...counts, othersTotal })
   return errors >= ERRORS_MIN && isWorse ? counts : undefined
+}
+
+/** Whether most of the latest responses are errors, or undefined if there were none. */
+export function hasRecentErrors(samples: readonly ResponseSample[]): boolean | undefined {
+  const last = samples.at(-1)
+  const from = last && samples.find(({ atMs }) => atMs >= last.atMs - LASTING_MS)
+  if (!last || !from || last.counts.total === from.counts.total) return undefined
+  return last.counts.errors - from.counts.errors > (last.counts.total - from.counts.total) / 2
 }

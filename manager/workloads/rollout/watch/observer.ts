@@ -18,9 +18,9 @@ import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
 import { runTimeMs } from '../working.ts'
 import { dependenciesOf, troubledUntilMs } from './dependencies.ts'
-import { WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { WATCH_MS, workingService } from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
-import { failingResponses, LASTING_MS, type ResponseSample } from './error-rate.ts'
+import { failingResponses, hasRecentErrors, LASTING_MS, type ResponseSample } from './error-rate.ts'
 
 /** How much later than its client a dependency may be reported as failed. */
 const REPORT_MS = 1_500
@@ -29,7 +29,7 @@ const PROBES_MAX = 16
 const SAMPLES_MAX = 60
 
 export type WatchEvidence = Partial<
-  Pick<RevisionWatch, 'checkedAtMs' | 'excusedAtMs' | 'responses'>
+  Pick<RevisionWatch, 'checkedAtMs' | 'excusedAtMs' | 'responses' | 'doubtful'>
 >
 
 export class RevisionObserver {
@@ -44,7 +44,11 @@ export class RevisionObserver {
       task.specVersion > (service.watch?.workingVersion ?? 0) &&
       (task.specVersion >= (service.meta?.specVersion ?? 0) || !isDirty(task, service))
     const isWarm = (task: Task): boolean => runTimeMs(task, deps.clock.now()) >= LASTING_MS
-    this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, this.#isNew, isWarm)
+    // The errors of an earlier bad release must not count as usual.
+    const working = workingService(service) ?? service
+    const groupOf = (task: Task): boolean | undefined =>
+      this.#isNew(task) || (isDirty(task, working) ? undefined : false)
+    this.#sampler = new ResponseSampler(deps, { ...service, rollout: null }, groupOf, isWarm)
   }
 
   /** Returns the fields of the watch that have to change. */
@@ -82,8 +86,8 @@ export class RevisionObserver {
   ): Promise<WatchEvidence> {
     const { clock } = this.#deps
     const baseline = watch.responses
-    if (!service.spec?.routes.length || baseline?.errors || isRolloutHeld(service)) return {}
-    if (baseline && !isInWindow(service, tasks, clock.now())) return {}
+    if (!service.spec?.routes.length || baseline?.errors) return {}
+    if (baseline && (isRolloutHeld(service) || !isInWindow(service, tasks, clock.now()))) return {}
     await this.#sampler.sample()
     if (!baseline) return { responses: this.#sampler.earlier }
     const counts = this.#sampler.counts ?? make(v1.ResponseCounts, {})
@@ -92,7 +96,8 @@ export class RevisionObserver {
     const isExcused = hasErrors && clock.now() <= this.#troubledUntilMs(service)
     this.#samples = isExcused ? [sample] : [...this.#samples.slice(1 - SAMPLES_MAX), sample]
     const responses = failingResponses(this.#samples, baseline)
-    if (!responses) return {}
+    const doubtful = hasRecentErrors(this.#samples) ?? watch.doubtful
+    if (!responses) return doubtful === watch.doubtful ? {} : { doubtful }
     if (await this.#probeDependencies(service)) return { responses }
     this.#samples = [sample]
     return {}

@@ -26,7 +26,8 @@ async function aRoutedService(t: Test, spec: object = ROUTED) {
   await runProxies(w, nodeId => {
     proxies.queries++
     if (proxies.silent.has(nodeId)) return undefined
-    const tasks = w.running(service('web').id)
+    // Proxies still report the tasks that have left.
+    const tasks = w.tasks(service('web').id).filter(({ status }) => status?.runningAtMs)
     return [{ tasks: tasks.map(({ id }) => ({ taskId: id, counters: counted.get(id) ?? {} })) }]
   })
   const serve = async (ms: number, fails: (image: string, second: number) => boolean) => {
@@ -40,7 +41,8 @@ async function aRoutedService(t: Test, spec: object = ROUTED) {
     }
   }
   const update = (rollout: object = CANARY) => deploy('web', 'web:2', rollout, spec)
-  return { w, proxies, serve, update, images, rollout: () => service('web').rollout }
+  const release = (image: string) => deploy('web', image, null, spec)
+  return { w, release, proxies, serve, update, images, rollout: () => service('web').rollout }
 }
 
 t.test('a canary that returns 500 is reverted long before its bake time ends', async t => {
@@ -112,4 +114,19 @@ t.test('the proxies are not queried for a service without routes', async t => {
   await serve(2 * MINUTE, isNew)
   t.equal(rollout()?.verdict, RolloutVerdict.ROLLOUT_PROMOTED)
   t.equal(proxies.queries, 0)
+})
+
+t.test('bad releases become neither the baseline nor the working revision', async t => {
+  const { serve, release, images } = await aRoutedService(t)
+  const isBad = (image: string): boolean => image.startsWith('bad')
+  await serve(5 * SECOND, isBad)
+  for (const releases of [['bad:1'], ['bad:2', 'bad:3']]) {
+    for (const image of releases) {
+      await release(image)
+      await serve(11 * SECOND, isBad)
+    }
+    await serve(20 * SECOND, isBad)
+    t.same(images('web'), ['web:1', 'web:1', 'web:1'], releases.join())
+    await release('web:1')
+  }
 })

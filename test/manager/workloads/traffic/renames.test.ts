@@ -2,7 +2,7 @@
 // Method: run the leader's loops with in-memory agents, and resolve routes and ports as nodes do.
 import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { MountType, v1 } from '../../../../proto/index.ts'
+import { MountType, TaskState, v1 } from '../../../../proto/index.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
@@ -58,4 +58,28 @@ t.test('a service with data, or without a successor, is removed immediately', as
   t.same(images('web'), ['v1'])
   await deploy(spec('app', 'slow', { ...on(80), task }))
   t.same([service('web'), service('worker')], [undefined, undefined])
+})
+
+t.test('a successor that fails after it has taken over runs the old revision', async t => {
+  const { deploy, served, service, agent, run, w } = await aSite(t)
+  await deploy(spec('web', 'v1', on(80)))
+  await deploy(spec('app', 'v2', on(90)))
+  t.equal(service('web'), undefined)
+  for (const _ of [1, 2]) {
+    for (const task of w.running(service('app').id)) agent.report(task, TaskState.FAILED)
+    await run(10 * SECOND)
+  }
+  t.same(served(), OLD)
+})
+
+t.test('a deploy warns if it removes a service that the working revision needs', async t => {
+  const { deploy } = await aSite(t)
+  const web = (db: string) =>
+    spec('web', 'v1', { task: { container: { env: [`URL=redis://${db}:6379`] } } })
+  await deploy(web('db'), spec('db', 'v1'), spec('unused', 'v1'))
+  const { warnings } = await deploy(web('cache'), spec('cache', 'v1'))
+  t.match(
+    warnings?.filter(each => each.includes('refer to')),
+    { length: 1, 0: /web: .* refer to db,/ },
+  )
 })
