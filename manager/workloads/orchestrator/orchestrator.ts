@@ -351,6 +351,8 @@ function write(
     if (load.isFull) return false
     const other = plan.replacedBy.get(task.id)
     if (other !== undefined) tx.require('task', other)
+    // A spec that is being committed may remove the reason for the stop.
+    if (task.leaving && !plan.service) tx.require('service', task.serviceId)
     tx.update('task', task)
   }
   for (const part of chunks(plan.created, PLACEMENT_BATCH_SIZE))
