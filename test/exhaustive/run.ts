@@ -179,9 +179,8 @@ class CaseRun {
     const lacksRoom = isBound && (hasLostNode || (cause.needsRoom && event !== 'undo'))
     // The crash of a new task may pause an update.
     const converges = isSound && !lacksRoom && event !== 'crash-new'
-    // The watch may be over before a lost node is fenced.
-    const outlastsWatch =
-      this.#fault === 'crashes-late' && hasLostNode && shape.mounts?.[0]?.volumeExclusive
+    // The watch may be over before a lost node's task has been replaced, and has crashed twice.
+    const outlastsWatch = this.#fault === 'crashes-late' && hasLostNode
     return {
       converges,
       fallsBack: !isSound && !lacksRoom && !outlastsWatch && cause.deploys === 'app',

@@ -159,7 +159,9 @@ export class World {
       sends: (host, places) => this.traffic.sends(host, places),
       proxies: (host, addresses) => this.traffic.proxies(host, addresses),
       stops: (host, taskId) => {
-        if (!this.promises.isFenced(host, taskId)) this.traffic.stops(taskId, host.id)
+        const isUnhealthy = host.engine.containers.get(taskId)?.health === 'unhealthy'
+        if (!isUnhealthy && !this.promises.isFenced(host, taskId))
+          this.traffic.stops(taskId, host.id)
         this.promises.stops(host, taskId)
         this.secondRuns.stops(taskId, timeline.monotonic())
       },
