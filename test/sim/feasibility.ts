@@ -135,10 +135,20 @@ export class Feasibility {
     return [...this.#state.tasks.values()].filter(task => !isTerminal(observedState(task)))
   }
 
+  /** New data is created only where every service that mounts it may run. */
+  #suitsSharers({ serviceId, spec }: Task, node: Node): boolean {
+    const sources = spec?.container?.mounts.map(({ source }) => source) ?? []
+    return [...this.#state.services.values()]
+      .flatMap(other => (other.id !== serviceId && other.spec?.task) || [])
+      .filter(({ container }) => container?.mounts.some(({ source }) => sources.includes(source)))
+      .every(({ placement }) => matchesAll(placement?.constraints.map(parseConstraint) ?? [], node))
+  }
+
   #fits(task: Task, node: Node): boolean {
     if (!takesTasks(node) || !this.#mayJoin(task, node)) return false
     const home = this.#state.volumes.homeOf(task)
     if (home !== undefined && home !== node.id) return false
+    if (home === undefined && !this.#suitsSharers(task, node)) return false
     if (this.#state.volumes.isTaken(task, this.#state.tasks.values())) return false
     const constraints = (task.spec?.placement?.constraints ?? []).map(parseConstraint)
     if (!matchesAll(constraints, node)) return false
