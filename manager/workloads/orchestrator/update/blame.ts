@@ -17,12 +17,12 @@ const NOT_EXECUTED: readonly number[] = [126, 127]
 export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   const { watch } = draft.service
   // Without another attempt, only the working revision can fill the slot.
-  if (!watch || !isFailure(task) || !mayRestart(task, slot.tasks)) return false
+  if (!isFailure(task) || !mayRestart(task, slot.tasks)) return false
   const atMs = appliedAtMs(task)
   // Only the node's latest change is stored, so it stands for the earlier ones too.
   const changedAtMs = draft.node(task.nodeId)?.status?.sinceMs ?? 0
   if (createdAtMs(task) < changedAtMs && atMs < changedAtMs + CONFIRMATION_MS) return true
-  if (observedState(task) === TaskState.REJECTED) return false
+  if (!watch || observedState(task) === TaskState.REJECTED) return false
   if (NOT_EXECUTED.includes(task.status?.container?.exitCode ?? 0)) return false
   if (atMs <= watch.checkedAtMs) return atMs <= watch.excusedAtMs
   return draft.situation.hasDependencies?.() === true

@@ -113,5 +113,6 @@ export function advanceWatch(draft: PlanDraft): void {
     draft.setService({ ...service, watch: { ...watch, completedAtMs } })
   }
   if (nowMs < completedAtMs + WATCH_MS) draft.due(completedAtMs + WATCH_MS)
-  else draft.setService({ ...service, ...NO_WATCH })
+  // A node that returns resumes a global update, whose excused failures must stay excused.
+  else if (!isUpdating(service)) draft.setService({ ...service, ...NO_WATCH })
 }
