@@ -26,13 +26,22 @@ function selfOf(deps: ControlDeps, caller: Caller): string {
   return caller.nodeId || deps.nodeId()
 }
 
+/** A new leader serves requests before the role loop has stored that it leads. */
+function withCurrentLeader(node: Node, leaderId: number | undefined): Node {
+  const { manager } = node
+  if (!manager || !leaderId) return node
+  const leader = manager.raftId === leaderId
+  return leader === manager.leader ? node : { ...node, manager: { ...manager, leader } }
+}
+
 export async function getNode(
   deps: ControlDeps,
   request: { readonly id: string },
   caller: Caller,
 ): Promise<{ node: Node }> {
   const self = selfOf(deps, caller)
-  return { node: deps.store.view(tx => resolveNode(tx, request.id, self)) }
+  const node = deps.store.view(tx => resolveNode(tx, request.id, self))
+  return { node: withCurrentLeader(node, deps.raft?.status().leader) }
 }
 
 export async function listNodes(
@@ -40,7 +49,9 @@ export async function listNodes(
   _request: object,
   caller: Caller,
 ): Promise<{ nodes: readonly Node[]; self: string }> {
-  return { nodes: deps.store.view(tx => tx.list('node')), self: selfOf(deps, caller) }
+  const leaderId = deps.raft?.status().leader
+  const nodes = deps.store.view(tx => tx.list('node'))
+  return { nodes: nodes.map(node => withCurrentLeader(node, leaderId)), self: selfOf(deps, caller) }
 }
 
 /**

@@ -125,3 +125,15 @@ t.test(
     t.equal(left, true)
   },
 )
+
+t.test('a new leader is listed as such before that is stored', async t => {
+  const { control, store } = await bench({ raft: { status: () => ({ leader: 1 }) } as never })
+  const manager = make(v1.ManagerStatus, { raftId: 2, leader: true })
+  await store.update(tx => tx.create('node', { ...aNode('m2', { manager: true }), manager }))
+  const { nodes } = await control.listNodes({}, caller)
+  t.same(
+    nodes.filter(node => node.manager?.leader).map(({ id }) => id),
+    ['m1'],
+  )
+  t.equal((await control.getNode({ id: 'm2' }, caller)).node?.manager?.leader, false)
+})
