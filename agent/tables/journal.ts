@@ -17,8 +17,8 @@ const SAVE_MS = 250
  */
 const SAVE_ROW_MS = 10
 /**
- * The number of new endpoints that are saved between full saves. After a crash in a larger burst,
- * an agent lacks the others until it reaches the managers again.
+ * The number of new endpoints that are saved between full saves. In a larger burst, only the newest
+ * of each service is added, which is enough to serve it until the managers are reached again.
  */
 const OFFERED_MAX = 64
 
@@ -40,6 +40,8 @@ export class TableJournal {
   #withdrawn = new Set<string>()
   /** Endpoints that have joined load balancing since then, by the same keys. */
   #offered = new Map<string, EndpointChange>()
+  /** The key of each service's newest endpoint beyond OFFERED_MAX. */
+  readonly #overflow = new Map<string, string>()
   /** Incremented whenever `#withdrawn` changes. */
   #withdrawals = 0
   #state = 0
@@ -85,10 +87,7 @@ export class TableJournal {
   note(tables: AgentEndpointTables, state: number): void {
     const { withdrawn, offered } = changesBetween(this.#tables, tables)
     for (const key of withdrawn) this.#offered.delete(key)
-    for (const change of offered.slice(0, OFFERED_MAX - this.#offered.size)) {
-      this.#offered.set(keyOf(change), change)
-      this.#leftLoop.trigger()
-    }
+    for (const change of offered) this.#offer(change)
     const hasNewNetworks = !hasSameKeys(this.#tables.networks, tables.networks)
     this.#tables = tables
     this.#state = state
@@ -101,6 +100,17 @@ export class TableJournal {
       this.#areWithdrawnSaved = false
       this.#leftLoop.trigger()
     } else if (this.#areWithdrawnSaved) this.#durableState = state
+  }
+
+  #offer(change: EndpointChange): void {
+    if (this.#offered.size < OFFERED_MAX) this.#leftLoop.trigger()
+    else {
+      // It is saved with the next withdrawal, before which the service has its earlier endpoints.
+      const service = endpointKey(change.networkId, change.entry?.serviceId ?? '')
+      this.#offered.delete(this.#overflow.get(service) ?? '')
+      this.#overflow.set(service, keyOf(change))
+    }
+    this.#offered.set(keyOf(change), change)
   }
 
   /**
@@ -138,6 +148,7 @@ export class TableJournal {
   async #saveWhole(): Promise<void> {
     const { storage } = this.#deps
     const [covered, offered] = [[...this.#withdrawn], [...this.#offered]]
+    this.#overflow.clear()
     await storage.saveNetworks(storedOf(this.#tables))
     if (covered.length + offered.length === 0) return
     for (const [key, change] of offered)
@@ -193,7 +204,7 @@ function changesBetween(
     const old = before.networks.get(id)
     if (old === undefined || old === table) continue
     forEachChange(old.endpoints, table.endpoints, (row, isAdded) => {
-      if (!isOffered(row) || (isAdded && offered.length >= OFFERED_MAX)) return
+      if (!isOffered(row)) return
       if (isOffered(endpointOf((isAdded ? old : table).endpoints, row.taskId))) return
       if (isAdded) offered.push({ networkId: id, entry: row, removed: false })
       else withdrawn.push(endpointKey(id, row.taskId))

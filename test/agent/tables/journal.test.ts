@@ -62,7 +62,7 @@ t.test('a growing table is written no more often than a large table', async t =>
   journal.note(tablesOf(rows.slice(0, 2)), 2)
   journal.note(tablesOf(rows), 3)
   await advance(clock, 29_000, 500)
-  t.equal(await stored(), 65, 'only the first additions')
+  t.equal(await stored(), 66, 'only the first additions, and the newest')
   await advance(clock, 2_000, 500)
   t.equal(await stored(), 3_000)
 })
@@ -106,4 +106,17 @@ t.test('a failed write is logged and delays nothing', async t => {
   await advance(clock, 20)
   t.equal(journal.durableState, 2)
   t.match(log.lines, [{ level: 'warn', fields: { error: 'no space left on device' } }])
+})
+
+t.test('a service whose endpoints are replaced during a large burst keeps one', async t => {
+  const [fs, clock] = [new MemoryFs(), new SimClock(1_000_000)]
+  const { journal } = journalOn(fs, clock)
+  const burst = Array.from({ length: 200 }, (_, n) => row(`t${1_000 + n}`, READY))
+  const web = (id: string) => ({ ...row(id, READY), serviceId: 'web' })
+  journal.note(tablesOf([web('web1')]), 1)
+  await advance(clock, 1_500, 100)
+  journal.note(tablesOf([...burst, web('web2')]), 2)
+  journal.note(tablesOf([...burst, web('web3')]), 3)
+  await advance(clock, 20)
+  t.strictSame(readyIn(await journalOn(fs, clock).journal.load()).slice(-1), ['web3'])
 })
