@@ -28,7 +28,7 @@ const UNPLACED_MS = 60_000
 export interface FailureExcuses {
   /** Whether a node that could run the tasks is unavailable. */
   awaitsNode(): boolean
-  /** Whether the task has crashed while a dependency was unavailable. */
+  /** Whether the task has crashed while its node or a dependency was unavailable. */
   isExcused(task: Task): boolean
 }
 
@@ -105,6 +105,9 @@ function crashReason(
   const failed = slot.filter(hasCrashed)
   const last = failed.at(-1)
   if (!last || excuses?.isExcused(last)) return undefined
+  // One crash after a dependency's outage is not a crash loop of the new revision.
+  const before = failed.at(-2)
+  if (service.updateStatus && before && excuses?.isExcused(before)) return undefined
   if (failed.length >= SAME_FAILURES && newest.crashCount >= SAME_FAILURES)
     return `failed ${newest.crashCount} times in a row: ${crashText(last)}`
   return undefined

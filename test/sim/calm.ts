@@ -40,6 +40,7 @@ import { bySlot, serves } from './slots.ts'
 import { revisionOf } from './specs.ts'
 import { updateUnconfirmed } from './unconfirmed.ts'
 import type { Workload } from './workload.ts'
+import { isCrashLooping } from '../../services/model/crash.ts'
 
 /**
  * Time allowed for convergence. It must exceed the 30 s eviction pause that follows the loss of
@@ -87,8 +88,10 @@ export async function settle(world: World): Promise<void> {
     await world.run(LOOK_MS)
     for (const { status } of world.invariants.nodes.values())
       if (status?.unstable) limitMs = Math.max(limitMs, CONVERGE_MS + UNSTABLE_MS)
-    for (const task of world.invariants.tasks.values())
-      limitMs = Math.max(limitMs, CONVERGE_MS + 2 * stopMsOf(task))
+    for (const task of world.invariants.tasks.values()) {
+      const backoffMs = isCrashLooping(task) ? task.startAfterMs - (task.meta?.createdAtMs ?? 0) : 0
+      limitMs = Math.max(limitMs, CONVERGE_MS + Math.max(2 * stopMsOf(task), backoffMs))
+    }
     const nowMs = world.timeline.monotonic()
     if (world.history.version !== version) quietSinceMs = nowMs
     version = world.history.version

@@ -44,7 +44,7 @@ import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { supports } from '../../../proto/log-format.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
-import { dependenciesOf } from '../rollout/watch/dependencies.ts'
+import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
@@ -196,7 +196,6 @@ export function orchestrator(
       change: (tx, id, reservation, load) => {
         const service = tx.get('service', id)
         if (!service || awaitsAllocator(service, tx)) return undefined
-        let dependencies: readonly Service[] | undefined
         const input: ReconcileInput = {
           service,
           tasks: tx.tasksOfService(id),
@@ -220,7 +219,7 @@ export function orchestrator(
             ),
           hasLiveDependents: () => hasLiveDependents(tx, service),
           hasUnmetDependencies: () => hasUnmetDependencies(tx, service, nodes),
-          hasDependencies: () => (dependencies ??= dependenciesOf(tx, service)).length > 0,
+          troubledUntilMs: troubleFinder(tx, service, service.updateStatus?.startedAtMs ?? 0),
           isWrittenByOthers: source =>
             tx
               .list('service')

@@ -45,8 +45,8 @@ export interface ReconcileInput {
   /** Whether a stopped service must wait for the tasks of the services that depend on it. */
   hasLiveDependents?(): boolean
   hasUnmetDependencies?(): boolean
-  /** Whether the outage of another service could make this one fail. See rollout/watch/. */
-  hasDependencies?(): boolean
+  /** Until when dependencies were unavailable, or undefined without any. See rollout/watch/. */
+  troubledUntilMs?(): number | undefined
   /** Whether another service mounts the volume or host path for writing. */
   isWrittenByOthers?(source: string): boolean
   /** Whether new tasks may stay STARTING until they listen. */

@@ -1,28 +1,27 @@
 // Whether a service that cannot converge says anything about the deploy that changed it.
-import { type Service, type Task, TaskState } from '../../../proto/index.ts'
+import type { Service, Task } from '../../../proto/index.ts'
 import { isReady } from '../../../services/model/node.ts'
 import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import { appliedAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { isDesired } from '../../../services/model/task.ts'
 import { isLargeEnough } from '../../../services/resource/demand.ts'
 import type { FailureExcuses } from '../../../services/model/permanent-failure.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { dependenciesOf, troubledUntilMs } from '../rollout/watch/dependencies.ts'
+import { troubleFinder } from '../rollout/watch/dependencies.ts'
+import { blameFor } from '../rollout/watch/excuses.ts'
 
 /** A node that was lost longer than this before the deploy is not expected back. */
 const ABSENCE_MAX_MS = 5 * 60_000
 
 /** @param startedAtMs when the deploy was accepted */
 export function excusesOf(tx: ReadTx, service: Service, startedAtMs: number): FailureExcuses {
-  let excusedAtMs: number | undefined
+  const troubledUntilMs = troubleFinder(tx, service, startedAtMs)
   let isNodeMissing: boolean | undefined
   return {
     awaitsNode: () => (isNodeMissing ??= awaitsNode(tx, service, startedAtMs)),
     isExcused: (task: Task) => {
-      excusedAtMs ??= Math.max(
-        service.watch?.excusedAtMs ?? 0,
-        ...dependenciesOf(tx, service).map(each => troubledUntilMs(tx, each, startedAtMs)),
-      )
-      return observedState(task) === TaskState.FAILED && appliedAtMs(task) <= excusedAtMs
+      const { watch } = service
+      const blame = blameFor(task, { watch, node: tx.get('node', task.nodeId), troubledUntilMs })
+      return blame === 'excused' || (blame === 'unchecked' && watch !== null)
     },
   }
 }

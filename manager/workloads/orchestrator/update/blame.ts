@@ -1,31 +1,33 @@
-// Whether the failure of a new task says anything about its revision.
-import { type Task, TaskState } from '../../../../proto/index.ts'
+// Which failures of new tasks count against an update.
+import type { Task } from '../../../../proto/index.ts'
 import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
-import { appliedAtMs, createdAtMs, observedState } from '../../../../services/model/task.ts'
+import { appliedAtMs, isDesired } from '../../../../services/model/task.ts'
 import type { PlanDraft } from '../draft.ts'
-import type { TaskSlot } from '../slots.ts'
-import { CONFIRMATION_MS } from '../slot/lost-node.ts'
+import { isRunning, type TaskSlot } from '../slots.ts'
+import { blameFor, NODE_REPORT_MS } from '../../rollout/watch/excuses.ts'
 import { hasCrashed } from '../../../../services/model/crash.ts'
 import { publishedTcpPorts } from '../../../../services/model/listening.ts'
 import { WATCH_MS } from '../../../../services/model/working-revision.ts'
 import { runTimeMs } from '../../rollout/working.ts'
-
-/** The exit codes of a command that is not executable, or was not found. */
-const NOT_EXECUTED: readonly number[] = [126, 127]
 
 /** Whether the task has failed, and its node or a dependency is, or may still be, the cause. */
 export function isExcused(draft: PlanDraft, slot: TaskSlot, task: Task): boolean {
   const { watch } = draft.service
   // Without another attempt, only the working revision can fill the slot.
   if (!isFailure(task) || !mayRestart(task, slot.tasks)) return false
-  const atMs = appliedAtMs(task)
-  // Only the node's latest change is stored, so it stands for the earlier ones too.
-  const changedAtMs = draft.node(task.nodeId)?.status?.sinceMs ?? 0
-  if (createdAtMs(task) < changedAtMs && atMs < changedAtMs + CONFIRMATION_MS) return true
-  if (!watch || observedState(task) === TaskState.REJECTED) return false
-  if (NOT_EXECUTED.includes(task.status?.container?.exitCode ?? 0)) return false
-  if (atMs <= watch.checkedAtMs) return atMs <= watch.excusedAtMs
-  return draft.situation.hasDependencies?.() === true
+  const blame = blameFor(task, {
+    watch,
+    node: draft.node(task.nodeId),
+    troubledUntilMs: () => draft.situation.troubledUntilMs?.(),
+  })
+  if (blame === 'revision') return false
+  if (watch) return true
+  // There is no revision to return to, so the pause must protect the old tasks that are left.
+  if (draft.tasks.some(each => isDesired(each) && isRunning(each) && draft.isDirty(each)))
+    return blame === 'excused'
+  const dueAtMs = appliedAtMs(task) + NODE_REPORT_MS
+  if (draft.nowMs < dueAtMs) draft.due(dueAtMs)
+  return blame === 'excused' || draft.nowMs < dueAtMs
 }
 
 /** Whether a task of the new revision has failed through its own fault soon after starting. */

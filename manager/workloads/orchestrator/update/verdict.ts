@@ -105,7 +105,11 @@ export function advanceWatch(draft: PlanDraft): void {
     if (isUpdating(service) || draft.isReturning) return
     // Scaling a failed revision to zero does not show that it works.
     if (service.rollbackVersion && service.spec?.replicated?.replicas === 0) return
-    const tasks = draft.tasks.filter(task => isDesired(task) && isOfNewRevision(draft, task))
+    const desired = draft.tasks.filter(isDesired)
+    const tasks = desired.filter(task => isOfNewRevision(draft, task))
+    // A global update skips unavailable nodes, which is all of them after a leader change.
+    if (tasks.length === 0 && desired.some(task => draft.runsWorking(task) && isRunning(task)))
+      return
     if (tasks.length === 0 || !isWatched(draft))
       return draft.setService({ ...service, ...NO_WATCH })
     if (!tasks.some(isRunning)) return

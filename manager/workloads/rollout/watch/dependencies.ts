@@ -49,12 +49,25 @@ export function wordsOf(task: TaskSpec | null | undefined): ReadonlySet<string> 
   return new Set([...values, ...command, ...args].join(' ').split(/[^\w-]+/))
 }
 
+/** Returns a cached troubledUntilMs() of all dependencies, which is undefined if there are none. */
+export function troubleFinder(
+  tx: ReadTx,
+  service: Service,
+  startedAtMs: number,
+): () => number | undefined {
+  let times: readonly number[] | undefined
+  return () => {
+    times ??= dependenciesOf(tx, service).map(each => troubledUntilMs(tx, each, startedAtMs))
+    return times.length > 0 ? Math.max(...times) : undefined
+  }
+}
+
 /**
  * Returns the time until which clients of the dependency may have failed, in Unix ms. That is
  * Infinity while it is down.
  * @param startedAtMs when the client's update began
  */
-export function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: number): number {
+function troubledUntilMs(tx: ReadTx, dependency: Service, startedAtMs: number): number {
   const tasks = tx.tasksOfService(dependency.id)
   const live = tasks.filter(isDesired)
   if (live.every(task => task.crashCount > CRASHES_MAX)) return 0

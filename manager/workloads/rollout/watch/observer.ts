@@ -17,7 +17,7 @@ import { appliedAtMs, isDesired, observedState } from '../../../../services/mode
 import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
 import { runTimeMs } from '../working.ts'
-import { dependenciesOf, troubledUntilMs } from './dependencies.ts'
+import { dependenciesOf, troubleFinder } from './dependencies.ts'
 import { WATCH_MS, workingService } from '../../../../services/model/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import { failingResponses, hasRecentErrors, LASTING_MS, type ResponseSample } from './error-rate.ts'
@@ -105,12 +105,7 @@ export class RevisionObserver {
 
   #troubledUntilMs(service: Service): number {
     const startedAtMs = service.watch?.startedAtMs ?? 0
-    return this.#deps.store.view(tx =>
-      Math.max(
-        0,
-        ...dependenciesOf(tx, service).map(each => troubledUntilMs(tx, each, startedAtMs)),
-      ),
-    )
+    return this.#deps.store.view(tx => troubleFinder(tx, service, startedAtMs)()) ?? 0
   }
 
   /** Whether the nodes of all dependencies respond. A lost node is not DOWN for several seconds. */

@@ -2,7 +2,7 @@
 // Method: run the leader's loops in virtual time, with in-memory agents and proxies.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
-import { TaskState, UpdateState, v1 } from '../../../../proto/index.ts'
+import { NodeState, TaskState, UpdateState, v1 } from '../../../../proto/index.ts'
 import { errorFrame } from '../../../../proto/status.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
@@ -11,8 +11,8 @@ import { runProxies } from '../../../support/proxy-traffic.ts'
 import { SECOND } from '../../world.ts'
 import { aCluster } from './cluster.ts'
 
-async function aSite(t: Test) {
-  const cluster = await aCluster(t, ['n1'])
+async function aSite(t: Test, nodes = ['n1']) {
+  const cluster = await aCluster(t, nodes)
   const { w, service } = cluster
   const crash = async (): Promise<void> => {
     for (const task of w.running(service('web').id)) w.agent('n1').report(task, TaskState.FAILED)
@@ -22,7 +22,13 @@ async function aSite(t: Test) {
     await cluster.deploy(...args)
     await w.run(12 * SECOND)
   }
-  return { ...cluster, crash, release, state: () => service('web').updateStatus?.state }
+  const setState = async (id: string, state: NodeState): Promise<void> => {
+    await w.store.update(tx => {
+      const node = tx.resolve('node', id)
+      tx.update('node', { ...node, status: node.status && { ...node.status, state } })
+    })
+  }
+  return { ...cluster, crash, release, setState, state: () => service('web').updateStatus?.state }
 }
 
 t.test('a revision that has recovered from crashes is the working one', async t => {
@@ -63,6 +69,47 @@ t.test("a dependency's node that rejects queries excuses nothing", async t => {
   for (const _ of [1, 2]) await crash()
   t.equal(state(), UpdateState.UPDATE_PAUSED)
 })
+
+const GLOBAL = { replicated: null, global: {} }
+
+t.test('a global update that has skipped every node keeps its working revision', async t => {
+  const { w, release, setState, images, state } = await aSite(t)
+  await release('web', 'web:1', null, GLOBAL)
+  await setState('n1', NodeState.UNKNOWN)
+  await release('web', 'web:2', null, GLOBAL)
+  w.agent('n1').outcome = task =>
+    task.spec?.container?.image === 'web:2' ? TaskState.FAILED : TaskState.RUNNING
+  await setState('n1', NodeState.NODE_READY)
+  await w.run(30 * SECOND)
+  t.equal(state(), UpdateState.UPDATE_PAUSED)
+  t.same(images('web'), ['web:1'])
+})
+
+t.test('the watch lasts while a returned node resumes a global update', async t => {
+  const { w, release, setState, service } = await aSite(t, ['n1', 'n2'])
+  await release('web', 'web:1', null, GLOBAL)
+  await setState('n2', NodeState.UNKNOWN)
+  await release('web', 'web:2', null, GLOBAL)
+  w.agent('n2').outcome = () => TaskState.STARTING
+  await setState('n2', NodeState.NODE_READY)
+  await w.run(90 * SECOND)
+  t.ok(service('web').watch)
+})
+
+for (const isDown of [true, false])
+  t.test(`an update without a working revision, whose database is down: ${isDown}`, async t => {
+    const { w, release, deploy, service, state } = await aSite(t)
+    const rollout = { dependsOn: [{ service: 'db' }] }
+    await release('db', 'db:1', null)
+    w.agent('n1').outcome = () => TaskState.FAILED
+    await release('web', 'web:1', rollout)
+    await deploy('web', 'web:2', rollout)
+    t.equal(service('web').watch, null)
+    if (isDown)
+      for (const task of w.running(service('db').id)) w.agent('n1').report(task, TaskState.FAILED)
+    await w.run(20 * SECOND)
+    t.equal(state() === UpdateState.UPDATE_PAUSED, !isDown)
+  })
 
 for (const [seconds, expected] of [
   [12, UpdateState.UPDATE_COMPLETED],

@@ -1,0 +1,33 @@
+// Whether the failure of a new task says anything about its revision. Updates and deploys share
+// this rule.
+import { type Node, type RevisionWatch, type Task, TaskState } from '../../../../proto/index.ts'
+import { appliedAtMs, createdAtMs, observedState } from '../../../../services/model/task.ts'
+
+/** The exit codes of a command that is not executable, or was not found. */
+const NOT_EXECUTED: readonly number[] = [126, 127]
+/** How long it takes to notice that a node is lost, or for a returned node to report its tasks. */
+export const NODE_REPORT_MS = 10_000
+
+export interface FailureContext {
+  readonly watch: RevisionWatch | null
+  readonly node: Node | undefined
+  /** Returns until when dependencies were unavailable, or undefined if the service has none. */
+  troubledUntilMs(): number | undefined
+}
+
+/** `unchecked` means that a dependency may yet turn out to be the cause. */
+export type FailureBlame = 'revision' | 'unchecked' | 'excused'
+
+export function blameFor(task: Task, context: FailureContext): FailureBlame {
+  const { watch, node } = context
+  const atMs = appliedAtMs(task)
+  // Only the node's latest change is stored, so it stands for the earlier ones too.
+  const changedAtMs = node?.status?.sinceMs ?? 0
+  if (createdAtMs(task) < changedAtMs && atMs < changedAtMs + NODE_REPORT_MS) return 'excused'
+  if (observedState(task) === TaskState.REJECTED) return 'revision'
+  if (NOT_EXECUTED.includes(task.status?.container?.exitCode ?? 0)) return 'revision'
+  if (watch && atMs <= watch.checkedAtMs) return atMs <= watch.excusedAtMs ? 'excused' : 'revision'
+  const untilMs = context.troubledUntilMs()
+  if (untilMs === undefined) return 'revision'
+  return atMs <= untilMs ? 'excused' : 'unchecked'
+}
