@@ -132,7 +132,7 @@ t.test('a new leader is listed as such before that is stored', async t => {
   await store.update(tx => tx.create('node', { ...aNode('m2', { manager: true }), manager }))
   const { nodes } = await control.listNodes({}, caller)
   t.same(
-    nodes.filter(node => node.manager?.leader).map(({ id }) => id),
+    nodes?.filter(node => node.manager?.leader).map(({ id }) => id),
     ['m1'],
   )
   t.equal((await control.getNode({ id: 'm2' }, caller)).node?.manager?.leader, false)
