@@ -27,5 +27,5 @@ export function successorOf(task: Task, siblings: readonly Task[]): Task | undef
 export function blockingReason(task: Task, siblings: readonly Task[]): string {
   if (!isDesired(task)) return ''
   const successor = successorOf(task, siblings)
-  return successor?.status?.error ?? ''
+  return task.groupWait || (successor?.status?.error ?? '')
 }

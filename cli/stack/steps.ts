@@ -17,7 +17,7 @@ const ACTIONS: Readonly<Record<StackChange, string>> = {
   [StackChange.TAKE_OUT]: 'remove',
   [StackChange.LEFT_OVER]: 'orphan',
 }
-const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service']
+const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service', 'group']
 
 /**
  * Formats the deploy steps for display, with these markers: `+` new, `~` changed, `=` unchanged,
@@ -55,7 +55,7 @@ function inOrder(steps: readonly StackStep[]): readonly StackStep[] {
 }
 
 function remark(step: StackStep): string {
-  if (step.kind === 'path') return step.location
+  if (step.kind === 'path' || step.kind === 'group') return step.location
   switch (step.change) {
     case StackChange.NEW_VERSION:
       return `new content as ${step.versionName}`

@@ -142,6 +142,7 @@ export function moveProgress(move: VolumeMove, names: NodeNameLookup): Operation
   const { copiedBytes, totalBytes, phase, toNodeId } = move
   if (phase === v1.VolumeMove.Phase.SETTLING)
     return { note: 'stopping tasks and copying the final changes', percent: 100 }
+  if (move.groupWait) return { note: move.groupWait, percent: 100 }
   const sizes = totalBytes === 0 ? '' : `: ${bytesText(copiedBytes)} of ${bytesText(totalBytes)}`
   return { note: `to ${names.of(toNodeId)}${sizes}`, percent: percentOf(copiedBytes, totalBytes) }
 }

@@ -45,6 +45,7 @@ export interface GateContext {
 /** The gate is closed. `waitsFor` is for users, and is empty while everything takes its course. */
 export interface GateWait {
   readonly waitsFor: string
+  readonly isForGroup?: true
 }
 
 export type HandoverOrder =

@@ -128,6 +128,7 @@ export const SERVICE = message<P.Service>({
 })
 
 export const TASK = message<P.Task>({
+  ...status('groupWait'),
   ...status('id meta specVersion serviceId slot nodeId serviceName desiredState'),
   ...status('status networks endpoint assignedGeneric jobIteration explanation createdOrder'),
   ...status('containerWorkloadId startAfterMs crashCount leaving move localNetworks awaitsMove'),
@@ -163,7 +164,7 @@ export const VOLUME = message<P.Volume>({
   otherBackups: list(BACKUP),
   move: message<P.VolumeMove>({
     ...status('id fromNodeId toNodeId owner phase startedAtMs settlingAtMs checkedAtMs'),
-    ...status('copiedBytes totalBytes keepSource error together'),
+    ...status('copiedBytes totalBytes keepSource error together groupWait'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,
       ...status('volumeId holderId dataId unconfirmed'),

@@ -9,7 +9,9 @@ import { isEngineUp, isLostNode } from './node.ts'
 import { nameOf, nodeName } from './object-names.ts'
 import { mayRestart } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
-import { byAge, isDesired, observedState } from './task.ts'
+import { appliedAtMs, byAge, isDesired, observedState } from './task.ts'
+import { LOOP_FROM } from './crash.ts'
+import { inheritsVolumes } from './kept-volumes.ts'
 
 export interface GroupState {
   tasksOf(service: Service): readonly Task[]
@@ -25,7 +27,18 @@ export interface GroupMember {
   readonly task: Task
   /** Completes "the member …", or is empty if the member is healthy. */
   readonly trouble: string
+  /** When the member last made progress, in Unix ms. */
+  readonly sinceMs: number
 }
+
+export interface GroupWait {
+  /** Names the awaited member, and the override. */
+  readonly text: string
+  readonly sinceMs: number
+}
+
+/** A shorter wait is the normal course of a change. */
+const LASTING_MS = 20_000
 
 /** A slot that never had a node, or whose work is done, is not a member. */
 export function membersOf(group: MemberGroup, state: GroupState): readonly GroupMember[] {
@@ -38,9 +51,16 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
       const healthy = all.find(each => troubleOf(each, state.node(each.nodeId)) === '')
       const task = healthy ?? all.findLast(isUp) ?? all.at(-1)
       if (!task || (observedState(task) === TaskState.COMPLETE && !mayRestart(task, all))) return []
-      if (!all.some(({ nodeId }) => nodeId !== '') && !state.hasData?.(task)) return []
+      if (
+        !all.some(({ nodeId }) => nodeId !== '') &&
+        !(inheritsVolumes(task) || state.hasData?.(task))
+      )
+        return []
       const trouble = troubleOf(task, state.node(task.nodeId))
-      return { name: `${nameOf(service)}.${slot}`, task, trouble }
+      const times = all.flatMap(each => [appliedAtMs(each), each.leaving?.sinceMs ?? 0])
+      const nodeMs = state.node(task.nodeId)?.status?.sinceMs ?? 0
+      const sinceMs = task.crashCount >= LOOP_FROM ? 0 : Math.max(nodeMs, ...times)
+      return { name: `${nameOf(service)}.${slot}`, task, trouble, sinceMs }
     })
   })
 }
@@ -62,20 +82,26 @@ const isUp = (task: Task): boolean => isDesired(task) && observedState(task) ===
 const isUnhealthy = ({ status }: Task): boolean => status?.container?.health === 'unhealthy'
 
 /**
- * Returns why the tasks must not stop now, or '' if the group can spare them. Tasks that have to
- * stop together, because they share a volume, count as one.
+ * Returns why the tasks must not stop now, or undefined if the group can spare them. Tasks that
+ * have to stop together, because they share a volume, count as one.
  */
-export function groupWaitText(
+export function groupWait(
   group: MemberGroup,
   members: readonly GroupMember[],
   stopping: readonly Task[],
-  limit = group.maxUnavailable,
-): string {
+  limit: number,
+): GroupWait | undefined {
   const isStopping = ({ task }: GroupMember): boolean =>
     stopping.some(each => each.serviceId === task.serviceId && each.slot === task.slot)
   const missing = members.filter(member => member.trouble !== '' && !isStopping(member))
-  const [first] = missing
-  if (!first || missing.length < limit) return ''
+  const [first] = missing.toSorted((a, b) => a.sinceMs - b.sinceMs)
+  if (!first || missing.length < limit) return undefined
   const service = shellQuote(stopping[0]?.serviceName ?? '')
-  return `waiting for ${first.name} of group ${group.name}, which ${first.trouble}; to continue without it, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${service}`
+  const text = `waiting for ${first.name} of group ${group.name}, which ${first.trouble}; to continue without it, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${service}`
+  return { text, sinceMs: first.sinceMs }
+}
+
+/** Returns the wait's text once it is worth reporting, and '' before that. */
+export function lastingText(wait: GroupWait | undefined, nowMs: number): string {
+  return wait && nowMs - wait.sinceMs >= LASTING_MS ? wait.text : ''
 }

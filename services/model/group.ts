@@ -11,6 +11,7 @@ import { nameOf } from './object-names.ts'
 import { maxReplicas } from './service.ts'
 import { writtenVolumes } from './task-shutdown.ts'
 import { isRemote } from './volume-driver.ts'
+import { STACK_LABEL } from './compose-project.ts'
 
 /** Two services with the same image are more often unrelated than a cluster. */
 const SERVICES_MIN = 3
@@ -48,7 +49,10 @@ const indexOf = memoized(
 
 export function groupsOf(services: readonly Service[]): readonly MemberGroup[] {
   // An owner is a stack, or a service outside any stack. No owner can join another's group.
-  const owners = groupBy(services.filter(mayBeInGroup), each => each.owner || each.id)
+  const owners = groupBy(
+    services.filter(mayBeInGroup),
+    each => each.owner || each.spec?.annotations?.labels[STACK_LABEL] || each.id,
+  )
   return [...owners.values()].flatMap(groupsOfOwner)
 }
 

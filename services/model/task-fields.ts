@@ -33,6 +33,7 @@ export const TASK_FIELDS = {
   refreshedAtMs: 29,
   newPaths: 30,
   routePorts: 140,
+  groupWait: 177,
   storage: 220,
   portWait: 221,
   oneOffSource: 520,
@@ -127,6 +128,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     oneOffSource: task.oneOffSource,
     claim: task.claim,
     eviction: task.eviction,
+    groupWait: task.groupWait,
   }
 }
 

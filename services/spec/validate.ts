@@ -39,6 +39,12 @@ import { validateEnums } from './validate-enums.ts'
 import { validateServiceRoutes } from '../routes/workload.ts'
 import { validateAutoscale } from './validate-autoscale.ts'
 import { PRIORITY_MAX } from '../model/priority.ts'
+import {
+  GROUP_LIMIT_LABEL,
+  GROUP_LIMIT_MAX,
+  groupSettings,
+  NO_GROUP,
+} from '../model/group-settings.ts'
 
 // Validation that needs no cluster state. Every error is a StatusError InvalidArgument that
 // identifies the object and the field, e.g. `service web: task.container.mounts[1].target: must be
@@ -60,6 +66,7 @@ export function validateService(spec: ServiceSpec): void {
   rejected.run(() => validateMode(spec, fail))
   rejected.run(() => validateAutoscale(spec, fail))
   rejected.run(() => validateSchedule(spec, fail))
+  rejected.run(() => validateGroup(spec, fail))
   rejected.run(() => validateUpdates(spec, fail))
   rejected.run(() => endpoint && validateEndpoint(endpoint, 'endpoint', fail))
   rejected.run(() => validateServiceRoutes(spec, fail))
@@ -67,6 +74,14 @@ export function validateService(spec: ServiceSpec): void {
   validateAgainstNetworks(spec, fail)
   validateMotion(spec, fail)
   validateRollout(spec, fail)
+}
+
+function validateGroup(spec: ServiceSpec, fail: FailValidation): void {
+  const { name = NO_GROUP, maxUnavailable } = groupSettings(spec)
+  if (spec.annotations?.labels[GROUP_LIMIT_LABEL] !== undefined && maxUnavailable === undefined)
+    fail('annotations.labels', `${GROUP_LIMIT_LABEL} must be a number from 1 to ${GROUP_LIMIT_MAX}`)
+  if (name !== NO_GROUP && spec.mode === 'global')
+    fail('annotations.labels', `only a replicated service can be in group ${name}`)
 }
 
 function validateUpdates(spec: ServiceSpec, fail: FailValidation): void {

@@ -30,6 +30,7 @@ import {
   isRunnable,
   isVacating,
   observedState,
+  taskName,
 } from '../model/task.ts'
 import { runsWorking } from '../model/serving-text.ts'
 import { hasFailedRevision } from '../model/working-revision.ts'
@@ -77,6 +78,11 @@ export function serviceFinding(
   const reachable = tasks.filter(task => !isUnreachable(nodes.get(task.nodeId)))
   const known = failureFinding(service, slots, reachable, nowMs)
   if (known) return { ...known, ...counts }
+  const held = tasks.find(task => isDesired(task) && task.groupWait)
+  if (held) {
+    const message = `is stuck: a change of ${taskName(held)} is ${held.groupWait}`
+    return { code: 'blocked', severity: 'warning', message, remedy, ...counts }
+  }
   if (stuck[0]) {
     const subject = stuck.length === 1 ? 'a pending task' : `${stuck.length} pending tasks`
     const reason = stuck[0].explanation?.summary || stuck[0].status?.error || ''

@@ -58,6 +58,9 @@ export async function explainTask(
           ...lostHomeNotes(tx, task, deps.clock.now()),
           ...missingDataNotes(tx, task),
           ...predecessorNotes(tx, task),
+          ...tx
+            .tasksOfSlot(task.serviceId, task.slot)
+            .flatMap(each => (isDesired(each) && each.groupWait) || []),
         ]
       : []
     const all = [...evictionNotes(tx, task, mayView), ...explanation.notes, ...notes]

@@ -259,6 +259,10 @@ export class PlanDraft {
     this.#put({ ...task, spec })
   }
 
+  setGroupWait(task: Task, groupWait: string): void {
+    if (task.groupWait !== groupWait) this.#put({ ...this.latest(task), groupWait })
+  }
+
   setStorage(task: Task, change: Partial<TaskStorage>): void {
     this.#put({ ...task, storage: make(v1.TaskStorage, { ...task.storage, ...change }) })
   }

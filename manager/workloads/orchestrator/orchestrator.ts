@@ -18,6 +18,7 @@ import {
   type Node,
   type Service,
   type Task,
+  TaskState,
   UpdateState,
 } from '../../../proto/index.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
@@ -46,6 +47,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
 import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
+import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -196,6 +198,7 @@ export function orchestrator(
       change: (tx, id, reservation, load) => {
         const service = tx.get('service', id)
         if (!service || awaitsAllocator(service, tx)) return undefined
+        let isInGroup: boolean | undefined
         const input: ReconcileInput = {
           service,
           tasks: tx.tasksOfService(id),
@@ -227,6 +230,8 @@ export function orchestrator(
                 ({ spec, rollout }) =>
                   !rollout?.hookOf && writtenVolumes({ spec: spec?.task ?? null }).includes(source),
               ),
+          isInGroup: () => (isInGroup ??= groupsOfTasks(tx, input.tasks.slice(0, 1)).length > 0),
+          groupObstacle: (task, options) => groupObstacle(tx, [task], options),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           isDataHome: task => isDataHome(tx, task),
           hasStaleSender: task => findStaleSender?.(task) !== undefined,
@@ -344,6 +349,12 @@ function write(
   complete: (tasks: readonly Task[]) => readonly Task[],
 ): boolean {
   if (plan.service) saveService(tx, plan.service, 'loop:orchestrator', { spec: plan.rolledBack })
+  requireMembers(
+    tx,
+    plan.updated
+      .filter(task => task.status?.state === TaskState.RUNNING && !isRunnable(task))
+      .slice(0, 1),
+  )
   // Write task stops first, so that a partially written plan never leaves a new task running
   // alongside a task that should have been stopped.
   for (const task of plan.updated) {

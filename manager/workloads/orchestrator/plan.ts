@@ -1,6 +1,8 @@
 // The input and the result of one reconciliation.
 import type { LogDriver, Node, Service, ServiceSpec, Task } from '../../../proto/index.ts'
 import type { CapacityOutlook } from '../scheduler/room.ts'
+import type { GroupWait } from '../../../services/model/group-members.ts'
+import type { GroupCheckOptions } from '../../gate/group.ts'
 
 /** The input to one reconciliation: a service, its tasks, the nodes and the current time. */
 export interface ReconcileInput {
@@ -49,6 +51,9 @@ export interface ReconcileInput {
   troubledUntilMs?(): number | undefined
   /** Whether another service mounts the volume or host path for writing. */
   isWrittenByOthers?(source: string): boolean
+  isInGroup?(): boolean
+  /** Returns why the task's group cannot spare it, or undefined if it can. */
+  groupObstacle?(task: Task, options: GroupCheckOptions): GroupWait | undefined
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
   /** The tasks of the services that join this one. */

@@ -27,6 +27,7 @@ import { HeldPlaces } from './priority/held-places.ts'
 import { SlotLedger } from './slot-ledger.ts'
 import { isStandby } from '../../../services/model/standby.ts'
 import { TrialLimits } from './priority/trial-limits.ts'
+import { groupOf, mayBeInGroup } from '../../../services/model/group.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -57,6 +58,9 @@ export class ClusterView {
   })
   readonly #services = new ServiceLists()
   readonly #servicesByName = new Map<string, Service>()
+  /** The services that may be in a group, by ID, and as a list that is built on demand. */
+  readonly #groupable = new Map<string, Service>()
+  #groupableList: readonly Service[] | undefined
   readonly #roles = new Map<string, Role>()
   readonly #capacities = new Capacities()
   /** The indexes of removed nodes, which are available for reuse. */
@@ -80,6 +84,7 @@ export class ClusterView {
     this.#services.clear()
     this.#servicesByName.clear()
     this.#roles.clear()
+    this.#groupable.clear()
     this.#numbers.length = 0
     this.#strays.clear()
     this.networks.clear()
@@ -134,6 +139,9 @@ export class ClusterView {
     this.volumes.putService(id, after)
     this.trials.putService(id, after)
     this.links.putService(before, after)
+    if (after && mayBeInGroup(after)) this.#groupable.set(id, after)
+    else this.#groupable.delete(id)
+    this.#groupableList = undefined
     if (after?.keptVolumes?.slots.length) this.volumeKeepers.set(id, after)
     else this.volumeKeepers.delete(id)
     if (after?.spec?.priority) this.priorities.set(id, after.spec.priority)
@@ -251,6 +259,16 @@ export class ClusterView {
   /** Returns the node index for each of the service's slots that has an active task. */
   nodesOf(serviceId: string): readonly number[] {
     return this.#services.nodesOf(serviceId)
+  }
+
+  /** Like nodesOf(), but for all members of the service's group, which are spread together. */
+  spreadOf(serviceId: string): readonly number[] {
+    if (!this.#groupable.has(serviceId)) return this.nodesOf(serviceId)
+    this.#groupableList ??= [...this.#groupable.values()]
+    const { services = [] } = groupOf(this.#groupableList, serviceId) ?? {}
+    return services.length > 1
+      ? services.flatMap(({ id }) => this.nodesOf(id))
+      : this.nodesOf(serviceId)
   }
 
   /** Returns the active, assigned tasks of the service with this name. */

@@ -44,7 +44,7 @@ export function scoresOf(
   const { ranking, choice } = view.rankings.of(task)
   const best = (except?: SchedulerNodeInfo): SchedulerNodeInfo | undefined => {
     const fits = (info: SchedulerNodeInfo): boolean => info !== except && passesAll(filters, info)
-    choice.begin(task, view.nodesOf(task.serviceId), { nowMs, fits })
+    choice.begin(task, view.spreadOf(task.serviceId), { nowMs, fits })
     const found = choice.next()
     choice.end()
     return found
@@ -132,7 +132,7 @@ function countBranches(
   ranking: Ranking,
 ): ReadonlyMap<Branch, number> {
   const counts = new Map<Branch, number>()
-  for (const number of view.nodesOf(serviceId))
+  for (const number of view.spreadOf(serviceId))
     for (let at = ranking.branchAt(number); at; at = at.parent)
       counts.set(at, (counts.get(at) ?? 0) + 1)
   return counts

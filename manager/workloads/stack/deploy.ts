@@ -36,6 +36,7 @@ import type { Tables, Tx } from '../../state/store/types.ts'
 import { recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep } from './change-step.ts'
+import { groupSteps } from './group-steps.ts'
 import { checkData } from './data-checks.ts'
 import { deployKeptVolumes, renewsVolumes } from './kept-volumes.ts'
 import { supersededPayloads } from './superseded.ts'
@@ -167,7 +168,7 @@ class Deploy {
     if (!fits(this.#tx, author)) for (const id of revisions) this.#tx.delete('revision', id)
     const sourceWarnings = recordSource(this.#tx, this.#declared, isChanged)
     return {
-      steps: [...steps, ...paths, ...files.steps, ...started],
+      steps: [...steps, ...paths, ...files.steps, ...started, ...groupSteps(this.#tx, name)],
       services: this.#services,
       revision: history.revision,
       warnings: [

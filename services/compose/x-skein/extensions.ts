@@ -20,6 +20,7 @@ import { routes } from './routes.ts'
 import { schedule } from './schedule.ts'
 import { volumes } from './volumes.ts'
 import { waitLimit } from './wait-limit.ts'
+import { group } from './group.ts'
 
 export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   addresses,
@@ -30,6 +31,7 @@ export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   canary,
   directories,
   drain_wait: drainWait,
+  group,
   max_concurrent: maxConcurrent,
   placement_strategy: placementStrategy,
   priority,

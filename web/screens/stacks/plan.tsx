@@ -16,7 +16,7 @@ export function differences({ steps }: DeployStackResponse): readonly StackStep[
 }
 
 export function Plan({ plan }: { readonly plan: DeployStackResponse }) {
-  const paths = plan.steps.filter(({ kind }) => kind === 'path')
+  const paths = plan.steps.filter(({ kind }) => kind === 'path' || kind === 'group')
   const changes = differences(plan)
   const kept = plan.steps.length - paths.length - changes.length
   return (

@@ -24,6 +24,7 @@ import { awaitsFirstData } from './first-backup.ts'
 import { awaitsStackStart } from './stopped-users.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
+import { groupKeys } from './groups.ts'
 
 /**
  * Backups to other destinations than a volume's most frequent one may use half of the leader's
@@ -71,7 +72,7 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
       sets.filter(set => runner.active(runKey(set)) && isCurrent(tx, set)),
     )
     const keysOf = (set: SetMembers): readonly string[] =>
-      store.view(tx => set.map(member => exclusionKey(tx, member)))
+      store.view(tx => [...set.map(member => exclusionKey(tx, member)), ...groupKeys(tx, set)])
     const isSecondary = (set: SetMembers): boolean =>
       store.view(tx => !set.some(member => isDefaultRun(tx, member)))
     const busy = new Set(wanted.flatMap(keysOf))
@@ -92,7 +93,7 @@ export function volumeBackups(deps: NodeLoopDeps): LeaderLoop {
         })
         set = ready()
       }
-      if (!set || set.some(isIdle)) continue
+      if (!set || set.some(isIdle) || keysOf(set).some(key => busy.has(key))) continue
       if (isSecondary(set) && ++secondary > SECONDARY_MAX) continue
       wanted.push(set)
       for (const key of keysOf(set)) busy.add(key)

@@ -22,6 +22,8 @@ import { storableSummary } from './known-repositories.ts'
 import { isTransient, orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { stopForBackup } from '../stop-tasks.ts'
 import { tasksUsingAny } from '../users.ts'
+import { groupObstacle, requireMembers } from '../../../gate/group.ts'
+import { awaitGroups, usersOfAll } from './groups.ts'
 
 /** How long to retry an unreachable node before the backup fails. */
 const RETRY_TIMEOUT_MS = 120_000
@@ -90,10 +92,24 @@ async function runBackup(
     ),
   )
   const stopping = members.filter(({ backup }) => backup.stop)
+  if (stopping.length > 0) await awaitGroups(deps, stopping, destination.signal)
   store.view(tx => requireNoOneOff(tx, stopping, nodeId))
   const summaries = new Map<string, BackupRunSummary>()
   let wasRead = stopping.length === 0
   const orderedAtMs = clock.now()
+  const ended = new AbortController()
+  const holdAll = async (): Promise<void> => {
+    // The group may have lost a member during the live pass. The node's own wait is limited.
+    for (let isDone = false; !isDone && !ended.signal.aborted && !context.signal.aborted; ) {
+      if (!wasRead) await awaitGroups(deps, stopping, ended.signal)
+      await context.write(tx => {
+        const tasks = wasRead ? [] : usersOfAll(tx, stopping)
+        isDone = !groupObstacle(tx, tasks)
+        requireMembers(tx, tasks)
+        if (isDone) for (const each of stopping) hold(tx, each, wasRead ? 0 : clock.now())
+      })
+    }
+  }
   await orderNode(deps, nodeId, order, destination.signal, report => {
     const { snapshot, backupPhase, copiedBytes, pausedMs } = report
     const member = members.find(each => nameOf('volume', each) === report.volume) ?? first
@@ -113,14 +129,10 @@ async function runBackup(
     }
     if (backupPhase === BackupPhase.BACKUP_LIVE) return
     wasRead ||= backupPhase === BackupPhase.BACKUP_READ
-    context
-      .write(tx => {
-        for (const each of stopping) hold(tx, each, wasRead ? 0 : clock.now())
-      })
-      .catch((error: unknown) =>
-        log.warn('failed to stop or restart tasks for backup', { error: messageOf(error) }),
-      )
-  })
+    holdAll().catch((error: unknown) =>
+      log.warn('failed to stop or restart tasks for backup', { error: messageOf(error) }),
+    )
+  }).finally(() => ended.abort())
   return new Map(members.map(({ id }) => [id, summaryOf(summaries, id)]))
 }
 

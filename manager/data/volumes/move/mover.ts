@@ -1,4 +1,4 @@
-import { v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
+import { type Task, v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import type { LeaderLoop } from '../../../loops/loop.ts'
@@ -33,7 +33,11 @@ import {
 } from './successors.ts'
 import { stopForMove } from '../stop-tasks.ts'
 import { type CompanionVolumes, companionsOf, movingWith } from '../together.ts'
-import { tasksUsing } from '../users.ts'
+import { tasksUsing, tasksUsingAny } from '../users.ts'
+import { lastingText } from '../../../../services/model/group-members.ts'
+import { groupObstacle, requireMembers } from '../../../gate/group.ts'
+
+const RECHECK_MS = 2_000
 
 /** Executes the moves and restores that are recorded on volumes. A new leader resumes them. */
 export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): LeaderLoop {
@@ -64,7 +68,8 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
         operations.push(copyOperation(deps, volume, move, job, step.last))
       else if (step && step.do !== 'wait') await executeStep(writer, id, move, job, step)
     }
-    return { operations }
+    // A group's limit, and the time until its wait is reported, cause no event for this loop.
+    return { operations, dueMs: jobs.size > 0 ? clock.now() + RECHECK_MS : undefined }
   }
 
   const stepOf = (tx: ReadTx, id: string, { progress }: MoveJob): MoveStep | undefined => {
@@ -77,7 +82,11 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
       const isRecent = !runner.active(moveId) && isFresh(other.progress, clock.monotonic())
       return { isCopied: isCopied(other.progress), isReserved, isFresh: isRecent, isSettled }
     })
+    const wait = volume.move.restore
+      ? undefined
+      : groupObstacle(tx, stoppedBy(tx, volume, volume.move))
     return nextMoveStep({
+      groupWait: wait && lastingText(wait, clock.now()),
       ...inputFor(tx, volume, volume.move, companions),
       progress,
       nowMs: clock.monotonic(),
@@ -119,7 +128,10 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     const volume = tx.get('volume', id)
     if (!volume?.move) return undefined
     const nowMs = clock.now()
+    if (step.do === 'report')
+      tx.update('volume', { ...volume, move: { ...volume.move, groupWait: step.groupWait } })
     if (step.do === 'settle') {
+      requireMembers(tx, stoppedBy(tx, volume, volume.move))
       requireSuccessors(tx, [volume, ...movingWith(tx, volume.move)])
       const phase = v1.VolumeMove.Phase.SETTLING
       tx.update('volume', { ...volume, move: { ...volume.move, phase, settlingAtMs: nowMs } })
@@ -164,6 +176,10 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     },
   })
   return runner
+}
+
+function stoppedBy(tx: ReadTx, volume: Volume, move: VolumeMove): readonly Task[] {
+  return tasksUsingAny(tx, [volume, ...movingWith(tx, move)].map(nameOf), move.fromNodeId)
 }
 
 function inputFor(

@@ -93,6 +93,8 @@ export interface VolumeMoveState {
   readonly users: readonly Task[]
   readonly successors: Successors
   readonly companions: CompanionVolumes
+  /** Set while a group cannot spare the tasks. Empty until that is worth reporting. */
+  readonly groupWait?: string | undefined
   /** Whether data left behind by an earlier move is still on the destination node. */
   readonly isLittered: boolean
   readonly progress: VolumeMoveProgress
@@ -105,6 +107,7 @@ export type MoveStep =
   | { readonly do: 'copy'; readonly last: boolean }
   /** Create replacements for these tasks, which keep running in the meantime. */
   | { readonly do: 'prepare'; readonly tasks: readonly Task[] }
+  | { readonly do: 'report'; readonly groupWait: string }
   /** Begin the final phase: the volume's tasks must stop. */
   | { readonly do: 'settle' }
   | { readonly do: 'stop'; readonly tasks: readonly Task[] }
@@ -142,7 +145,8 @@ export function isFresh({ passes, copiedAtMs }: VolumeMoveProgress, nowMs: numbe
 }
 
 /** Decides the next step while the volume's tasks are still running. */
-function nextLiveStep({ successors, companions, progress, nowMs }: VolumeMoveState): MoveStep {
+function nextLiveStep(state: VolumeMoveState): MoveStep {
+  const { move, successors, companions, groupWait, progress, nowMs } = state
   const copy = { do: 'copy', last: false } as const
   const { isSettling, all } = companions
   if (!isCopied(progress)) return copy
@@ -150,7 +154,9 @@ function nextLiveStep({ successors, companions, progress, nowMs }: VolumeMoveSta
   if (!all.isCopied) return { do: 'wait' }
   if (progress.isReserved && all.isReserved && successors.missing.length > 0)
     return { do: 'prepare', tasks: successors.missing }
-  if (!successors.areReady) return { do: 'wait' }
+  if ((move.groupWait ?? '') !== (groupWait ?? ''))
+    return { do: 'report', groupWait: groupWait ?? '' }
+  if (!successors.areReady || groupWait !== undefined) return { do: 'wait' }
   if (!isFresh(progress, nowMs)) return copy
   return { do: all.isFresh ? 'settle' : 'wait' }
 }

@@ -39,6 +39,7 @@ function decideSlot(state: SlotState): string {
   let lacksRoom = false
   for (const member of state.members) {
     const verdict = verdictOf(member, state)
+    draft.setGroupWait(member.task, 'isForGroup' in verdict ? verdict.waitsFor : '')
     if ('waitsFor' in verdict) {
       kept.push(member)
       if (draft.isDirty(member.task)) waitsFor ||= verdict.waitsFor

@@ -18,6 +18,7 @@ import { isUnconfirmed } from './lost-node.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
+import { awaitGroup } from './group.ts'
 
 export interface SlotStop extends TaskStop {
   /** The task that justifies the stop. The decision is repeated if that task changes first. */
@@ -43,7 +44,7 @@ const ROWS: readonly Row[] = [
   noData,
   current,
   notStarted,
-  nowhereToGo,
+  ifSpared(nowhereToGo),
   surplus,
   replaced,
 ]
@@ -54,6 +55,16 @@ export function verdictOf(member: SlotMember, state: SlotState): Verdict {
     if (verdict) return verdict
   }
   return KEEP
+}
+
+/** For a row that stops a task without a successor, and therefore does not pass the gate. */
+function ifSpared(row: Row): Row {
+  return (member, state) => {
+    const verdict = row(member, state)
+    return verdict && 'cause' in verdict
+      ? (awaitGroup(state.draft, member.task) ?? verdict)
+      : verdict
+  }
 }
 
 function backoff({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
@@ -84,9 +95,9 @@ function overtaken({ task, cause }: SlotMember, state: SlotState): Verdict | und
 }
 
 /** The volume mover stops the one task and starts the other, once it has copied the data. */
-function followsVolume({ task, cause }: SlotMember): Verdict | undefined {
+function followsVolume({ task, cause }: SlotMember, { draft }: SlotState): Verdict | undefined {
   const isFollower = cause === 'move' ? task.move?.volumeMove : !cause && task.awaitsMove
-  return isFollower ? KEEP : undefined
+  return isFollower ? (awaitGroup(draft, task) ?? KEEP) : undefined
 }
 
 /** The predecessor's node has returned, its drain or move was cancelled, or its work is done. */

@@ -10,6 +10,8 @@ import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
 import { WAITING } from './wait.ts'
+import { isWorkingMember } from '../../../../services/model/group-members.ts'
+import { awaitGroup } from '../slot/group.ts'
 
 const RECHECK_MS = 500
 
@@ -25,12 +27,18 @@ export function gapKeeper(
       draft.due(draft.nowMs + RECHECK_MS)
       return { waitsFor: isDataMissing ? WAITING.data : '' }
     }
-    if (cause !== 'update') return undefined
+    if (cause !== 'update') return awaitGroup(draft, predecessor)
     if (draft.isPausedAt(successor)) return { waitsFor: '' }
     // Tasks that return mostly errors leave no gap that is worth limiting.
-    if (!isRunning(predecessor) || hasBadResponses(draft.service)) return undefined
+    if (
+      !isWorkingMember(predecessor, draft.node(predecessor.nodeId)) ||
+      hasBadResponses(draft.service)
+    )
+      return undefined
     // A parallelism that was chosen for start-first could stop all replicas at once.
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
+    const wait = awaitGroup(draft, predecessor, limit)
+    if (wait) return wait
     free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
     return free-- > 0 ? undefined : { waitsFor: '' }
   }

@@ -10,6 +10,7 @@ import { parallelismOf } from './gaps.ts'
 import type { SlotProgress } from './progress.ts'
 import { earlierAttempt, isFailingSlot } from './retry.ts'
 import { turnObstacle } from './wait.ts'
+import { isBrokenMember } from '../slot/group.ts'
 
 export interface UpdateTurns {
   readonly turns: ReadonlySet<SlotKey>
@@ -29,7 +30,7 @@ export function chooseTurns(draft: PlanDraft, all: readonly SlotProgress[]): Upd
       waitsFor ||= `waiting for another revision: the new task of ${taskLabel(givenUp, draft.node(givenUp.nodeId))} failed (${crashText(givenUp)}), and its restart policy allows no more attempts`
       continue
     }
-    if (!isUnplaced && free-- <= 0) continue
+    if (!isUnplaced && free-- <= 0 && !isBrokenMember(draft, slot)) continue
     const obstacle = turnObstacle(draft, slot)
     if (refreshable.length > 0) for (const task of refreshable) draft.refresh(task)
     else if (obstacle !== '') waitsFor = obstacle

@@ -1,0 +1,165 @@
+// Goal: planned changes take one member of a group at a time, and say whom they wait for.
+// Method: run the leader's loops in virtual time, and count the running members after every commit.
+import t, { type Test } from 'tap'
+import { make } from '../../../proto/codec.ts'
+import {
+  MountType,
+  NodeAvailability,
+  type ServiceSpecInit,
+  TaskState,
+  v1,
+  type Volume,
+} from '../../../proto/index.ts'
+import { isDesired, observedState } from '../../../services/model/task.ts'
+import { DataWorld } from '../data/volumes/data-world.ts'
+import { aStack, spec } from '../workloads/stack/fixture.ts'
+import { SECOND } from '../world.ts'
+
+const volumeLabels = { 'com.docker.stack.namespace': 'shop' }
+const member = (name: string, image: string, source: string, more: ServiceSpecInit) =>
+  spec(name, image, {
+    ...more,
+    annotations: { ...more.annotations, name },
+    task: {
+      container: { mounts: [{ type: MountType.VOLUME, source, target: '/data', volumeLabels }] },
+    },
+  })
+const FORMS = {
+  'three services': (image: string, more = {}) =>
+    [1, 2, 3].map(n => member(`db${n}`, image, `data${n}`, more)),
+  'three replicas': (image: string, more = {}) => [
+    member('db', image, 'data{{.Task.Slot}}', { replicated: { replicas: 3 }, ...more }),
+  ],
+}
+const labelled = (labels: Record<string, string>) => ({ annotations: { labels } })
+
+async function aGroup(t: Test, services: ServiceSpecInit[], others: ServiceSpecInit[] = []) {
+  const s = await aStack(t, ['n1', 'n2', 'n3'])
+  const { store } = s.w
+  if (others.length > 0) await s.deploy(others)
+  const { steps } = await s.deploy([...others, ...services])
+  const tasks = (state = TaskState.RUNNING) =>
+    store
+      .view(tx => tx.list('task'))
+      .filter(task => task.serviceName.startsWith('db'))
+      .filter(task => isDesired(task) && observedState(task) === state)
+  const seen = { fewest: 3 }
+  store.watch(() => void (seen.fewest = Math.min(seen.fewest, tasks().length)))
+  const startAs = (state: TaskState) => {
+    for (const agent of s.w.agents.values()) agent.outcome = () => state
+    for (const task of tasks(TaskState.STARTING)) s.w.agent(task.nodeId).report(task, state)
+  }
+  const set = (id: string, availability: NodeAvailability) =>
+    store.update(tx => {
+      const node = tx.resolve('node', id)
+      tx.update('node', { ...node, spec: node.spec && { ...node.spec, availability } })
+    })
+  const changeVolumes = (change: (volume: Volume) => Partial<Volume>) =>
+    store.update(tx => {
+      for (const volume of tx.list('volume')) tx.update('volume', { ...volume, ...change(volume) })
+    })
+  const volumes = () => store.view(tx => tx.list('volume'))
+  const versions = () => tasks().map(task => task.spec?.container?.image)
+  const waits = () => tasks().flatMap(task => task.groupWait || [])
+  return { ...s, steps, tasks, seen, startAs, set, changeVolumes, volumes, versions, waits }
+}
+
+for (const [form, of] of Object.entries(FORMS)) {
+  t.test(`${form}: members are spread even over busy nodes, and shown in the plan`, async t => {
+    const task = { placement: { constraints: ['node.id==n1'] } }
+    const g = await aGroup(t, of('db:1'), [
+      spec('web', 'web', { task, replicated: { replicas: 9 } }),
+    ])
+    t.equal(new Set(g.tasks().map(({ nodeId }) => nodeId)).size, 3)
+    t.match(g.steps?.at(-1), { kind: 'group', name: 'db', location: /^3 members/ })
+  })
+
+  t.test(`${form}: an update waits for each member`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    g.startAs(TaskState.STARTING)
+    await g.start(of('db:2'))
+    await g.run(10 * SECOND)
+    t.same([g.versions(), g.waits()], [['db:1', 'db:1'], []])
+    g.startAs(TaskState.RUNNING)
+    await g.settle()
+    t.same([g.versions(), g.seen.fewest], [['db:2', 'db:2', 'db:2'], 2])
+  })
+
+  t.test(`${form}: a second drain waits until it is overridden`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    for (const id of ['n1', 'n2']) await g.set(id, NodeAvailability.DRAIN)
+    await g.run(30 * SECOND)
+    t.equal(g.seen.fewest, 2)
+    t.match(
+      g.waits().join(),
+      /^waiting for db\d?\.\d of group db, which is not running; .*unavailable=2 db/,
+    )
+    await g.start(of('db:1', labelled({ 'skein.group.max-unavailable': '2' })))
+    await g.run(5 * SECOND)
+    t.same([g.tasks().length, g.waits()], [1, []])
+  })
+
+  t.test(`${form}: members that do not work are all replaced`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    g.startAs(TaskState.STARTING)
+    for (const task of g.tasks().slice(1)) g.w.agent(task.nodeId).report(task, TaskState.FAILED)
+    await g.run(10 * SECOND)
+    await g.start(of('db:2'))
+    await g.run(5 * SECOND)
+    t.same(
+      g.tasks(TaskState.STARTING).map(task => task.spec?.container?.image),
+      ['db:2', 'db:2'],
+    )
+    t.same(g.versions(), ['db:1'])
+  })
+
+  t.test(`${form}: an explicit parallelism is honoured`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    g.startAs(TaskState.STARTING)
+    await g.start(of('db:2', { update: { parallelism: 2 } }))
+    await g.run(5 * SECOND)
+    t.equal(g.seen.fewest, 1)
+  })
+
+  t.test(`${form}: volumes that move at the same time stop one member`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    const disks = new DataWorld(g.w)
+    disks.write()
+    g.startAs(TaskState.STARTING)
+    await g.changeVolumes(({ id, copies: [copy] }) => {
+      const toNodeId = copy?.nodeId === 'n1' ? 'n2' : 'n1'
+      return { move: make(v1.VolumeMove, { id, fromNodeId: copy?.nodeId ?? '', toNodeId }) }
+    })
+    await g.run(30 * SECOND)
+    t.equal(
+      g.volumes().filter(({ move }) => move?.groupWait?.includes('not healthy yet')).length,
+      2,
+    )
+    g.startAs(TaskState.RUNNING)
+    await g.run(20 * SECOND)
+    t.same([g.volumes().map(({ lastMove }) => lastMove?.error), g.seen.fewest], [['', '', ''], 2])
+  })
+
+  t.test(`${form}: backups stop one member`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    const disks = new DataWorld(g.w)
+    g.startAs(TaskState.STARTING)
+    await g.changeVolumes(({ id }) => ({
+      backup: make(v1.VolumeBackup, { repository: `/to/${id}`, runId: id, stop: true }),
+    }))
+    await g.run(10 * SECOND)
+    t.equal(disks.backupOrders.length, 1)
+    g.startAs(TaskState.RUNNING)
+    await g.run(20 * SECOND)
+    t.same([disks.backupOrders.length, g.seen.fewest], [3, 2])
+  })
+}
+
+t.test('services that opt out are updated together', async t => {
+  const of = (image: string) => FORMS['three services'](image, labelled({ 'skein.group': 'false' }))
+  const g = await aGroup(t, of('db:1'))
+  g.startAs(TaskState.STARTING)
+  await g.start(of('db:2'))
+  await g.run(5 * SECOND)
+  t.equal(g.seen.fewest, 0)
+})
