@@ -349,3 +349,14 @@ t.test('warns about settings that have no effect', async t => {
     'c.yml:6:18: services.a.depends_on[0]: ignored because service "c" is not defined or its profile is not active',
   ])
 })
+
+t.test('x-skein: names a group, sets its limit or opts out', async t => {
+  const labelsOf = (group: string) =>
+    valid(parse(`services: { a: { image: x, x-skein: { group: ${group} } } }`)).services.get('a')
+      ?.annotations?.labels
+  t.has(labelsOf('db'), { 'skein.group': 'db' })
+  for (const off of ['false', 'no', '"False"']) t.has(labelsOf(off), { 'skein.group': 'false' })
+  t.has(labelsOf('{ max_unavailable: 2 }'), { 'skein.group.max-unavailable': '2' })
+  for (const bad of ['true', '2', 'a b', '{ max_unavailable: 0 }'])
+    t.throws(() => labelsOf(bad), /x-skein\.group/)
+})
