@@ -97,6 +97,7 @@ export const CLUSTER = message<P.Cluster>({
 
 export const NODE = message<P.Node>({
   ...status('id meta description status manager role certificateExpiresAtMs certificateRequest'),
+  ...status('discardsData'),
   // Volume leases are redacted because they reveal the names of other stacks' volumes.
   volumeLeases: secret<readonly P.VolumeLease[]>([]),
   drain: message<P.NodeDrain>({
@@ -164,7 +165,7 @@ export const VOLUME = message<P.Volume>({
   otherBackups: list(BACKUP),
   move: message<P.VolumeMove>({
     ...status('id fromNodeId toNodeId owner phase startedAtMs settlingAtMs checkedAtMs'),
-    ...status('copiedBytes totalBytes keepSource error together groupWait'),
+    ...status('copiedBytes totalBytes keepSource error together groupWait forDrain'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,
       ...status('volumeId holderId dataId unconfirmed'),
