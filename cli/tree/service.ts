@@ -51,6 +51,11 @@ export const SERVICE: CommandGroup = {
       load: () => import('../commands/service/resume.ts'),
     },
     {
+      name: 'replace',
+      summary: 'start a replica without its data after its node is lost',
+      load: () => import('../commands/service/replace.ts'),
+    },
+    {
       name: 'promote',
       summary: 'promote a pending or canary revision and continue the rollout',
       load: shared('promote', () => import('../commands/service/verdict.ts')),

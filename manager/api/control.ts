@@ -49,6 +49,7 @@ import { listRoutes } from './route/list.ts'
 import { runJob } from './service/job.ts'
 import { restartService, restartStack, startStack, stopStack } from './stack/lifecycle.ts'
 import { listRevisions, pinRevision } from './service/revision.ts'
+import { replaceSlot } from './service/replace.ts'
 import { decideRollout, pauseUpdate } from './service/rollout.ts'
 import { createService, removeService, updateService } from './service/service.ts'
 import { explainTask, getTask, listTasks } from './service/task.ts'
@@ -154,6 +155,7 @@ export function controlHandlers(
     listRevisions: read(listRevisions),
     decideRollout: call(decideRollout),
     pauseUpdate: call(pauseUpdate),
+    replaceSlot: serialized(replaceSlot),
     restartService: serialized(restartService),
     pinRevision: call(pinRevision),
     runJob: call(runJob),

@@ -75,6 +75,7 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
   ],
   'service pause': [['Pause the rollout of the web service', 'web']],
   'service resume': [['Resume the rollout of the web service', 'web']],
+  'service replace': [['Start the second replica empty, because its host is gone', 'redis.2']],
   'service promote': [['Accept the canary and update the remaining tasks', 'web']],
   'service revert': [['Discard the canary and keep the current revision', 'web']],
   'service history': [['List the revisions of the web service', 'web']],

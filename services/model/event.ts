@@ -127,6 +127,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   'move-failed': 'move failed',
   'restore-failed': 'restore failed',
   'data-missing': 'data is missing',
+  'data-abandoned': 'data given up',
   'data-available': 'can be used again',
   'set-aside': 'data set aside',
 }

@@ -58,3 +58,8 @@ export const EXACT_PREFIX = '='
 export function isExactMark(mark: string): boolean {
   return mark.startsWith(EXACT_PREFIX)
 }
+
+/** @param slot `<service>.<slot>`, or a service's name */
+export function replaceAdvice(slot: string): string {
+  return `if the node with its data is gone for good, start ${slot} empty on another node: skein service replace ${shellQuote(slot)}`
+}

@@ -6,6 +6,7 @@ import { make } from '../../proto/codec.ts'
 import { MountType, v1 } from '../../proto/index.ts'
 import { aNode } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
+import { LOG_FORMAT } from '../../proto/log-format.ts'
 
 t.test('lists volumes with their nodes and consumers, and settles conflicting copies', async t => {
   const { skein, store } = await realControl(t)
@@ -55,4 +56,30 @@ t.test('shows whether each failover policy could be carried out', async t => {
     stdout: /FAILOVER\na .*- +ready\nb .*- +not ready\n/,
     stderr: /^volume b cannot fail over if its node is lost: no backup\n$/,
   })
+})
+
+t.test('service replace gives up a volume only after confirmation', async t => {
+  const { skein, store } = await realControl(t)
+  await store.update(tx => {
+    tx.create('node', aNode('h1'))
+    for (const each of tx.list('cluster')) tx.update('cluster', { ...each, logFormat: LOG_FORMAT })
+    const copies = [{ nodeId: 'gone', owner: 'db.2' }]
+    tx.create(
+      'volume',
+      make(v1.Volume, { id: 'v1', spec: { annotations: { name: 'data' } }, copies }),
+    )
+    const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
+    const task = { container: { image: 'x', mounts } }
+    const spec = { annotations: { name: 'db' }, task, replicated: { replicas: 2 } }
+    tx.create('service', make(v1.Service, { id: 's1', spec }))
+    tx.create(
+      'task',
+      make(v1.Task, { id: 't1', serviceId: 's1', serviceName: 'db', slot: 2, spec: task }),
+    )
+  })
+  const replace = (...words: string[]) => skein('service', 'replace', ...words)
+  t.match(await replace('db.3'), { code: 1, stderr: 'db.3 has no task' })
+  t.match(await replace('db'), { code: 1, stderr: 'skein service replace --yes db.2' })
+  t.match(await replace('--dry-run', '--yes', 'db'), { code: 0, stdout: '  volume data\n' })
+  t.match(await replace('--yes', 'db.2'), { code: 0, stdout: 'db.2 will start empty on host-' })
 })

@@ -48,6 +48,7 @@ const TRIED: Readonly<Record<string, string>> = {
   rebalance: 'test/e2e/commands/general.ts',
   run: 'test/e2e/commands/containers.ts',
   'service promote': 'test/e2e/commands/services.ts',
+  'service replace': 'test/e2e/commands/cluster.ts',
   'service revert': 'test/e2e/commands/services.ts',
   'service scale': 'test/e2e/commands/services.ts',
   'stack rm': 'test/cli/advice.test.ts',

@@ -41,6 +41,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     [...new Set(Array.from(text.matchAll(/\{ cause: '(\w+)'/g), match => match[1]))].join(),
   ])
   t.strictSame(Object.fromEntries(causes), {
+    'api/service/replace.ts': 'volume',
     'api/volume/release.ts': 'volume',
     'certificates/acme/dns-hook.ts': 'request',
     'data/volumes/move/successors.ts': 'volume',

@@ -70,6 +70,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.updateService': rule(OPERATORS, ['deploy', 'service']),
   'Control.decideRollout': rule(OPERATORS, ['deploy', 'service']),
   'Control.pauseUpdate': rule(OPERATORS, ['deploy', 'service']),
+  'Control.replaceSlot': rule(OPERATORS, ['deploy', 'service']),
   'Control.restartService': rule(OPERATORS, ['deploy', 'service']),
   'Control.listRevisions': rule(OPERATORS, ['view', 'service']),
   'Control.pinRevision': rule(OPERATORS, ['deploy', 'service']),

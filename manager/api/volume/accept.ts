@@ -12,6 +12,7 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { withOtherData } from '../../data/volumes/identity.ts'
+import { lostSlotHint } from '../../data/lost/slot-data.ts'
 
 /**
  * Stops waiting for missing data, so that tasks use whatever is in its place. No file is changed.
@@ -66,7 +67,12 @@ interface MissingData {
 
 function missingVolume(tx: ReadTx, request: AcceptDataRequest): MissingData {
   const volume = tx.resolve('volume', request.id)
-  const nodeId = chooseNode(tx, `volume ${nameOf(volume)}`, missingOn(volume), request.nodeId)
+  const nodeId = chooseNode(
+    tx,
+    { id: volume.id, what: `volume ${nameOf(volume)}` },
+    missingOn(volume),
+    request.nodeId,
+  )
   return { nodeId, volumes: [volume], path: tx.get('path', directoryOn(volume, nodeId) ?? '') }
 }
 
@@ -80,7 +86,7 @@ function missingPath(tx: ReadTx, request: AcceptDataRequest): MissingData {
       outdatedFor || (existed && state === v1.PathCopy.State.MISSING),
   )
   const nodeIds = [...[path, ...bound].flatMap(missingOn), ...vanished.map(copy => copy.nodeId)]
-  const nodeId = chooseNode(tx, `path ${id}`, [...new Set(nodeIds)], request.nodeId)
+  const nodeId = chooseNode(tx, { id, what: `path ${id}` }, [...new Set(nodeIds)], request.nodeId)
   return { nodeId, volumes: bound.filter(volume => directoryOn(volume, nodeId)), path }
 }
 
@@ -94,19 +100,19 @@ function missingOn({ marks }: HostPath | Volume): readonly string[] {
 
 function chooseNode(
   tx: ReadTx,
-  what: string,
+  { id, what }: { readonly id: string; readonly what: string },
   nodeIds: readonly string[],
   requested: string,
 ): string {
   const wanted = requested && tx.resolve('node', requested).id
-  const [nodeId, other] = nodeIds.filter(id => wanted === '' || id === wanted)
+  const [nodeId, other] = nodeIds.filter(each => wanted === '' || each === wanted)
   if (nodeId === undefined)
     throw failedPrecondition(
-      `the data of ${what} is not known to be missing${requested && ` on node ${requested}`}`,
+      `the data of ${what} is not known to be missing${requested && ` on node ${requested}`}${lostSlotHint(tx, id)}`,
     )
   if (other === undefined) return nodeId
   const hosts = nodeIds
-    .map(id => nodeNameOf(tx, id))
+    .map(each => nodeNameOf(tx, each))
     .toSorted()
     .join(', ')
   throw failedPrecondition(`the data of ${what} is missing on ${hosts}; choose one with --node`)

@@ -13,6 +13,7 @@ import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
+import { lostSlotHint } from '../../data/lost/slot-data.ts'
 
 /**
  * Records a request to move a volume's data to another node. The leader's volume mover performs the
@@ -42,7 +43,7 @@ export async function moveVolume(
           fromNodeId: from.id,
           obstacleOn,
         })
-    if (problem !== '') throw failedPrecondition(problem)
+    if (problem !== '') throw failedPrecondition(problem + lostSlotHint(tx, volume.id))
     const [first] = beginMove(tx, all, {
       id,
       fromNodeId: from.id,
@@ -104,12 +105,15 @@ function sourceOf(tx: ReadTx, volume: Volume, fromNode: string): Node {
   const [first, second] = requested ? nodes.filter(({ id }) => id === requested.id) : nodes
   if (first && !second) return first
   if (requested) throw failedPrecondition(`volume ${name} has no data on ${nodeName(requested)}`)
+  const hint = lostSlotHint(tx, volume.id)
+  if (!first && homeNodeIds(volume).length > 0)
+    throw failedPrecondition(`volume ${name} is on a node that was removed${hint}`)
   if (!first)
     throw failedPrecondition(
       `volume ${name} has no data to move yet; it will be created on the node that first mounts it`,
     )
   const hosts = nodes.map(nodeName).join(', ')
   throw failedPrecondition(
-    `volume ${name} has data on several nodes (${hosts}); specify the source node with --from`,
+    `volume ${name} has data on several nodes (${hosts}); specify the source node with --from${hint}`,
   )
 }

@@ -21,6 +21,7 @@ import { requireUnused, endWatchesUsing } from '../usage.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
+import { lostSlotHint } from '../../data/lost/slot-data.ts'
 
 /**
  * Creates an empty volume. The first task that mounts it determines its node. If a volume with this
@@ -99,7 +100,9 @@ export async function settleVolume(
     if (volume.move)
       throw failedPrecondition(`volume ${name} is being moved; wait for the move to finish`)
     if (!volume.copies.some(copy => copy.nodeId === node.id))
-      throw failedPrecondition(`node ${host} has no data for volume ${name}`)
+      throw failedPrecondition(
+        `node ${host} has no data for volume ${name}${lostSlotHint(tx, volume.id)}`,
+      )
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
     const usedAtMs = deps.clock.now()
     const copies = [

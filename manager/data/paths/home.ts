@@ -43,7 +43,7 @@ export function homeOf(
   bound: BoundPath,
   consumer: PathConsumer,
 ): PathHome {
-  const allowed = copies.filter(({ nodeId }) => consumer.allows(nodeId))
+  const allowed = copies.filter(copy => consumer.allows(copy.nodeId) && !isGivenUp(copy, consumer))
   const filled = allowed.filter(({ state }) => state !== MISSING && state !== EMPTY)
   if (bound.isOptional) return { is: 'open', nodeIds: idsOf(filled) }
   if (isSystemPath(bound.path))
@@ -105,6 +105,11 @@ export function ownCopy(copies: readonly PathCopy[], user: string): PathCopy | u
     copies.find(({ users }) => users.includes(user)) ??
     copies.find(({ users }) => users.includes(service))
   )
+}
+
+/** Whether a replica of the task's service was replaced, and left these files behind. */
+function isGivenUp({ outdatedFor = '' }: PathCopy, { user }: PathConsumer): boolean {
+  return outdatedFor.startsWith(`${serviceOfUser(user)}.`)
 }
 
 function homeFromOtherUsers(

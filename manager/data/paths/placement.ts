@@ -3,7 +3,7 @@
 import { NodeState, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
-import { missingDataAdvice } from '../../../services/model/missing-data.ts'
+import { missingDataAdvice, replaceAdvice } from '../../../services/model/missing-data.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { createdAtMs } from '../../../services/model/task.ts'
 import { nodeStateName } from '../../../services/model/enum-names.ts'
@@ -11,7 +11,7 @@ import { satisfies } from '../../../services/model/task-constraints.ts'
 import { homeOf, homeOnNode, ownCopy, type PathHome, type PathConsumer } from './home.ts'
 import type { PathIndex } from './path-index.ts'
 import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
+import { acceptsTasks, isLostNode } from '../../../services/model/node.ts'
 import { lastWriteMs, nodesOfOtherWriters, type WriterContext } from './writers.ts'
 
 /**
@@ -49,7 +49,7 @@ export function pathLimits(
       writerLimit(task, bound, context) ??
       (awaitsSurvey(task, bound, context)
         ? { path: bound.path, nodeIds: [], reason: `checking which nodes have path ${bound.path}` }
-        : (limitOf(bound.path, home, context) ?? [])),
+        : (withAdvice(limitOf(bound.path, home, context), task, context) ?? [])),
   )
   let open = task.nodeId === '' ? within : [task.nodeId]
   for (const { nodeIds } of limits) open = intersectIds(open, nodeIds)
@@ -166,6 +166,18 @@ function consumerOf(task: Task, context: Pick<HostPathContext, 'node'>): PathCon
       return node !== undefined && satisfies(constraints, node)
     },
   }
+}
+
+/** Adds the remedy for a path that only the task's slot uses, if its node is lost. */
+function withAdvice(
+  limit: PathLimit | undefined,
+  task: Task,
+  context: HostPathContext,
+): PathLimit | undefined {
+  if (!limit || task.slot === 0) return limit
+  const own = ownCopy(context.paths.copies(limit.path), userOf(task))
+  if (own?.users.length !== 1 || !isLostNode(context.node(own.nodeId))) return limit
+  return { ...limit, reason: `${limit.reason}; ${replaceAdvice(userOf(task))}` }
 }
 
 function limitOf(path: string, home: PathHome, context: HostPathContext): PathLimit | undefined {

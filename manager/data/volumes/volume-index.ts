@@ -75,6 +75,12 @@ export class VolumeIndex {
     return homeOf(volume, this.#mounter(task, mounted))
   }
 
+  /** Whether the task's slot is the only user of its copy of the volume. */
+  isPrivate(task: Task, mounted: MountedVolume): boolean {
+    const { kind, isAlone, slots, owner } = this.#mounter(task, mounted)
+    return kind === 'slot' && isAlone && (slots === 1 || this.home(task, mounted).owner === owner)
+  }
+
   /** Tracks a placement until the store confirms or rejects it. */
   plan(task: Task, nodeId: string): void {
     for (const each of mountedVolumes(task)) {

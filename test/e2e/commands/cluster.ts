@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { nodeFs, readLog, segmentName } from 'raft-ts/storage'
 import { quoted } from '../../../cli/remote/shell.ts'
 import type { Host } from '../../lab/lab.ts'
-import { type Calls, type CommandScenario, scenario } from './scenario.ts'
+import { type Calls, type CommandScenario, scenario, SLEEPER } from './scenario.ts'
 import { until } from '../../support/cluster.ts'
 
 const dataDir = (host: Host): string => join(host.dir, 'skein')
@@ -88,12 +88,23 @@ export const OPERATING: readonly CommandScenario[] = [
 /** Scenarios that remove nodes, simulate the loss of managers or start another cluster. */
 export const DISSOLVING: readonly CommandScenario[] = [
   scenario('swarm leave', async c => {
+    // `service replace` needs data on the node that leaves.
+    const mount = '--mount type=volume,src=member,dst=/data --constraint node.hostname==h3'
+    await c.skein(`service create --name member ${mount} ${SLEEPER}`)
     await c.fails('', /--force/)
     await c.ok('', /left/, { on: c.h3 })
   }),
   scenario('node rm', async c => {
     await c.ok('--force h3', /^h3\n$/)
     await c.fails('h2', /manager/)
+  }),
+  scenario('service replace', async c => {
+    await c.fails('--yes member', /no other node can run member\.1/)
+    await c.skein('service update --detach --constraint-rm node.hostname==h3 member')
+    await c.until('why member', /skein service replace member\.1/)
+    await c.ok('--yes member.1', /will start empty on h[12]/)
+    await c.until('service ls', /member .* 1\/1/)
+    await c.skein('service rm member')
   }),
   scenario('host add', async c => {
     // Replaces ssh with a script that runs the command on h3, with this build on PATH.

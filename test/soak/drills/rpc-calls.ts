@@ -171,6 +171,7 @@ export const RPC_CALLS: readonly Drill[] = [
   rejected('Access.openSession', 'Unauthenticated', { code: 'unknown' }, manager),
 
   rejected('Control.acceptData', 'NotFound', unknown),
+  rejected('Control.replaceSlot', 'NotFound', unknown),
   rejected('Control.settleVolume', 'NotFound', unknown),
   rejected('Control.removeBackupDestination', 'NotFound', unknown),
   rejected('Control.cancelVolumeBackup', 'NotFound', unknown),

@@ -5,6 +5,7 @@ import { requestAllNodes, errorOfResponse } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { knownVolumes } from './known.ts'
+import { replaceAdvice } from '../../../../services/model/missing-data.ts'
 
 /**
  * Removes a volume and its data on every node.
@@ -31,8 +32,10 @@ export async function removeVolume(backend: Backend, call: DockerApiCall): Promi
 }
 
 function requireRemovable({ name, services, nodes }: VolumeListEntry, isForced: boolean): void {
-  if (services.length > 0) throw inUse(name, `service ${services.join(', ')}`)
   const downNode = nodes.find(({ isUp }) => !isUp)
+  const [service, other] = services
+  const hint = downNode && service && !other ? `; ${replaceAdvice(service)}` : ''
+  if (service) throw inUse(name, `service ${services.join(', ')}`, hint)
   if (downNode && !isForced)
     throw new StatusError(
       'FailedPrecondition',
@@ -48,6 +51,6 @@ async function removeRecord({ control }: Backend, id: string, force: boolean): P
 }
 
 /** Creates the "volume is in use" error with Docker's exact message. */
-function inUse(name: string, by: string): StatusError {
-  return new StatusError('AlreadyExists', `remove ${name}: volume is in use - [${by}]`)
+function inUse(name: string, by: string, hint = ''): StatusError {
+  return new StatusError('AlreadyExists', `remove ${name}: volume is in use - [${by}]${hint}`)
 }

@@ -48,19 +48,24 @@ export function commitRestore(
   const isReplaced = isElsewhere ? restore?.homeLost === false : hasSetAside || isBound
   if (isReplaced) left.push({ nodeId: fromNodeId, kind: Kind.REPLACED })
   const { lastMove, leftovers } = withMoveEnded(volume, '', nowMs, left)
-  const forgotten = leftovers
-    .filter(each => blocksTasks(each) && !tx.get('node', each.nodeId))
-    .slice(0, -REMOVED_HOMES_MAX)
   tx.update('volume', {
     ...withRestoredData(volume, nowMs),
     marks: marksExcept(volume, fromNodeId, toNodeId),
     move: null,
     lastMove,
-    leftovers: leftovers.filter(each => !forgotten.includes(each)),
+    leftovers: boundedLeftovers(tx, leftovers),
     copies: isElsewhere ? movedCopies(volume, move, nowMs) : volume.copies,
   })
   releaseDirectory(tx, volume.id)
   if (hasSetAside) recordSetAside(tx, volume, { nodeId: toNodeId, moveId: move.id }, id)
+}
+
+/** Drops the oldest records of removed nodes. */
+export function boundedLeftovers(tx: ReadTx, leftovers: Volume['leftovers']): Volume['leftovers'] {
+  const forgotten = leftovers
+    .filter(each => blocksTasks(each) && !tx.get('node', each.nodeId))
+    .slice(0, -REMOVED_HOMES_MAX)
+  return leftovers.filter(each => !forgotten.includes(each))
 }
 
 /** Aborts a restore. Tasks keep running, or restart, with the old data. */

@@ -42,6 +42,7 @@ import { lostVolumes } from './lost-volumes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
 import { decisionReason } from '../../../../services/model/autoscale-text.ts'
+import { emitAbandonEvent } from './abandoned-data.ts'
 
 /**
  * Emits the events for one change. Bookkeeping changes emit no events. This is called for every
@@ -76,6 +77,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'revision':
       return emitDeployEvents(change.before, change.after, to)
     case 'path':
+      emitAbandonEvent(change, facts, to)
       return emitMarkEvents(change, facts, to)
     case 'source':
       // The stack that refers to the source emits the event.
@@ -85,6 +87,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
     case 'volume':
       emitObjectEvents(change, to)
       emitMarkEvents(change, facts, to)
+      emitAbandonEvent(change, facts, to)
       return emitVolumeEvents(change.before, change.after, facts, to)
     default:
       return change satisfies never

@@ -30,6 +30,8 @@ export interface DestinationRequest {
   readonly accepts?: ((nodeId: string) => boolean) | undefined
   /** IDs of the nodes to try first. */
   readonly preferred?: readonly string[]
+  /** The tasks to place. By default, all that use the volumes on the old node. */
+  readonly followers?: readonly VolumeFollower[]
 }
 
 export interface VolumeDestination {
@@ -64,7 +66,7 @@ export class DestinationPlanner {
   /** Nodes that have the tasks' other volumes rank first, and then the preferred nodes. */
   choose(request: DestinationRequest): VolumeDestination {
     const { volumes, fromNodeId, accepts, preferred = [] } = request
-    const followers = followersOf(this, volumes, fromNodeId)
+    const followers = request.followers ?? followersOf(this, volumes, fromNodeId)
     // The tasks may have a reservation from the restore of another volume.
     this.#withdraw(followers)
     const isCandidate = ({ node }: SchedulerNodeInfo): boolean =>

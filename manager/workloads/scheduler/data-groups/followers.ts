@@ -50,11 +50,6 @@ export function followersOf(
       const { nodeIds } = view.volumes.home(task, mounted)
       return nodeIds.length === 0 || nodeIds.includes(fromNodeId)
     })
-  const follower = (task: Task, runs: boolean): VolumeFollower => ({
-    task: successorOf(tx, task),
-    runs,
-    volumes: mountedVolumes(task).map(({ name }) => name),
-  })
   const tasks = [
     ...unassigned.filter(needsData),
     ...tasksUsingAny(tx, names, fromNodeId).filter(isDesired),
@@ -63,10 +58,18 @@ export function followersOf(
     .flatMap(name => [...view.links.mounting(name)])
     .filter(({ id, model }) => needsData(model) && !tasks.some(task => task.serviceId === id))
   const followers = [
-    ...tasks.map(task => follower(task, !isStoppedContainer(task))),
-    ...others.map(({ model, replicas, isJob }) => follower(model, replicas > 0 && !isJob)),
+    ...tasks.map(task => followerOf(tx, task, !isStoppedContainer(task))),
+    ...others.map(({ model, replicas, isJob }) => followerOf(tx, model, replicas > 0 && !isJob)),
   ]
   return [...new Map(followers.map(each => [each.task.id, each])).values()]
+}
+
+export function followerOf(tx: ReadTx, task: Task, runs: boolean): VolumeFollower {
+  return {
+    task: successorOf(tx, task),
+    runs,
+    volumes: mountedVolumes(task).map(({ name }) => name),
+  }
 }
 
 function isStoppedContainer(task: Task): boolean {

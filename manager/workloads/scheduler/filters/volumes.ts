@@ -15,6 +15,7 @@ import { type MountedVolume, mountedVolumes } from '../../../data/volumes/mounte
 import { blocksTasks, hasWrongDataOn, isOutOfService } from '../../../data/volumes/restore/state.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
+import { replaceAdvice } from '../../../../services/model/missing-data.ts'
 
 /**
  * Accepts only nodes that hold the data of the task's volumes. If no such node is available, the
@@ -104,7 +105,8 @@ function restrictionFor(task: Task, mounted: MountedVolume, view: ClusterView): 
     rejects: nodeId => (nodeIds.length > 0 && !nodeIds.includes(nodeId) ? where : moving(nodeId)),
     summary:
       (isHeld ? held[0] : undefined) ??
-      ((where && where + remedy(volume, nodeIds, view)) ||
+      ((where &&
+        where + remedy(volume, nodeIds, view) + lastResort(task, mounted, nodeIds, view)) ||
         (move ? (moving(move.toNodeId) ?? '') : '')),
     isStuck: isHeld,
   }
@@ -170,6 +172,18 @@ function remedy(volume: Volume | undefined, nodeIds: readonly string[], view: Cl
   if (atMs === 0) return ''
   const time = `${new Date(atMs).toISOString().slice(0, 19)}Z`
   return `; to restore the backup from ${time}, run: ${restoreCommand(volume, home)}`
+}
+
+function lastResort(
+  task: Task,
+  mounted: MountedVolume,
+  nodeIds: readonly string[],
+  view: ClusterView,
+): string {
+  if (!nodeIds.every(id => isLostNode(view.nodes.get(id)?.node))) return ''
+  const { move, failover } = view.volumes.volume(mounted.name) ?? {}
+  if (move || failover || !view.volumes.isPrivate(task, mounted)) return ''
+  return `; ${replaceAdvice(mounted.owner)}`
 }
 
 function hostname(view: ClusterView, nodeId: string): string {

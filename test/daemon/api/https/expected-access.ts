@@ -66,7 +66,7 @@ export const METHOD_ACCESS = byEntry({
     Control.createNetwork, Control.addSubnets, Control.removeNetwork
     Control.linkGit, Control.syncGit, Control.pollGit, Control.pauseGit, Control.resumeGit
     Control.unlinkGit
-    Control.acceptData
+    Control.acceptData, Control.replaceSlot
     Control.createVolume, Control.settleVolume, Control.removeVolume, Control.moveVolume
     Control.cancelVolumeBackup
     Control.removeBackupDestination
