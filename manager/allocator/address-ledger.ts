@@ -6,7 +6,7 @@ import { StatusError } from '../../runtime/errors.ts'
  * share the slot's static address.
  */
 export interface AddressHolder {
-  /** A task ID, `gateway:<node id>` or `vip:<service id>`. */
+  /** A task ID, a member's `group`, `gateway:<node id>` or `vip:<service id>`. */
   readonly id: string
   /**
    * Identifies the group whose members may share a static address: `<service id>/<slot>`, or the

@@ -1,7 +1,16 @@
 import assert from 'node:assert'
 import pLimit from 'p-limit'
 import { addTo } from '../../runtime/collections.ts'
-import type { Network, NetworkAttachment, Service, Task, VirtualIp } from '../../proto/index.ts'
+import type {
+  MemberAddress,
+  Network,
+  NetworkAttachment,
+  Service,
+  Task,
+  VirtualIp,
+} from '../../proto/index.ts'
+import { memberAddresses } from '../../services/model/identity.ts'
+import { nameOf } from '../../services/model/object-names.ts'
 import { maxReplicas } from '../../services/model/service.ts'
 import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import { subnetsOf } from '../../services/net/subnets.ts'
@@ -152,6 +161,11 @@ export class Addresses implements LeaderLoop {
       this.#pools.get(networkId)?.release(address, virtualHolder(id).id)
     for (const { networkId, address } of virtualIpsOf(after))
       this.#pools.get(networkId)?.hold(address, virtualHolder(id))
+    if (memberAddresses(before) === memberAddresses(after)) return
+    for (const { networkId, address, holder } of memberHolds(before))
+      this.#pools.get(networkId)?.release(address, holder.id)
+    for (const { networkId, address, holder } of memberHolds(after))
+      this.#pools.get(networkId)?.hold(address, holder)
   }
 
   /** @param tasks a function that returns a list that includes every task on the network */
@@ -182,6 +196,8 @@ export class Addresses implements LeaderLoop {
       for (const service of tx.list('service'))
         for (const { networkId, address } of virtualIpsOf(service))
           if (networkId === after.id) pool.hold(address, virtualHolder(service.id))
+      for (const { networkId, address, holder } of tx.list('service').flatMap(memberHolds))
+        if (networkId === after.id) pool.hold(address, holder)
       this.#declare(after.id, tx)
       pool.releaseGaps(used)
     } else if (before && subnetsOf(before).length < subnetsOf(after).length) {
@@ -307,8 +323,27 @@ function virtualHolder(serviceId: string): AddressHolder {
   return { id, group: id, name: `the virtual IP of service ${serviceId}` }
 }
 
+interface MemberHold {
+  readonly networkId: string
+  readonly address: string
+  readonly holder: AddressHolder
+}
+
+/** A member holds its addresses between tasks, and shares them with the tasks of its slot. */
+function memberHolds(service: Service | undefined): readonly MemberHold[] {
+  if (!service) return []
+  return memberAddresses(service).flatMap(each => {
+    const group = `${service.id}/${each.slot}`
+    const holder = { id: group, group, name: `member ${nameOf(service)}.${each.slot}` }
+    return addressesOf(each).map(address => ({ networkId: each.networkId, address, holder }))
+  })
+}
+
 /** Returns the attachment's IPv4 and IPv6 addresses. */
-function addressesOf({ address, ipv6Address }: NetworkAttachment): readonly string[] {
+function addressesOf({
+  address,
+  ipv6Address,
+}: NetworkAttachment | MemberAddress): readonly string[] {
   return [address, ipv6Address].filter(each => each !== '')
 }
 

@@ -1,5 +1,5 @@
 import { addTo } from '../../runtime/collections.ts'
-import { type Task, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { isDesired, observedState } from '../../services/model/task.ts'
 import { newId } from '../../runtime/random.ts'
 import type { LoopDeps, LeaderLoop } from '../loops/loop.ts'
@@ -17,6 +17,7 @@ import {
   needsIngressNetwork,
   removeRetiredNetwork,
 } from './ingress.ts'
+import { mayHaveIdentities, newMembers, recordIdentities, recordSlotOf } from './identities.ts'
 import { allocateNetwork, unallocated } from './networks.ts'
 import { allocateTask } from './tasks.ts'
 
@@ -46,9 +47,21 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
   /** Time of the last gateway scan, in monotonic milliseconds. */
   let examinedMs = -Infinity
   let retiringId: string | undefined
+  /** IDs of the services whose slots may have identities, and of those with unrecorded changes. */
+  const identified = new Set<string>()
+  const unrecorded = new Set<string>()
+
+  const noticeService = (id: string, service: Service | undefined): void => {
+    if (!service || !mayHaveIdentities(service)) identified.delete(id)
+    else for (const ids of [identified, unrecorded]) ids.add(id)
+  }
 
   const notice = (change: StoreChange): boolean => {
     if (change.kind === 'node' && !change.after) examinedMs = -Infinity
+    if (change.kind === 'service')
+      noticeService((change.after ?? change.before)?.id ?? '', change.after)
+    if (change.kind === 'cluster' && change.before?.logFormat !== change.after?.logFormat)
+      for (const id of identified) unrecorded.add(id)
     if (change.kind === 'network' || change.kind === 'service' || change.kind === 'cluster')
       return true
     if (change.kind === 'container')
@@ -67,6 +80,10 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       waiting.add(after.id)
       return true
     }
+    if (after && identified.has(after.serviceId) && affectsIdentity(before, after)) {
+      unrecorded.add(after.serviceId)
+      return true
+    }
     // A stopped or deleted task has released its addresses.
     if (!before || (after && observedState(after) < TaskState.COMPLETE)) return false
     return waiting.size > 0 || before.networks.some(({ networkId }) => networkId === retiringId)
@@ -75,6 +92,7 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
     await allocateNetworks(writer)
     await allocateEndpoints(writer)
+    await allocateIdentities(writer)
     await allocateTasks(writer)
     return releaseIdleGateways(writer)
   }
@@ -113,6 +131,21 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
     await writer.all(subjects, work)
   }
 
+  const allocateIdentities = async (writer: LoopWriter): Promise<void> => {
+    const ids = [...new Set([...unrecorded, ...store.view(newMembers)])]
+    unrecorded.clear()
+    const work = addresses.locked<string, void>({
+      subject: id => ({ kind: 'service', id }),
+      change: (tx, id, held) => recordIdentities(tx, held, id),
+    })
+    try {
+      await writer.all(ids, work)
+    } catch (error) {
+      for (const id of ids) unrecorded.add(id)
+      throw error
+    }
+  }
+
   const allocateTasks = async (writer: LoopWriter): Promise<void> => {
     /**
      * Maps each service ID to the reason why address allocation failed for that service's tasks in
@@ -124,6 +157,7 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       begin: () => reasons.clear(),
       change: (tx, id, held) => {
         const serviceId = tx.get('task', id)?.serviceId ?? ''
+        recordSlotOf(tx, held, id)
         const reason = allocateTask(tx, held, id, clock.now())
         const known = reasons.get(serviceId)
         if (serviceId !== '' && (known === undefined || (known === '' && reason !== ''))) {
@@ -186,10 +220,19 @@ export function allocator(deps: LoopDeps, addresses: Addresses): LeaderLoop {
       examinedMs = -Infinity
     },
     scan: tx => {
+      for (const service of tx.list('service')) noticeService(service.id, service)
       for (const task of tx.list('task')) if (isNew(task)) waiting.add(task.id)
     },
     pass,
   })
+}
+
+function affectsIdentity(before: Task | undefined, after: Task): boolean {
+  return (
+    before?.desiredState !== after.desiredState ||
+    observedState(before) !== observedState(after) ||
+    before.status?.container?.hostname !== after.status?.container?.hostname
+  )
 }
 
 function isNew(task: Task): boolean {

@@ -20,6 +20,9 @@ import { ingressNetwork, isMeshPort } from './ingress.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { statusIn } from '../state/task-status.ts'
 import { isStandby, isStandbyFor } from '../../services/model/standby.ts'
+import { mayWrite } from '../state/store/log-format.ts'
+import { withHostname } from './hostnames.ts'
+import { awaitsRecord, inheritedAddress } from './member-addresses.ts'
 import { portsOfWorkingTask } from './working-ports.ts'
 
 /**
@@ -53,7 +56,7 @@ export function allocateTask(
 /**
  * Allocates addresses for a service task as it is created, so that the task is only written once.
  * The task is left NEW for the allocator if its service is blocked, if its spec requests static
- * addresses, or if no address is free.
+ * addresses, if it is a new member of a group, or if no address is free.
  */
 export function allocateOnCreate(
   tx: Tx,
@@ -64,7 +67,7 @@ export function allocateOnCreate(
   const service = tx.get('service', task.serviceId)
   if (!service?.endpoint || service.blockedBy !== '' || !isDesired(task)) return task
   if (!equal(service.endpoint.spec, task.endpoint?.spec ?? null)) return task
-  if (task.spec?.networks.some(hasStaticAddresses)) return task
+  if (task.spec?.networks.some(hasStaticAddresses) || awaitsRecord(tx, service, task)) return task
   try {
     return allocated(tx, reservation, task, service.endpoint, nowMs)
   } catch {
@@ -81,8 +84,9 @@ function allocated(
   nowMs: number,
 ): Task {
   const wanted = wantedNetworks(tx, { ...task, endpoint })
+  const service = task.serviceId === '' ? undefined : tx.get('service', task.serviceId)
   return {
-    ...task,
+    ...(service && mayWrite(tx, 'keptVolumes') ? withHostname(tx, service, task) : task),
     networks: wanted.flatMap(each => attachmentOf(tx, reservation, task, each) ?? []),
     localNetworks: localNetworks(tx, task),
     endpoint,
@@ -126,7 +130,9 @@ export function attachmentOf(
       network.blockedBy || `network ${name}: waiting for a subnet to be allocated`,
     )
   // A standalone container may reuse its previous address.
-  const kept = task.networks.find(a => a.networkId === network.id && a.address !== '')
+  const kept =
+    task.networks.find(a => a.networkId === network.id && a.address !== '') ??
+    inheritedAddress(tx, task, network.id)
   const fixed = addressFor(wanted, task.slot === 0 ? 1 : task.slot) ?? kept?.address
   const dynamic = (field: AddressField, take: () => string | undefined): string | undefined => {
     try {

@@ -5,6 +5,7 @@ import { demandOf } from '../resource/demand.ts'
 import { isNothing } from '../resource/resource.ts'
 import { hasStaticAddresses } from '../template/expand.ts'
 import { hasExclusiveVolume } from './fencing.ts'
+import { groupSettings, NO_GROUP } from './group-settings.ts'
 import { joinedService } from './joined.ts'
 import { inheritsVolumes } from './kept-volumes.ts'
 import { isJob } from './service.ts'
@@ -22,6 +23,9 @@ export function exclusiveReason(spec: ServiceSpec | null, task = spec?.task ?? n
   if (hasExclusiveVolume({ spec: task })) return 'its volume is exclusive'
   if (task?.networks.some(hasStaticAddresses))
     return 'only one task at a time can use its static IP address'
+  const isMember =
+    spec?.mode === 'replicated' && (groupSettings(spec).name ?? NO_GROUP) !== NO_GROUP
+  if (isMember && task?.networks.length) return 'a member of a group keeps its IP address'
   const joined = joinedService(task?.container)
   if (joined !== undefined)
     return `it must run on the same node as the ${joined} task whose namespaces it shares`
@@ -57,7 +61,7 @@ function sharedReason(other: Task, next: Task): string | undefined {
       address !== '' &&
       other.networks.some(each => each.networkId === networkId && each.address === address),
   )
-  if (sharesAddress) return 'its network has no free address for a second task'
+  if (sharesAddress) return 'the new task takes over its IP address'
   return holdsResources(next) && next.nodeId === other.nodeId && needsRoom(next)
     ? 'the new task takes over its host ports, reservations or place on the node'
     : undefined

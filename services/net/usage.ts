@@ -1,4 +1,5 @@
 import type { IpamConfig, Network, Service, StandaloneContainer, Task } from '../../proto/index.ts'
+import { memberAddresses } from '../model/identity.ts'
 import { isTerminal, observedState } from '../model/task.ts'
 import { parseCidr, tryIpToNumber } from './ip.ts'
 import { subnetsOf } from './subnets.ts'
@@ -48,8 +49,9 @@ export class UsedAddresses {
     for (const { networkId, address } of task.networks) this.#take(networkId, address)
   }
 
-  byService({ endpoint }: Service): void {
-    for (const { networkId, address } of endpoint?.virtualIps ?? []) this.#take(networkId, address)
+  byService(service: Service): void {
+    const addresses = [...(service.endpoint?.virtualIps ?? []), ...memberAddresses(service)]
+    for (const { networkId, address } of addresses) this.#take(networkId, address)
   }
 
   /** Address usage by network ID, for each network that has a subnet. */

@@ -22,6 +22,8 @@ export class Addresses {
   /** The tasks that use each address, keyed by `network/address` and then by task ID. */
   readonly #holders = new Map<string, Map<string, Holder>>()
   readonly #virtualIps: VirtualIps
+  /** The slot that keeps each address, keyed by `network/address`. */
+  readonly #members = new Map<string, string>()
 
   constructor(networks: ReadonlyMap<string, Network>, fail: (what: string) => void) {
     this.#networks = networks
@@ -41,6 +43,15 @@ export class Addresses {
     for (const { networkId, address } of after?.endpoint?.virtualIps ?? [])
       for (const { taskId } of this.#holders.get(`${networkId}/${address}`)?.values() ?? [])
         this.#judge(this.#virtualIps.fault(`${networkId}/${address}`, `held by ${taskId}`))
+    for (const { networkId, address } of before?.identities?.addresses ?? [])
+      this.#members.delete(`${networkId}/${address}`)
+    for (const { networkId, address, slot } of after?.identities?.addresses ?? []) {
+      const [key, member] = [`${networkId}/${address}`, `${after?.id}/${slot}`]
+      const rival = this.#members.get(key)
+      if (rival) this.#fail(`address ${key} is kept by the members ${member} and ${rival}`)
+      this.#judge(this.#virtualIps.fault(key, `kept by member ${member}`))
+      this.#members.set(key, member)
+    }
   }
 
   task(before: Task | undefined, after: Task | undefined): void {
@@ -56,7 +67,12 @@ export class Addresses {
     for (const { networkId, address } of task.networks) {
       const key = `${networkId}/${address}`
       const wanted = task.spec?.networks.find(({ target }) => target === networkId)
-      const fixed = wanted !== undefined && addressFor(wanted, Math.max(1, task.slot)) === address
+      const member = this.#members.get(key)
+      if (member && member !== `${task.serviceId}/${task.slot}`)
+        this.#fail(`address ${key} is kept by member ${member} and held by task ${taskName(task)}`)
+      const fixed =
+        member !== undefined ||
+        (wanted !== undefined && addressFor(wanted, Math.max(1, task.slot)) === address)
       const slot = slotOf(task)
       const waits = task.desiredState === TaskState.READY
       const holders = this.#holders.get(key) ?? new Map<string, Holder>()

@@ -105,6 +105,10 @@ export class Feasibility {
     for (const { endpoint } of this.#state.services.values())
       if (endpoint?.virtualIps.some(vip => vip.networkId === networkId && vip.address === address))
         return false
+    for (const { id, identities } of this.#state.services.values())
+      for (const each of identities?.addresses ?? [])
+        if (each.networkId === networkId && each.address === address)
+          return id === task.serviceId && each.slot === task.slot
     return !this.#live().some(
       other =>
         other.id !== task.id &&
@@ -128,6 +132,9 @@ export class Feasibility {
     for (const { spec } of this.#state.services.values())
       for (const wanted of spec?.task?.networks ?? [])
         if (wanted.target === networkId) for (const address of wanted.addresses) kept.add(address)
+    for (const { identities } of this.#state.services.values())
+      for (const each of identities?.addresses ?? [])
+        if (each.networkId === networkId) kept.add(each.address)
     return kept
   }
 

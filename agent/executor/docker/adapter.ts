@@ -46,7 +46,7 @@ const HEALTH_CHECK_TIMEOUT_MS = 5_000
 const STOP_MARGIN_MS = 20_000
 
 export type ContainerInspectData = Dockerode.ContainerInspectInfo & {
-  readonly Config: { readonly StopTimeout?: number }
+  readonly Config: { readonly StopTimeout?: number; readonly Hostname?: string }
 }
 
 /** Engine default when `StopTimeout` is unset, in seconds. */

@@ -12,6 +12,7 @@ import { StatusError, hasCode, messageOf, toStatusError, failAs } from '../../..
 import { liveSignals } from '../../../services/model/live-files.ts'
 import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
 import { isStandby } from '../../../services/model/standby.ts'
+import { reportedHostname, withSlotHostname } from '../../../services/model/identity.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
 import { liveLinks } from '../files.ts'
@@ -160,6 +161,7 @@ export class DockerController implements Controller {
         health,
         macs: chosenMacs(this.#task, inspect),
         exposedPorts: routablePorts(this.#task, inspect),
+        ...reportedHostname(this.#task, inspect.Id, inspect.Config.Hostname),
       },
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
       ...observedVolumes(this.#task, inspect),
@@ -226,7 +228,8 @@ export class DockerController implements Controller {
 
   async prepare(signal: AbortSignal): Promise<void> {
     const { adapter, clusterId, subpaths } = this.#deps
-    const task = { ...this.#task, spec: expandTask(this.#task, this.#objects.node()) }
+    const expanded = expandTask(this.#task, this.#objects.node())
+    const task = withSlotHostname({ ...this.#task, spec: expanded })
     const spec = containerSpec(task)
     const payloads = payloadFiles(task, this.#objects)
     // Skip the lookup if the container was just observed to be absent. If it does exist, `create`

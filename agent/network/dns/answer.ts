@@ -119,6 +119,7 @@ interface Scope {
   readonly complete: boolean
   /** The client's container links, each in the form `container:alias`. */
   readonly links: readonly string[]
+  readonly client?: EndpointEntry
 }
 
 /**
@@ -142,7 +143,7 @@ function scopeOf(source: string, tables: NameTables): Scope | undefined {
     // The node that runs the task has the endpoint tables for all of the task's networks. Other
     // nodes may have only some of them.
     const complete = client.nodeId === nodeId || own.length === namedNetworks
-    return { networks: own, project, complete, links }
+    return { networks: own, project, complete, links, client }
   }
   if (networks.some(network => network.hasGateway(source, nodeId)))
     return { networks, project: '', complete: true, links: [] }
@@ -169,10 +170,10 @@ function linked(name: string, { links, networks }: Scope): string {
 }
 
 /** Returns the filters to apply to a name lookup, in order. */
-function searches({ project, complete }: Scope): readonly NameFilter[] {
-  const all: NameFilter = { includes: () => true, hasAliases: true }
+function searches({ project, complete, client }: Scope): readonly NameFilter[] {
+  const all: NameFilter = { includes: () => true, hasAliases: true, client }
   if (project === '') return [all]
-  const own: NameFilter = { includes: named => named.project === project, hasAliases: true }
+  const own: NameFilter = { ...all, includes: named => named.project === project }
   // The client's project may define the alias on a network for which this node has no endpoint
   // table. In that case, do not fall back to other projects' aliases.
   return [own, complete ? all : { ...all, hasAliases: false }]

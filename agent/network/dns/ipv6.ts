@@ -10,7 +10,9 @@ export function ipv6Of(
   networks: readonly NetworkNames[],
 ): readonly string[] {
   const found = addresses.flatMap(address =>
-    networks.map(network => network.at(address).at(-1)?.ipv6Address ?? ''),
+    networks.map(
+      network => (network.at(address).at(-1) ?? network.memberAt(address))?.ipv6Address ?? '',
+    ),
   )
   return [...new Set(found)].filter(address => address !== '')
 }

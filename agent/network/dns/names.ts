@@ -3,11 +3,19 @@ import { addTo } from '../../../runtime/collections.ts'
 import {
   EndpointState,
   type EndpointEntry,
+  type MemberEntry,
   type NetworkTable,
   type ServiceEntry,
 } from '../../../proto/index.ts'
 import type { Cidr } from '../../../services/net/ip.ts'
 import { hasSameFrame, rowChanges } from '../../tables/changes.ts'
+import {
+  addressesOf,
+  isPeer,
+  type MemberClient,
+  serviceNames,
+  type ServiceNames,
+} from './service-names.ts'
 import { srvHost, type SrvService } from './srv.ts'
 
 /** Selects the names that a lookup considers. */
@@ -18,16 +26,8 @@ export interface NameFilter {
    * service, container and task names are unique in the cluster.
    */
   readonly hasAliases: boolean
-}
-
-interface ServiceNames {
-  /**
-   * Addresses that the service name resolves to: the virtual IP, or the addresses of the ready
-   * tasks.
-   */
-  readonly addresses: readonly string[]
-  /** Addresses that `tasks.<name>` resolves to. */
-  readonly ready: readonly string[]
+  /** The endpoint that sent the query. */
+  readonly client?: EndpointEntry | undefined
 }
 
 /**
@@ -44,7 +44,9 @@ export class NetworkNames {
   #ranges: BlockList | undefined
   /** Services indexed by name (keys prefixed with `n`) and by alias (keys prefixed with `l`). */
   readonly #services = new Map<string, ServiceEntry[]>()
-  readonly #virtualIps = new Map<string, string>()
+  readonly #byId = new Map<string, ServiceEntry>()
+  /** The members of groups, indexed by address and by name like the endpoints. */
+  readonly #members = new Map<string, (MemberEntry & { readonly project: string })[]>()
   /**
    * Endpoints indexed by task, address, service, alias and name. A one-letter prefix identifies the
    * type of key, as in `a10.1.0.2` or `nweb.2`.
@@ -60,7 +62,10 @@ export class NetworkNames {
       addTo(this.#services, `n${service.name.toLowerCase()}`, service)
       for (const alias of new Set(service.aliases.map(each => each.toLowerCase())))
         addTo(this.#services, `l${alias}`, service)
-      this.#virtualIps.set(service.serviceId, service.virtualIp)
+      this.#byId.set(service.serviceId, service)
+      for (const member of service.group?.members ?? [])
+        for (const key of [`a${member.address}`, ...member.names.map(it => `n${it.toLowerCase()}`)])
+          addTo(this.#members, key, { ...member, project: service.project })
     }
     for (const row of table.endpoints) this.#add(row)
   }
@@ -110,9 +115,10 @@ export class NetworkNames {
     const service = this.#service(name, filter)
     if (service !== undefined) return service.addresses
     const tasks = name.startsWith('tasks.') && this.#service(name.slice('tasks.'.length), filter)
-    if (tasks) return tasks.ready
+    if (tasks) return tasks.tasks
     const rows = (this.#rows.get(`n${name}`) ?? []).filter(filter.includes)
-    return rows.length === 0 ? undefined : addressesOf(rows)
+    const found = rows.length > 0 ? rows : this.#members.get(`n${name}`)?.filter(filter.includes)
+    return found?.length ? addressesOf(found) : undefined
   }
 
   /** Returns the IDs of the services that have this name or alias, or whose tasks have the alias. */
@@ -128,22 +134,24 @@ export class NetworkNames {
   }
 
   /** Finds a service by its name, or the tasks that share an alias. */
-  #service(name: string, { includes, hasAliases }: NameFilter): ServiceNames | undefined {
+  #service(name: string, { includes, hasAliases, client }: NameFilter): ServiceNames | undefined {
     const service = this.#services.get(`n${name}`)?.find(includes)
-    if (service !== undefined) {
-      const ready = addressesOf(this.#ready(`s${service.serviceId}`))
-      return { addresses: service.virtualIp === '' ? ready : [service.virtualIp], ready }
-    }
+    if (service !== undefined)
+      return serviceNames([service], this.#ready(`s${service.serviceId}`), this.#clientOf(client))
     if (!hasAliases) return undefined
-    const services = (this.#services.get(`l${name}`) ?? []).filter(includes)
+    const named = (this.#services.get(`l${name}`) ?? []).filter(includes)
     const rows = (this.#rows.get(`l${name}`) ?? []).filter(includes)
-    if (services.length === 0 && rows.length === 0) return undefined
-    const ready = rows.filter(isReady)
-    const virtualIpOf = (each: { readonly serviceId: string }): string =>
-      this.#virtualIps.get(each.serviceId) ?? ''
-    const virtual = [...services, ...rows].map(virtualIpOf).filter(address => address !== '')
-    const plain = addressesOf(ready.filter(row => virtualIpOf(row) === ''))
-    return { addresses: [...new Set([...virtual, ...plain])], ready: addressesOf(ready) }
+    if (named.length === 0 && rows.length === 0) return undefined
+    const services = new Set([
+      ...named,
+      ...rows.flatMap(row => this.#byId.get(row.serviceId) ?? []),
+    ])
+    return serviceNames([...services], rows.filter(isReady), this.#clientOf(client))
+  }
+
+  #clientOf(row: EndpointEntry | undefined): MemberClient | undefined {
+    const group = row && this.#byId.get(row.serviceId)?.group
+    return group ? { groupId: group.id, isReady: isReady(row) && row.weight > 0 } : undefined
   }
 
   /**
@@ -152,14 +160,15 @@ export class NetworkNames {
    */
   srvServices(
     name: string,
-    { includes, hasAliases }: NameFilter,
+    { includes, hasAliases, client }: NameFilter,
   ): readonly SrvService[] | undefined {
     const named = this.#services.get(`n${name}`)?.filter(includes) ?? []
     const aliased = hasAliases ? (this.#services.get(`l${name}`)?.filter(includes) ?? []) : []
     const services = named.length > 0 ? named : aliased
     if (services.length === 0) return undefined
-    return services.map(({ serviceId, ports }) => {
-      const rows = this.#ready(`s${serviceId}`)
+    const hasPeers = isPeer(this.#clientOf(client), services)
+    return services.map(({ serviceId, ports, group }) => {
+      const rows = [...this.#ready(`s${serviceId}`), ...(hasPeers && group ? group.members : [])]
       return {
         ports,
         hosts: [...new Set(rows.flatMap(row => srvHost(row, this.#table.name) ?? []))],
@@ -170,7 +179,8 @@ export class NetworkNames {
   /** Returns the DNS name for an address. Used for reverse lookups. */
   nameOf(address: string): string | undefined {
     const service = this.#table.services.find(({ virtualIp }) => virtualIp === address)
-    const name = service?.name ?? this.at(address).findLast(row => row.names.length > 0)?.names[0]
+    const owner = this.memberAt(address) ?? this.at(address).findLast(row => row.names.length > 0)
+    const name = service?.name ?? owner?.names[0]
     return name === undefined ? undefined : `${name}.${this.#table.name}`
   }
 
@@ -180,6 +190,10 @@ export class NetworkNames {
    */
   at(address: string): readonly EndpointEntry[] {
     return this.#rows.get(`a${address}`) ?? []
+  }
+
+  memberAt(address: string): MemberEntry | undefined {
+    return this.#members.get(`a${address}`)?.[0]
   }
 
   hasTask(taskId: string): boolean {
@@ -219,8 +233,4 @@ function keysOf(row: EndpointEntry): Set<string> {
     ...aliases.map(alias => `l${alias.toLowerCase()}`),
     ...names.map(name => `n${name.toLowerCase()}`),
   ])
-}
-
-function addressesOf(rows: readonly EndpointEntry[]): readonly string[] {
-  return [...new Set(rows.map(row => row.address))]
 }

@@ -36,7 +36,7 @@ export function parseSrvName(name: string): SrvQuestion | undefined {
  * Returns a task's hostname qualified by its network, such as `web.2.blue`, so that it is
  * unambiguous for a client on several networks.
  */
-export function srvHost(entry: EndpointEntry, network: string): string | undefined {
+export function srvHost(entry: Pick<EndpointEntry, 'names'>, network: string): string | undefined {
   const [name] = entry.names
   return name === undefined ? undefined : `${name}.${network}`
 }

@@ -36,12 +36,13 @@ import { type EndpointRow, EndpointRows } from './endpoint-rows.ts'
 import { projectOfService, projectOfTask } from '../../../services/model/compose-project.ts'
 import { awaitsPorts, hasFailedToListen } from '../../../services/model/listening.ts'
 import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
+import { groupEntries } from './member-entries.ts'
 import { openMeshPorts } from './open-ports.ts'
 import { type TrafficHandover, trafficHandovers } from '../routes/retiring.ts'
 
 /**
  * Builds the network's table from the given endpoints.
- * @param services IDs of the services that have a virtual IP on the network
+ * @param services IDs of the services that have a virtual IP or members on the network
  */
 export function tableOf(
   tx: ReadTx,
@@ -204,7 +205,7 @@ function namesOf(task: Task, node: Node | undefined): readonly string[] {
   if ((isWaiting && !isStandalone(task)) || isAbandoned(task, node)) return [containerName(task)]
   const names = [taskName(task), isStandalone(task) ? shortIdOf(task) : containerName(task)]
   const hostname = task.spec?.container?.hostname ?? ''
-  if (hostname === '') return names
+  if (hostname === '') return names.concat(task.storage?.hostname ?? [])
   try {
     const expanded = node ? expandTask(task, node).container?.hostname : hostname
     return [...names, expanded ?? hostname]
@@ -246,6 +247,7 @@ function serviceEntry(
       : (service.endpoint?.ports ?? []),
     aliases: spec?.task?.networks.find(({ target }) => target === network.id)?.aliases ?? [],
     project: projectOfService(service),
+    group: groupEntries(service).get(network.id) ?? null,
   }
 }
 

@@ -3,6 +3,7 @@ import type { Network, NetworkTable, Node, Service, Task } from '../../../proto/
 import { isStopHeld } from '../../../services/model/task-shutdown.ts'
 import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
 import { nodeAddress, isEngineUp, isLostNode, isStaleHost } from '../../../services/model/node.ts'
+import { memberAddresses } from '../../../services/model/identity.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { isServing, isStandalone } from '../../../services/model/task.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
@@ -24,7 +25,7 @@ export class NetworkTables {
   readonly #rows = new Map<string, EndpointRows>()
   /** Live tasks that are assigned to a node, indexed by network and address. */
   readonly #holders = new AddressHolders()
-  /** IDs of the services that have a virtual IP, by network ID. */
+  /** IDs of the services that have a virtual IP or members, by network ID. */
   readonly #services = new SetMap<string>()
   /**
    * For each node, the networks on which it has an address. The node needs the endpoint tables of
@@ -206,8 +207,7 @@ export class NetworkTables {
   }
 
   #joinService(service: Service): void {
-    const ids = (service.endpoint?.virtualIps ?? []).map(vip => vip.networkId)
-    for (const networkId of ids) this.#services.add(networkId, service.id)
+    for (const networkId of addressedNetworks(service)) this.#services.add(networkId, service.id)
   }
 
   #joinNetwork(network: Network): void {
@@ -269,7 +269,12 @@ const NO_MACS = {}
 /** Returns the networks whose endpoint tables may list the service. */
 function networksOf(service: Service): readonly string[] {
   const named = effectiveService(service).spec?.task?.networks.map(n => n.target) ?? []
-  return [...named, ...(service.endpoint?.virtualIps ?? []).map(vip => vip.networkId)]
+  return [...named, ...addressedNetworks(service)]
+}
+
+function addressedNetworks(service: Service): readonly string[] {
+  const addresses = [...(service.endpoint?.virtualIps ?? []), ...memberAddresses(service)]
+  return addresses.map(({ networkId }) => networkId)
 }
 
 function nodesOn(network: Network): readonly string[] {

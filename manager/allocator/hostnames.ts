@@ -1,0 +1,95 @@
+// Chooses the host name of a slot with data.
+// @see docs/design/groups.md#identity
+import { createHash } from 'node:crypto'
+import { make } from '../../proto/codec.ts'
+import { type Service, type SlotHostname, type Task, TaskState, v1 } from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { hasDefaultHostname, mountsData, shortContainerId } from '../../services/model/identity.ts'
+import { keptVolumesOf } from '../../services/model/kept-volumes.ts'
+import { runsEarlierRelease } from '../../services/model/node.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { isJob } from '../../services/model/service.ts'
+import { byAge, isSameSlot, isTerminal, observedState } from '../../services/model/task.ts'
+import { KEPT_SLOTS_MAX } from '../state/kept-volumes.ts'
+import type { ReadTx } from '../state/store/types.ts'
+
+type Slot = Pick<Task, 'slot' | 'nodeId'>
+
+/** Leaves room for the slot, the hash and a `domainname` within the kernel's 64 characters. */
+const PREFIX_MAX = 24
+
+/** Gives a new task its slot's host name, if the slot keeps one. */
+export function withHostname(tx: ReadTx, service: Service, task: Task): Task {
+  if (!keepsHostname(service, task, task.spec)) return task
+  const tasks =
+    task.slot === 0
+      ? tx.tasksOnNode(task.nodeId).filter(({ serviceId }) => serviceId === service.id)
+      : tx.tasksOfSlot(service.id, task.slot)
+  const hostname = hostnameOf(tx, service, task, tasks)
+  return { ...task, storage: make(v1.TaskStorage, { ...task.storage, hostname }) }
+}
+
+/** Returns the names to record, which are those that cannot be derived. */
+export function adoptedHostnames(tx: ReadTx, service: Service): readonly SlotHostname[] {
+  const keyOf = ({ slot, nodeId }: Slot): number | string => slot || nodeId
+  const names = new Map(service.identities?.hostnames.map(each => [keyOf(each), each]))
+  for (const [key, tasks] of groupBy(tx.tasksOfService(service.id), keyOf)) {
+    const task = tasks.find(each => keepsHostname(service, each, each.spec))
+    if (!task) continue
+    const hostname = hostnameOf(tx, service, task, tasks)
+    if (hostname === derivedHostname(service, task)) names.delete(key)
+    else names.set(key, { slot: task.slot, nodeId: task.slot ? '' : task.nodeId, hostname })
+  }
+  // The slot of a global service ends with its node.
+  return [...names.values()]
+    .filter(({ slot, nodeId }) => slot !== 0 || tx.get('node', nodeId))
+    .slice(0, KEPT_SLOTS_MAX)
+}
+
+/** Returns the name that the slot keeps while it has no task, if it keeps one. */
+export function keptHostname(service: Service, slot: Slot): string | undefined {
+  if (!keepsHostname(service, slot, service.spec?.task ?? null)) return undefined
+  return recordedHostname(service, slot) ?? derivedHostname(service, slot)
+}
+
+function keepsHostname(service: Service, slot: Slot, spec: Task['spec']): boolean {
+  if (!service.spec || isJob(service.spec) || !hasDefaultHostname(spec)) return false
+  return mountsData(spec) || keptVolumesOf(service, slot, spec) !== undefined
+}
+
+/** A running container takes precedence over the record, because it has the current data. */
+function hostnameOf(tx: ReadTx, service: Service, slot: Slot, tasks: readonly Task[]): string {
+  const named = tasks.filter(task => hostnameOfTask(tx, task) !== '').sort(byAge)
+  const last = named.findLast(hasRun) ?? named.at(-1)
+  if (last && hasRun(last) && !isTerminal(observedState(last))) return hostnameOfTask(tx, last)
+  return (
+    recordedHostname(service, slot) ??
+    (last ? hostnameOfTask(tx, last) : derivedHostname(service, slot))
+  )
+}
+
+function hasRun(task: Task): boolean {
+  return Boolean(task.status?.runningAtMs) || observedState(task) === TaskState.STARTING
+}
+
+function hostnameOfTask(tx: ReadTx, { spec, status, storage, nodeId }: Task): string {
+  if (!hasDefaultHostname(spec)) return ''
+  const node = tx.get('node', nodeId)
+  const assigned = node && runsEarlierRelease(node) ? '' : storage?.hostname
+  const { hostname, containerId = '' } = status?.container ?? {}
+  return hostname || assigned || shortContainerId(containerId)
+}
+
+function recordedHostname(service: Service, slot: Slot): string | undefined {
+  return service.identities?.hostnames.find(each => isSameSlot(each, slot))?.hostname
+}
+
+/** Applications store this name with their data, so the algorithm must never change. */
+function derivedHostname(service: Service, { slot, nodeId }: Slot): string {
+  const name = nameOf(service).toLowerCase()
+  const hash = createHash('sha256')
+    .update(`${name}/${slot || nodeId}`)
+    .digest('hex')
+  const prefix = name.replace(/[^a-z0-9]/g, '-').slice(0, PREFIX_MAX)
+  return slot === 0 ? `${prefix}-${hash.slice(0, 10)}` : `${prefix}-${slot}-${hash.slice(0, 6)}`
+}

@@ -1,0 +1,111 @@
+// Decides which addresses the members of a group keep.
+// @see docs/design/groups.md#identity
+import {
+  type MemberAddress,
+  type NetworkAttachmentSpec,
+  type Service,
+  type Task,
+  TaskState,
+} from '../../proto/index.ts'
+import { groupBy } from '../../runtime/collections.ts'
+import { groupOf, mayBeInGroup } from '../../services/model/group.ts'
+import { memberAddresses } from '../../services/model/identity.ts'
+import { isLostNode } from '../../services/model/node.ts'
+import { overlapConflict } from '../../services/model/overlap.ts'
+import { effectiveService, isCanarySlot } from '../../services/model/rollout.ts'
+import { desiredReplicas } from '../../services/model/service.ts'
+import { byAge, isDesired, observedState } from '../../services/model/task.ts'
+import { outgoingSpec } from '../../services/model/working-revision.ts'
+import type { ReadTx } from '../state/store/types.ts'
+import { holdsAddresses } from './addresses.ts'
+import { isOverlay } from './allocated.ts'
+
+/** Bounds the size of a service and of its entries in the endpoint tables. */
+const SLOTS_MAX = 256
+
+export interface MemberAttachment {
+  readonly slot: number
+  readonly spec: NetworkAttachmentSpec
+  /** The addresses of the slot's current task. */
+  readonly used: MemberAddress | undefined
+  readonly recorded: MemberAddress | undefined
+}
+
+/** Members keep their addresses when their group shrinks, because their peers still use them. */
+export function keepsAddresses(tx: ReadTx, service: Service): boolean {
+  if (!mayBeInGroup(service)) return false
+  if (memberAddresses(service).length > 0) return true
+  return networksOf(tx, service).length > 0 && groupOf(tx.list('service'), service.id) !== undefined
+}
+
+/** Lists each slot on each network, including slots that have no task yet. */
+export function memberAttachments(tx: ReadTx, service: Service): readonly MemberAttachment[] {
+  if (!keepsAddresses(tx, service)) return []
+  const desired = tx.tasksOfService(service.id).filter(isDesired).sort(byAge)
+  const bySlot = groupBy(desired, ({ slot }) => slot)
+  const networks = networksOf(tx, service)
+  return slotsOf(service, [...bySlot.keys()]).flatMap(slot =>
+    networks.map(spec => ({
+      slot,
+      spec,
+      used: usedAddress(bySlot.get(slot) ?? [], spec.target),
+      recorded: recordedAddress(service, slot, spec.target),
+    })),
+  )
+}
+
+/** Returns the slot's address, unless the task may run beside another task that has it. */
+export function inheritedAddress(
+  tx: ReadTx,
+  task: Task,
+  networkId: string,
+): MemberAddress | undefined {
+  const service = task.serviceId === '' ? undefined : tx.get('service', task.serviceId)
+  const kept = service && recordedAddress(service, task.slot, networkId)
+  // The overlap rule keeps a prepared task from starting beside one that has its address.
+  if (!kept || task.desiredState === TaskState.READY) return kept
+  const isRival = (other: Task): boolean =>
+    holdsAddresses(other) &&
+    other.networks.some(each => each.networkId === networkId && each.address === kept.address) &&
+    (isDesired(other) || !isLostNode(tx.get('node', other.nodeId))) &&
+    overlapConflict(service.spec, other, task)?.kind !== 'spec'
+  return tx.tasksOfSlot(service.id, task.slot).some(isRival) ? undefined : kept
+}
+
+/** Whether the slot's addresses have to be recorded before the task gets them. */
+export function awaitsRecord(tx: ReadTx, service: Service, { slot }: Task): boolean {
+  if (slot > SLOTS_MAX || !keepsAddresses(tx, service)) return false
+  return networksOf(tx, service).some(({ target }) => !recordedAddress(service, slot, target))
+}
+
+function recordedAddress(service: Service, slot: number, id: string): MemberAddress | undefined {
+  return memberAddresses(service).find(each => each.slot === slot && each.networkId === id)
+}
+
+function usedAddress(tasks: readonly Task[], networkId: string): MemberAddress | undefined {
+  const attached = tasks.filter(
+    task => holdsAddresses(task) && task.networks.some(each => each.networkId === networkId),
+  )
+  const task = attached.find(each => observedState(each) >= TaskState.STARTING) ?? attached.at(-1)
+  const { address, ipv6Address = '' } = task?.networks.find(it => it.networkId === networkId) ?? {}
+  return task && address ? { slot: task.slot, networkId, address, ipv6Address } : undefined
+}
+
+/** Scaling to zero is a way to stop a service, so it releases nothing. */
+function slotsOf(service: Service, occupied: readonly number[]): readonly number[] {
+  const recorded = new Set(memberAddresses(service).map(({ slot }) => slot))
+  const count = (service.spec && desiredReplicas(service.spec, service.scaling)) || recorded.size
+  const slots = new Set(occupied.filter(slot => !isCanarySlot(service.rollout, slot)))
+  for (const slot of recorded) if (slots.size < count) slots.add(slot)
+  for (let slot = 1; slots.size < count && slot <= SLOTS_MAX; slot++) slots.add(slot)
+  return [...slots].filter(slot => slot <= SLOTS_MAX).sort((a, b) => a - b)
+}
+
+function networksOf(tx: ReadTx, service: Service): readonly NetworkAttachmentSpec[] {
+  const specs = [outgoingSpec(service), effectiveService(service).spec ?? service.spec]
+  const all = specs.flatMap(spec => spec?.task?.networks ?? [])
+  return [...new Map(all.map(each => [each.target, each])).values()].filter(({ target }) => {
+    const network = tx.get('network', target)
+    return network !== undefined && isOverlay(network) && !network.spec?.ingress
+  })
+}
