@@ -30,6 +30,7 @@ import { Storage } from './storage.ts'
 import { StreamServer, type StreamServerDeps } from './streams.ts'
 import { SAMPLE_MS } from './usage/time-series.ts'
 import { type UsageDeps, UsageRecorder } from './usage/usage.ts'
+import type { Watchdog } from './watchdog.ts'
 import { Worker } from './worker.ts'
 import { sleep } from '../runtime/clock.ts'
 
@@ -77,6 +78,7 @@ export interface AgentDeps
   readonly keepConnected?: SpareConnectionsDeps['keepConnected']
   /** The address on this host to which a NAT translates the data-path address, if any. */
   localAddress?(): string | undefined
+  readonly watchdog?: Watchdog
   readonly prober?: PathProber | undefined
   readonly hostProblems?: ReadinessCheckerDeps['hostProblems']
   /**
@@ -178,7 +180,7 @@ export class Agent {
       isUrgent: () => this.#worker.tasks().some(task => this.#worker.fencer.isLeased(task)),
       load: isNewSession => usage?.load.take(isNewSession),
       assignments: assignments => this.#assignments(assignments),
-      acknowledged: tablesVersion => this.#worker.acknowledged(tablesVersion),
+      acknowledged: (version, heartbeatMs) => this.#worker.acknowledged(version, heartbeatMs),
       quorumConfirmed: () => this.#worker.fencer.quorumConfirmed(),
       knownTables: () => this.#worker.tables.known(),
       knownRoutes: () => this.#worker.tables.knownRoutes(),

@@ -5,7 +5,12 @@ import type { Task, UnfencedTask } from '../proto/index.ts'
 import { sleep } from '../runtime/clock.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { StatusError } from '../runtime/errors.ts'
-import { hasExclusiveVolume } from '../services/model/fencing.ts'
+import {
+  FENCE_GRACE_MS,
+  hasExclusiveVolume,
+  LEASE_MS,
+  SILENT_PERIODS,
+} from '../services/model/fencing.ts'
 import {
   hasProcess,
   isDesired,
@@ -21,6 +26,7 @@ import { LeasedVolumes, type LeasedVolumesDeps } from './leased-volumes.ts'
 import type { ObjectStore } from './objects.ts'
 import { HOST_SHUTDOWN, LEASE_EXPIRED } from './task/fence.ts'
 import type { TaskManager } from './task/task-manager.ts'
+import type { Watchdog } from './watchdog.ts'
 
 /** Long enough to detect a lost leader and elect another, which must not stop a database. */
 const RECONNECT_MS = 6_000
@@ -29,11 +35,14 @@ const KILL_MS = 2_000
 const RESTART_MS = 15_000
 const RESEND_MS = 1_000
 const POLL_MS = 100
+/** Assumed until the first acknowledgement. */
+const HEARTBEAT_MS = 1_000
 
 export type FencerDeps = LeaseDeps &
   LeasedVolumesDeps & {
     readonly objects: ObjectStore
     readonly executor: Pick<Executor, 'setAside'>
+    readonly watchdog?: Watchdog
   }
 
 export class Fencer {
@@ -43,6 +52,8 @@ export class Fencer {
   readonly #volumes: LeasedVolumes
   #isReleased = false
   #hasQuorum = false
+  #isWatching = false
+  #heartbeatMs = HEARTBEAT_MS
 
   /** @param managers returns the managers of all tasks on the node */
   constructor(deps: FencerDeps, managers: () => readonly TaskManager[]) {
@@ -57,11 +68,16 @@ export class Fencer {
     return this.#volumes.load()
   }
 
-  begin(): Promise<void> {
-    return this.#lease.begin(this.#leased().some(isUp))
+  async begin(): Promise<void> {
+    await this.#lease.begin(this.#leased().some(isUp))
+    this.#isWatching = true
+    this.#updateWatchdog()
   }
 
   async stop(): Promise<void> {
+    // The watchdog finishes a fence that the engine has not carried out.
+    if (this.#lease.state !== 'ended') this.#deps.watchdog?.disarm()
+    this.#isWatching = false
     await Promise.all([this.#lease.stop(), this.#volumes.stop()])
   }
 
@@ -69,9 +85,11 @@ export class Fencer {
    * Call this only after the session's assignments have arrived. Otherwise, an outdated task could
    * start using a volume that has failed over to another node.
    */
-  renew(): void {
+  renew(heartbeatMs = this.#heartbeatMs): void {
+    this.#heartbeatMs = heartbeatMs
     this.#lease.renew()
     this.#volumes.set(this.#deps.objects.node().volumeLeases)
+    this.#updateWatchdog()
   }
 
   get isNeeded(): boolean {
@@ -96,8 +114,9 @@ export class Fencer {
     return `the managers confirm the lease on its ${hasExclusiveVolume(task) ? 'exclusive ' : ''}volume`
   }
 
-  /** Stops a standalone container that was started after the lease had expired. */
   statusChanged(manager: TaskManager): void {
+    if (this.isLeased(manager.task)) this.#updateWatchdog()
+    // A user may start a standalone container after the lease has expired.
     if (this.#lease.state === 'ended' && manager.task.engine) this.#fence(manager)
   }
 
@@ -140,6 +159,7 @@ export class Fencer {
   /** Suspends fencing until the managers respond, and restarts the fenced service tasks. */
   async override(): Promise<readonly UnfencedTask[]> {
     await this.#lease.override()
+    this.#updateWatchdog()
     if (!this.isOverridden)
       throw new StatusError('Aborted', 'this node has just reconnected to the managers')
     this.#deps.log.warn('an operator has overridden the fence until the managers respond')
@@ -173,6 +193,24 @@ export class Fencer {
       service: task.serviceName,
     })
     manager.fence()
+  }
+
+  /** A task reports its container before it starts it, so the watchdog never misses a writer. */
+  #updateWatchdog(): void {
+    const { watchdog } = this.#deps
+    if (!watchdog || !this.#isWatching) return
+    const containerIds = this.#leased()
+      .filter(({ task, seen }) => !isTerminal(observedState(task)) || seen.phase === 'running')
+      .flatMap(({ task, seen }) => (seen.container ?? task.status?.container)?.containerId || [])
+    if (containerIds.length === 0 || this.isOverridden) return watchdog.disarm()
+    const { remainingMs, state } = this.#lease
+    const silentInMs = SILENT_PERIODS * this.#heartbeatMs - (LEASE_MS - remainingMs)
+    watchdog.arm({
+      containerIds,
+      // The agent goes first, because it also runs the pre_stop hooks.
+      stopInMs: remainingMs + FENCE_GRACE_MS,
+      voidOnExitForMs: state === 'confirmed' ? silentInMs : 0,
+    })
   }
 
   #leased(): readonly TaskManager[] {

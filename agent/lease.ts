@@ -26,6 +26,7 @@ export class Lease {
   #state: LeaseState = 'unconfirmed'
   #isStored = false
   #renewals = 0
+  #expiresAtMs = Infinity
 
   /** @param onEnd called when the lease expires; it must stop the leased tasks */
   constructor(deps: LeaseDeps, onEnd: () => void) {
@@ -35,6 +36,11 @@ export class Lease {
 
   get state(): LeaseState {
     return this.#state
+  }
+
+  /** Negative after the lease has expired, and Infinity before it begins or while it is overridden. */
+  get remainingMs(): number {
+    return this.#expiresAtMs - this.#deps.clock.monotonic()
   }
 
   /**
@@ -59,6 +65,8 @@ export class Lease {
    * manager that acknowledged the heartbeat.
    */
   renew(): void {
+    // A process that was suspended may read an old acknowledgement before its timers fire.
+    if (this.#state !== 'ended' && this.remainingMs < 0) this.end()
     this.#state = 'confirmed'
     this.#renewals += 1
     this.#expireIn(LEASE_MS)
@@ -71,6 +79,7 @@ export class Lease {
     await this.#save('overridden')
     if (renewals !== this.#renewals) return
     this.#cancel?.()
+    this.#expiresAtMs = Infinity
     this.#state = 'overridden'
   }
 
@@ -86,6 +95,7 @@ export class Lease {
 
   #expireIn(ms: number): void {
     this.#cancel?.()
+    this.#expiresAtMs = this.#deps.clock.monotonic() + ms
     this.#cancel = this.#deps.clock.after(ms, () => this.end())
   }
 

@@ -21,6 +21,7 @@ import { TaskJournal } from './task-journal.ts'
 import { earlierWriter, matchesObservation, unlessOrphaned } from './task/node-tasks.ts'
 import { TaskManager } from './task/task-manager.ts'
 import { hasVanishedContainer, reportWithoutEngine } from './task/without-engine.ts'
+import type { Watchdog } from './watchdog.ts'
 
 /** Interval at which containers are reconciled with tasks, in case an engine event was missed. */
 const RECONCILE_MS = 30_000
@@ -28,6 +29,7 @@ const RECONCILE_MS = 30_000
 export interface WorkerDeps extends TableKeeperDeps {
   readonly executor: Executor
   readonly reporter: Reporter
+  readonly watchdog?: Watchdog
   readonly objects: ObjectStore
   /** Schedules a refresh of the node description after a possible change. */
   describe(): void
@@ -171,9 +173,9 @@ export class Worker {
    * @param tablesVersion the store version up to which the manager has sent changes, or 0 if
    * unknown
    */
-  acknowledged(tablesVersion: number): void {
+  acknowledged(tablesVersion: number, heartbeatMs?: number): void {
     if (this.#revision === undefined) return
-    this.fencer.renew()
+    this.fencer.renew(heartbeatMs)
     this.tables.setVersion(tablesVersion)
   }
 

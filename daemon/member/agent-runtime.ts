@@ -54,6 +54,7 @@ import { deviceOf } from '../host/follow-addresses.ts'
 import { hostProblems } from '../host/problems.ts'
 import { type StoredAddresses, sourceAddress } from '../host/stored-addresses.ts'
 import { BUILD, VERSION } from '../version.ts'
+import { ProcessWatchdog } from '../watchdog/process.ts'
 import type { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
 import { nodeProxy } from '../proxy/node-proxy.ts'
 import { nodeLogArchive } from './log-archive.ts'
@@ -95,6 +96,7 @@ export class AgentRuntime {
   readonly disk: DiskKeeper
   readonly logArchive: LogArchive
   readonly #options: AgentRuntimeOptions
+  readonly #watchdog: ProcessWatchdog
   readonly #executor: DockerExecutor
   readonly #networks: OverlayNetworks
   readonly #proxy: NodeProxy
@@ -180,7 +182,14 @@ export class AgentRuntime {
       isConnected: () => this.agent.status().connected,
       changed: () => this.agent.proxyChanged(),
     })
+    this.#watchdog = new ProcessWatchdog({
+      ...config,
+      log,
+      isInContainer: config.hostRoot !== '/',
+      changed: () => this.agent.describe(),
+    })
     this.agent = new Agent({
+      watchdog: this.#watchdog,
       clock,
       random,
       fs,
@@ -385,6 +394,7 @@ export class AgentRuntime {
       listeners: this.#listeners(),
       sshPorts: await readSshPorts(systemHostPaths(config.hostRoot)),
       logFormat: LOG_FORMAT,
+      hasWatchdog: this.#watchdog.isWorking,
       diskPressure: this.disk.pressure,
       dataPathAddress,
       ipv6: hasIpv6(this.#options.interfaces()),

@@ -23,6 +23,11 @@ export const FENCE_GRACE_MS = 5_000
  * the task, and a safety margin in case a former leader was still acknowledging the node.
  */
 export const FENCED_AFTER_MS = 60_000
+/**
+ * A session that closes after this many heartbeat periods without a message indicates a lost node,
+ * rather than a daemon that has exited.
+ */
+export const SILENT_PERIODS = 2
 
 /**
  * A `docker run` label that lists the volumes that the container uses exclusively, e.g. `db,cache`.

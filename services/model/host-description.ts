@@ -11,6 +11,7 @@ const HOST_FIELDS = [
   'underlayMtu',
   'hostRoutes',
   'policyRoutes',
+  'hasWatchdog',
   'ipv6',
   'apiAddress',
   'certificateIssuer',

@@ -50,6 +50,38 @@ t.test('an agent that exits without managers stops its leased tasks first', asyn
   t.same(await statesAfterExit(2_000), ['RUNNING', 'RUNNING'], 'an election stops nothing')
 })
 
+t.test('the watchdog is armed only while the agent runs leased containers', async t => {
+  const on = await node()
+  const plain = aTask({ id: 't2', slot: 2 })
+  on.worker.apply(complete([plain]))
+  await advance(on.clock, 200)
+  t.notOk(on.watchdog.isArmed)
+  on.worker.apply(complete([exclusive(), plain]))
+  await advance(on.clock, 200)
+  t.ok(on.watchdog.isArmed)
+  await on.worker.stop()
+  on.worker.acknowledged(0)
+  t.notOk(on.watchdog.isArmed, 'a daemon that is stopped leaves its containers running')
+  const next = await node(on)
+  t.ok(next.watchdog.isArmed)
+  await finish(next, next.worker.fencer.override())
+  t.notOk(next.watchdog.isArmed)
+})
+
+t.test('a crash voids the order of the watchdog only if the node was in contact', async t => {
+  const on = await node()
+  on.worker.apply(complete([exclusive()]))
+  const isArmedAfter = async (silentMs: number, heartbeatMs: number): Promise<boolean> => {
+    on.worker.acknowledged(0, heartbeatMs)
+    await advance(on.clock, silentMs, 100)
+    on.watchdog.daemonExited()
+    return on.watchdog.isArmed
+  }
+  t.equal(await isArmedAfter(1_500, 1_000), false)
+  t.equal(await isArmedAfter(2_500, 1_000), true)
+  t.equal(await isArmedAfter(9_000, 8_000), false)
+})
+
 t.test('a restarted agent keeps an exclusive volume for a short time only', async t => {
   const before = await node()
   const ready = exclusive({ id: 't2', slot: 2, desiredState: TaskState.READY })

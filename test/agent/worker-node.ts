@@ -12,6 +12,7 @@ import { MemoryFs } from '../../runtime/fs.ts'
 import { MemoryLog } from '../../runtime/log.ts'
 import { seededRandom } from '../../runtime/random.ts'
 import { stateName } from '../../services/model/task.ts'
+import { SimWatchdog } from '../sim/watchdog.ts'
 import { FakeExecutor } from '../support/fake-executor.ts'
 import { FakeNetworks, advance, anAssignment } from './builders.ts'
 
@@ -23,6 +24,7 @@ export interface Node {
   readonly log: MemoryLog
   readonly objects: ObjectStore
   readonly worker: Worker
+  readonly watchdog: SimWatchdog
   readonly sent: AgentMessage[]
   /** The volume lease IDs in each confirmation. */
   readonly confirmed: (readonly string[])[]
@@ -42,7 +44,9 @@ export async function node(before?: Node): Promise<Node> {
   const reporter = new Reporter(clock)
   const sent: AgentMessage[] = []
   const confirmed: (readonly string[])[] = []
+  const watchdog = before?.watchdog ?? new SimWatchdog(clock, engine)
   const worker = new Worker({
+    watchdog,
     clock,
     random: seededRandom(1),
     log,
@@ -61,7 +65,7 @@ export async function node(before?: Node): Promise<Node> {
   reporter.attach(message => sent.push(message))
   worker.sessionOpened()
   await advance(clock, 50)
-  return { clock, fs, engine, networks, log, objects, worker, sent, confirmed }
+  return { clock, fs, engine, networks, log, objects, worker, watchdog, sent, confirmed }
 }
 
 export const stateOf = (on: Node, id = 't1'): string =>

@@ -26,6 +26,7 @@ import { SimProber } from './prober.ts'
 import { SimProxy, SimProxyDriver } from './proxy.ts'
 import { Life, ticking, type Timeline } from './time.ts'
 import { simulatedUsage } from './usage.ts'
+import { SimWatchdog } from './watchdog.ts'
 
 const NO_DISK: ManagerDisk = {
   logBytes: 0,
@@ -88,6 +89,7 @@ export class Host {
   readonly raftDisk: RaftDisk
   readonly agentDisk = new MemoryFs()
   readonly #deps: HostDeps
+  readonly #watchdog: SimWatchdog
   readonly #skewMs: number
   /** Offset between the host's wall clock and the correct time. */
   clockJumpMs = 0
@@ -102,6 +104,8 @@ export class Host {
   /** While true, attempts to program the kernel's network rules are blocked. */
   isKernelStuck = false
   powerCuts = 0
+  /** If false, the next daemon has no watchdog, as in 0.4. */
+  hasWatchdog = true
   /** True while a user is powering the host off. */
   isShuttingDown = false
 
@@ -132,6 +136,7 @@ export class Host {
         engine: { version: '28.5.0', apiVersion: '1.51' },
       }),
     })
+    this.#watchdog = new SimWatchdog(timeline, this.engine)
     this.balancer = new Balancer(places => deps.sends(this, places))
     this.proxy = new SimProxy(addresses => deps.proxies(this, addresses))
     this.raftDisk = new RaftDisk({
@@ -223,6 +228,7 @@ export class Host {
       ...shared,
       proxy,
       fs: this.#agentFs(life),
+      ...(this.hasWatchdog && { watchdog: this.#watchdog }),
       metrics: new AgentMetrics(registry),
       executor: mortalExecutor(this.engine, life, networks, id => this.#deps.stops(this, id)),
       networks,
@@ -245,6 +251,7 @@ export class Host {
         hostname: this.id,
         dataPathAddress: this.dataPathAddress,
         logFormat: LOG_FORMAT,
+        hasWatchdog: this.hasWatchdog,
       }),
     })
     await life.guard(agent.start())
@@ -260,6 +267,7 @@ export class Host {
     const { life } = this
     if (life === undefined) return
     life.end()
+    this.#watchdog.daemonExited()
     this.life = undefined
     this.daemon = undefined
     this.raftDisk.crash(() => this.#deps.random.next())
@@ -271,6 +279,7 @@ export class Host {
     this.powerCuts += 1
     this.#deps.network.hostDown(this.id)
     this.kill()
+    this.#watchdog.disarm()
     this.engine.setUp(false)
     this.engine.powerLoss()
     this.balancer.powerLoss()

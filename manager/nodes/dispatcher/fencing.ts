@@ -1,5 +1,6 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
-import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
+import { FENCED_AFTER_MS, hasExclusiveVolume } from '../../../services/model/fencing.ts'
+import type { ReadTx } from '../../state/store/types.ts'
 import { type NodeContact, type HealthConfig, hadMissedHeartbeats } from './node-health.ts'
 
 /**
@@ -21,6 +22,15 @@ export function isUnattended(
   // The leader did not see what happened to the agent, as after a leader change.
   if (contact.isRelayLost && !contact.goodBye) return hostResponds
   return contact.goodBye || !hadMissedHeartbeats(contact, contact.lostMs, config)
+}
+
+/**
+ * Whether only the node's daemon would stop its leased containers. If the host of such a node still
+ * responds, the daemon may be hanging, so the node must not be considered fenced.
+ */
+export function reliesOnDaemon(tx: ReadTx, { id, description, volumeLeases }: Node): boolean {
+  if (description?.hasWatchdog || description?.leaseReleased) return false
+  return volumeLeases.length > 0 || tx.tasksOnNode(id).some(hasExclusiveVolume)
 }
 
 /**

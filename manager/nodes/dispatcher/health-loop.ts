@@ -4,7 +4,7 @@ import { nodeName } from '../../../services/model/object-names.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
-import { Fences, isUnattended } from './fencing.ts'
+import { Fences, isUnattended, reliesOnDaemon } from './fencing.ts'
 import {
   reconnectsEndMs,
   type NodeContact,
@@ -57,6 +57,9 @@ interface EvictionPause {
   readonly untilMs: number
   readonly verdict: NodeHealthVerdict
 }
+
+/** The field of NodeStatus that is set when a lost node's leases have expired. */
+type FenceResult = 'fenced' | 'unattended'
 
 interface HealthResult {
   readonly node: Node
@@ -190,11 +193,11 @@ export class HealthLoop {
   async #pass(): Promise<void> {
     const { store, clock, registry, log } = this.#deps
     if (this.#mustListen()) return
-    await this.#probeHosts()
+    const [fences] = await Promise.all([this.#dueFences(), this.#probeHosts()])
     this.#writer.release()
     const ids = store.view(tx => tx.list('node').map(({ id }) => id))
     let dueMs = Infinity
-    for await (const done of this.#writer.write(ids, this.#judging()))
+    for await (const done of this.#writer.write(ids, this.#judging(fences)))
       for (const { value } of done) {
         if (value === undefined) continue
         const { node, verdict } = value
@@ -210,6 +213,20 @@ export class HealthLoop {
       }
     dueMs = Math.min(dueMs, this.#writer.dueMs)
     if (dueMs < Infinity) this.#triggerIn(Math.max(1, dueMs - clock.monotonic()))
+  }
+
+  /** Returns the result for each node whose leases have expired, by node ID. */
+  async #dueFences(): Promise<ReadonlyMap<string, FenceResult>> {
+    const { store, clock, isReachable } = this.#deps
+    const nowMs = clock.monotonic()
+    const results = store
+      .view(tx => tx.list('node'))
+      .filter(node => (this.#fences.dueMs(node, nowMs) ?? Infinity) <= nowMs)
+      .map(async node => {
+        const address = store.view(tx => reliesOnDaemon(tx, node)) && probeAddress(node)
+        return [node.id, address && (await isReachable(address)) ? 'unattended' : 'fenced'] as const
+      })
+    return new Map(await Promise.all(results))
   }
 
   /**
@@ -256,7 +273,7 @@ export class HealthLoop {
    * Returns a batch operation in which each item evaluates the health of one node. An item's result
    * is undefined if the node has been removed.
    */
-  #judging(): WriteWork<string, HealthResult | undefined> {
+  #judging(fences: ReadonlyMap<string, FenceResult>): WriteWork<string, HealthResult | undefined> {
     const { clock } = this.#deps
     const config = this.#options.config()
     let nowMs = clock.monotonic()
@@ -277,13 +294,14 @@ export class HealthLoop {
         const hostResponds = this.#answers.get(id) ?? false
         const result = evaluateHealth(node, contact, nowMs, this.#since(node), config, hostResponds)
         const fencedMs = this.#fences.dueMs(node, nowMs) ?? Infinity
-        if (node.status && fencedMs <= nowMs)
-          tx.update('node', { ...node, status: { ...node.status, fenced: true } })
+        const fence = fencedMs <= nowMs ? fences.get(id) : undefined
+        if (node.status && fence)
+          tx.update('node', { ...node, status: { ...node.status, [fence]: true } })
         const dueMs = Math.min(
           result.dueMs ?? Infinity,
           remarksMs,
           paused?.untilMs ?? Infinity,
-          fencedMs > nowMs ? fencedMs : Infinity,
+          fence ? Infinity : fencedMs,
         )
         const verdict =
           result.verdict?.state === NodeState.DOWN && paused ? paused.verdict : result.verdict

@@ -1,5 +1,6 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
 import { joinAddress } from '../../../runtime/address.ts'
+import { SILENT_PERIODS } from '../../../services/model/fencing.ts'
 import { connectedState, isConnected, nodeAddress } from '../../../services/model/node.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -200,7 +201,7 @@ export function hadMissedHeartbeats(
   lostMs: number,
   config: HealthConfig,
 ): boolean {
-  return lostMs - contact.heardMs >= 2 * periodOf(contact, config)
+  return lostMs - contact.heardMs >= SILENT_PERIODS * periodOf(contact, config)
 }
 
 /** Returns the longest heartbeat period that the node may currently be using. */

@@ -162,7 +162,7 @@ function fenceRisk({ members, home, tasks }: FailoverInput): string {
   if (engineProblem(home) !== undefined && tasks.some(mayBeWriting))
     return `Docker Engine on ${host} was not responding when the node was lost, so its containers may still be running`
   if (home.status?.unattended)
-    return `the daemon on ${host} exited before the node was lost, so its containers may still be running`
+    return `the daemon on ${host} exited or hung before the node was lost, so its containers may still be running`
   const unconfirmed = members.find(member => !hasConfirmedLease(home, nameIn(member)))
   if (unconfirmed && !unconfirmed.volume.failover)
     return `volume ${nameIn(unconfirmed)} has no failover policy, so its containers may still be running on ${host}`

@@ -12,7 +12,22 @@ export const ASSIGNMENTS: readonly Mistake[] = [
     name: 'a partitioned node keeps using its exclusive volumes',
     scenario: 'cut-off-writer',
     reports: /is written by task/,
-    edits: [edit('agent/fencer.ts', '    manager.fence()\n', '')],
+    edits: [
+      edit('agent/lease.ts', 'this.#expireIn(LEASE_MS)', 'this.#expireIn(1e6)'),
+      edit('agent/lease.ts', 'UNCONFIRMED_LEASE_MS - usedMs', '1e6'),
+    ],
+  },
+  {
+    name: 'only the daemon stops the containers whose lease has expired',
+    scenario: 'frozen-writer',
+    reports: /is written by task/,
+    edits: [edit('agent/fencer.ts', 'this.#isWatching = true', '')],
+  },
+  {
+    name: 'a node without a watchdog is considered fenced although its host responds',
+    scenario: 'frozen-writer-without-watchdog',
+    reports: /is written by task/,
+    edits: [edit('manager/nodes/dispatcher/fencing.ts', 'description?.hasWatchdog', 'true')],
   },
   {
     name: 'an exclusive volume is reassigned while its old node can still write to it',

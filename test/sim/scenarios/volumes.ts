@@ -1,4 +1,5 @@
 // Scenarios for volumes whose host is drained or lost.
+import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
 import { cutOff } from '../cut-off.ts'
 import { failOver } from '../failover.ts'
 import { loseWriter } from '../lost-writer.ts'
@@ -10,6 +11,24 @@ async function write(stage: Stage, name: string): Promise<void> {
   const mounts = mountsOf(name, 'replicated')
   await stage.deploy(name, replicated(1, { container: { mounts } }))
   await stage.settle()
+}
+
+/** Pauses the daemon of a worker that holds an exclusive volume until its lease has long expired. */
+async function freezeWriter(stage: Stage, hasWatchdog: boolean): Promise<void> {
+  const { world } = stage
+  const container = { mounts: mountsOf(EXCLUSIVE_SERVICE, 'replicated') }
+  const placement = { constraints: ['node.role==worker'] }
+  await stage.deploy(EXCLUSIVE_SERVICE, replicated(1, { container, placement }))
+  await stage.settle()
+  const host = stage.hostOf(stage.task(EXCLUSIVE_SERVICE))
+  host.hasWatchdog = hasWatchdog
+  await world.finished(host.stop().then(() => host.start()))
+  await stage.settle()
+  host.life?.stall(2 * FENCED_AFTER_MS)
+  await world.run(2 * FENCED_AFTER_MS - 1_000)
+  if (hasWatchdog && stage.hostOf(stage.task(EXCLUSIVE_SERVICE)) === host)
+    throw new Error('scenario: the volume was not reassigned')
+  await world.run(1_000)
 }
 
 export const VOLUMES = {
@@ -42,6 +61,8 @@ export const VOLUMES = {
       await cutOff(stage.world, ISOLATING_SHAPES)
     },
   },
+  'frozen-writer': { play: stage => freezeWriter(stage, true) },
+  'frozen-writer-without-watchdog': { play: stage => freezeWriter(stage, false) },
   'failover-after-cut': {
     play: ({ world, nemesis }) => failOver(world, nemesis, [{ fault: 'cut', trouble: 'none' }]),
   },

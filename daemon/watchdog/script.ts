@@ -1,0 +1,43 @@
+// The watchdog's program. It is a shell script, because a second Node.js process would use 40 MB.
+import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
+
+const GRACE_S = FENCE_GRACE_MS / 1_000
+/** Includes the time that Node.js takes to start. */
+const ENGINE_LIMIT_S = GRACE_S + 2
+
+/** The engine sends the container's own stop signal, and suspends its restart policy. */
+const STOP_WITH_ENGINE = `const [, socketPath, ...ids] = process.argv
+for (const id of ids)
+  http.request({ socketPath, method: "POST", path: "/containers/" + id + "/stop?t=${GRACE_S}" })
+    .on("error", () => {}).end()`
+
+/**
+ * The arguments are the order file, this watchdog's token, Node.js and the engine's socket. The
+ * file has one line, `TOKEN STOP_AT VOID_UNTIL ID…`, with times in centiseconds since boot. Standard
+ * input delivers a line once the process is in its cgroup, and closes when the daemon exits.
+ */
+export const WATCHDOG_SCRIPT = `file=$1 token=$2 node=$3 socket=$4 exited= stopped=
+clock() { read -r now _ </proc/uptime; now=\${now%.*}\${now#*.}; }
+pause() {
+  if [ "$exited" ]; then sleep "$1"; elif timeout "$1" cat; then clock; exited=$now; fi
+}
+pids() { for id in $ids; do grep -lsF "$id" /proc/[0-9]*/cgroup; done | cut -d/ -f3; }
+read -r _
+for tool in timeout cat sleep grep cut; do command -v $tool || exit 1; done
+while read -r owner stop_at void_until ids <"$file" && [ "$owner" = "$token" ]; do
+  [ "$exited" ] && [ "$exited" -lt "$void_until" ] && break
+  clock
+  if [ "$now" -lt "$stop_at" ]; then
+    pause $(((stop_at - now + 99) / 100))
+  elif [ "$stopped" != "$stop_at" ] || [ "$(pids)" ]; then
+    stopped=$stop_at
+    timeout -s KILL ${ENGINE_LIMIT_S} "$node" -e '${STOP_WITH_ENGINE}' "$socket" $ids
+    [ -e "$file" ] && kill -KILL $(pids)
+    pause 1
+  elif [ "$exited" ]; then
+    break
+  else
+    pause 2
+  fi
+done
+exit 0`
