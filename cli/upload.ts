@@ -21,6 +21,7 @@ export interface UploadTarget {
   readonly node?: string
   /** True if the upload is the backup's content file instead of its state. */
   readonly content?: boolean
+  readonly drill?: boolean
 }
 
 /** One chunk of an upload. `last` marks the final chunk. */

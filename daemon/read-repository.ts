@@ -13,23 +13,50 @@ import {
   STATE_REPOSITORY,
 } from '../services/model/backup-repository.ts'
 import { listStates, STATE_FILE, downloadContent } from './member/state-repository.ts'
+import {
+  type ListRepository,
+  parseRestoredRepository,
+  type RepositoryListing,
+  restoredRepository,
+} from '../services/model/backup-lineage.ts'
+import { withoutPassword } from '../agent/volumes/restic/errors.ts'
+import { shellQuote } from '../runtime/text.ts'
 
 /**
  * Maximum backup size. A larger file would exceed the maximum string length when encoded in base64.
  */
 const MAX_BACKUP_BYTES = 360 * 2 ** 20
 
+interface OpenedRepository extends RepositoryListing {
+  readonly repository: string
+}
+
 async function main(): Promise<void> {
   const request = (await json(process.stdin)) as RepositoryRequest
   const stop = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stop.abort())
   dropOverrides(request.environment)
-  const { restic, backups } = await open(request, stop.signal)
+  const deps = { commands: hostCommands, clock: systemClock }
+  const resticFor = (repository: string): Restic =>
+    new Restic(deps, { repository, environment: request.environment }, stop.signal)
+  const list: ListRepository = repository => listStates(resticFor(repository))
+  const opened = await open(request.location, list)
+  const [restic, { backups }] = [resticFor(opened.repository), opened]
+  const warnings = await newerElsewhere(opened, list)
+  // Only the user knows whether the restored cluster replaced this one or was a test.
+  if (request.snapshot === 'latest' && warnings.length > 0) {
+    const here = backups
+      .slice(0, 1)
+      .map(({ id }) => `to read this repository's latest backup, use --snapshot ${id.slice(0, 8)}`)
+    throw new StatusError('FailedPrecondition', [...warnings, ...here].join('; '))
+  }
   const fetched =
     request.snapshot === undefined
       ? {}
       : await download(restic, choose(backups, request.snapshot), request.contentFile)
-  process.stdout.write(JSON.stringify({ backups, ...fetched } satisfies RepositoryResponse))
+  process.stdout.write(
+    JSON.stringify({ backups, warnings, ...fetched } satisfies RepositoryResponse),
+  )
 }
 
 /**
@@ -58,26 +85,43 @@ function dropOverrides(environment: RepositoryRequest['environment']): void {
   for (const name of Object.keys(process.env)) if (overrides.test(name)) delete process.env[name]
 }
 
-/**
- * Opens the backup repository. `location` is either the destination passed to `cluster backup --to`
- * or the repository itself.
- */
-async function open(
-  { location, environment }: RepositoryRequest,
-  signal: AbortSignal,
-): Promise<{ readonly restic: Restic; readonly backups: readonly VolumeSnapshot[] }> {
+/** `location` is either the destination passed to `cluster backup --to` or the repository itself. */
+async function open(location: string, list: ListRepository): Promise<OpenedRepository> {
   let missing: unknown
   for (const repository of [`${location}/${STATE_REPOSITORY}`, location]) {
-    const deps = { commands: hostCommands, clock: systemClock }
-    const restic = new Restic(deps, { repository, environment }, signal)
     try {
-      return { restic, backups: await listStates(restic) }
+      return { repository, ...(await list(repository)) }
     } catch (error) {
       if (!hasCode(error, 'NotFound')) throw error
       missing ??= error
     }
   }
   throw missing
+}
+
+/** Describes the restored clusters that have newer backups at the same destination. */
+async function newerElsewhere(
+  opened: OpenedRepository,
+  list: ListRepository,
+): Promise<readonly string[]> {
+  const warnings: string[] = []
+  const tryList: ListRepository = repository =>
+    list(repository).catch((error: unknown) => {
+      if (!hasCode(error, 'NotFound'))
+        warnings.push(`cannot check for newer backups of a restored cluster: ${messageOf(error)}`)
+      return { backups: [], restoreIds: [] }
+    })
+  const own = parseRestoredRepository(opened.repository)
+  const { restoreIds } = own ? await tryList(own.original) : opened
+  for (const id of restoreIds.filter(each => each !== own?.restoreId)) {
+    const repository = restoredRepository(own?.original ?? opened.repository, id)
+    const [latest] = (await tryList(repository)).backups
+    if (latest && latest.atMs > (opened.backups[0]?.atMs ?? 0))
+      warnings.push(
+        `a restored cluster has a newer backup (${new Date(latest.atMs).toISOString()}); to read it, use --from ${shellQuote(withoutPassword(repository))}`,
+      )
+  }
+  return warnings
 }
 
 function choose(backups: readonly VolumeSnapshot[], snapshot: string): VolumeSnapshot {

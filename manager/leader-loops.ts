@@ -36,6 +36,7 @@ import { volumeInventory } from './data/volumes/inventory.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { type OneOffCleaner, oneOffCleaner } from './workloads/one-off/loop.ts'
 import { autoscaler } from './workloads/autoscale/loop.ts'
+import { isDrill } from '../services/model/drill.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -54,13 +55,14 @@ export function leaderLoops(given: LeaderDeps): {
   const nodeDeps = { ...deps, openStream }
   const { loop: schedulerLoop, placer } = scheduler(deps, addresses)
   const oneOffs = oneOffCleaner(deps)
+  const unlessDrill = (loop: LeaderLoop) => (deps.store.view(isDrill) ? [] : [loop])
   return {
     loops: [
       addresses,
       timekeeper(deps),
       dispatcher,
       staleHostWatcher(deps),
-      scheduleReconciler(deps),
+      ...unlessDrill(scheduleReconciler(deps)),
       orchestrator(deps, dispatcher, addresses, placer),
       containerReconciler(deps),
       allocator(deps, addresses),
@@ -80,13 +82,13 @@ export function leaderLoops(given: LeaderDeps): {
       directoryVolumes(nodeDeps),
       dataMarker(nodeDeps),
       rootRotation(deps),
-      floatingAssigner(deps),
+      ...unlessDrill(floatingAssigner(deps)),
       certificateKeeper(deps),
       volumeMover(nodeDeps, recreateContainer),
       drainFinisher(deps),
       leftoverCleaner(nodeDeps),
       seedReverts(nodeDeps),
-      volumeBackups(nodeDeps),
+      ...unlessDrill(volumeBackups(nodeDeps)),
       backupHolders(nodeDeps),
       volumeFailovers(deps),
       failoverEvaluator(deps),

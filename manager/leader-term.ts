@@ -1,13 +1,10 @@
 // Builds the components that exist only while a manager is the leader.
 import { alertDelivery } from './alerts/delivery.ts'
 import { AlertLoop, type CurrentProblems } from './alerts/loop.ts'
-import type { AlertTransport } from './alerts/send.ts'
 import type { Addresses } from './allocator/addresses.ts'
-import { clusterBackups, type SaveState } from './data/backups/loop.ts'
+import { clusterBackups } from './data/backups/loop.ts'
 import { acmeCertificates } from './certificates/acme/loop.ts'
-import type { InternetClient } from './certificates/internet.ts'
 import { type GitLinks, gitLinks } from './git/links.ts'
-import type { GitRunner } from './git/runner.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { ContentKeeper } from './nodes/content/loop.ts'
@@ -17,6 +14,8 @@ import { RoleLoop, type RaftGroup } from './nodes/role/loop.ts'
 import type { ManagerGroupMember } from './state/group.ts'
 import { HostLossAdvisor } from './workloads/host-loss/advisor.ts'
 import type { OneOffCleaner } from './workloads/one-off/loop.ts'
+import type { OutboundClients } from './drill/clients.ts'
+import { isDrill } from '../services/model/drill.ts'
 
 export interface LeaderTerm {
   readonly number: number
@@ -30,11 +29,7 @@ export interface LeaderTerm {
   readonly loops: readonly LeaderLoop[]
 }
 
-interface TermOptions extends Omit<LeaderDeps, 'store'> {
-  readonly save?: SaveState
-  readonly internet?: InternetClient | undefined
-  readonly alerts?: AlertTransport | undefined
-  readonly git?: GitRunner | undefined
+interface TermOptions extends Omit<LeaderDeps, 'store'>, OutboundClients {
   readonly problems: () => Promise<CurrentProblems>
 }
 
@@ -44,7 +39,10 @@ export function leaderTerm(
   member: ManagerGroupMember,
   options: TermOptions,
 ): LeaderTerm {
-  const { clock, random, registry, log, isReachable, save, internet, alerts, problems } = options
+  const { clock, random, registry, log, isReachable, problems } = options
+  // In a drill, the loops that need these clients could only report failures.
+  const clients: OutboundClients = member.store.view(isDrill) ? {} : options
+  const { save, internet, alerts } = clients
   const deps: LeaderDeps = {
     store: member.store,
     clock,
@@ -61,7 +59,7 @@ export function leaderTerm(
   const current = (): Promise<void> => member.readIndex()
   const content = new ContentKeeper({ ...loopDeps(deps), openStream, current })
   const alertLoop = new AlertLoop(loopDeps(deps), problems)
-  const git = options.git && gitLinks(loopDeps(deps), options.git, internet)
+  const git = clients.git && gitLinks(loopDeps(deps), clients.git, internet)
   const optional = [
     alerts && alertLoop,
     alerts && alertDelivery({ ...loopDeps(deps), alerts }),

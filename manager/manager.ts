@@ -14,11 +14,7 @@ import { onFirstMessage } from '../runtime/first-message.ts'
 import type { Log } from '../runtime/log.ts'
 import { type AccessHandlers, accessHandlers } from './access/handlers.ts'
 import { OutageLoop } from './alerts/outage-loop.ts'
-import type { AlertTransport } from './alerts/send.ts'
-import type { SaveState } from './data/backups/loop.ts'
 import type { ListSavedStates } from './api/deps.ts'
-import type { InternetClient } from './certificates/internet.ts'
-import type { ExternalCaClient } from './nodes/ca/cfssl.ts'
 import { caHandlers } from './nodes/ca/server.ts'
 import { controlHandlers } from './api/control.ts'
 import type { ControlDeps } from './api/deps.ts'
@@ -43,8 +39,10 @@ import type { RaftMemberOptions } from './state/raft/member.ts'
 import type { Store, Tx } from './state/store/types.ts'
 import { type LeaderTerm, leaderTerm } from './leader-term.ts'
 import { convertState, needsConversion } from './upgrade/convert.ts'
+import { guardedClients, type OutboundClients } from './drill/clients.ts'
+import { isDrill } from '../services/model/drill.ts'
 
-export interface ManagerOptions extends RaftMemberOptions {
+export interface ManagerOptions extends RaftMemberOptions, OutboundClients {
   readonly nodeId: string
   /**
    * The etcd connection, if the cluster state is stored in etcd instead of the managers' Raft log.
@@ -53,22 +51,12 @@ export interface ManagerOptions extends RaftMemberOptions {
   readonly registry: Registry
   /** Reports the usage of the disk that contains `dir`, for status output. */
   readonly disk: () => Promise<ManagerDisk>
-  /** Clients for external CAs. Undefined if external CAs are not supported. */
-  readonly signers?: ExternalCaClient | undefined
-  /** If undefined, no certificates are ordered and no host names are resolved. */
-  readonly internet?: InternetClient | undefined
-  /** If undefined, no alerts are sent. */
-  readonly alerts?: AlertTransport | undefined
-  /** If undefined, Git links deploy nothing. */
-  readonly git?: ControlDeps['git']
   /** Queries the status of the manager at an address. */
   readonly ask: (address: string) => Promise<ManagerFacts>
   /** Checks whether the host at an address is reachable. */
   readonly isReachable: (address: string) => Promise<boolean>
   /** If undefined, this manager does not relay the calls of agents that cannot reach the leader. */
   readonly dialLeader?: DialLeader | undefined
-  /** Writes a backup of this manager's state. If undefined, no cluster backups are taken. */
-  readonly save?: SaveState
   readonly listSaved?: ListSavedStates
   readonly rateLimits?: ControlDeps['rateLimits']
 }
@@ -105,7 +93,8 @@ export class Manager {
   /** Serializes the handling of leadership changes. */
   readonly #inTurn = pLimit(1)
 
-  private constructor(options: ManagerOptions, member: ManagerGroupMember, disk: DiskState) {
+  private constructor(given: ManagerOptions, member: ManagerGroupMember, disk: DiskState) {
+    const options = { ...given, ...guardedClients(given, () => member.store.view(isDrill)) }
     this.#options = options
     this.#member = member
     this.#disk = disk

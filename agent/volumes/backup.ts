@@ -228,14 +228,14 @@ export async function listBackups(
   if (!backup)
     throw new StatusError('InvalidArgument', 'the backup request does not specify a repository')
   const restic = new Restic(deps, { repository: backup.repository, environment }, signal)
-  const listed = await restic.list()
+  const { snapshots: listed, restoreIds } = await restic.listWithMarkers()
   const snapshots = withDataIds(listed).map(({ id, time, tags, dataId }) => ({
     id,
     atMs: Date.parse(time),
     setId: tagValue(tags, SET_TAG) ?? '',
     ...(dataId !== '' && { dataId }),
   }))
-  return { snapshots }
+  return { snapshots, ...(restoreIds.length > 0 && { restoreIds }) }
 }
 
 /**

@@ -45,7 +45,7 @@ export async function restoreVolume(
 /** Restores a backup, verifies the data and flushes it to disk. @returns the snapshot's ID */
 async function restoreInto(
   deps: BackupDeps,
-  { restore, environment, dataId }: RestoreOrder,
+  { restore, environment, dataId, noLock = false }: RestoreOrder,
   path: string,
   signal: AbortSignal,
 ): Promise<string> {
@@ -62,7 +62,7 @@ async function restoreInto(
     )
   }
   const snapshot = await restic.find(restore.snapshot, isUnconfirmed ? undefined : dataId)
-  await restic.restore(snapshot, path).catch(async (error: unknown) => {
+  await restic.restore(snapshot, path, { noLock }).catch(async (error: unknown) => {
     if (!signal.aborted) await deps.caches.distrust(restore.repository)
     throw error
   })

@@ -14,6 +14,7 @@ import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { ago } from '../output/ago.ts'
 import { SHORT_SNAPSHOT_ID } from './snapshot-list.ts'
+import { printWarnings } from './settings.ts'
 
 /** Timeout for the whole download. Requests to an unresponsive server fail much sooner. */
 const LIMIT_MS = 3_600_000
@@ -114,5 +115,7 @@ async function readRepository(
   const request: RepositoryRequest = { location, environment, ...wanted }
   const args = [`${context.programDir}/dist/daemon/read-repository.js`]
   const output = await context.runProgram(process.execPath, args, JSON.stringify(request), LIMIT_MS)
-  return JSON.parse(output) as RepositoryResponse
+  const response = JSON.parse(output) as RepositoryResponse
+  printWarnings(context, response.warnings ?? [])
+  return response
 }

@@ -34,15 +34,31 @@ export function lossText({
   ].join('')
 }
 
-export function restoredText(restored: RestoreResponse, nowMs: number): string {
+const DRILL_TEXT = `This is a drill: backups, alerts, certificate orders, Git links and job schedules are disabled.
+All services are stopped, because they have production's credentials and Skein does not filter their traffic.
+
+To restore a volume, run: skein volume restore VOLUME --force
+To start a stack, or a service that is in no stack, run: skein stack start NAME
+To end the drill, run: skein swarm leave --force
+`
+
+export function restoredText(
+  restored: RestoreResponse,
+  nowMs: number,
+  { drill = false } = {},
+): string {
   const { objects, clusterName, clusterId, index, createdAtMs, nodeId, address } = restored
   const kept = ['service', 'network', 'secret', 'config', 'volume', 'task', 'node']
     .map(kind => ({ kind, count: objects[kind] ?? 0 }))
     .filter(({ count }) => count > 0)
     .map(({ kind, count }) => pluralize(count, kind))
-  return [
+  const summary = [
     `Restored cluster ${clusterName} (${clusterId}) at index ${index} from a backup created ${ago(createdAtMs, nowMs).toLowerCase()}.\n`,
     `  ${kept.join(', ')}\n`,
+  ].join('')
+  if (drill) return summary + DRILL_TEXT
+  return [
+    summary,
     `This node (${nodeId}, ${address}) is the only manager. The other nodes are shown as down until they reconnect.\n\n`,
     'To add managers, run: skein swarm join-token manager\nTo reconnect a node that only has the old manager addresses, and keep its data, run on that node:\n',
     `  skein swarm join --rejoin --token TOKEN ${address}\nTo remove a node that is permanently lost, run: skein node rm NODE\n`,

@@ -7,10 +7,10 @@ import type { ResticLocation } from '../../agent/volumes/restic/process.ts'
 import { Restic } from '../../agent/volumes/restic/restic.ts'
 import { tagValue } from '../../agent/volumes/restic/snapshots.ts'
 import type { ListSavedStates } from '../../manager/api/deps.ts'
-import type { VolumeSnapshot } from '../../proto/index.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../proto/timeouts.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
+import type { RepositoryListing } from '../../services/model/backup-lineage.ts'
 
 /** The name of the backup file inside each restic snapshot. */
 export const STATE_FILE = 'skein.bak'
@@ -20,11 +20,13 @@ export const STATE_TAG = 'cluster'
 export const CONTENT_TAG = 'content='
 
 /** Lists the verified backups of the cluster state, newest first. */
-export async function listStates(restic: Restic): Promise<readonly VolumeSnapshot[]> {
-  return (await restic.list())
+export async function listStates(restic: Restic): Promise<RepositoryListing> {
+  const { snapshots, restoreIds } = await restic.listWithMarkers()
+  const backups = snapshots
     .filter(({ tags }) => tags.includes(STATE_TAG))
     .map(({ id, time }) => ({ id, atMs: Date.parse(time), setId: '' }))
     .toReversed()
+  return { backups, restoreIds }
 }
 
 /** Creates `target` if the backup has a content file. */
@@ -54,7 +56,7 @@ export async function downloadContent(restic: Restic, id: string, target: string
  * process.
  */
 export function stateLister(clock: Clock): ListSavedStates {
-  const running = new Map<string, Promise<readonly VolumeSnapshot[]>>()
+  const running = new Map<string, Promise<RepositoryListing>>()
   return location => {
     const { repository } = location
     const listing =
@@ -65,10 +67,7 @@ export function stateLister(clock: Clock): ListSavedStates {
   }
 }
 
-async function listInTime(
-  location: ResticLocation,
-  clock: Clock,
-): Promise<readonly VolumeSnapshot[]> {
+async function listInTime(location: ResticLocation, clock: Clock): Promise<RepositoryListing> {
   return abortAfter(clock, REPOSITORY_TIMEOUT_MS, async limit => {
     try {
       return await listStates(new Restic({ commands: hostCommands, clock }, location, limit))

@@ -90,7 +90,7 @@ export async function initCluster(
 export async function restore(
   current: CurrentMembership,
   backup: Uint8Array,
-  requested: AddressRequest & { readonly node?: string },
+  requested: AddressRequest & { readonly node?: string; readonly drill?: boolean | undefined },
 ): Promise<{ restoration: ClusterRestore; address: string }> {
   current.requireNoCluster()
   const { config, fs, random } = current.deps
@@ -99,10 +99,19 @@ export async function restore(
   if (fault) throw new StatusError('InvalidArgument', `${fault.text}; ${fault.next}`)
   const [address] = place.managers
   const { readRestoration, seedRestored } = await import('./restoring.ts')
-  const restoration = await readRestoration(backup, current.deps, contents =>
-    findPreviousNode(current.deps, contents, requested.node ?? ''),
+  const { drill = false } = requested
+  const restoration = await readRestoration(
+    backup,
+    current.deps,
+    contents => findPreviousNode(current.deps, contents, requested.node ?? ''),
+    { drill },
   )
   const etcd = await etcdPlacement(config, fs)
+  if (drill && etcd)
+    throw new StatusError(
+      'FailedPrecondition',
+      'a drill must not write to etcd; restart the daemon without its etcd options, so that the state is stored on this host',
+    )
   await current.clearState()
   await current.enterCluster(restoration.identity, place, async membership => {
     const { dataDir } = config

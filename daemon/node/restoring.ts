@@ -19,6 +19,11 @@ import type { BackupContents, PreviousNodeMatch } from './previous-node.ts'
 import { certifyManager, managerNode } from './initial-state.ts'
 import { httpsSigners } from '../member/signers.ts'
 import { raftDir, type MemberState } from '../member/member-state.ts'
+import { drillState } from '../../manager/drill/state.ts'
+import { createRootCa } from '../../manager/nodes/ca/root.ts'
+import { nodeName } from '../../services/model/object-names.ts'
+
+const RESTORE_ID_LENGTH = 10
 
 /** A fully read backup, and this node's new identity in the restored cluster. */
 export interface ClusterRestore {
@@ -32,8 +37,8 @@ export interface ClusterRestore {
 }
 
 /**
- * Reads a backup and issues this node's certificate using the CA in the backup. Does not write
- * anything.
+ * Reads a backup and issues this node's certificate using the CA in the backup, or a new CA for a
+ * drill. Does not write anything.
  * @param findSelf finds the node that this host used to be; if omitted, the host becomes a new node
  * @throws StatusError in the same cases as readBackup(), readRestorable() and `findSelf`
  */
@@ -41,26 +46,39 @@ export async function readRestoration(
   bytes: Uint8Array,
   deps: { readonly clock: Clock; readonly random: Random },
   findSelf?: (backup: BackupContents) => Promise<PreviousNodeMatch>,
+  { drill = false } = {},
 ): Promise<ClusterRestore> {
   const { header, body } = readBackup(bytes)
-  const state = readRestorable(body)
-  const { cluster, tables, version } = state
+  const saved = readRestorable(body)
+  const { cluster, tables, version } = saved
   if (cluster.id !== header.clusterId || version !== header.index || !cluster.rootCa) {
     throw new StatusError(
       'DataLoss',
       'the backup is corrupt: its header does not match its contents; use a different backup',
     )
   }
+  if (cluster.drill && !drill)
+    throw new StatusError(
+      'FailedPrecondition',
+      'this is a backup of a drill; restore it with --drill, or use a backup of the original cluster',
+    )
   const nodes = tables.of('node').list()
   const contents = { clusterId: cluster.id, nodes, volumes: tables.of('volume').list() }
   const former = (await findSelf?.(contents)) ?? { node: undefined, notice: '' }
+  if (drill && former.node)
+    throw new StatusError(
+      'FailedPrecondition',
+      `this host was node ${nodeName(former.node)} of the cluster and may have its data; run the drill on another host`,
+    )
+  const root = { clusterId: cluster.id, nowMs: deps.clock.now(), random: deps.random }
+  const state = drill ? drillState(saved, await createRootCa(root), root.nowMs) : saved
   const identity = await certifyManager(
     { ...deps, signers: httpsSigners() },
-    authorityOf(cluster),
+    authorityOf(state.cluster),
     former.node?.id ?? newId(deps.random),
   )
   const objects = Object.fromEntries(KINDS.map(kind => [kind, tables.of(kind).size]))
-  return { header, identity, objects, state, former }
+  return { header, identity, objects, state, former: drill ? { ...former, notice: '' } : former }
 }
 
 /**
@@ -95,7 +113,8 @@ export async function seedRestored(
     },
     'the node has not connected since the cluster was restored from a backup',
   )
-  const data = await restoredState(state, node, nowMs)
+  const id = newId(deps.random).slice(-RESTORE_ID_LENGTH)
+  const data = await restoredState(state, node, { id, atMs: nowMs })
   if (self.etcd) {
     const { seedInEtcd } = await import('../../manager/state/etcd/seeding.ts')
     const firstMember = { clusterId: header.clusterId, id: raftId, address: self.address }

@@ -4,7 +4,6 @@ import type {
   ManagerFacts,
   RaftPeerStatus,
   Task,
-  VolumeSnapshot,
 } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Log } from '../../runtime/log.ts'
@@ -20,6 +19,7 @@ import type { GitRunner } from '../git/runner.ts'
 import type { ExternalCaClient } from '../nodes/ca/cfssl.ts'
 import type { OpenStream } from '../nodes/dispatcher/streams.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
+import type { RepositoryListing } from '../../services/model/backup-lineage.ts'
 
 /** This manager's view of the Raft group. */
 export interface RaftStatus {
@@ -42,7 +42,7 @@ export interface RaftStatus {
 export type ListSavedStates = (location: {
   readonly repository: string
   readonly environment: Readonly<Record<string, string>>
-}) => Promise<readonly VolumeSnapshot[]>
+}) => Promise<RepositoryListing>
 
 /** The dependencies of the control API. */
 export interface ControlDeps {

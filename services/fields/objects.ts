@@ -64,7 +64,7 @@ const BACKUP = message<P.VolumeBackup>({
 
 export const CLUSTER = message<P.Cluster>({
   ...status('id meta tokenGeneration revoked nextVni caError logFormat logRelease'),
-  ...status('hasBackupsOnNodes floating'),
+  ...status('hasBackupsOnNodes floating restores drill'),
   alertSilences: secret<readonly P.AlertSilence[]>([]),
   acmeAccount: ACME_ACCOUNT,
   siteAuthority: SITE_AUTHORITY,

@@ -37,6 +37,7 @@ export interface RepositoryRequest {
 export interface RepositoryResponse {
   /** The verified cluster state backups, newest first. */
   readonly backups: readonly VolumeSnapshot[]
+  readonly warnings?: readonly string[]
   readonly fetched?: { readonly id: string; readonly base64: string }
 }
 

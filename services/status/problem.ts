@@ -25,6 +25,7 @@ export const PROBLEM_CODES = {
   'no-leader': 'critical',
   'leader-disk-full': 'critical',
   'ca-failing': 'critical',
+  drill: 'warning',
   'manager-unreachable': 'warning',
   'node-down': 'critical',
   'node-unresponsive': 'warning',

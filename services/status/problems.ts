@@ -40,8 +40,9 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   const nodes = byId(state.list('node'))
   for (const [node, findings] of nodeFindings(state, facts))
     yield problemsFrom('node', node.id, nodeName(node), '', findings)
-  for (const { id, caError, backup } of state.list('cluster'))
+  for (const { id, caError, backup, drill } of state.list('cluster'))
     yield problemsFrom('cluster', id, CLUSTER_NAME, '', [
+      drill && DRILL,
       caError !== '' && { ...CA_FAILING, output: [caError] },
       ...backupFindings(backup ? [backup] : [], () => 'skein cluster backup'),
     ])
@@ -120,6 +121,14 @@ function problemsFrom(
 }
 
 export const CLUSTER_NAME = 'The cluster'
+
+const DRILL: Finding = {
+  code: 'drill',
+  message:
+    'is a drill: backups, alerts, certificate orders, Git links and job schedules are disabled',
+  remedy:
+    'start services with skein stack start NAME; for a real recovery, restore without --drill',
+}
 
 const CA_FAILING: Finding = {
   code: 'ca-failing',

@@ -20,6 +20,7 @@ import { type InitOf, make } from '../../proto/codec.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError, grpcCode } from '../../runtime/errors.ts'
 import { aNode } from './builders.ts'
+import type { UploadChunk } from '../../cli/upload.ts'
 
 /** The handlers of a gRPC service, with the signatures that grpc-js expects. */
 type GrpcHandlers<H> = {
@@ -235,11 +236,12 @@ export class FakeDaemon {
       },
       restore: call => {
         const chunks: Uint8Array[] = []
-        call.on('data', (chunk: { data: Uint8Array; last: boolean; advertiseAddress: string }) => {
+        call.on('data', (chunk: UploadChunk) => {
           chunks.push(chunk.data)
           if (!chunk.last) return
           const size = Buffer.concat(chunks).length
-          this.calls.push(`restore ${size} bytes in ${chunks.length} at ${chunk.advertiseAddress}`)
+          const target = chunk.advertiseAddress + (chunk.drill ? ' as a drill' : '')
+          this.calls.push(`restore ${size} bytes in ${chunks.length} at ${target}`)
           if (size < 10) {
             call.emit('error', {
               code: grpc.status.DATA_LOSS,

@@ -41,7 +41,7 @@ t.test('stores content with the state', { timeout: 240_000 }, async t => {
   t.same([...readdirSync(runDir), ...readdirSync(join(dataDir, 'backup-content'))], [])
 
   const restic = new Restic({ commands: hostCommands, clock }, location, signal)
-  const [newest] = await listStates(restic)
+  const [newest] = (await listStates(restic)).backups
   const target = join(dir, 'download')
   await downloadContent(restic, newest?.id ?? '', target)
   t.notOk(existsSync(target), 'the second backup has only the state')

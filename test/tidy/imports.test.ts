@@ -102,6 +102,7 @@ const MANAGER_LAYERS = [
   'certificates',
   'alerts',
   'git',
+  'drill',
   'upgrade',
   'api',
 ]

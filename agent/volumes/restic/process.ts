@@ -109,6 +109,11 @@ export class ResticProcess {
     return new ResticProcess(this.#deps, { repository, environment }, either)
   }
 
+  /** Returns a runner for another repository that has the same credentials. */
+  sibling(repository: string): ResticProcess {
+    return this.local(repository, this.#environment)
+  }
+
   /** The repository's address with any password masked, for use in messages. */
   get name(): string {
     return withoutPassword(this.repository)

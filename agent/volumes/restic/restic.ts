@@ -29,6 +29,8 @@ import { DATA_TAG, expiredSnapshots, snapshotsOfData } from './history.ts'
 import type { RetentionScope, RetentionSettings } from '../../../services/model/retention.ts'
 import { StagingRepository } from './staging.ts'
 import { verifySnapshot } from './verify.ts'
+import { markedRestoreIds, writeMarker } from './markers.ts'
+import { parseRestoredRepository } from '../../../services/model/backup-lineage.ts'
 
 /**
  * A backup normally waits until it has finished before removing the snapshots that failed backups
@@ -64,10 +66,18 @@ export class Restic {
    * Creates the repository if it does not exist and no earlier backup has used it.
    * @returns the new value of `knownRepositories`
    */
-  open(
+  async open(
     memory: RepositoryHistory = { knownRepositories: [], newRepository: false },
   ): Promise<readonly KnownRepository[]> {
-    return openRepository(this.#restic, memory)
+    const restored = parseRestoredRepository(this.#restic.repository)
+    if (!restored) return openRepository(this.#restic, memory)
+    // Before a restored cluster's first backup, only the original reveals an unmounted share.
+    const original = this.#restic.sibling(restored.original)
+    const knownRepositories = await openRepository(original, memory)
+    const known = await openRepository(this.#restic, { ...memory, knownRepositories })
+    if (!markedRestoreIds(await this.#snapshots({}, original)).includes(restored.restoreId))
+      await writeMarker(original, restored.restoreId)
+    return known
   }
 
   /** Backs up a directory to a new snapshot that has not been verified yet. */
@@ -133,11 +143,20 @@ export class Restic {
    * because a user or a restore is waiting for it.
    */
   async list(): Promise<readonly ResticSnapshot[]> {
+    return (await this.listWithMarkers()).snapshots
+  }
+
+  /** Like list(), but also returns the restored clusters that have left a marker. */
+  async listWithMarkers(): Promise<{
+    readonly snapshots: readonly ResticSnapshot[]
+    readonly restoreIds: readonly string[]
+  }> {
     // Check that the repository exists first. This fails faster than the listing, which can be slow
     // for a large repository.
     if ((await repositoryId(this.#restic, { isUrgent: true })) === undefined)
       throw new StatusError('NotFound', `there is no backup repository at ${this.#restic.name}`)
-    return (await this.#snapshots({ isUrgent: true })).filter(isVerified)
+    const all = await this.#snapshots({ isUrgent: true })
+    return { snapshots: all.filter(isVerified), restoreIds: markedRestoreIds(all) }
   }
 
   /**
@@ -165,8 +184,8 @@ export class Restic {
    * Restores a snapshot's files, as well as the attributes of the directory itself. Does not need
    * write access to the repository.
    */
-  restore(snapshot: ResticSnapshot, directory: string): Promise<void> {
-    return restoreSnapshot(this.#restic, snapshot, directory)
+  restore(snapshot: ResticSnapshot, directory: string, { noLock = false } = {}): Promise<void> {
+    return restoreSnapshot(this.#restic, snapshot, directory, noLock)
   }
 
   /** Streams one file of a snapshot. Does not need write access. */
@@ -239,9 +258,12 @@ export class Restic {
       throw explained('failed to remove old backups', this.#restic.failure(stderr))
   }
 
-  async #snapshots(options: RunOptions = {}): Promise<readonly ResticSnapshot[]> {
+  async #snapshots(
+    options: RunOptions = {},
+    restic = this.#restic,
+  ): Promise<readonly ResticSnapshot[]> {
     const args = ['snapshots', '--json', '--no-lock']
-    return parseSnapshots(await this.#restic.run(args, { ...options, limitMs: LIST_MS }))
+    return parseSnapshots(await restic.run(args, { ...options, limitMs: LIST_MS }))
   }
 }
 

@@ -34,8 +34,10 @@ export async function restoreSnapshot(
   restic: ResticProcess,
   { id, tags }: Pick<ResticSnapshot, 'id' | 'tags'>,
   directory: string,
+  noLock: boolean,
 ): Promise<void> {
-  if (!tags.includes(EMPTY_TAG)) await restoreFiles(restic, id, directory, tags.includes(SOLID_TAG))
+  if (!tags.includes(EMPTY_TAG))
+    await restoreFiles(restic, id, directory, { isSolid: tags.includes(SOLID_TAG), noLock })
   // Set attributes last, because restored files would otherwise inherit a default ACL.
   const input = tagValue(tags, ATTRIBUTES_TAG)
   if (input !== undefined)
@@ -49,7 +51,7 @@ async function restoreFiles(
   restic: ResticProcess,
   id: string,
   directory: string,
-  isSolid: boolean,
+  { isSolid, noLock }: { readonly isSolid: boolean; readonly noLock: boolean },
 ): Promise<void> {
   const help = isSolid ? '' : await restic.run(['restore', '--help'], { limitMs: REQUEST_MS })
   const sparse = help.includes('--sparse') ? ['--sparse'] : []
@@ -62,7 +64,7 @@ async function restoreFiles(
     if (code === 0) break
     failure ??= restic.failure(stderr)
     const next = flagsForRetry(flags, stderr, directory)
-    if (next.join() === flags.join()) throw failure
+    if (next.join() === flags.join() || (noLock && !next.includes('--no-lock'))) throw failure
     flags = next
     await restic.script('clearing the directory', 'find "$1" -mindepth 1 -delete', [directory])
   }

@@ -7,9 +7,12 @@ import { type PlaceFlags, placeOf, withPlace } from '../../flags/place.ts'
 import { restoredText } from '../../output/recovery.ts'
 import { rejoinText } from '../../output/rejoin.ts'
 import { requireFileName } from '../../flags/file-name.ts'
+import { Failure } from '../../failure.ts'
+import type { LocalInfoResponse } from '../../../proto/index.ts'
 
 interface RestoreFlags extends SourceFlags, PlaceFlags {
   readonly node?: string
+  readonly drill?: boolean
   readonly withoutContent?: boolean
 }
 
@@ -22,12 +25,18 @@ export function command(context: CommandContext): Command {
       '--node <node>',
       'the node in the backup whose data is on this host (default: detected automatically)',
     )
+    .option(
+      '--drill',
+      'test the backup: send and write nothing outside the restored cluster, and leave its services stopped',
+    )
     .option('--without-content', "do not import the backup's built images and project files")
     .action((file: string | undefined, flags: RestoreFlags) => {
       requireFileName('skein cluster restore', file, 'to list the backups: skein cluster backups')
       return withBackup(context, file, flags, async ({ state, content }) => {
         const api = await context.connect()
-        const target = { ...placeOf(flags), node: flags.node ?? '' }
+        const { node = '', drill = false } = flags
+        if (drill) requireDrillSupport(await api.local.info({}))
+        const target = { ...placeOf(flags), node, drill }
         // The content goes first, so that the first tasks find it and a failure can be retried.
         if (content) {
           readBackup(state)
@@ -35,8 +44,16 @@ export function command(context: CommandContext): Command {
           context.stdout.write(`Imported ${content.summary}.\n`)
         }
         const restored = await api.restore(state, target)
-        context.stdout.write(restoredText(restored, context.clock.now()))
+        context.stdout.write(restoredText(restored, context.clock.now(), { drill }))
         context.stderr.write(rejoinText(restored))
       })
     })
+}
+
+/** An older daemon would ignore the option. Any daemon rejects a restore while it is active. */
+function requireDrillSupport({ state, supportsDrill, version }: LocalInfoResponse): void {
+  if (state !== 'active' && !supportsDrill)
+    throw new Failure(
+      `the daemon (version ${version}) does not support --drill; upgrade and restart it`,
+    )
 }

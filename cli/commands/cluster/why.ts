@@ -98,7 +98,7 @@ async function whyService(
   if (service.stopped)
     return [
       ...lines,
-      `its stack is stopped; to start it: skein stack start ${projectOfService(service)}`,
+      `its stack is stopped; to start it: skein stack start ${projectOfService(service) || displayName(service)}`,
     ]
   const status = service.updateStatus
   if (status !== null && status.state !== 0) {

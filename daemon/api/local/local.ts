@@ -26,7 +26,8 @@ export function localHandlers(
     async info() {
       const { membership, error } = node
       const base = { version: VERSION, build: BUILD, description: { hostname: config.hostname } }
-      if (!membership) return { ...base, state: stateOf(node), error: error ?? '' }
+      if (!membership)
+        return { ...base, state: stateOf(node), error: error ?? '', supportsDrill: true }
       const { identity, place, working, managing: requireManager } = membership
       const status = working?.agent.status()
       const problems = [status?.error ?? '', ...(status?.networkProblems ?? [])].filter(Boolean)

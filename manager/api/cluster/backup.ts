@@ -11,13 +11,18 @@ import {
   type SettingsRequest,
   specifiedSettings,
 } from '../../data/volumes/backup/settings.ts'
-import { repositoryOf } from '../../data/volumes/backup/repository.ts'
+import {
+  repositoryOf,
+  requireBackupsEnabled,
+  restoresOf,
+} from '../../data/volumes/backup/repository.ts'
 import { environmentFrom } from '../../data/volumes/backup/secret-environment.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { requestBackup } from '../volume/backup/request.ts'
 import { diskWarnings } from '../volume/backup/warnings.ts'
 import { reserveClusterSecret, sharedPasswordWarnings } from '../../access/backup-password.ts'
+import { listLineage } from '../../../services/model/backup-lineage.ts'
 
 const PASSWORD = 'RESTIC_PASSWORD'
 
@@ -31,6 +36,7 @@ export async function backupCluster(
 ): Promise<{ cluster: Cluster; runId: string; warnings: readonly string[] }> {
   const run = { runId: newId(deps.random), nowMs: deps.clock.now() }
   const { cluster, runId, toCheck } = await deps.store.update(tx => {
+    requireBackupsEnabled(tx)
     const cluster = tx.cluster()
     const stored = cluster.backup ?? make(v1.VolumeBackup, {})
     const { settings, isExtra } = validateSettings(tx, stored, request)
@@ -69,7 +75,12 @@ export async function listClusterBackups({
     )
   })
   if (!listSaved) throw new StatusError('Unimplemented', 'this manager cannot read backups')
-  return { backups: await listSaved(location), warnings: store.view(sharedPasswordWarnings) }
+  const { backups, warnings } = await listLineage(
+    store.view(restoresOf),
+    location.repository,
+    repository => listSaved({ ...location, repository }),
+  )
+  return { backups, warnings: [...warnings, ...store.view(sharedPasswordWarnings)] }
 }
 
 /** Stores the field only if it is true, because log format 5 does not have it. */

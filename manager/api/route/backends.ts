@@ -118,7 +118,7 @@ export function pathProblems(
 function stoppedFailure(tx: ReadTx, workloads: readonly Workload[]): RouteBackends['failure'] {
   const services = workloads.map(({ id }) => tx.get('service', id))
   if (!services[0] || !services.every(service => service?.stopped)) return undefined
-  const stack = stackOf(services[0])
+  const stack = stackOf(services[0]) ?? services[0].owner
   const reason = `stack ${stack} is stopped, so requests get status 503`
   return {
     state: 'stopped',

@@ -18,7 +18,7 @@ import { admitServiceUpdate } from '../../workloads/admission/service.ts'
 import { saveService } from '../../workloads/revisions/history.ts'
 import { transition } from '../../workloads/rollout/machine.ts'
 import { partsOf, stackOf } from '../../workloads/stack/labels.ts'
-import { startServices, stopServices } from '../../workloads/stack/stop.ts'
+import { startableServices, startServices, stopServices } from '../../workloads/stack/stop.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
@@ -91,8 +91,10 @@ export async function startStack(
   { name }: StackRequest,
 ): Promise<LifecycleResponse> {
   const services = await deps.store.update(tx => {
+    const all = startableServices(tx, name)
+    if (all.length === 0) throw new StatusError('NotFound', `stack ${name} not found`)
     startServices(tx, name, deps.clock.now())
-    return servicesOf(tx, name).filter(each => !each.rollout?.hookOf)
+    return all.filter(each => !each.rollout?.hookOf)
   })
   return { services: committed(deps, services), warnings: [] }
 }
@@ -128,7 +130,7 @@ function requireRestartable(service: Service): void {
   const name = nameOf(service)
   if (service.stopped)
     throw failedPrecondition(
-      `service ${name} is stopped; to start it, run: skein stack start ${stackOf(service)}`,
+      `service ${name} is stopped; to start it, run: skein stack start ${stackOf(service) ?? name}`,
     )
   const { open, restart } = rolloutOf(service)
   if (!restart && hasFailedRevision(service))

@@ -19,6 +19,7 @@ import { runSettings } from '../volumes/backup/requests.ts'
 import { storableSummary } from '../volumes/backup/known-repositories.ts'
 import { environmentFrom } from '../volumes/backup/secret-environment.ts'
 import { sharedPasswordWarnings } from '../../access/backup-password.ts'
+import { writableRepository } from '../volumes/backup/repository.ts'
 
 /**
  * Writes the cluster state to a repository and reads it back to verify it. Rejects with the reason
@@ -68,7 +69,8 @@ export function clusterBackups(deps: LoopDeps, save: SaveState): LeaderLoop {
       const environment = store.view(tx => environmentFrom(tx, backup.secret))
       for (const problem of store.view(sharedPasswordWarnings))
         log.warn('the cluster backup password is shared', { problem })
-      return storableSummary(await save(backup, environment, signal))
+      const repository = store.view(tx => writableRepository(tx, backup.repository))
+      return storableSummary(await save({ ...backup, repository }, environment, signal))
     },
     store(tx, ended) {
       const cluster = tx.get('cluster', id)

@@ -1,7 +1,7 @@
 // A restored cluster state is older than the backup repositories. The repositories may contain
 // snapshots that the state does not list, and retention may have removed snapshots that the state
 // does list.
-import type { Cluster, Volume } from '../../../proto/index.ts'
+import type { Cluster, RestoreRecord, Volume } from '../../../proto/index.ts'
 import { mapBackups } from '../../../services/model/backup-destinations.ts'
 
 /** Special snapshot ID that selects the newest verified snapshot in a repository. */
@@ -16,6 +16,11 @@ export function withDelayedBackup(cluster: Cluster, nowMs: number): Cluster {
   if (!cluster.backup) return cluster
   const restarted = { runId: '', error: '', late: false, askedAtMs: nowMs, scheduledAtMs: nowMs }
   return { ...cluster, backup: { ...cluster.backup, ...restarted, requests: [] } }
+}
+
+/** Gives the cluster its own repositories. A drill needs none, because it makes no backups. */
+export function withRestoreRecord(cluster: Cluster, record: RestoreRecord): Cluster {
+  return cluster.drill ? cluster : { ...cluster, restores: [...cluster.restores, record] }
 }
 
 /**

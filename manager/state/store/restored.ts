@@ -7,9 +7,10 @@ import {
   type Node,
   NodeRole,
   NodeState,
+  type RestoreRecord,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { withDelayedBackup, withLatestSnapshots } from './restored-backups.ts'
+import { withDelayedBackup, withLatestSnapshots, withRestoreRecord } from './restored-backups.ts'
 import { type StoreState, encodeSnapshot, capture, decodeSnapshot } from './snapshot.ts'
 
 /** A backup's decoded state with its cluster object. */
@@ -42,12 +43,13 @@ export function readRestorable(body: Uint8Array): RestorableState {
 export function restoredState(
   { tables, version, events }: RestorableState,
   self: Node,
-  nowMs: number,
+  record: RestoreRecord,
 ): Promise<Uint8Array> {
+  const nowMs = record.atMs
   for (const node of tables.of('node').list()) tables.put('node', leftBehind(node, version, nowMs))
   for (const volume of tables.of('volume').list()) tables.put('volume', withLatestSnapshots(volume))
   for (const cluster of tables.of('cluster').list())
-    tables.put('cluster', withDelayedBackup(cluster, nowMs))
+    tables.put('cluster', withRestoreRecord(withDelayedBackup(cluster, nowMs), record))
   for (const link of tables.of('link').list()) tables.put('link', pausedLink(link, nowMs))
   const meta = { version, specVersion: version, createdAtMs: nowMs, updatedAtMs: nowMs }
   const former = tables.of('node').get(self.id)

@@ -28,6 +28,7 @@ import { SlotLedger } from './slot-ledger.ts'
 import { isStandby } from '../../../services/model/standby.ts'
 import { TrialLimits } from './priority/trial-limits.ts'
 import { groupOf, mayBeInGroup } from '../../../services/model/group.ts'
+import { isDrill } from '../../../services/model/drill.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -35,6 +36,7 @@ import { groupOf, mayBeInGroup } from '../../../services/model/group.ts'
  * immediately, and undone if the store rejects them.
  */
 export class ClusterView {
+  isDrill = false
   readonly nodes = new Map<string, SchedulerNodeInfo>()
   readonly networks = new Map<string, Network>()
   readonly volumes = new VolumeIndex()
@@ -77,6 +79,7 @@ export class ClusterView {
   }
 
   reset(tx: ReadTx): void {
+    this.isDrill = isDrill(tx)
     this.nodes.clear()
     this.rankings.clear()
     this.usage.reset(tx.loads)

@@ -18,7 +18,7 @@ import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { transition } from '../rollout/machine.ts'
 import { withResumedRuns } from '../schedules/runs.ts'
-import { partsOf } from './labels.ts'
+import { partsOf, stackOf } from './labels.ts'
 
 /** @throws StatusError FailedPrecondition while a hook runs, because a hook is never repeated */
 export function stopServices(tx: Tx, stack: string): void {
@@ -37,12 +37,18 @@ export function stopServices(tx: Tx, stack: string): void {
   }
 }
 
+/** A drill also stops the services that are in no stack. Each is started by its own name. */
+export function startableServices(tx: ReadTx, stack: string): readonly Service[] {
+  const single = tx.byName('service', stack).filter(each => each.stopped && !stackOf(each))
+  return [...partsOf(tx, 'service', stack), ...single]
+}
+
 /**
  * @returns the step for a deploy's plan, if the stack was stopped
  * @throws StatusError FailedPrecondition if a task would start without its anonymous volumes
  */
 export function startServices(tx: Tx, stack: string, nowMs: number): readonly StackStep[] {
-  const services = partsOf(tx, 'service', stack).filter(({ stopped }) => stopped)
+  const services = startableServices(tx, stack).filter(({ stopped }) => stopped)
   for (const { stopped: _, ...service } of services) {
     requireKeptVolumes(tx, service)
     tx.update('service', transition(withResumedRuns(service, nowMs), { kind: 'start' }, nowMs))

@@ -22,7 +22,10 @@ t.test('a restored link waits to be resumed, and then repeats its attempt', asyn
 
   const { tables, version, events } = decodeSnapshot(await encodeSnapshot(store.captureSnapshot()))
   const backup = { tables, version, events, cluster: make(v1.Cluster, {}) }
-  const restored = await restoredState(backup, make(v1.Node, { id: 'n2' }), clock.now())
+  const restored = await restoredState(backup, make(v1.Node, { id: 'n2' }), {
+    id: 'r1',
+    atMs: clock.now(),
+  })
   const [link] = decodeSnapshot(restored).tables.of('link').list()
   await store.update(tx => tx.update('link', link as GitLink))
   await s.changeLeader()

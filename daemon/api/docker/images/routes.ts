@@ -24,6 +24,7 @@ import { pullEverywhere } from './pull.ts'
 import { pushImage } from './push.ts'
 import { listUnusedImages, pruneImages } from './prune.ts'
 import { type DockerRoute, route } from '../router.ts'
+import { disabledInDrill } from '../../../../services/model/drill.ts'
 
 /** Timeout for a node to tag or remove an image. */
 const LIMIT_MS = 60_000
@@ -65,7 +66,9 @@ export function imageRoutes(
     route('GET', '/images/{id+}/json', call => inspect(backend, call, builder)),
     route('GET', '/images/{id+}/history', call => onOne(call, 'history')),
     route('GET', '/images/{id+}/get', call => onOne(call, 'get')),
-    route('POST', '/images/{id+}/push', call => {
+    route('POST', '/images/{id+}/push', async call => {
+      const { cluster } = await backend.control.getCluster({})
+      if (cluster?.drill) throw disabledInDrill('pushes to a registry')
       // For a push, clients send the tag separately from the name.
       const tag = call.text('tag')
       return onOne(call, 'push', tag === '' ? call.id : `${call.id}:${tag}`)

@@ -38,7 +38,11 @@ import {
   narrowedTo,
   requireDestination,
 } from '../../../../services/model/backup-destinations.ts'
-import { repositoryOf, resolveRepository } from '../../../data/volumes/backup/repository.ts'
+import {
+  repositoryOf,
+  requireBackupsEnabled,
+  resolveRepository,
+} from '../../../data/volumes/backup/repository.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { failedPrecondition } from '../../sequence.ts'
 import { authorizeSettings, authorizeTarget, requireUsableSecret } from './access.ts'
@@ -63,6 +67,7 @@ export async function backupVolume(
   const path = requestedPath(id, node)
   if (path) await discoverPaths(deps, [path])
   const { volume, runId, nodeId, opened, changes } = await deps.store.update(tx => {
+    requireBackupsEnabled(tx)
     const volume = path
       ? volumeForPath(tx, path, { node, id: newId(deps.random), nowMs: run.nowMs })
       : tx.resolve('volume', id)

@@ -17,12 +17,14 @@ import { sourcesTogether, sourceVolume } from './source.ts'
  * `cluster restore`. The result is empty if a repository cannot be read in time. In that case, the
  * restore uses the backup set recorded in the store.
  * @param volume undefined if the volume does not exist
+ * @param warn receives the warnings about repositories outside the cluster
  */
 export async function listSets(
   deps: ControlDeps,
   request: RestoreVolumeRequest,
   volume: Volume | undefined,
   caller: Caller,
+  warn: (warning: string) => void,
 ): Promise<ReadonlyMap<string, readonly ListedBackup[]>> {
   const members = deps.store.view(tx => {
     if (!volume || !sourceVolume(tx, request))
@@ -50,7 +52,12 @@ export async function listSets(
     holderId,
     volume: owner,
   }: (typeof members)[number]) => {
-    const { backups } = await listVolumeBackups(deps, { ...request, id, repository }, caller)
+    const { backups, warnings } = await listVolumeBackups(
+      deps,
+      { ...request, id, repository },
+      caller,
+    )
+    if (holderId === '') for (const warning of warnings) warn(warning)
     return [name, withOwnData(backups, owner).map(backup => ({ ...backup, holderId }))] as const
   }
   return Promise.all(members.map(list)).then(

@@ -1,13 +1,12 @@
 import { abortAfter } from '../../../../runtime/deadline.ts'
-import { make } from '../../../../proto/codec.ts'
-import { type ListVolumeBackupsRequest, v1, type VolumeSnapshot } from '../../../../proto/index.ts'
+import type { ListVolumeBackupsRequest, VolumeSnapshot } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../../../proto/timeouts.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { nodeNameOf } from '../../../../services/model/object-names.ts'
 import { userOf } from '../../../access/principal.ts'
-import { isTransient, orderNode } from '../../../data/volumes/node-orders.ts'
-import { resolveRepository } from '../../../data/volumes/backup/repository.ts'
+import { isTransient } from '../../../data/volumes/node-orders.ts'
+import { resolveRepository, restoresOf } from '../../../data/volumes/backup/repository.ts'
 import { withRepositoryLink } from '../../../data/volumes/backup/repository-link.ts'
 import { unlistedWarnings } from '../../../data/volumes/holders/unlisted.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
@@ -19,6 +18,8 @@ import { withOwnData } from './choose-data.ts'
 import { sourceVolume } from './source.ts'
 import { requirePermission } from '../../../access/require.ts'
 import { ownerOf } from '../../../state/owner.ts'
+import { nodeLister } from '../../../data/volumes/backup/node-lister.ts'
+import { listLineage } from '../../../../services/model/backup-lineage.ts'
 
 /**
  * Lists the backups of a volume, newest first.
@@ -49,16 +50,12 @@ export async function listVolumeBackups(
     throw new StatusError('Unimplemented', 'this manager cannot send requests to nodes')
   const { volume, holderId, volumeId } = restore
   const orders = { clock, random, openStream }
-  let backups: readonly VolumeSnapshot[] = []
-  await abortAfter(clock, REPOSITORY_TIMEOUT_MS, async limit => {
+  const listed = await abortAfter(clock, REPOSITORY_TIMEOUT_MS, async limit => {
     try {
       const access = { holderId, volumeId, toNodeId }
-      await withRepositoryLink(orders, access, limit, (link, signal) => {
-        const list = make(v1.BackupOrder, { backup: { repository }, environment, link })
-        const order = { moveId: '', volume, kind: 'list', list } as const
-        return orderNode(orders, toNodeId, order, signal, report => {
-          if (report.snapshots.length > 0) backups = report.snapshots
-        })
+      return await withRepositoryLink(orders, access, limit, (link, signal) => {
+        const list = nodeLister(orders, toNodeId, { volume, environment, link }, signal)
+        return listLineage(store.view(restoresOf), repository, list)
       })
     } catch (thrown) {
       const error = toStatusError(thrown)
@@ -73,5 +70,8 @@ export async function listVolumeBackups(
     }
   })
   const warnings = store.view(tx => unlistedWarnings(tx, source, holderId))
-  return { backups: withOwnData(backups, source).toSorted((a, b) => b.atMs - a.atMs), warnings }
+  return {
+    backups: withOwnData(listed.backups, source),
+    warnings: [...warnings, ...listed.warnings],
+  }
 }

@@ -52,10 +52,12 @@ export async function restoreVolume(
   if (!SNAPSHOT.test(snapshot)) throw invalid(snapshot, 'snapshot ID')
   if (request.stack !== '') checkObjectName(request.stack, 'stack')
   const before = deps.store.view(tx => authorizedSource(tx, request, name, caller, nowMs))
-  const [listed, notes] = await Promise.all([
-    listSets(deps, request, before.source ?? before.existing, caller),
+  const notes: string[] = []
+  const [listed, destinationNotes] = await Promise.all([
+    listSets(deps, request, before.source ?? before.existing, caller, note => notes.push(note)),
     checkOtherDestinations(deps, request, caller),
   ])
+  notes.push(...destinationNotes)
   return deps.store.update(tx => {
     const { source, existing, user, restore } = authorizedSource(tx, request, name, caller, nowMs)
     const replaced = request.name === '' ? (source ?? existing) : undefined

@@ -9,7 +9,7 @@ import { foldName, nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
 import { backupsOf } from '../../../../services/model/backup-destinations.ts'
-import { resolveRepository } from './repository.ts'
+import { resolveRepository, writableRepository } from './repository.ts'
 import { tasksUsing } from '../users.ts'
 import { markOn } from '../marks.ts'
 import { dataIdOf, dataSinceMs } from '../identity.ts'
@@ -23,7 +23,8 @@ import { orderedRetention } from './retention.ts'
 export function backupOrder(tx: ReadTx, volume: Volume, nodeId: string): BackupOrder {
   assert(volume.backup, 'the volume has no backup settings')
   const name = nameOf('volume', volume)
-  const { repository, environment } = resolveRepository(tx, volume.backup, name)
+  const { repository: configured, environment } = resolveRepository(tx, volume.backup, name)
+  const repository = writableRepository(tx, configured)
   const snapshot = needsRecordedSnapshot(tx, volume) ? volume.backup.snapshot : ''
   const backup = { ...volume.backup, ...orderedRetention(volume), repository, snapshot }
   requireDirectoryBackup(tx, volume, backup)

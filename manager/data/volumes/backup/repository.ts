@@ -1,7 +1,7 @@
 // Resolves where backups are stored. A volume's settings contain either a restic repository or a
 // reference to a backup target, "<target>/<stack>". A reference is resolved each time it is used,
 // so changes to the target apply to existing schedules.
-import type { BackupTarget } from '../../../../proto/index.ts'
+import type { BackupTarget, RestoreRecord } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import {
   CLUSTER_REPOSITORY,
@@ -13,6 +13,8 @@ import {
 import { matches } from '../../../../services/model/permissions.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { environmentFrom } from './secret-environment.ts'
+import { lineageOf } from '../../../../services/model/backup-lineage.ts'
+import { disabledInDrill, isDrill } from '../../../../services/model/drill.ts'
 
 /** Stack and volume names are used as directory names, so they must not allow path traversal. */
 const DIRECTORY = /^[a-zA-Z0-9][\w.-]{0,254}$/
@@ -65,6 +67,23 @@ export function resolveRepository(
     repository: `${target.repository}/${path}`,
     environment: environmentOfTarget(tx, target),
   }
+}
+
+/**
+ * Returns the repository that this cluster's backups are written to.
+ * @throws StatusError FailedPrecondition in a drill
+ */
+export function writableRepository(tx: ReadTx, configured: string): string {
+  requireBackupsEnabled(tx)
+  return lineageOf(restoresOf(tx), configured)[0]?.repository ?? configured
+}
+
+export function requireBackupsEnabled(tx: ReadTx): void {
+  if (isDrill(tx)) throw disabledInDrill('backups')
+}
+
+export function restoresOf(tx: ReadTx): readonly RestoreRecord[] {
+  return tx.list('cluster')[0]?.restores ?? []
 }
 
 /**

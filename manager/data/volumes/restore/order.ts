@@ -8,9 +8,12 @@ import {
 } from '../../../../proto/index.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
-import { resolveRepository } from '../backup/repository.ts'
+import { resolveRepository, restoresOf } from '../backup/repository.ts'
 import { withRepositoryLink } from '../backup/repository-link.ts'
 import { dataIdOf } from '../identity.ts'
+import { nodeLister } from '../backup/node-lister.ts'
+import { locateSnapshot } from './locate.ts'
+import { isDrill } from '../../../../services/model/drill.ts'
 
 /**
  * Instructs the destination node to execute one step of a restore.
@@ -34,13 +37,20 @@ export async function orderRestore(
   }
   if (!restore || step === v1.RestoreOrder.Step.SWAP) await send({ spec: volume.spec }, signal)
   else {
-    const { repository, environment } = deps.store.view(tx =>
+    const { repository: configured, environment } = deps.store.view(tx =>
       resolveRepository(tx, restore, restore.volume),
     )
     const { holderId, volumeId } = restore
-    const data = volumeId === volume.id && { dataId: restore.dataId ?? dataIdOf(volume) }
+    const dataId = volumeId === volume.id ? (restore.dataId ?? dataIdOf(volume)) : undefined
+    const repository = await locateSnapshot(
+      deps.store.view(restoresOf),
+      { ...restore, repository: configured },
+      dataId,
+      nodeLister(deps, toNodeId, { volume: restore.volume, environment, link: null }, signal),
+    )
+    const options = { ...(dataId && { dataId }), ...(deps.store.view(isDrill) && { noLock: true }) }
     await withRepositoryLink(deps, { holderId, volumeId, toNodeId }, signal, (link, either) =>
-      send({ restore: { ...restore, repository }, environment, link, ...data }, either),
+      send({ restore: { ...restore, repository }, environment, link, ...options }, either),
     )
   }
   return result

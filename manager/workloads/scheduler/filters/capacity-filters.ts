@@ -23,6 +23,7 @@ import { inheritsVolumes } from '../../../../services/model/kept-volumes.ts'
 import { keptVolumeFilter } from './kept-volumes.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 import { localDataFilter } from './local-data.ts'
+import { drillFilter, drillInputs } from './drill.ts'
 
 // Filters that depend on a node's remaining capacity. Their results change whenever a task is added
 // or removed.
@@ -53,6 +54,7 @@ type Kind = {
 /** The capacity filters, in evaluation order. */
 const KINDS: readonly Kind[] = [
   { create: resources, inputs: resourceInputs },
+  { create: drillFilter, inputs: drillInputs },
   { create: joinedServiceFilter, isAlone: joinsService },
   { create: hostPorts, inputs: hostPortInputs },
   { create: maxReplicas, inputs: maxReplicasInputs },

@@ -128,6 +128,8 @@ t.test('an image is pushed with its tag, from a node that has it', async t => {
   })
   t.equal((await api.ask('POST', '/images/host:5000/app/push?tag=2')).status, 200)
   t.equal((await api.ask('POST', '/images/host:5000/app/push?tag=3')).status, 404)
+  await api.store.update(tx => tx.update('cluster', { ...tx.cluster(), drill: true }))
+  t.match(JSON.stringify(await api.ask('POST', '/images/host:5000/app/push?tag=2')), /--drill/)
 })
 
 t.test(

@@ -30,7 +30,9 @@ t.test('backups after the restore of a cluster', async t => {
   })
   const state = readRestorable(await encodeSnapshot(store.captureSnapshot()))
   const nowMs = 100 * HOUR_MS
-  const { tables } = decodeSnapshot(await restoredState(state, make(v1.Node, { id: 'n2' }), nowMs))
+  const { tables } = decodeSnapshot(
+    await restoredState(state, make(v1.Node, { id: 'n2' }), { id: 'r1', atMs: nowMs }),
+  )
 
   const schedule = tables.of('cluster').list()[0]?.backup
   t.equal(schedule?.runId, '')
