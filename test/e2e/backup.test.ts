@@ -37,14 +37,14 @@ const isRunning = (via: Host, count: number): Promise<unknown> =>
 const nodeIdOf = async (host: Host, via = h1): Promise<string> =>
   cluster.run(via, 'node', 'inspect', '--format', '{{.ID}}', host.name)
 /**
- * A container that keeps appending its hostname to a file, so concurrent writers show up as
+ * A container that keeps appending a random ID to a file, so concurrent writers show up as
  * interleaved lines.
  */
 const WRITER = [
   'skein/tools:1',
   'sh',
   '-c',
-  'while :; do echo $HOSTNAME >> /data/log; sleep 0.5; done',
+  'read id < /proc/sys/kernel/random/uuid; while :; do echo $id >> /data/log; sleep 0.5; done',
 ]
 /** Runs a container on a manager through the cluster's Docker API. */
 async function standalone(host: Host, name: string, ...options: string[]): Promise<void> {

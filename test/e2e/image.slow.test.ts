@@ -88,7 +88,7 @@ t.test("volumes can be moved to and from the image's node, and backed up there",
   await run(`docker rm -f skein; mkdir -p ${backups}`)
   await run(START.replace(/skein$/, `${mounts} skein`))
   await isReady()
-  const script = 'test -e /data/from || hostname > /data/from; sleep 100000'
+  const script = 'test -e /data/from || cat /proc/sys/kernel/random/uuid > /data/from; sleep 100000'
   const create = 'service create --name db --constraint node.hostname==h1 --stop-signal SIGKILL'
   const mount = ['--mount', 'type=volume,source=data,target=/data']
   await cluster.run(h1, ...create.split(' '), ...mount, 'skein/tools:1', 'sh', '-c', script)

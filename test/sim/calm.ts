@@ -28,6 +28,7 @@ import { drawLosses, failOver } from './failover.ts'
 import { removeAll } from './farewell.ts'
 import { hangOn } from './hanging.ts'
 import { same } from './history.ts'
+import { misresolvedMember } from './member-names.ts'
 import { unfinishedHook } from './hooks.ts'
 import { Feasibility } from './feasibility.ts'
 import { takesTasks } from './invariants.ts'
@@ -294,6 +295,8 @@ function tables(world: World): string | undefined {
         return `${host}: its table of network ${id} has ${known.length} endpoints, not ${should.length} (or others)`
       if (!table?.gateways.some(gateway => gateway.nodeId === host))
         return `${host}: has no gateway on network ${id}`
+      const misresolved = misresolvedMember(host, table, live, world.invariants.services)
+      if (misresolved) return misresolved
     }
     for (const { nodeId, address } of networks.state?.peers.values() ?? []) {
       const there = world.hosts.find(({ id }) => id === nodeId)?.dataPathAddress

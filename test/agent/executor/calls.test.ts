@@ -23,12 +23,14 @@ const signal = new AbortController().signal
 function rig(task: Task, exists = false, imageId?: string) {
   const calls: string[] = []
   let status = exists ? 'exited' : ''
+  let hostname: string | undefined
   const on = { runs: true, status: (to: string) => void (status = to) }
-  const call = async ({ operation }: EngineApiRequest): Promise<unknown> => {
+  const call = async ({ operation, body }: EngineApiRequest): Promise<unknown> => {
     calls.push(operation)
     if (operation === 'create container') {
       if (status !== '') throw new StatusError('AlreadyExists', 'the name is in use')
       status = 'created'
+      hostname = (body as { Hostname?: string }).Hostname
       return { Id: 'c1' }
     }
     if (operation === 'inspect volume') throw new StatusError('NotFound', 'no such volume')
@@ -40,7 +42,7 @@ function rig(task: Task, exists = false, imageId?: string) {
       Image: 'sha256:1',
       State: state,
       HostConfig: {},
-      Config: {},
+      Config: { Hostname: hostname ?? 'c1' },
       NetworkSettings: { Ports: {} },
     }
   }
@@ -72,6 +74,16 @@ t.test('a new task takes one call to create, one to start and one to inspect', a
   await controller.start()
   t.match(await controller.observe(), { phase: 'running', container: { pid: 7 } })
   t.strictSame(calls, ['create container', 'start container', 'inspect container'])
+})
+
+t.test("a container gets its slot's host name, and reports the one that it has", async t => {
+  const storage = { hostname: 'mq-1' }
+  const { controller } = rig(aTask({ storage }))
+  await controller.prepare(signal)
+  await controller.start()
+  t.equal((await controller.observe()).container?.hostname, 'mq-1')
+  const adopted = rig(aTask({ storage, status: { state: TaskState.RUNNING } }), true)
+  t.equal((await adopted.controller.observe()).container?.hostname, 'c1')
 })
 
 t.test(
