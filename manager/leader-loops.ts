@@ -37,6 +37,7 @@ import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { type OneOffCleaner, oneOffCleaner } from './workloads/one-off/loop.ts'
 import { autoscaler } from './workloads/autoscale/loop.ts'
 import { isDrill } from '../services/model/drill.ts'
+import { groupHealth } from './workloads/group-health/loop.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -81,6 +82,7 @@ export function leaderLoops(given: LeaderDeps): {
       pathSurveyor(nodeDeps),
       directoryVolumes(nodeDeps),
       dataMarker(nodeDeps),
+      groupHealth(deps),
       rootRotation(deps),
       ...unlessDrill(floatingAssigner(deps)),
       certificateKeeper(deps),

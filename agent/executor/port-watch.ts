@@ -66,7 +66,8 @@ export class PortWatch {
     const routed = routedPorts(this.#task.routePorts, container.exposedPorts)
     const listeners = isVisible && this.#read(container.pid, [...routed, ...this.#published])
     const reported = { ...seen, container: { ...container, listeners: this.#listeners } }
-    if (seen.health === 'starting') return reported
+    if (seen.health === 'starting' || (seen.health === 'unhealthy' && !this.#isReady))
+      return reported
     if (!listeners)
       return this.#mayHaveExited(seen)
         ? { ...reported, portWait: 'awaiting-port', recheckInMs: STARTING_POLL_MS }

@@ -13,6 +13,8 @@ export class ContainerObserver {
   /** Wall-clock time at which the last successful container inspection started. */
   #atMs = -Infinity
   #beganMs = -Infinity
+  /** The first output of a failing health check. Each later one would cost a status report. */
+  #healthError = ''
   /** Wall-clock time of the latest container change that the last inspection may have missed. */
   #changedAtMs: number | undefined
 
@@ -24,6 +26,11 @@ export class ContainerObserver {
   /** The most recently observed state of the container. */
   get seen(): Observation {
     return this.#seen
+  }
+
+  /** Why the running container is not ready for traffic, or ''. */
+  get problem(): string {
+    return this.#healthError || (this.#seen.portError ?? '')
   }
 
   /** Monotonic time at which the last successful observation started. */
@@ -56,6 +63,8 @@ export class ContainerObserver {
     const [atMs, beganMs] = [this.#clock.now(), this.#clock.monotonic()]
     this.#changedAtMs = undefined
     this.#seen = await this.#controller.observe(isQuiet)
+    this.#healthError =
+      this.#seen.health === 'unhealthy' ? this.#healthError || this.#seen.error : ''
     // The engine emits the event for an action before it responds to the API call, often within the
     // same millisecond.
     this.#atMs = isAfterAction ? atMs + 1 : atMs
@@ -71,6 +80,11 @@ export class ContainerObserver {
     if (this.#changedAtMs !== undefined && this.#changedAtMs < this.#atMs)
       this.#changedAtMs = undefined
   }
+}
+
+/** Whether the health check has begun or ceased to fail since the status was reported. */
+export function hasUnreportedFailure({ container }: Observation, status: TaskStatus): boolean {
+  return (container?.health === 'unhealthy') !== (status.container?.health === 'unhealthy')
 }
 
 /** Whether a running task's reported status matches the observed state of its container. */

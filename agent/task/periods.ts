@@ -29,6 +29,7 @@ export class TaskPeriods {
   #lingersUntilMs: number | undefined
   /** End of the monitoring period, or undefined if the task is not running yet. */
   #provenAtMs: number | undefined
+  #isSuspended = false
 
   constructor(deps: TaskManagerDeps) {
     this.#clock = deps.clock
@@ -80,13 +81,19 @@ export class TaskPeriods {
     return 0
   }
 
+  /** The monitoring period of an unhealthy task starts over once it is healthy again. */
+  suspendMonitoring(isSuspended: boolean): void {
+    this.#isSuspended = isSuspended
+    if (isSuspended) this.#provenAtMs = undefined
+  }
+
   /**
    * Returns the monitoring state of a running task. The monitoring period is measured between two
    * container inspections, because a busy agent may process the engine's response late.
    * @param observationStartMs monotonic time at which the last inspection started
    */
   monitoring({ monitorMs }: Task, before: Monitoring, observationStartMs: number): Monitoring {
-    if (monitorMs === 0 || before === Monitoring.PROVEN) return before
+    if (monitorMs === 0 || before === Monitoring.PROVEN || this.#isSuspended) return before
     this.#provenAtMs ??= this.#clock.monotonic() + monitorMs
     return observationStartMs >= this.#provenAtMs ? Monitoring.PROVEN : Monitoring.MONITORED
   }

@@ -36,6 +36,8 @@ export interface TaskStepInput {
    * Output of the failed health check, if that failure is the reason for stopping the container.
    */
   readonly condemned: string | undefined
+  /** See Task.spared. */
+  readonly isSpared?: boolean
   /** Secrets and configs that the managers have not sent yet. */
   readonly missing: readonly string[]
   /** True if release() has succeeded. */
@@ -159,10 +161,11 @@ function running(facts: TaskStepInput): TaskStep {
   if (condemned !== undefined) return { do: lingers ? 'wait' : 'stop' }
   if (state < TaskState.STARTING) return report(facts, TaskState.STARTING, 'starting')
   if (seen.isSetAside) return { do: 'reinstate' }
-  if (seen.health === 'unhealthy') return { do: 'condemn', reason: seen.error }
+  const isUnhealthy = seen.health === 'unhealthy'
+  if (isUnhealthy && !facts.isSpared) return { do: 'condemn', reason: seen.error }
   if (seen.isMisconnected) return { do: 'connect' }
   if (facts.isOutdated) return { do: 'refresh' }
-  if (state < TaskState.RUNNING && seen.health !== 'starting' && !seen.portWait) {
+  if (state < TaskState.RUNNING && seen.health !== 'starting' && !isUnhealthy && !seen.portWait) {
     return report(facts, TaskState.RUNNING, 'started', seen.portError)
   }
   return { do: 'wait' }

@@ -8,7 +8,7 @@ import { copyOfStatus, copyOfTask } from '../../services/model/task-fields.ts'
 import type { Observation } from '../executor/types.ts'
 import type { TaskManagerDeps } from './deps.ts'
 import { keepsFiles, LEASE_EXPIRED, TaskFence } from './fence.ts'
-import { ContainerObserver, isReported } from './observer.ts'
+import { ContainerObserver, isReported, hasUnreportedFailure } from './observer.ts'
 import { TaskPeriods } from './periods.ts'
 import {
   type TaskAction,
@@ -98,6 +98,7 @@ export class TaskManager {
     desiredState,
     leaving,
     networks,
+    spared = this.#task.spared,
     ...files
   }: Pick<Task, 'desiredState' | 'leaving'> & Partial<Task>): boolean {
     const before = this.#task
@@ -115,6 +116,7 @@ export class TaskManager {
       this.#task = { ...this.#task, storage: files.storage }
       controller.keepVolumes?.()
     }
+    if (spared !== before.spared) this.#task = { ...this.#task, spared }
     if (desiredState > before.desiredState) this.#task = { ...this.#task, desiredState }
     this.#isJob ||= isJobTask(this.#task)
     if (leaving?.withdrawnAtMs !== before.leaving?.withdrawnAtMs) {
@@ -211,7 +213,7 @@ export class TaskManager {
     for (const ms of [lingersMs, this.#periods.provenInMs(this.#task), this.seen.recheckInMs ?? 0])
       if (ms > 0 && ms < Infinity) this.#loop.triggerIn(ms)
     const missing = this.#missing().join(', ')
-    if (missing === '') this.#note(this.seen.portError ?? '', this.seen.portWait)
+    if (missing === '') this.#note(this.#observer.problem, this.seen.portWait)
     else this.#note(`waiting for ${missing} from the managers`)
     if (missing !== '' || this.seen.needsHealthPolling === true) this.#loop.triggerIn(RETRY_MS)
   }
@@ -336,6 +338,7 @@ export class TaskManager {
       prepared: this.#prepared,
       started: this.#started,
       condemned: this.#condemned,
+      isSpared: this.#task.spared,
       missing: this.#missing(),
       released: this.#released || keepsFiles(this.#task, this.seen),
       removed: this.#removed,
@@ -354,8 +357,12 @@ export class TaskManager {
   #refresh(): void {
     const { status } = this.#task
     if (status && hasUnreportedVolumes(this.#task, this.seen)) this.#setStatus(status)
-    if (status?.state !== TaskState.RUNNING || this.seen.phase !== 'running') return
-    const { container, ports } = this.seen
+    if (!status || this.seen.phase !== 'running') return
+    const { container, ports, health } = this.seen
+    if (status.state === TaskState.STARTING && hasUnreportedFailure(this.seen, status))
+      this.#setStatus({ ...status, container })
+    if (status.state !== TaskState.RUNNING) return
+    this.#periods.suspendMonitoring(health === 'unhealthy')
     const { beganMs } = this.#observer
     const monitoring = this.#periods.monitoring(this.#task, status.monitoring, beganMs)
     if (status.monitoring !== monitoring || !isReported(this.seen, status))

@@ -8,6 +8,7 @@ import { isRunnable, isTerminal, isDesired, observedState } from '../../services
 import { isDirty } from '../../services/model/outdated.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { hasExitedEarly } from './early-exit.ts'
+import { failsHealthCheck } from '../../services/model/group-health.ts'
 
 /**
  * The cluster state that a convergence check evaluates. `service` is undefined if the service was
@@ -136,7 +137,7 @@ function slotView(
   const isDone = current.some(task => {
     const state = observedState(task)
     if (isFinite) return state === TaskState.COMPLETE
-    if (!isDesired(task)) return false
+    if (!isDesired(task) || failsHealthCheck(task)) return false
     return state === TaskState.RUNNING && !names.isLost(task.nodeId)
   })
   const name = specName(spec) || service.id

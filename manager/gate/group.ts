@@ -56,7 +56,7 @@ export function groupsOfTasks(
   return [...groups].flatMap(([group, own]) => (group ? [[group, own] as const] : []))
 }
 
-function storedMembers(
+export function storedMembers(
   tx: ReadTx,
   group: MemberGroup,
   latest = (task: Task): Task => task,

@@ -38,6 +38,7 @@ export const TASK_FIELDS = {
   portWait: 221,
   oneOffSource: 520,
   claim: 560,
+  spared: 731,
   eviction: 561,
 } satisfies Numbers<Omit<Task, 'id' | 'meta' | 'spec' | 'serviceLabels' | 'engine'>>
 
@@ -128,6 +129,7 @@ export function copyOfTask(task: Task): Mutable<Task> {
     oneOffSource: task.oneOffSource,
     claim: task.claim,
     eviction: task.eviction,
+    spared: task.spared,
     groupWait: task.groupWait,
   }
 }

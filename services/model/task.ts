@@ -90,9 +90,9 @@ export function isActive(task: Task): boolean {
 }
 
 /**
- * Whether the task's process can serve requests. An unhealthy service task cannot, because it is
- * about to be stopped. A standalone container's task is RUNNING for as long as the container
- * exists, regardless of health, so the engine's container state is used instead.
+ * Whether the task's process can serve requests. An unhealthy service task cannot. A standalone
+ * container's task is RUNNING for as long as the container exists, regardless of health, so the
+ * engine's container state is used instead.
  */
 export function isServing(task: Task): boolean {
   if (observedState(task) !== TaskState.RUNNING) return false

@@ -29,6 +29,7 @@ export function unreadyCause(task: Task): string {
   const { error, container } = task.status ?? {}
   if (awaitsPorts(task) && error) return error
   if (container?.health === 'starting') return 'its health check has not passed yet'
+  if (container?.health === 'unhealthy') return 'its health check is failing'
   const isPreparing = observedState(task) === TaskState.PREPARING
   return `its new task is ${isPreparing ? 'still being prepared' : 'not ready yet'}`
 }

@@ -37,8 +37,9 @@ import { hasFailedRevision } from '../model/working-revision.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
 import { stalledReplacement } from './replacement.ts'
-import { outageFinding, slowStartFinding } from './starts.ts'
+import { outageFinding, slowStartFinding, isSlowToStart } from './starts.ts'
 import { dataFinding, pauseFinding, waitFinding } from './updates.ts'
+import { sparedText } from '../model/group-health.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
@@ -102,10 +103,12 @@ export function serviceFinding(
       ...counts,
     }
   if (isJob(spec)) return jobFinding(service, tasks, name)
-  const unhealthy = tasks.filter(task => isUnhealthy(task, nodes)).length
-  if (unhealthy > 0) {
-    const message = `has ${pluralize(unhealthy, 'unhealthy task')}`
-    return { code: 'unhealthy', message, remedy, tasks: unhealthy, ...counts }
+  const unhealthy = tasks.filter(task => isUnhealthy(task, nodes, nowMs))
+  if (unhealthy[0]) {
+    const spared = sparedText(state, unhealthy[0])
+    const message = `has ${pluralize(unhealthy.length, 'unhealthy task')}${spared && `: ${spared}`}`
+    const output = [unhealthy[0].status?.error ?? '']
+    return { code: 'unhealthy', message, remedy, output, tasks: unhealthy.length, ...counts }
   }
   if (awaitsEligibleNode(service, tasks, nodes))
     return {
@@ -212,10 +215,11 @@ function isStarting(task: Task): boolean {
   return isDesired(task) && observedState(task) < TaskState.RUNNING
 }
 
-function isUnhealthy(task: Task, nodes: NodesById): boolean {
+function isUnhealthy(task: Task, nodes: NodesById, nowMs: number): boolean {
   const { state, container } = task.status ?? {}
   const isKnown = isDesired(task) && !isUnreachable(nodes.get(task.nodeId))
-  return isKnown && state === TaskState.RUNNING && container?.health === 'unhealthy'
+  const isDue = state === TaskState.RUNNING || isSlowToStart(task, nowMs)
+  return isKnown && isDue && container?.health === 'unhealthy'
 }
 
 /** Counts the slots that have no task which is running, has finished, or is expected to start. */

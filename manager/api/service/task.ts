@@ -12,6 +12,7 @@ import { resolveTask } from '../../state/resolve-task.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { evictionNotes } from '../../workloads/scheduler/priority/notes.ts'
 import { predecessorNotes } from '../../../services/status/replacement.ts'
+import { sparedText } from '../../../services/model/group-health.ts'
 
 export async function getTask(
   deps: ControlDeps,
@@ -58,6 +59,7 @@ export async function explainTask(
           ...lostHomeNotes(tx, task, deps.clock.now()),
           ...missingDataNotes(tx, task),
           ...predecessorNotes(tx, task),
+          ...[sparedText(tx, task)].filter(Boolean),
           ...tx
             .tasksOfSlot(task.serviceId, task.slot)
             .flatMap(each => (isDesired(each) && each.groupWait) || []),

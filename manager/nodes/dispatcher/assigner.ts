@@ -303,6 +303,7 @@ function affectsAgent(change: Extract<StoreChange, { kind: 'task' }>): boolean {
     before.startAfterMs !== after.startAfterMs ||
     before.refreshedAtMs !== after.refreshedAtMs ||
     before.leaving?.withdrawnAtMs !== after.leaving?.withdrawnAtMs ||
+    before.spared !== after.spared ||
     before.storage?.keepsVolumes !== after.storage?.keepsVolumes ||
     isLive(before) !== isLive(after) ||
     !equal(before.networks, after.networks) ||

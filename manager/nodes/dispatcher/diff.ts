@@ -124,6 +124,7 @@ function sameTask(a: Task, b: Task): boolean {
     a.startAfterMs === b.startAfterMs &&
     a.leaving?.withdrawnAtMs === b.leaving?.withdrawnAtMs &&
     a.specVersion === b.specVersion &&
+    a.spared === b.spared &&
     a.storage?.keepsVolumes === b.storage?.keepsVolumes &&
     equal(a.networks, b.networks) &&
     equal(a.endpoint, b.endpoint)

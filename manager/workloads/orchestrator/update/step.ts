@@ -21,6 +21,7 @@ import { awaitsSuccessor, progressOf, reachedAtMs, type SlotProgress } from './p
 import { chooseTurns, type UpdateTurns } from './turns.ts'
 import { completionObstacle, reportWait } from './wait.ts'
 import { type RevisionFailure, revisionFailure } from './verdict.ts'
+import { failsHealthCheck } from '../../../../services/model/group-health.ts'
 
 const FILES_RECHECK_MS = 500
 
@@ -104,6 +105,8 @@ function complete(
   const atMs = lastMs + (delayMs >= monitorMs && delayMs > 0 ? delayMs + 1_000 : monitorMs)
   if (draft.nowMs < atMs) return draft.due(atMs)
   const monitored = monitorMs > 0 ? progress.flatMap(p => p.monitored ?? []) : []
+  // An unhealthy member of a group has yet to recover or fail.
+  if (monitored.some(failsHealthCheck)) return draft.due(draft.nowMs + CONFIRM_LIMIT_MS)
   const limitMs = Math.max(0, ...monitored.map(confirmationLimitMs))
   if (monitored.length > 0 && draft.nowMs < limitMs) return draft.due(limitMs)
   const reason = reasonOf(RolloutCode.TASKS_REPLACED, {

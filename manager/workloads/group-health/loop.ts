@@ -1,0 +1,115 @@
+// Sets Task.spared on the members of groups, and clears it once an unhealthy member should fail.
+import type { Service, Task } from '../../../proto/index.ts'
+import { groupsOf, mayBeInGroup } from '../../../services/model/group.ts'
+import { failsHealthCheck, peerHealth } from '../../../services/model/group-health.ts'
+import type { GroupMember } from '../../../services/model/group-members.ts'
+import { isEngineUp } from '../../../services/model/node.ts'
+import { holdsResources, isDesired } from '../../../services/model/task.ts'
+import { storedMembers } from '../../gate/group.ts'
+import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
+import { Reconciler } from '../../loops/reconciler.ts'
+import type { ReadTx, StoreChange } from '../../state/store/types.ts'
+import { REJOIN_MS, sparedForMs, hasNewPeer } from './decide.ts'
+import { healthConfig } from '../../nodes/dispatcher/node-health.ts'
+
+const POLL_MS = 1_000
+/** A node is lost after three periods. The rest allows for late heartbeats. */
+const DETECTION_PERIODS = 5
+
+/** Kept in memory, so a new leader starts the wait again. */
+interface HealthWait {
+  readonly peers: 'healthy' | 'unhealthy' | 'down'
+  /** The monotonic time since which the peers have been like that. */
+  readonly sinceMs: number
+  readonly followsOutage: boolean
+  readonly isOver: boolean
+}
+
+export function groupHealth(deps: LoopDeps): LeaderLoop {
+  const { store, clock } = deps
+  /** The services that may have spared tasks. */
+  let serviceIds = new Set<string>()
+  let waits = new Map<string, HealthWait>()
+  let startedMs = 0
+
+  const notice = ({ kind, before, after }: StoreChange): boolean => {
+    if (kind === 'service') return [before, after].some(each => each && mayBeInGroup(each))
+    if (kind !== 'task' || !after || !serviceIds.has(after.serviceId)) return false
+    return isPlaced(after) && (!after.spared || failsHealthCheck(after) || waits.has(after.id))
+  }
+
+  const waitOf = (
+    tx: ReadTx,
+    service: Service,
+    task: Task,
+    members: readonly GroupMember[],
+  ): HealthWait => {
+    const [last, nowMs] = [waits.get(task.id), clock.monotonic()]
+    const isReachable = isEngineUp(tx.get('node', task.nodeId))
+    // Of members that fail together, the first to stop must not excuse the others.
+    if (last?.isOver && isReachable) return last
+    const peers = peerHealth(tx, members, task)
+    const isDown = !isReachable || peers.down.length > 0
+    const state = isDown ? 'down' : peers.unhealthy.length > 0 ? 'unhealthy' : 'healthy'
+    const sinceMs = last?.peers === state ? last.sinceMs : nowMs
+    const isRecent = nowMs - startedMs < REJOIN_MS || hasNewPeer(task, members, clock.now())
+    const followsOutage = isDown || (last?.followsOutage ?? isRecent)
+    const { heartbeatMs } = healthConfig(tx)
+    const detectionMs = DETECTION_PERIODS * heartbeatMs
+    const limitMs = sparedForMs({ task, service, peers, followsOutage, detectionMs })
+    return { peers: state, sinceMs, followsOutage, isOver: !isDown && nowMs - sinceMs >= limitMs }
+  }
+
+  /** Returns the tasks whose flag is wrong. */
+  const plan = (tx: ReadTx): readonly Task[] => {
+    const groups = groupsOf(tx.list('service'))
+    const next = new Map<string, HealthWait>()
+    const wrong: Task[] = []
+    for (const group of groups) {
+      let members: readonly GroupMember[] | undefined
+      for (const service of group.services)
+        for (const task of tx.tasksOfService(service.id).filter(isPlaced)) {
+          if (failsHealthCheck(task))
+            next.set(task.id, waitOf(tx, service, task, (members ??= storedMembers(tx, group))))
+          const isSpared = !next.get(task.id)?.isOver
+          if (task.spared !== isSpared) wrong.push(task)
+        }
+    }
+    const grouped = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
+    const former = [...serviceIds]
+      .flatMap(id => (grouped.has(id) ? [] : tx.tasksOfService(id)))
+      .filter(task => task.spared && isPlaced(task))
+    serviceIds = new Set([...grouped, ...former.map(task => task.serviceId)])
+    waits = next
+    return [...wrong, ...former]
+  }
+
+  const reconciler = new Reconciler(deps, {
+    name: 'group-health',
+    notice,
+    scan: tx => {
+      for (const task of tx.list('task')) if (task.spared) serviceIds.add(task.serviceId)
+    },
+    async pass(writer) {
+      await writer.all(store.view(plan), {
+        subject: ({ id }) => ({ kind: 'task', id }),
+        change(tx, { id, spared }) {
+          const task = tx.get('task', id)
+          if (task) tx.update('task', { ...task, spared: !spared })
+        },
+      })
+      return waits.size > 0 ? clock.now() + POLL_MS : undefined
+    },
+  })
+  return {
+    name: reconciler.name,
+    start() {
+      waits.clear()
+      startedMs = clock.monotonic()
+      reconciler.start()
+    },
+    stop: () => reconciler.stop(),
+  }
+}
+
+const isPlaced = (task: Task): boolean => isDesired(task) && holdsResources(task)
