@@ -38,6 +38,8 @@ import { type OneOffCleaner, oneOffCleaner } from './workloads/one-off/loop.ts'
 import { autoscaler } from './workloads/autoscale/loop.ts'
 import { isDrill } from '../services/model/drill.ts'
 import { groupHealth } from './workloads/group-health/loop.ts'
+import { slotDataMover } from './workloads/slot-data/loop.ts'
+import { keptVolumeRecorder } from './workloads/slot-data/records.ts'
 
 /**
  * Creates all of the leader's control loops, in start order. Stop them in reverse order. Stopped
@@ -88,6 +90,8 @@ export function leaderLoops(given: LeaderDeps): {
       certificateKeeper(deps),
       volumeMover(nodeDeps, recreateContainer),
       drainFinisher(deps),
+      slotDataMover(nodeDeps, addresses),
+      keptVolumeRecorder(nodeDeps),
       leftoverCleaner(nodeDeps),
       seedReverts(nodeDeps),
       ...unlessDrill(volumeBackups(nodeDeps)),

@@ -2,6 +2,7 @@
 import type { Task } from '../../proto/index.ts'
 import { isDesired } from '../../services/model/task.ts'
 import { newestFirst } from '../wait/view.ts'
+import { isDataOnItsWay } from '../../services/model/drain.ts'
 
 /**
  * Returns the replacement task: the newest task in the same slot that is supposed to run on another
@@ -26,6 +27,7 @@ export function successorOf(task: Task, siblings: readonly Task[]): Task | undef
  */
 export function blockingReason(task: Task, siblings: readonly Task[]): string {
   if (!isDesired(task)) return ''
-  const successor = successorOf(task, siblings)
+  const successor = task.nodeId === '' ? task : successorOf(task, siblings)
+  if (successor && isDataOnItsWay(successor)) return ''
   return task.groupWait || (successor?.status?.error ?? '')
 }

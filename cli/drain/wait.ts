@@ -63,7 +63,10 @@ export async function waitUntilDrained(
         exit: isStuck ? Exit.UNPLACEABLE : Exit.TIMEOUT,
         why: left
           .slice(0, 5)
-          .map(({ task, reason }) => `${taskName(task)}: ${reason || 'still stopping'}`),
+          .map(
+            ({ task, reason }) =>
+              `${taskName(task)}: ${reason || (isDesired(task) ? 'still moving' : 'still stopping')}`,
+          ),
         next,
       },
     )
@@ -92,12 +95,25 @@ export async function waitUntilDrained(
 async function remainingTasks(api: Api, nodeId: string): Promise<readonly Remaining[]> {
   const { tasks } = await api.control.listTasks({ nodeId })
   const there = occupyingTasks(tasks).filter(task => !isStandalone(task))
+  if (there.length === 0) return awaitingData(api, nodeId)
   const ids = new Set(there.filter(isDesired).map(task => task.serviceId))
   const responses = await Promise.all(
     [...ids].map(serviceId => unlessMissing(api.control.listTasks({ serviceId }))),
   )
   const siblings = responses.flatMap(response => response?.tasks ?? [])
   return there.map(task => ({ task, reason: blockingReason(task, siblings) }))
+}
+
+/** Returns the tasks that still need data from the node, although their predecessors have stopped. */
+async function awaitingData({ control }: Api, nodeId: string): Promise<readonly Remaining[]> {
+  const { volumes } = await control.listVolumes({})
+  const moves = volumes.flatMap(({ move }) => (move?.fromNodeId === nodeId ? move.id : []))
+  const isWaiting = ({ nodeId: assigned, storage, awaitsMove }: Task): boolean =>
+    assigned === '' ? storage?.awaitsDataFrom === nodeId : moves.includes(awaitsMove)
+  const { tasks } = await control.listTasks({})
+  return tasks
+    .filter(task => isDesired(task) && isWaiting(task))
+    .map(task => ({ task, reason: blockingReason(task, []) }))
 }
 
 function progressOf(name: string, left: readonly Remaining[], total: number) {

@@ -21,6 +21,11 @@ export function occupyingTasks(tasks: readonly Task[]): readonly Task[] {
   })
 }
 
+/** Whether a pending task is only waiting for the managers to move its slot's data. */
+export function isDataOnItsWay({ nodeId, storage }: Task): boolean {
+  return nodeId === '' && Boolean(storage?.awaitsDataFrom) && !storage?.moveObstacle
+}
+
 export function drainStep(
   task: Task,
   action: 'move' | 'stay' | 'stop' | 'stop-then-move',

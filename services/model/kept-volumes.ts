@@ -65,7 +65,7 @@ export function hasKeptVolumes(service: Service): boolean {
   return service.keptVolumes?.slots.some(slot => keptVolumesOf(service, slot)) ?? false
 }
 
-/** Gives a task its slot's volumes, unless it is assigned to a node that does not have them. */
+/** Gives a task its slot's volumes, unless its node neither has them nor is receiving them. */
 export function withKeptVolumes(
   task: Task,
   service: Service | undefined,
@@ -73,13 +73,19 @@ export function withKeptVolumes(
 ): Task {
   if (!service?.keptVolumes) return task
   const kept = keptVolumesOf(service, task, task.spec)
-  const inheritedVolumes = kept && ['', kept.nodeId].includes(nodeId) ? kept.volumes : {}
+  const isThere = task.awaitsMove !== '' || ['', kept?.nodeId].includes(nodeId)
+  const inheritedVolumes = kept && isThere ? kept.volumes : {}
   const storage = make(v1.TaskStorage, { ...task.storage, keepsVolumes: true, inheritedVolumes })
   return { ...task, storage }
 }
 
 export function inheritsVolumes({ storage }: Task): boolean {
   return Object.keys(storage?.inheritedVolumes ?? {}).length > 0
+}
+
+/** Returns the kept volumes that the task mounts, or will mount. */
+export function anonymousVolumeNames({ status, storage }: Task): readonly string[] {
+  return Object.values(status?.anonymousVolumes?.names ?? storage?.inheritedVolumes ?? {})
 }
 
 /** Whether the task has finished, and `docker rm -v` of its container deletes no kept volume. */

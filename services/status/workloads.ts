@@ -40,6 +40,7 @@ import { stalledReplacement } from './replacement.ts'
 import { outageFinding, slowStartFinding, isSlowToStart } from './starts.ts'
 import { dataFinding, pauseFinding, waitFinding } from './updates.ts'
 import { sparedText } from '../model/group-health.ts'
+import { isDataOnItsWay } from '../model/drain.ts'
 
 /** The time that the control loops get to create and place a task. */
 const SETTLE_MS = 5_000
@@ -191,6 +192,7 @@ function exitText(exitCode: number | undefined, isOutOfMemory = false): string {
 function isStuck(state: StatusState, task: Task, slot: Slot, nowMs: number): boolean {
   if (!isDesired(task) || observedState(task) >= TaskState.ASSIGNED) return false
   if (nowMs - createdAtMs(task) < SETTLE_MS || task.awaitsMove !== '') return false
+  if (isDataOnItsWay(task)) return false
   if (slot.some(other => isVacating(other, state.get('node', other.nodeId)))) return false
   const container = task.spec?.container
   // A service that cannot start has a problem of its own.

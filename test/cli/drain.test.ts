@@ -6,10 +6,11 @@ import type { CommandContext } from '../../cli/context.ts'
 import { waitUntilDrained } from '../../cli/drain/wait.ts'
 import { Exit } from '../../cli/failure.ts'
 import { Scope } from '../../cli/scope.ts'
-import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { SimClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { aService, aTask } from './builders.ts'
+import { make } from '../../proto/codec.ts'
 
 const web = aService()
 /** A standalone container. */
@@ -26,6 +27,7 @@ async function drain(
 ): Promise<{ readonly passedMs: number; readonly error: unknown }> {
   const clock = new SimClock()
   const control = {
+    listVolumes: async () => ({ volumes: [] }),
     listTasks: async ({ nodeId }: { nodeId?: string }) => ({
       tasks: tasksAt(clock.now()).filter(task => nodeId === undefined || task.nodeId === nodeId),
     }),
@@ -55,6 +57,18 @@ async function drain(
 }
 
 const here = (service: Service): Task => aTask(service, { slot: 1, nodeId: 'n1', id: 'old' })
+
+t.test('the wait includes data that has to leave after its task has stopped', async t => {
+  const pending = (moveObstacle: string): Task => ({
+    ...here(web),
+    nodeId: '',
+    status: make(v1.TaskStatus, { state: TaskState.PENDING, error: 'its volume is on n1' }),
+    storage: make(v1.TaskStorage, { awaitsDataFrom: 'n1', moveObstacle }),
+  })
+  const { passedMs, error } = await drain(nowMs => (nowMs < 20_000 ? [pending('')] : []))
+  t.same([passedMs >= 20_000, error], [true, undefined])
+  t.match((await drain(() => [pending('no space left')])).error, { exit: Exit.UNPLACEABLE })
+})
 
 t.test('the wait ends when the node is empty', async t => {
   const { passedMs, error } = await drain(nowMs => (nowMs < 3_000 ? [here(web), box] : [box]))

@@ -7,6 +7,7 @@ import { type Duplex, duplexPair } from '../../runtime/duplex.ts'
 import { aDescription } from '../manager/world.ts'
 import type { SmallCluster } from './cluster.ts'
 import { type SuccessorFault, faultOf } from './faults.ts'
+import { serveVolumeOrder } from './volume-orders.ts'
 
 /** Longer than the default, because heartbeats would otherwise be most of the work. */
 export const HEARTBEAT_MS = 10_000
@@ -70,6 +71,8 @@ export class ModelAgent {
   }
 
   #receive(message: ManagerMessage): void {
+    if (!this.isLost && message.message === 'stream')
+      serveVolumeOrder(this.#cluster, this.id, message.stream)
     if (this.isLost || message.message !== 'assignments') return
     const { complete, revision, tasks, removedTasks } = message.assignments
     this.#send({ applied: { revision, problems: [] } })

@@ -23,8 +23,6 @@ export interface CauseScript {
   readonly needsRoom?: boolean
   /** Whether the service starts with all of its tasks on one node, as far as they fit. */
   readonly startsCrowded?: boolean
-  /** Whether tasks have to leave a node, even without their anonymous volumes. */
-  readonly vacatesNode?: boolean
   /** Whether no node may end with two replicas. */
   readonly keepsSpread?: boolean
   readonly initial?: ServiceSketch
@@ -63,21 +61,18 @@ export const CAUSES: Readonly<Record<string, CauseScript>> = {
     begin: rollBack,
   },
   constraint: {
-    vacatesNode: true,
     needsRoom: true,
     startsCrowded: true,
     begin: ({ user, home }) => user.deploy('app', { constraints: [`node.hostname!=${home}`] }),
     undo: rollBack,
   },
   drain: {
-    vacatesNode: true,
     faults: HOST_FAULTS,
     needsRoom: true,
     begin: ({ user, home }) => user.setAvailability(home, 'DRAIN'),
     undo: ({ user, home }) => user.setAvailability(home, 'ACTIVE'),
   },
   'four-drains': {
-    vacatesNode: true,
     appliesTo: ({ mode, replicas }) => !mode && !replicas,
     async begin({ user, cluster, home }) {
       for (let round = 0; round < 4; round++) {
@@ -89,7 +84,6 @@ export const CAUSES: Readonly<Record<string, CauseScript>> = {
     },
   },
   'label-removed': {
-    vacatesNode: true,
     faults: ['sound', 'no-image'],
     needsRoom: true,
     initial: { constraints: ['node.labels.web==yes'] },

@@ -14,6 +14,7 @@ import { seededRandom } from '../../runtime/random.ts'
 import { aNetwork, aNode } from '../manager/world.ts'
 import { HEARTBEAT_MS, ModelAgent, type ModelContainer, hasProcess } from './agent.ts'
 import type { SuccessorFault } from './faults.ts'
+import type { Dispatcher } from '../../manager/nodes/dispatcher/dispatcher.ts'
 
 export const NODE_IDS = ['n1', 'n2', 'n3']
 /** The loops that take part in a replacement. The others would only cost time. */
@@ -27,6 +28,9 @@ const LOOPS = new Set([
   'withdrawal',
   'reaper',
   'rollouts',
+  'slot-data',
+  'volume-mover',
+  'volume-tidier',
 ])
 const TIMERS_MAX = 20_000
 /** Accepts counts and durations without recording them, which saves time. */
@@ -56,6 +60,9 @@ export class SmallCluster {
   onStart: (container: ModelContainer) => void = () => undefined
   /** Called whenever the loops have finished reacting, and time is about to pass. */
   onIdle: () => Promise<void> | undefined = () => undefined
+  /** The volumes that moves have copied completely, as "VOLUME NODE". */
+  readonly copies = new Set<string>()
+  dispatcher: Dispatcher | undefined
   #loops: readonly LeaderLoop[] = []
   #timers = 0
 
@@ -83,6 +90,7 @@ export class SmallCluster {
   async elect(): Promise<void> {
     await this.stop()
     const { loops, dispatcher } = leaderLoops(this.deps)
+    this.dispatcher = dispatcher
     this.#loops = loops.filter(({ name }) => LOOPS.has(name))
     if (this.#loops.length !== LOOPS.size) throw new Error('a control loop was renamed or removed')
     for (const loop of this.#loops) loop.start()

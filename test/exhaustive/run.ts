@@ -94,8 +94,7 @@ class CaseRun {
   #observe(): void {
     const cluster = this.#cluster
     const stops = new StopCheck(cluster, this.#shape, this.#report)
-    const mayLeave = (): boolean => cluster.hasLostNode || this.#cause.vacatesNode === true
-    cluster.onStart = startCheck(cluster, this.#shape, mayLeave, this.#report)
+    cluster.onStart = startCheck(cluster, this.#shape, this.#report)
     this.#user.onAction = text => this.#noteAction(text)
     cluster.store.watch(({ changes }) => {
       for (const { kind, before, after } of changes) {

@@ -19,6 +19,7 @@ import { addPlanOptions } from '../../flags/preview.ts'
 interface DrainFlags extends ReportFlags, WaitFlags {
   readonly dryRun?: boolean
   readonly moveData?: boolean
+  readonly discardData?: boolean
   readonly cancel?: boolean
 }
 
@@ -34,6 +35,12 @@ export function command(context: CommandContext): Command {
     .option(
       '--move-data',
       "first move the node's volumes, and the tasks that use them, to other nodes",
+    )
+    .addOption(
+      new Option(
+        '--discard-data',
+        'start tasks elsewhere without their anonymous volumes and preferred-locality data',
+      ).conflicts(['moveData', 'cancel']),
     )
     .addOption(
       new Option('--cancel', 'cancel a drain that is still moving volumes').conflicts([
@@ -56,8 +63,9 @@ export function command(context: CommandContext): Command {
         await api.control.drainNode({ id: node.id, cancel: true })
         return context.stdout.write(`${reference}\n`)
       }
+      const request = { id: node.id, moveData, ...(flags.discardData && { discardData: true }) }
       if (flags.dryRun === true) {
-        const plan = await api.control.planDrain({ id: node.id, moveData })
+        const plan = await api.control.planDrain(request)
         const names = new NodeNameLookup((await api.control.listNodes({})).nodes)
         return context.stdout.write(
           flags.format === undefined
@@ -67,9 +75,11 @@ export function command(context: CommandContext): Command {
       }
       await withDisplay(context, flags, async display => {
         const left = countdown(context, flags)
-        const { plan } = await api.control.drainNode({ id: node.id, moveData })
+        const { plan } = await api.control.drainNode(request)
         if (plan && moveData) await waitForVolumes(context, api, display, node, plan, left)
-        for (const step of plan?.steps.filter(({ followsVolume }) => !followsVolume) ?? [])
+        for (const step of plan?.steps.filter(
+          ({ followsVolume }) => !(moveData && followsVolume),
+        ) ?? [])
           display.print(`${step.name}  ${step.text}`)
         context.stdout.write(`${reference}\n`)
         if (flags.detach === true) return
@@ -88,12 +98,12 @@ function planLines(
   const lines = steps.map(step => `${step.name}  ${step.text}`)
   if (lines.length === 0) lines.push(`${name} has no tasks`)
   for (const { name: volume, toNodeId, obstacle } of volumes) {
-    const stays = moveData ? `cannot be moved: ${obstacle}` : `stays on ${name}`
+    const stays = obstacle ? `cannot be moved: ${obstacle}` : `stays on ${name}`
     lines.push(`volume ${volume}  ${toNodeId === '' ? stays : `moves to ${names.of(toNodeId)}`}`)
   }
-  if (volumes.some(({ obstacle }) => obstacle !== ''))
+  if (moveData && volumes.some(({ obstacle }) => obstacle !== ''))
     lines.push(`${name} would not be drained, because not all of its volumes can be moved`)
-  if (!moveData && volumes.length > 0)
+  if (!moveData && volumes.some(({ toNodeId, obstacle }) => toNodeId === '' && obstacle === ''))
     lines.push(`To move the data too, run: skein node drain --move-data ${shellQuote(reference)}`)
   return lines
 }

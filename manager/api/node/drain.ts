@@ -13,13 +13,14 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
 import { type DrainPlan, drained, planNodeDrain } from '../../workloads/drain/plan.ts'
 import type { ControlDeps } from '../deps.ts'
+import { StatusError } from '../../../runtime/errors.ts'
 
 /** Reports what draining a node would do, without changing anything. */
 export async function planDrain(
   deps: ControlDeps,
-  { id, moveData }: PlanDrainRequest,
+  request: PlanDrainRequest,
 ): Promise<PlanDrainResponse> {
-  return deps.store.view(tx => planFor(deps, tx, tx.resolve('node', id), moveData).response)
+  return deps.store.view(tx => planFor(deps, tx, tx.resolve('node', request.id), request).response)
 }
 
 /**
@@ -39,9 +40,9 @@ export async function drainNode(
       cancelDrain(deps, tx, node)
       return { plan: null }
     }
-    const { response: plan, groups } = planFor(deps, tx, node, request.moveData)
+    const { response: plan, groups } = planFor(deps, tx, node, request)
     if (groups.length === 0) {
-      tx.update('node', drained(node), { spec: true })
+      tx.update('node', drained(node, request.discardData), { spec: true })
       return { plan }
     }
     for (const [at, { volumes, toNodeId }] of groups.entries()) {
@@ -67,9 +68,11 @@ function cancelDrain(deps: ControlDeps, tx: Tx, node: Node): void {
   tx.update('node', { ...node, drain: null })
 }
 
-function planFor(deps: ControlDeps, tx: ReadTx, node: Node, movesData: boolean): DrainPlan {
+function planFor(deps: ControlDeps, tx: ReadTx, node: Node, request: PlanDrainRequest): DrainPlan {
+  if (request.moveData && request.discardData)
+    throw new StatusError('InvalidArgument', 'a drain cannot both move and discard data')
   const [nowMs, addresses, access] = [deps.clock.now(), deps.addresses?.(), accessOf(deps, tx)]
-  return planNodeDrain({ tx, node, nowMs, addresses, access }, movesData)
+  return planNodeDrain({ tx, node, nowMs, addresses, access }, request)
 }
 
 function accessOf({ permits }: ControlDeps, tx: ReadTx): DrainAccess {

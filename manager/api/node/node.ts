@@ -78,8 +78,9 @@ export async function updateNode(
           remedy: 'promote it again',
         })
       // An explicit change of availability supersedes a drain that is waiting for volume moves.
-      const drain = spec.availability === node.spec?.availability ? node.drain : null
-      tx.update('node', { ...node, spec, drain }, { spec: true })
+      const { discardsData: _, ...plain } = node
+      const kept = spec.availability === node.spec?.availability ? node : { ...plain, drain: null }
+      tx.update('node', { ...kept, spec }, { spec: true })
       return node.id
     },
     { author: caller.nodeId },

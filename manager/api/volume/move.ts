@@ -1,19 +1,15 @@
 import type { MoveVolumeRequest, Node, Volume } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
+import { displayName, nodeName } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { beginMove, cancelMove, moveObstacle } from '../../data/volumes/move/request.ts'
 import { abandonRestore, restoredWith } from '../../data/volumes/restore/end.ts'
 import { homeNodeIds, isRestoreInPlace } from '../../data/volumes/restore/state.ts'
-import { volumesTogether } from '../../data/volumes/together.ts'
-import { leftVolumesText } from '../../data/left-volumes.ts'
-import { tasksUsingAny } from '../../data/volumes/users.ts'
-import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { lostSlotHint } from '../../data/lost/slot-data.ts'
+import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
 
 /**
  * Records a request to move a volume's data to another node. The leader's volume mover performs the
@@ -24,7 +20,7 @@ import { lostSlotHint } from '../../data/lost/slot-data.ts'
 export async function moveVolume(
   deps: ControlDeps,
   request: MoveVolumeRequest,
-): Promise<{ volume: Volume; warnings: readonly string[] }> {
+): Promise<{ volume: Volume }> {
   const id = newId(deps.random)
   const volume = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
@@ -33,7 +29,7 @@ export async function moveVolume(
       throw failedPrecondition(`volume ${displayName(volume)} is being restored`)
     if (volume.move && (!requested || volume.move.toNodeId === requested.id)) return volume
     const from = sourceOf(tx, volume, request.fromNode)
-    const all = volumesTogether(tx, volume, from.id)
+    const all = storedVolumesToMove(tx, volume, from.id)
     const obstacleOn = (node: Node): string => moveObstacle(tx, all, from, node)
     // The scheduler checks a requested node when the mover prepares the tasks there.
     const { nodeId, problem } = requested
@@ -53,26 +49,7 @@ export async function moveVolume(
     })
     return first ?? volume
   })
-  return { volume, warnings: deps.store.view(tx => anonymousVolumeWarnings(tx, volume)) }
-}
-
-/** Includes services that are scaled to zero, because their next tasks follow the volume too. */
-function anonymousVolumeWarnings(tx: ReadTx, { id, move }: Volume): readonly string[] {
-  if (!move) return []
-  const names = [id, ...move.together].map(each => nameOf(tx.get('volume', each)))
-  const tasks = tasksUsingAny(tx, names, move.fromNodeId)
-  return tx.list('service').flatMap(service => {
-    const mounted = serviceVolumes(service.spec)
-    const follows = (slot: number): boolean =>
-      mounted.some(name => names.includes(name)) ||
-      tasks.some(task => task.serviceId === service.id && task.slot === slot)
-    const slots = (service.keptVolumes?.slots ?? [])
-      .filter(({ nodeId, slot }) => nodeId === move.fromNodeId && follows(slot))
-      .flatMap(slot => keptVolumesOf(service, slot) ?? [])
-    const left = leftVolumesText(tx, slots)
-    if (left === '') return []
-    return `service ${nameOf(service)}: anonymous volumes are not moved, so it starts with new ones. ${left}`
-  })
+  return { volume }
 }
 
 /** @throws StatusError FailedPrecondition if the volume is not being moved */

@@ -66,7 +66,7 @@ export function dataMarker(deps: NodeLoopDeps): LeaderLoop {
     store(tx, outcome) {
       if (!('result' in outcome)) return true
       const [found, id] = outcome.result
-      recordMark(tx, site, query, found, { id, nowMs: clock.now() })
+      recordMark(tx, site, query, found, id)
       return true
     },
     stored: () => void checkedAtMs.set(key, clock.monotonic()),

@@ -5,12 +5,12 @@ import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { pathsOfTask } from '../paths/task-paths.ts'
 import { findMark } from '../volumes/marks.ts'
-import { mountedVolumes } from '../volumes/mounted.ts'
 import { lastBackupMs } from '../volumes/restore/lost-home.ts'
+import { dataVolumeNames } from '../volumes/mounted.ts'
 
 export function missingDataNotes(tx: ReadTx, task: Task): readonly string[] {
-  const ofVolumes = mountedVolumes(task)
-    .flatMap(({ name, isRequired }) => (isRequired ? tx.byName('volume', name) : []))
+  const ofVolumes = dataVolumeNames(task)
+    .flatMap(name => tx.byName('volume', name))
     .flatMap(volume => {
       const mark = findMark(volume, task.nodeId)
       return mark?.missing ? missingVolumeText(tx, volume, mark) : []

@@ -6,11 +6,11 @@ import { isDesired, isStandalone } from '../../../services/model/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { isPerNode, pathsOfTask } from '../paths/task-paths.ts'
 import { markedSource, marksExcept, markOn } from '../volumes/marks.ts'
-import { mountedVolumes } from '../volumes/mounted.ts'
+import { mountedVolumes, dataVolumeNames } from '../volumes/mounted.ts'
 import { volumeWithoutCopies } from '../volumes/record.ts'
 import { type DataSite, type SiteQuery, siteQuery, storedMark } from './sites.ts'
 import { isDiskMark } from '../../../services/model/missing-data.ts'
-import { dataIdOf, withOtherData } from '../volumes/identity.ts'
+import { dataIdOf } from '../volumes/identity.ts'
 
 /** Maximum number of nodes on which one volume or path is marked. */
 const MARKS_MAX = 1_000
@@ -18,8 +18,8 @@ const MARKS_MAX = 1_000
 /** Returns an assigned task with the marks of the data that it requires on its node. */
 export function withDataMarks(tx: ReadTx, task: Task): Task {
   const { nodeId } = task
-  const ofVolumes = mountedVolumes(task)
-    .flatMap(({ name, isRequired }) => (isRequired ? tx.byName('volume', name) : []))
+  const ofVolumes = dataVolumeNames(task)
+    .flatMap(name => tx.byName('volume', name))
     .map(volume => [markedSource(volume, nodeId), markOn(volume, nodeId)] as const)
   const ofPaths = pathsOfTask(task)
     .filter(({ isOptional }) => !isOptional)
@@ -43,7 +43,7 @@ export function recordMark(
   site: DataSite,
   query: SiteQuery,
   found: DataMark,
-  { id, nowMs }: { readonly id: string; readonly nowMs: number },
+  id: string,
 ): void {
   if (!equal(query, siteQuery(tx, site))) return
   const { kind, name, nodeId } = site
@@ -58,11 +58,8 @@ export function recordMark(
     return
   }
   const [volume] = tx.byName('volume', name)
-  if (volume) {
-    const isOtherData = mark !== '' && query.mark === ''
-    const data = isOtherData ? withOtherData(volume, id, nowMs) : volume
-    return tx.update('volume', { ...data, marks: marksOf(volume), dataId: dataIdOf(data) })
-  }
+  if (volume)
+    return tx.update('volume', { ...volume, marks: marksOf(volume), dataId: dataIdOf(volume) })
   const task = site.tasks.find(each => isPerNode(each) && isDesired(each))
   const mounted = task && mountedVolumes(task).find(each => each.name === name)
   if (mounted && tx.get('service', task.serviceId))

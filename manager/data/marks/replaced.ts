@@ -72,7 +72,7 @@ export async function checkDirectories(
     const query = store.view(tx => siteQuery(tx, site))
     const found = query && (await tryQuery(deps, nodeId, query))
     if (!found) return
-    const fresh = { id: newId(random), nowMs: deps.clock.now() }
+    const fresh = newId(random)
     await store.batch([found], (tx, mark) => recordMark(tx, site, query, mark, fresh), AUTHOR)
   })
 }

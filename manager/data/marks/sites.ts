@@ -17,8 +17,9 @@ import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isPerNode, pathsOfService, pathsOfTask } from '../paths/task-paths.ts'
 import { findMark, markedSource, markOn } from '../volumes/marks.ts'
-import { mountedVolumes, serviceVolumes } from '../volumes/mounted.ts'
+import { mountedVolumes, serviceVolumes, dataVolumeNames } from '../volumes/mounted.ts'
 import { hasWrongDataOn } from '../volumes/restore/state.ts'
+import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 
 export interface DataSite {
   readonly kind: 'volume' | 'path'
@@ -74,7 +75,7 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
   }
   for (const task of placed) {
     const { nodeId } = task
-    for (const { name } of mountedVolumes(task))
+    for (const name of dataVolumeNames(task))
       sites.get(siteKey({ kind: 'volume', name, nodeId }))?.tasks.push(task)
     for (const { path: name } of pathsOfTask(task))
       sites.get(siteKey({ kind: 'path', name, nodeId }))?.tasks.push(task)
@@ -94,7 +95,7 @@ function writtenVolumes(tx: ReadTx): ReadonlyMap<string, boolean> {
 }
 
 export function mountsData(task: Task): boolean {
-  return mountedVolumes(task).length > 0 || pathsOfTask(task).length > 0
+  return mountedVolumes(task).length > 0 || inheritsVolumes(task) || pathsOfTask(task).length > 0
 }
 
 /** Returns the marks that a service needs even while it has no task on their node. */
@@ -130,10 +131,9 @@ export function siteQuery(tx: ReadTx, site: DataSite): SiteQuery | undefined {
     return undefined
   const mark = markOn(volume, nodeId)
   if (mark === '' && (volume.move || isAwaitingFirstUse(volume, site))) return undefined
-  const isGivenUp = Boolean(findMark(volume, nodeId)?.missing) && isDispensable(site)
   const isRelative = directoryOn(volume, nodeId) !== undefined && !volume.directory?.backupOnly
   const exact = isRelative && (site.isWritten ?? isExactMark(mark))
-  return { source, mark: isGivenUp ? '' : mark, exact, moveId: volume.lastMove?.id ?? '' }
+  return { source, mark, exact, moveId: volume.lastMove?.id ?? '' }
 }
 
 /** Returns when a task last started or stopped on the data, or missed it. 0 if none has. */
@@ -152,11 +152,4 @@ function isAwaitingFirstUse(volume: Volume, site: DataSite): boolean {
   const { spec, lastMove } = volume
   const isOfProject = PATH_LABEL in (spec?.annotations?.labels ?? {})
   return isOfProject && !lastMove && lastSuccessMs(volume) === 0 && lastUseMs(site) === 0
-}
-
-/** Whether tasks run on the volume, and all of its tasks have `preferred` locality. */
-function isDispensable({ name, tasks }: DataSite): boolean {
-  const requires = (task: Task): boolean =>
-    mountedVolumes(task).some(mounted => mounted.name === name && mounted.isRequired)
-  return tasks.some(isDesired) && !tasks.some(requires)
 }

@@ -74,8 +74,10 @@ export function pathLimits(
       true,
     )
   }
+  // A slot stays with its own preferred data, even if other nodes have files at the path.
+  const hasHome = acceptsTasks(context.node(task.storage?.lastNodeId ?? ''))
   for (const { bound, home } of free)
-    if (home.is === 'open')
+    if (home.is === 'open' && !(bound.isOptional && hasHome))
       narrow(
         bound.path,
         home.nodeIds.filter(id => acceptsTasks(context.node(id))),

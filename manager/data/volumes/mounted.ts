@@ -20,14 +20,13 @@ import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import { taskName, dataSlotName } from '../../../services/model/task.ts'
 import { isRemote } from '../../../services/model/volume-driver.ts'
 import { expandTask } from '../../../services/template/expand.ts'
+import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
 
 /** A named volume that a task mounts and whose data is stored on a node. */
 export interface MountedVolume extends RunVolume {
   /** The owner of the volume copy: `<service>.<slot>`, or the name of a standalone container. */
   readonly owner: string
-  /**
-   * Whether the task waits for the node that has the data, instead of starting without the data.
-   */
+  /** Whether the task waits even for a lost node, instead of starting without the data. */
   readonly isRequired: boolean
 }
 
@@ -61,6 +60,12 @@ export function mountedVolumes(task: Task): readonly MountedVolume[] {
       },
     ]
   })
+}
+
+/** Returns the names of mountedVolumes(), and of the anonymous volumes that the slot keeps. */
+export function dataVolumeNames(task: Task): readonly string[] {
+  if (task.awaitsMove !== '') return []
+  return [...mountedVolumes(task).map(({ name }) => name), ...anonymousVolumeNames(task)]
 }
 
 /** Returns the volumes of a standalone container whose data is stored on its node. */

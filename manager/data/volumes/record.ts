@@ -15,6 +15,7 @@ import { type MountedVolume, mountedVolumes } from './mounted.ts'
 import { hasWrongDataOn } from './restore/state.ts'
 import type { VolumeIndex } from './volume-index.ts'
 import { withCopiesReplaced } from './identity.ts'
+import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
 
 export interface RecordDeps {
   readonly volumes: VolumeIndex
@@ -33,6 +34,9 @@ export function volumesAllow(
   nodeId: string,
   volumes: VolumeIndex,
 ): boolean {
+  const anonymous = anonymousVolumeNames(task).flatMap(name => tx.byName('volume', name))
+  if (task.awaitsMove === '' && anonymous.some(({ move }) => blockingMove(move, nodeId)))
+    return false
   return mountedVolumes(task).every(mounted => {
     const [volume] = tx.byName('volume', mounted.name)
     const { nodeIds } = volumes.home(task, mounted, volume)

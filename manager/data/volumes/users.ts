@@ -8,6 +8,7 @@ import { volumeOfMount } from '../../../services/model/bound-volume.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { mountedVolumes, serviceVolumes, volumesOfContainer } from './mounted.ts'
 import { hasFallenBack } from '../../../services/model/working-revision.ts'
+import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
 
 /** Returns the non-terminated tasks that use the node's copy of the volume. */
 export function tasksUsing(tx: ReadTx, volume: string, nodeId: string): readonly Task[] {
@@ -98,6 +99,10 @@ const isLive = (task: Task): boolean => !isTerminal(observedState(task))
  */
 function namesOf(task: Task, node: Node | undefined): readonly string[] {
   if (task.engine !== null) return volumesOfContainer(task).map(({ name }) => name)
+  return [...declaredNames(task, node), ...anonymousVolumeNames(task)]
+}
+
+function declaredNames(task: Task, node: Node | undefined): readonly string[] {
   const mounts = task.spec?.container?.mounts ?? []
   const names = volumeNames(mounts)
   if (!names.some(name => name.includes('{{'))) return names

@@ -6,33 +6,37 @@ import {
   NodeAvailability,
   type PlanDrainResponse,
   type Task,
+  type PlanDrainRequest,
 } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { displayName } from '../../../services/model/object-names.ts'
 import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import type { DrainDryRun } from './dry-run.ts'
-import { displace, placeReplacements } from './replacements.ts'
+import { displace, placeReplacements, type Displacement } from './replacements.ts'
 import { displacedStep, followerStep } from './steps.ts'
-import { planVolumeMoves, type VolumeGroupPlan, volumesOn } from './volumes.ts'
+import { planVolumeMoves, type VolumeGroupPlan, volumesOn, planPreferredMoves } from './volumes.ts'
 
 export interface DrainPlan {
   /** The part of the plan that the user may view. */
   readonly response: PlanDrainResponse
-  /** Empty unless the data is moved. */
+  /** The moves that precede the drain. Empty without `moveData`. */
   readonly groups: readonly VolumeGroupPlan[]
 }
 
 /** Plans a drain. Tasks of all stacks compete for capacity, even if the user may not view them. */
 export function planNodeDrain(
   input: Omit<DrainDryRun, 'view' | 'followers'>,
-  movesData: boolean,
+  { moveData, discardData }: Omit<PlanDrainRequest, 'id'>,
 ): DrainPlan {
   const planner = new DestinationPlanner(input.tx, input.nowMs, input.addresses)
   const run: DrainDryRun = { ...input, view: planner.view, followers: new Map() }
-  const groups = movesData ? planVolumeMoves(run, planner) : []
-  run.view.apply({ kind: 'node', before: run.node, after: drained(run.node) })
-  const groupOf = new Map(groups.flatMap(group => group.volumes.map(({ id }) => [id, group])))
+  const groups = moveData ? planVolumeMoves(run, planner) : []
+  const automatic = discardData ? [] : planPreferredMoves(run, planner, groups)
+  run.view.apply({ kind: 'node', before: run.node, after: drained(run.node, discardData) })
+  const groupOf = new Map(
+    [...groups, ...automatic].flatMap(group => group.volumes.map(({ id }) => [id, group])),
+  )
   const volumes = volumesOn(run).map((volume): DrainVolume => {
     const { toNodeId = '', obstacle = '' } = groupOf.get(volume.id) ?? {}
     return { volumeId: volume.id, name: displayName(volume), toNodeId, obstacle }
@@ -42,16 +46,16 @@ export function planNodeDrain(
 }
 
 /** Returns the node with availability DRAIN and no pending drain. */
-export function drained(node: Node): Node {
+export function drained({ discardsData: _, ...node }: Node, discardsData = false): Node {
   const spec = node.spec && { ...node.spec, availability: NodeAvailability.DRAIN }
-  return { ...node, spec, drain: null }
+  return { ...node, spec, drain: null, ...(discardsData && { discardsData }) }
 }
 
 function stepsOf(run: DrainDryRun): readonly DrainStep[] {
   const { tx, node, followers, access } = run
   const tasks = occupyingTasks(tx.tasksOnNode(node.id))
   const remaining = tasks.filter(({ id }) => !followers.has(id))
-  const displaced = displace(run, remaining)
+  const displaced = displace(run, remaining).map(withAnonymousData)
   const evicted = new Map<string, readonly Task[]>()
   const nodeIds = placeReplacements(run, displaced, evicted)
   const byTask = new Map(displaced.map(each => [each.task.id, each]))
@@ -64,6 +68,14 @@ function stepsOf(run: DrainDryRun): readonly DrainStep[] {
       const id = displacement.replacement?.id ?? ''
       return displacedStep(run, displacement, nodeIds.get(id), evicted.get(id)?.length ?? 0)
     })
+}
+
+/** Anonymous volumes do not restrict a replacement, because they are either empty or moved. */
+function withAnonymousData(displacement: Displacement): Displacement {
+  const { replacement } = displacement
+  if (!replacement?.storage || replacement.nodeId !== '') return displacement
+  const storage = { ...replacement.storage, inheritedVolumes: {} }
+  return { ...displacement, replacement: { ...replacement, storage } }
 }
 
 function byName(a: { readonly name: string }, b: { readonly name: string }): number {

@@ -8,11 +8,11 @@ import type { DrainDryRun, ReplacementRun } from './dry-run.ts'
 import type { Displacement } from './replacements.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { waitsForSlotData, preferredPaths } from '../../data/slot-data.ts'
 
 /** Describes a task that moves with its volumes. */
 export function followerStep({ tx }: DrainDryRun, task: Task, toNodeId: string): DrainStep {
-  const left = anonymousVolumesOf(task).join(', ')
-  const text = `moves to ${nodeNameOf(tx, toNodeId)} with its data${left && `, except for ${left}`}: it is stopped while the last changes are copied`
+  const text = `moves to ${nodeNameOf(tx, toNodeId)} with its data: it is stopped while the last changes are copied`
   return { ...drainStep(task, 'stop-then-move', text), toNodeId, followsVolume: true }
 }
 
@@ -32,14 +32,17 @@ export function displacedStep(
       stepWithoutReplacement(task, service) ??
       drainStep(task, 'stop', 'stops permanently: its restart policy allows no more attempts')
     )
+  const drained = run.view.nodes.get(run.node.id)?.node ?? run.node
   if (toNodeId === undefined) {
     const reason = pendingReason(run, replacement)
-    const step = stopsFirst
-      ? drainStep(task, 'stop', `stops and stays down: ${reason}`)
-      : drainStep(task, 'stay', `keeps running here until it can move: ${reason}`)
+    const step =
+      stopsFirst && !waitsForSlotData(replacement, drained)
+        ? drainStep(task, 'stop', `stops and stays down: ${reason}`)
+        : drainStep(task, 'stay', `keeps running here until it can move: ${reason}`)
     return { ...step, blocked: true }
   }
-  const left = volumesLeft(run, task, toNodeId)
+  const left = drained.discardsData ? volumesLeft(run, task, toNodeId) : ''
+  const anonymous = drained.discardsData ? '' : anonymousVolumesOf(task).join(', ')
   const where = [
     nodeNameOf(run.tx, toNodeId),
     left === '' ? '' : ` without the data in ${left}`,
@@ -49,7 +52,9 @@ export function displacedStep(
   const step = stopsFirst
     ? drainStep(task, 'stop-then-move', `stops first, then starts on ${where}: ${why}`)
     : drainStep(task, 'move', `moves to ${where}: it stops once its replacement is running`)
-  return { ...step, toNodeId }
+  const note =
+    anonymous && `; if there is data in ${anonymous}, it stops first and the data moves too`
+  return { ...step, text: step.text + note, toNodeId }
 }
 
 function pendingReason(run: DrainDryRun, task: Task): string {
@@ -76,7 +81,7 @@ export function volumesLeft(
       return nodeIds.includes(node.id) && !nodeIds.includes(toNodeId)
     })
     .map(({ name }) => name)
-    .concat(anonymousVolumesOf(task))
+    .concat(preferredPaths(task), anonymousVolumesOf(task))
     .join(', ')
 }
 

@@ -6,7 +6,7 @@ import { isDesired } from '../../../services/model/task.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { movedCopies } from '../../data/volumes/move/end.ts'
 import { moveObstacle } from '../../data/volumes/move/request.ts'
-import { isOn, volumesTogether } from '../../data/volumes/together.ts'
+import { isOn } from '../../data/volumes/together.ts'
 import { boundDirectory } from '../../../services/model/bound-volume.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
 import type { DestinationPlanner, VolumeDestination } from '../scheduler/data-groups/destination.ts'
@@ -14,6 +14,9 @@ import type { SchedulerNodeInfo } from '../scheduler/node-info.ts'
 import { placementOn, toAssignedTask } from '../scheduler/place.ts'
 import { isPending } from '../scheduler/waiting.ts'
 import type { DrainDryRun } from './dry-run.ts'
+import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
+import { requiredVolumeObstacle } from '../slot-data/decide.ts'
+import { stepWithoutReplacement } from '../../../services/model/drain.ts'
 
 /** The outcome for volumes that must move together. */
 export interface VolumeGroupPlan {
@@ -37,14 +40,42 @@ export function planVolumeMoves(
   run: DrainDryRun,
   planner: DestinationPlanner,
 ): readonly VolumeGroupPlan[] {
+  return planMoves(run, planner, volumesOn(run), volumes => permissionObstacle(run, volumes))
+}
+
+/** Like planVolumeMoves(), for the volumes that the leader moves once the node is drained. */
+export function planPreferredMoves(
+  run: DrainDryRun,
+  planner: DestinationPlanner,
+  requested: readonly VolumeGroupPlan[],
+): readonly VolumeGroupPlan[] {
+  const { tx, node } = run
+  const planned = new Set(requested.flatMap(({ volumes }) => volumes.map(({ id }) => id)))
+  const preferred = tx
+    .tasksOnNode(node.id)
+    .filter(task => !stepWithoutReplacement(task, tx.get('service', task.serviceId)))
+    .map(mountedVolumes)
+    .filter(volumes => !volumes.some(({ isRequired }) => isRequired))
+    .flatMap(volumes => volumes.flatMap(({ name }) => tx.byName('volume', name)))
+    .filter(volume => isOn(volume, node.id) && !planned.has(volume.id))
+  return planMoves(run, planner, preferred, volumes => requiredVolumeObstacle(tx, volumes, node))
+}
+
+function planMoves(
+  run: DrainDryRun,
+  planner: DestinationPlanner,
+  leaving: readonly Volume[],
+  obstacleOf: (volumes: readonly Volume[]) => string,
+): readonly VolumeGroupPlan[] {
   const pending = planner.unassigned.filter(isPending)
   const planned = new Set<string>()
   const plans: VolumeGroupPlan[] = []
-  for (const volume of volumesOn(run)) {
+  for (const volume of leaving) {
     if (planned.has(volume.id)) continue
-    const volumes = volumesTogether(run.tx, volume, run.node.id)
+    const volumes = storedVolumesToMove(run.tx, volume, run.node.id)
     for (const { id } of volumes) planned.add(id)
-    const { nodeId, problem } = destinationOf(run, planner, volumes)
+    const obstacle = obstacleOf(volumes)
+    const { nodeId, problem } = obstacle ? stay(obstacle) : destinationOf(run, planner, volumes)
     plans.push({ volumes, toNodeId: nodeId, obstacle: problem })
     const target = run.view.nodes.get(nodeId)
     if (!target) continue
@@ -71,16 +102,21 @@ function tasksToFollow(
   return [...tasksUsingAny(tx, names, node.id).filter(isDesired), ...waiting]
 }
 
+const stay = (problem: string): VolumeDestination => ({ nodeId: '', problem })
+
+function permissionObstacle({ access }: DrainDryRun, volumes: readonly Volume[]): string {
+  if (!volumes.every(volume => access.allows('deploy', 'volume', volume)))
+    return 'moving it requires the "deploy" permission for the stacks that use it'
+  if (volumes.some(volume => boundDirectory(volume) && !access.allows('host', 'volume', volume)))
+    return 'moving a directory of the host requires the "host" permission'
+  return ''
+}
+
 function destinationOf(
   { tx, node, access }: DrainDryRun,
   planner: DestinationPlanner,
   volumes: readonly Volume[],
 ): VolumeDestination {
-  const stay = (problem: string): VolumeDestination => ({ nodeId: '', problem })
-  if (!volumes.every(volume => access.allows('deploy', 'volume', volume)))
-    return stay('moving it requires the "deploy" permission for the stacks that use it')
-  if (volumes.some(volume => boundDirectory(volume) && !access.allows('host', 'volume', volume)))
-    return stay('moving a directory of the host requires the "host" permission')
   const restored = volumes.find(({ move }) => move?.restore)
   if (restored) return stay(`volume ${displayName(restored)} is being restored`)
   const target = tx.get('node', volumes[0]?.move?.toNodeId ?? '')

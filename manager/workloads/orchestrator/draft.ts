@@ -27,6 +27,7 @@ import type { CapacityOutlook } from '../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
 import { portWaitOf, precedentOf, sidecarWait } from './port-wait.ts'
 import type { SlotKey, TaskSlot } from './slots.ts'
+import { withLastNode } from '../../data/slot-data.ts'
 
 type SlotAddress = Pick<Task, 'slot' | 'nodeId'>
 
@@ -204,7 +205,10 @@ export class PlanDraft {
     let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
     if (portWait && input.sidecars?.length)
       portWait = sidecarWait(portWait, blank, this.#precedent.task, input.sidecars)
-    const task = withKeptVolumes(portWait ? { ...blank, portWait } : blank, service)
+    const task = withLastNode(
+      withKeptVolumes(portWait ? { ...blank, portWait } : blank, service),
+      this.situation.tasks,
+    )
     this.#tasks.set(task.id, task)
     this.#created.add(task.id)
     return task

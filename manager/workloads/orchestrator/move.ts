@@ -20,7 +20,11 @@ export const MOVE_LIMIT_MS = 600_000
 export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
   const mover = slot.tasks.find(task => isMoving(task) && isDesired(task))
   if (!mover) return
-  const others = wanted(slot).filter(task => task !== mover)
+  // The successor of a task that follows its volume has to be prepared on the volume's new node.
+  if (mover.move?.volumeMove)
+    for (const task of wanted(slot).filter(each => each.nodeId === ''))
+      draft.stop(task, { cause: 'surplus', removes: true })
+  const others = wanted(draft.reread(slot)).filter(task => task.id !== mover.id)
   const obstacle = obstacleOf(draft, mover, others)
   if (obstacle === '') return
   draft.cancelMove(mover, obstacle)
@@ -33,10 +37,11 @@ export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
 /** Returns the reason why the move must be cancelled, or '' if it may continue. */
 function obstacleOf(draft: PlanDraft, mover: Task, others: readonly Task[]): string {
   if (isStopped(mover)) return 'the task has stopped'
-  if (onLostNode(draft, mover) || onDrainedNode(draft, mover))
-    return "the task's node is down or being drained"
-  if (draft.isDirty(mover)) return 'the service was updated'
+  // A drain or an update may be the reason why the volume is moving.
   const followsVolume = mover.move?.volumeMove !== ''
+  if (onLostNode(draft, mover) || (onDrainedNode(draft, mover) && !followsVolume))
+    return "the task's node is down or being drained"
+  if (draft.isDirty(mover) && !followsVolume) return 'the service was updated'
   const exclusive = followsVolume ? '' : exclusiveReason(draft.serviceOf(mover).spec)
   if (exclusive !== '') return exclusive
   const { move } = mover

@@ -9,7 +9,6 @@ import { isDesired, observedState } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
 import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { isStopped } from './slots.ts'
-import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
 
 /** The empty plan, used for a service that needs no changes. */
@@ -44,7 +43,6 @@ export function isSettled(input: ReconcileInput): boolean {
     if (filled.has(task.slot) || task.specVersion !== meta?.specVersion) return false
     if (!isUndisturbed(task, nodes.get(task.nodeId)) || !input.mayStay(task)) return false
     if (service.keptVolumes && !task.storage?.keepsVolumes) return false
-    if (task.nodeId === '' && inheritsVolumes(task)) return false
     filled.add(task.slot)
   }
   const replicas = desiredReplicas(spec, service.scaling)

@@ -11,8 +11,8 @@ import { type Filter, passesAll } from './filters/filter.ts'
 import { filtersFor } from './filters.ts'
 import type { SchedulerNodeInfo } from './node-info.ts'
 import { shapeKey } from './shape.ts'
-import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
 import { isStandby } from '../../../services/model/standby.ts'
+import { equal } from '../../../runtime/equal.ts'
 
 /** A set of pending tasks that are unschedulable for the same reasons. */
 interface ParkedGroup {
@@ -244,7 +244,7 @@ export class PendingQueue {
 }
 
 function hasSameNeeds(a: Task, b: Task): boolean {
-  return inheritsVolumes(a) === inheritsVolumes(b) && isStandby(a) === isStandby(b)
+  return equal(a.storage, b.storage) && isStandby(a) === isStandby(b)
 }
 
 function emptyLot(key: string, filters: readonly Filter[], need = NO_RESOURCES): ParkedGroup {

@@ -78,9 +78,7 @@ function risksOf(tx: ReadTx, { id, spec }: Service): readonly string[] {
   if (!spec) return []
   const risks: string[] = []
   if (!isGlobal(spec))
-    risks.push(
-      'is lost if its node fails or is drained; use a named volume for data that must survive',
-    )
+    risks.push('is lost if its node fails; use a named volume for data that must survive')
   if (isExplicitStartFirst(spec.update))
     risks.push(
       'can have only one writer, so updates are stop-first; mount a tmpfs there if the data is not needed',

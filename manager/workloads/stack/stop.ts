@@ -1,13 +1,7 @@
 // Marks the services of a stack as stopped, or as started again. The orchestrator then stops or
 // creates their tasks (manager/workloads/orchestrator/stopped.ts).
 import { make } from '../../../proto/codec.ts'
-import {
-  NodeAvailability,
-  type Service,
-  StackChange,
-  type StackStep,
-  v1,
-} from '../../../proto/index.ts'
+import { type Service, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { keptVolumesOf, withRenewal } from '../../../services/model/kept-volumes.ts'
 import { isLostNode } from '../../../services/model/node.ts'
@@ -58,18 +52,17 @@ export function startServices(tx: Tx, stack: string, nowMs: number): readonly St
   return services.length === 0 ? [] : [make(v1.StackStep, { ...step, details })]
 }
 
-/** The scheduler gives up the anonymous volumes on a lost or drained node to keep a service up. */
+/** The scheduler gives up the anonymous volumes on a lost node to keep a service up. */
 function requireKeptVolumes(tx: ReadTx, service: Service): void {
   for (const slot of service.keptVolumes?.slots ?? []) {
     const [node, kept] = [tx.get('node', slot.nodeId), keptVolumesOf(service, slot)]
     const isInUse = tx.tasksOfSlot(service.id, slot.slot).some(task => task.leaving?.suspended)
     // The task of a global service waits for its node.
     if (!node || !kept || !isInUse || slot.slot === 0) continue
-    if (!isLostNode(node) && node.spec?.availability !== NodeAvailability.DRAIN) continue
-    const state = isLostNode(node) ? 'down' : 'drained'
+    if (!isLostNode(node) || node.discardsData) continue
     throw new StatusError(
       'FailedPrecondition',
-      `service ${nameOf(service)}: the anonymous volume at ${Object.keys(kept.volumes).join(', ')} is on node ${nodeName(node)}, which is ${state}; make the node available again, or remove the node to start without that data`,
+      `service ${nameOf(service)}: the anonymous volume at ${Object.keys(kept.volumes).join(', ')} is on node ${nodeName(node)}, which is down; make the node available again, or remove the node to start without that data`,
     )
   }
 }

@@ -7,11 +7,9 @@ import { type ReportViolation, cpusOf, isWanted, labelOf, slotOf } from './facts
 
 const NODE_CPUS = 4
 
-/** @param mayLeave whether a node has been lost, drained or excluded */
 export function startCheck(
   cluster: SmallCluster,
   shape: ServiceShape,
-  mayLeave: () => boolean,
   report: ReportViolation,
 ): (container: ModelContainer) => void {
   const data = new Map<number, { nodeId: string; volume: string | undefined }>()
@@ -43,8 +41,9 @@ export function startCheck(
     if (!shape.hasLocalData) return
 
     const known = data.get(task.slot)
-    const isEmpty = known && (known.nodeId !== task.nodeId || known.volume !== volume)
-    if (isEmpty && !(shape.keepsVolumes && mayLeave()))
+    const isThere = known?.nodeId === task.nodeId || cluster.copies.has(`${volume} ${task.nodeId}`)
+    const isEmpty = known && (!isThere || known.volume !== volume)
+    if (isEmpty && !(shape.keepsVolumes && cluster.hasLostNode))
       report('data-left', `${labelOf(task)} starts without the data on ${known.nodeId}`)
     data.set(task.slot, { nodeId: task.nodeId, volume })
   }

@@ -99,7 +99,7 @@ function Plan({
   const { steps, volumes } = plan
   return (
     <>
-      {drainWarnings(plan, nodeName(node)).map(warning => (
+      {drainWarnings(plan, nodeName(node), moveData).map(warning => (
         <p key={warning} class="notice wait">
           {warning}
         </p>
@@ -111,12 +111,12 @@ function Plan({
         <ul class="plan drain-plan" aria-label="Drain preview" tabIndex={0}>
           {volumes.map(({ volumeId, name, toNodeId, obstacle }) => (
             <li key={volumeId}>
-              <Shape look={toNodeId !== '' ? 'running' : moveData ? 'failed' : 'waiting'} />
+              <Shape look={toNodeId !== '' ? 'running' : obstacle ? 'failed' : 'waiting'} />
               <p>
                 Volume <b>{name}</b>{' '}
                 {toNodeId !== ''
                   ? `moves to ${nodeNameOf(toNodeId)}`
-                  : moveData
+                  : obstacle
                     ? `cannot be moved: ${obstacle}`
                     : 'stays on this node'}
               </p>

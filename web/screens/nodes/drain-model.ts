@@ -6,9 +6,10 @@ import { count } from '../../model/text.ts'
 export function drainWarnings(
   { steps, volumes }: PlanDrainResponse,
   node: string,
+  moveData: boolean,
 ): readonly string[] {
   const stuck = volumes.filter(({ obstacle }) => obstacle !== '').length
-  if (stuck > 0)
+  if (moveData && stuck > 0)
     return [
       `${node} will not be drained, because ${count(stuck, 'volume')} cannot be moved. ${
         stuck < volumes.length

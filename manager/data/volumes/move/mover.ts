@@ -36,6 +36,8 @@ import { type CompanionVolumes, companionsOf, movingWith } from '../together.ts'
 import { tasksUsing, tasksUsingAny } from '../users.ts'
 import { lastingText } from '../../../../services/model/group-members.ts'
 import { groupObstacle, requireMembers } from '../../../gate/group.ts'
+import { completeMove, omittedVolumes } from './members.ts'
+import { rehomeKeptSlot } from '../anonymous.ts'
 
 const RECHECK_MS = 2_000
 
@@ -59,6 +61,10 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     for (const volume of moving) {
       const { id, move } = volume
       if (!move || isRestoreInPlace(move)) continue
+      if (store.view(tx => omittedVolumes(tx, volume).length > 0)) {
+        const added = newId(random)
+        await writer.one({ kind: 'volume', id }, tx => completeMove(tx, id, added, clock.now()))
+      }
       const job = jobs.get(move.id) ?? { progress: INITIAL_PROGRESS }
       jobs.set(move.id, job)
       const running = runner.active(move.id)
@@ -148,8 +154,10 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     if (step.do !== 'commit' && step.do !== 'give up') return undefined
     if (step.do === 'commit') {
       startSuccessors(tx, volume.move)
+      rehomeKeptSlot(tx, volume)
       for (const other of movingWith(tx, volume.move)) {
         if (other.move) startSuccessors(tx, other.move)
+        rehomeKeptSlot(tx, other)
         tx.update('volume', withMoveCommitted(other, nowMs))
         releaseDirectory(tx, other.id)
       }

@@ -39,7 +39,10 @@ export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node,
 export function beginMove(
   tx: Tx,
   volumes: readonly Volume[],
-  order: Pick<VolumeMove, 'id' | 'fromNodeId' | 'toNodeId' | 'startedAtMs' | 'keepSource'>,
+  order: Pick<
+    VolumeMove,
+    'id' | 'fromNodeId' | 'toNodeId' | 'startedAtMs' | 'keepSource' | 'forDrain'
+  >,
 ): readonly Volume[] {
   return volumes.map((volume, at) => {
     const move = make(v1.VolumeMove, {
@@ -48,15 +51,19 @@ export function beginMove(
       together: volumes.filter(other => other !== volume).map(other => other.id),
     })
     const after = { ...volume, move }
-    tx.update('volume', after)
+    if (tx.get('volume', volume.id)) tx.update('volume', after)
+    else tx.create('volume', after)
     return after
   })
 }
 
+/** The error of a move that was cancelled. */
+export const CANCELLED = 'cancelled'
+
 /** Aborts the volume's move, and returns the updated volume. */
 export function cancelMove(tx: Tx, volume: Volume, nowMs: number): Volume {
-  endSuccessors(tx, volume, 'cancelled', nowMs)
-  const after = withMoveAborted(volume, 'cancelled', nowMs)
+  endSuccessors(tx, volume, CANCELLED, nowMs)
+  const after = withMoveAborted(volume, CANCELLED, nowMs)
   tx.update('volume', after)
   return after
 }

@@ -18,10 +18,12 @@ import {
 import { isPaused } from '../../../../services/model/update.ts'
 import { isDirty } from '../../../../services/model/outdated.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { mountedVolumes } from '../mounted.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing, tasksUsingAny } from '../users.ts'
 import { stopTask } from '../../../gate/stop.ts'
+import { workingService } from '../../../../services/model/working-revision.ts'
+import { dataVolumeNames } from '../mounted.ts'
+import { isMoving } from '../../../../services/model/task-shutdown.ts'
 
 export interface Successors {
   /** Tasks for which no replacement has been requested yet. */
@@ -61,7 +63,8 @@ function awaitsUpdate(tx: ReadTx, move: VolumeMove, users: readonly Task[]): str
   const task = users.find(each => {
     const service = tx.get('service', each.serviceId)
     if (!service || !isPaused(service) || !isDesired(each) || !isServing(each)) return false
-    return isDirty(each, service, tx.get('node', each.nodeId))
+    const revisions = [service, workingService(service) ?? service]
+    return revisions.every(revision => isDirty(each, revision, tx.get('node', each.nodeId)))
   })
   return task && !move.restore
     ? `${taskName(task)} would restart with the revision of a paused update; resume it, or run: skein service rollback ${task.serviceName}`
@@ -84,12 +87,11 @@ function rejectionOf(requested: readonly Task[]): string {
  */
 function staysBehind(tx: ReadTx, tasks: readonly Task[], moving: readonly Volume[]): string {
   for (const task of tasks)
-    for (const { name, isRequired } of mountedVolumes(task)) {
+    for (const name of dataVolumeNames(task)) {
       const [volume] = tx.byName('volume', name)
       const isLeft =
         volume && isOn(volume, task.nodeId) && !moving.some(({ id }) => id === volume.id)
-      if (isRequired && isLeft)
-        return `${taskName(task)} also mounts volume ${name}, which is not moving`
+      if (isLeft) return `${taskName(task)} also mounts volume ${name}, which is not moving`
     }
   return ''
 }
@@ -139,12 +141,16 @@ function awaiting(tx: ReadTx, move: VolumeMove): readonly Task[] {
 
 /**
  * Whether the task is running and its replacement can be created alongside it. False if an update
- * is about to replace the task anyway.
+ * is about to replace the task on its own node.
  */
 function canBePrepared(tx: ReadTx, task: Task): boolean {
   const isSteady = isDesired(task) && observedState(task) === TaskState.RUNNING
   if (!isSteady || task.desiredState !== TaskState.RUNNING) return false
   if (isStandalone(task)) return hasProcess(task)
   const service = tx.get('service', task.serviceId)
-  return service !== undefined && !isDirty(task, service, tx.get('node', task.nodeId))
+  if (!service) return false
+  if (isMoving(task) || !isDirty(task, service, tx.get('node', task.nodeId))) return true
+  return !tx
+    .tasksOnNode(task.nodeId)
+    .some(other => other.id !== task.id && isDesired(other) && isSuccessor(other, task))
 }

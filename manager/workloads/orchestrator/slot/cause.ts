@@ -20,6 +20,7 @@ export function causeOf(
   if (draft.situation.hasLostJoinedTask(task)) return 'joined'
   // A global task cannot run elsewhere, so it waits for its node.
   if (slot.nodeId === '' && (onLostNode(draft, task) || isStuck(draft, slot, task))) return 'lost'
+  if (isMoving(task) && task.move?.volumeMove) return 'move'
   if (onDrainedNode(draft, task)) return 'drain'
   if (violatesConstraints(draft, task) || !draft.situation.mayStay(task)) return 'unfit'
   if (isMoving(task)) return 'move'

@@ -19,6 +19,7 @@ import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
 import { awaitGroup } from './group.ts'
+import { waitsForSlotData } from '../../../data/slot-data.ts'
 
 export interface SlotStop extends TaskStop {
   /** The task that justifies the stop. The decision is repeated if that task changes first. */
@@ -174,6 +175,7 @@ function nowhereToGo({ task, cause }: SlotMember, state: SlotState): Verdict | u
   if (isGlobal || isFinal) return { cause: 'drain' }
   // A joining task leaves with the task that it joins.
   if (stopFirst === '' || (cause === 'drain' && task.joinedTaskId !== '')) return undefined
+  if (cause !== 'lost' && successor && waitsForSlotData(successor, node)) return undefined
   const isStranded = cause === 'lost' || (successor && fitsNowhere(draft, slot, successor))
   return isStranded ? { cause: 'drain', stopFirst } : undefined
 }

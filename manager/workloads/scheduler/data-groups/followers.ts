@@ -15,6 +15,7 @@ import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import { tasksUsingAny } from '../../../data/volumes/users.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ClusterView } from '../cluster-view.ts'
+import { anonymousVolumeNames } from '../../../../services/model/kept-volumes.ts'
 
 export interface VolumeFollower {
   /** The task as it would be prepared on the new node, where its volumes do not restrict it. */
@@ -45,6 +46,7 @@ export function followersOf(
 ): readonly VolumeFollower[] {
   const names = volumes.map(nameOf)
   const needsData = (task: Task): boolean =>
+    anonymousVolumeNames(task).some(name => names.includes(name)) ||
     mountedVolumes(task).some(mounted => {
       if (!names.includes(mounted.name)) return false
       const { nodeIds } = view.volumes.home(task, mounted)

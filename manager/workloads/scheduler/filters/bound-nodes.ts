@@ -6,6 +6,7 @@ import { pathLimits } from '../../../data/paths/placement.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { hasHostPaths } from './host-paths.ts'
+import { preferredPaths } from '../../../data/slot-data.ts'
 
 /**
  * Returns the nodes to which a task is bound: the node of a global task, and the nodes that have
@@ -19,6 +20,7 @@ export function boundNodes(task: Task, view: ClusterView): readonly string[] {
     ...mountedVolumes(task).flatMap(mounted => view.volumes.home(task, mounted).nodeIds),
     ...nodesWithPaths(task, view),
     ...nodeWithKeptVolumes(task, view),
+    ...(preferredPaths(task).length > 0 ? [task.storage?.lastNodeId ?? ''] : []),
     ...nodeOfJoinedTask(task, view),
   ]
 }

@@ -20,7 +20,6 @@ import { networkInputs, type NetworksById, networks, subnetInputs } from './netw
 import { resourceInputs, resources } from './resources.ts'
 import { volumeFilter } from './volumes.ts'
 import { inheritsVolumes } from '../../../../services/model/kept-volumes.ts'
-import { keptVolumeFilter } from './kept-volumes.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
 import { localDataFilter } from './local-data.ts'
 import { drillFilter, drillInputs } from './drill.ts'
@@ -64,13 +63,9 @@ const KINDS: readonly Kind[] = [
   { create: missingDataFilter, isAlone: mountsData },
   { create: exclusiveVolumeFilter, isAlone: hasExclusiveVolume },
   {
-    create: (task, view) => keptVolumeFilter(task, view, maxReplicas(task)),
-    isAlone: inheritsVolumes,
-  },
-  {
     create: (task, view) => localDataFilter(task, view, maxReplicas(task)),
-    // It applies only to tasks with volumes or host paths, which the rows above cover.
-    inputs: () => '',
+    // The rows above cover tasks with named volumes or host paths.
+    isAlone: inheritsVolumes,
   },
   // ClusterView.differsFromShape() sets these tasks apart.
   { create: (task, view) => view.trials.filter(task), inputs: () => '' },
@@ -143,7 +138,7 @@ function hostPortInputs(task: Task): string {
 }
 
 /** Enforces the limit on replicas per node. Tasks that have been told to stop are not counted. */
-function maxReplicas(task: Task): Filter | undefined {
+export function maxReplicas(task: Task): Filter | undefined {
   const limit = task.spec?.placement?.maxReplicasPerNode ?? 0
   if (limit === 0) return undefined
   return {

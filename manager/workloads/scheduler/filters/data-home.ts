@@ -1,31 +1,65 @@
-import { NodeAvailability, type Task } from '../../../../proto/index.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
+// Locates a task's slot data (see manager/data/slot-data.ts).
+import type { Task } from '../../../../proto/index.ts'
+import { inheritsVolumes, keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
+import { isPortable } from '../../../data/paths/home.ts'
+import { mayHaveSlotData, preferredPaths } from '../../../data/slot-data.ts'
+import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import { type Filter, passesAll } from './filter.ts'
-import { hostPathFilter } from './host-paths.ts'
-import { joinedServiceFilter } from './joined-service.ts'
 import { nodeFilters } from './node-filters.ts'
-import { volumeFilter } from './volumes.ts'
+
+export interface SlotData {
+  readonly kind: 'anonymous' | 'path' | 'volume'
+  /** The name of the volume, or the host path. */
+  readonly name: string
+  /** How messages refer to the data. */
+  readonly label: string
+  readonly home: SchedulerNodeInfo
+}
 
 /**
- * Whether the node that has a task's data is lost, drained or excluded by the spec. Other obstacles
- * do not justify leaving data behind. For example, the node may be restarting, or full.
+ * Omits data on nodes that have been removed.
  * @param replicaLimit the task's filter for the number of replicas per node
  */
-export function mayLeaveHome(
+export function slotDataOf(
   task: Task,
-  home: SchedulerNodeInfo,
   view: ClusterView,
   replicaLimit: Filter | undefined,
+): readonly SlotData[] {
+  if (task.awaitsMove !== '' || task.oneOffSource || !mayHaveSlotData(task)) return []
+  const { lastNodeId = '' } = task.storage ?? {}
+  const found: SlotData[] = []
+  const add = (nodeId: string, kind: SlotData['kind'], name: string, label = `${kind} ${name}`) => {
+    const home = view.nodes.get(nodeId)
+    if (home) found.push({ kind, name, label, home })
+  }
+  for (const mounted of mountedVolumes(task).filter(({ isRequired }) => !isRequired)) {
+    const volume = view.volumes.volume(mounted.name)
+    const { nodeIds } = view.volumes.home(task, mounted, volume)
+    const home = view.nodes.get(nodeIds.find(id => nodeIds.length === 1 || id === lastNodeId) ?? '')
+    if (!home) continue
+    // A new replica that cannot share the copy of the others gets its own.
+    const isNew = lastNodeId === '' && !volume?.copies.some(({ owner }) => owner === mounted.owner)
+    if (!isNew || !isExcludedBySpec(task, home, replicaLimit))
+      add(home.node.id, 'volume', mounted.name)
+  }
+  for (const path of preferredPaths(task))
+    if (!view.paths.copies(path).some(copy => copy.nodeId === lastNodeId && isPortable(copy)))
+      add(lastNodeId, 'path', path)
+  const kept = keptVolumesOf(view.volumeKeepers.get(task.serviceId), task, task.spec)
+  if (kept && inheritsVolumes(task))
+    for (const [target, name] of Object.entries(kept.volumes))
+      add(kept.nodeId, 'anonymous', name, `the anonymous volume at ${target}`)
+  return found
+}
+
+/** Unlike a node that is restarting, paused or full, such a node is not worth waiting for. */
+export function isExcludedBySpec(
+  task: Task,
+  home: SchedulerNodeInfo,
+  replicaLimit: Filter | undefined,
 ): boolean {
-  const { node } = home
-  if (isLostNode(node) || node.spec?.availability === NodeAvailability.DRAIN) return true
-  const requirements = [
-    ...nodeFilters(task, [node.id]).filter(({ name }) => name !== 'ready'),
-    ...[volumeFilter, hostPathFilter, joinedServiceFilter].flatMap(
-      create => create(task, view) ?? [],
-    ),
-  ]
-  return !passesAll(requirements, home) || replicaLimit?.check(home) !== undefined
+  const filters = nodeFilters(task, [home.node.id]).filter(({ name }) => name !== 'ready')
+  return !passesAll(filters, home) || replicaLimit?.check(home) !== undefined
 }

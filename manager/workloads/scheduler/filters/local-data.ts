@@ -1,4 +1,5 @@
 import type { Task } from '../../../../proto/index.ts'
+import { shellQuote } from '../../../../runtime/text.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
 import { isImageKnown, isStandby } from '../../../../services/model/standby.ts'
@@ -6,16 +7,20 @@ import { byAge, holdsResources, isDesired, isServing } from '../../../../service
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { claimedPaths } from '../../../data/paths/record.ts'
 import { userOf } from '../../../data/paths/task-paths.ts'
-import { mountedVolumes } from '../../../data/volumes/mounted.ts'
+import { isDataGivenUp, isDrainedNode } from '../../../data/slot-data.ts'
+import { blockingMove } from '../../../data/volumes/home.ts'
 import type { ClusterView } from '../cluster-view.ts'
-import { mayLeaveHome } from './data-home.ts'
-import { type Filter, rejecting } from './filter.ts'
+import { isExcludedBySpec, type SlotData, slotDataOf } from './data-home.ts'
+import { type Filter, passesAll, rejecting } from './filter.ts'
+import { hostPathFilter } from './host-paths.ts'
+import { joinedServiceFilter } from './joined-service.ts'
+import { volumeFilter } from './volumes.ts'
 
 export const LOCAL_DATA = 'local-data'
 
 /**
- * Keeps a successor on the node where its predecessor is still using local data, because assigning
- * it to another node would record that node as the data's home (see mayLeaveHome()).
+ * Keeps a task on the node that has its slot data. If it cannot run there, it stays pending until
+ * manager/workloads/slot-data has moved the data.
  * @param replicaLimit the task's filter for the number of replicas per node
  */
 export function localDataFilter(
@@ -24,29 +29,74 @@ export function localDataFilter(
   replicaLimit: Filter | undefined,
 ): Filter | undefined {
   if (task.slot === 0 || task.awaitsMove !== '') return undefined
+  const all = slotDataOf(task, view, replicaLimit)
+  const needed = task.storage?.leavesData ? [] : all.filter(({ home }) => !isDataGivenUp(home.node))
+  const [first] = needed
+  if (!first) return predecessorFilter(task, view, all, replicaLimit)
+  const blocks = ({ name, home }: SlotData, nodeId: string): boolean =>
+    home.node.id !== nodeId || blockingMove(view.volumes.volume(name)?.move, nodeId) !== undefined
+  const named = needed.find(({ home }) => home.node.id === task.storage?.awaitsDataFrom) ?? first
+  return {
+    name: LOCAL_DATA,
+    check({ node }) {
+      const data = needed.find(each => blocks(each, node.id))
+      return data && locationOf(data, view)
+    },
+    explain: () => locationOf(named, view) + outlookOf(task, named, view),
+    everywhere: true,
+  }
+}
+
+/** Returns the filters that tie a task to its required data, and to the task that it joins. */
+export function anchorFilters(task: Task, view: ClusterView): readonly Filter[] {
+  return [volumeFilter, hostPathFilter, joinedServiceFilter].flatMap(each => each(task, view) ?? [])
+}
+
+function locationOf({ name, label, home }: SlotData, view: ClusterView): string {
+  const move = view.volumes.volume(name)?.move
+  return move?.fromNodeId === home.node.id && !move.restore
+    ? `${label} is being moved to ${view.referenceTo(move.toNodeId)}`
+    : `${label} is on node ${home.hostname}`
+}
+
+function outlookOf({ storage }: Task, { kind, home }: SlotData, view: ClusterView): string {
+  const node = shellQuote(view.referenceTo(home.node.id))
+  const discard = `; to start without it, run: skein node drain --discard-data ${node}`
+  if (storage?.moveObstacle) return ` and cannot be moved: ${storage.moveObstacle}${discard}`
+  if (storage?.awaitsDataFrom || isDrainedNode(home.node)) return ''
+  return kind === 'path' ? discard : `; to move it, run: skein node drain ${node}`
+}
+
+/**
+ * Keeps a successor with a predecessor that is still using data which the slot could do without.
+ * Assigning it elsewhere makes that node the data's home, and stops the predecessor immediately.
+ */
+function predecessorFilter(
+  task: Task,
+  view: ClusterView,
+  givenUp: readonly SlotData[],
+  replicaLimit: Filter | undefined,
+): Filter | undefined {
   for (const { task: other } of view.slots.others(task)) {
     if (!isDesired(other) || !holdsResources(other) || byAge(other, task) > 0) continue
     const home = view.nodes.get(other.nodeId)
-    const data = dataOn(other.nodeId, task, view)
+    const volume = givenUp.find(each => each.kind === 'volume' && each.home === home)
+    const data = volume?.label ?? writtenPathOn(other.nodeId, task, view)
+    if (!home || !data || isLostNode(home.node)) continue
     // Unless the task is a standby, its own predecessor counts toward the limit.
-    const limit = isStandby(task) ? replicaLimit : undefined
-    if (!home || !data) continue
-    const mayLeave = mayLeaveHome(task, home, view, limit)
+    const mayLeave =
+      isDrainedNode(home.node) ||
+      isExcludedBySpec(task, home, isStandby(task) ? replicaLimit : undefined) ||
+      !passesAll(anchorFilters(task, view), home)
     // A healthy predecessor would stop before this task has pulled its image.
-    const isHealthy = isServing(other) && !isLostNode(home.node)
-    if (mayLeave && (!isHealthy || isImageKnown(task, [other]))) continue
+    if (mayLeave && (!isServing(other) || isImageKnown(task, [other]))) continue
     const reason = `${data} is on node ${home.hostname}, where the previous task ${mayLeave ? 'stays because the new image was not found' : 'is still using it'}`
     return rejecting(LOCAL_DATA, reason, [other.nodeId])
   }
   return undefined
 }
 
-/** Names data of the task on the node. The volume filter already handles required volumes. */
-function dataOn(nodeId: string, task: Task, view: ClusterView): string | undefined {
-  const volume = mountedVolumes(task).find(
-    mounted => !mounted.isRequired && view.volumes.home(task, mounted).nodeIds.includes(nodeId),
-  )
-  if (volume) return `volume ${volume.name}`
+function writtenPathOn(nodeId: string, task: Task, view: ClusterView): string | undefined {
   const written = claimedPaths(task).find(({ path }) => {
     const copy = ownCopy(view.paths.copies(path), userOf(task))
     return copy?.nodeId === nodeId && !isPortable(copy) && !isSystemPath(path)

@@ -1,10 +1,10 @@
 import type { DataMark, Task } from '../../../../proto/index.ts'
 import { missingDataText } from '../../../../services/model/missing-data.ts'
 import { pathsOfTask } from '../../../data/paths/task-paths.ts'
-import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import { lastBackupMs } from '../../../data/volumes/restore/lost-home.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
+import { dataVolumeNames } from '../../../data/volumes/mounted.ts'
 
 /** Rejects the nodes that no longer find data that the task requires. */
 export function missingDataFilter(task: Task, view: ClusterView): Filter | undefined {
@@ -16,8 +16,8 @@ export function missingDataFilter(task: Task, view: ClusterView): Filter | undef
       reasons.set(nodeId, missingDataText(source, view.referenceTo(nodeId), mark, hasBackup))
     }
   }
-  for (const { name, isRequired } of mountedVolumes(task)) {
-    const volume = isRequired ? view.volumes.volume(name) : undefined
+  for (const name of dataVolumeNames(task)) {
+    const volume = view.volumes.volume(name)
     if (volume) add(name, volume.marks, lastBackupMs(volume) > 0)
   }
   for (const { path, isOptional } of pathsOfTask(task))

@@ -62,10 +62,10 @@ t.test('a task does not wait for a lost node, and an event reports the loss', as
   t.same([data(), losses().length], [moved, 1], 'the outdated volume does not come back')
 })
 
-t.test('a drain warns, and a pruned volume is reported', async t => {
+t.test('a drain leaves an empty volume, and a pruned volume is reported', async t => {
   const { w, deploy, task, plan, drain, losses, pruned, volumeOf } = await volumeCluster(t)
   await deploy(db(1))
-  t.match((await plan(task().nodeId)).steps, [{ text: /without the data in the anonymous volume/ }])
+  t.match((await plan(task().nodeId)).steps, [{ text: /if there is data in the anonymous volume/ }])
   await drain(task().nodeId)
   await w.run(8 * SECOND)
   pruned.add(volumeOf(task()))

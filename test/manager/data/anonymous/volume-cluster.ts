@@ -5,8 +5,8 @@ import { type ServiceSpec, type Task, TaskState, v1 } from '../../../../proto/in
 import { drainCluster, LOCAL } from '../../workloads/drain/cluster.ts'
 import { aWorld, SECOND } from '../../world.ts'
 
-export async function volumeCluster(t: Test) {
-  const w = await aWorld(t, ['n1', 'n2'])
+export async function volumeCluster(t: Test, nodeIds: readonly string[] = ['n1', 'n2']) {
+  const w = await aWorld(t, nodeIds)
   const cluster = drainCluster(w)
   const pruned = new Set<string>()
   const volumeOf = (task: Task): string => {

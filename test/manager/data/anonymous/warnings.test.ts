@@ -54,7 +54,7 @@ t.test('a renewal names the old volume, and only a rollback across it warns', as
 })
 
 for (const command of ['volume move', 'drain'])
-  t.test(`a ${command} takes the named volume and warns about the anonymous one`, async t => {
+  t.test(`a ${command} takes the named volume and the anonymous one`, async t => {
     const { w, control, deploy, task, volumeOf, plan, drain, node, losses } = await volumeCluster(t)
     for (const agent of w.agents.values())
       agent.outcome = ({ spec }) =>
@@ -64,14 +64,13 @@ for (const command of ['volume move', 'drain'])
     await w.run(8 * SECOND)
     const first = task()
     if (command === 'drain') {
-      t.match((await plan(first.nodeId, true)).steps, [{ text: /except for the anonymous volume/ }])
+      t.match((await plan(first.nodeId, true)).steps, [{ text: /with its data:/ }])
       await drain(first.nodeId, true)
     } else {
-      const moved = await control.moveVolume(make(v1.MoveVolumeRequest, { id: 'files' }), LOCAL)
-      t.match(moved.warnings, [`${volumeOf(first)} (/data) on ${first.nodeId}`])
+      await control.moveVolume(make(v1.MoveVolumeRequest, { id: 'files' }), LOCAL)
     }
     await w.run(10 * SECOND)
     t.equal(task().nodeId, first.nodeId === 'n1' ? 'n2' : 'n1')
     t.equal(node(first.nodeId).spec?.availability === NodeAvailability.DRAIN, command === 'drain')
-    t.match(losses(), [{ message: `${volumeOf(first)} was left on` }])
+    t.same([volumeOf(task()), losses()], [volumeOf(first), []])
   })

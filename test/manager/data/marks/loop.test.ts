@@ -125,14 +125,16 @@ t.test('a running task is left alone, and its successor starts when the data is 
   t.same([r.events(), r.volume()?.dataId], [['data-missing', 'data-available'], dataId])
 })
 
-t.test('a volume with preferred locality reports the loss and does not wait', async t => {
+t.test('a volume with preferred locality waits too, because its node is not lost', async t => {
   const r = await rig(t)
   const preferred = 'x-skein: { volumes: { data: { locality: preferred } } }'
   await r.deploy(stack('data', '', preferred))
   const dataId = r.volume()?.dataId
   r.data.clear()
   await r.deploy(stack('data', '', `${preferred}, user: "7"`))
-  t.equal(r.events()[0], 'data-missing')
+  t.same([r.events(), r.data.size], [['data-missing'], 0])
+  await r.accept('shop_data')
+  await r.world.run(3 * SECOND)
   t.has(r.volume()?.marks, [{ mark: r.running(), missing: '' }])
   t.not(r.volume()?.dataId, dataId)
 })

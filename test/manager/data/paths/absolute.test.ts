@@ -7,6 +7,7 @@ import { make } from '../../../../proto/codec.ts'
 import { StackChange, v1 } from '../../../../proto/index.ts'
 import { SECOND } from '../../world.ts'
 import { aPathWorld, constrained, NODES, type PathWorld, planOf, service } from './path-world.ts'
+import { drainNode } from '../../../../manager/api/node/drain.ts'
 
 const DB = service('db', ['/opt/db:/data'])
 const THREE = 'deploy: { replicas: 3 }'
@@ -161,6 +162,24 @@ t.test('sockets, system files, shares and preferred paths tie no task to a node'
   await p.lose('n2')
   t.same(new Set(p.where('web')), new Set(['n1', 'n3']))
 })
+
+t.test(
+  'a task stays with its preferred path on a drained node until that is discarded',
+  async t => {
+    const p = await aPathWorld(t)
+    const cache = 'x-skein: { volumes: { /srv/cache: { locality: preferred } } }'
+    await p.deploy(service('web', ['/srv/cache:/c'], cache))
+    const [home = ''] = p.where('web')
+    const drain = async (discardData: boolean): Promise<void> => {
+      await drainNode(p.deps, { id: home, moveData: false, cancel: false, discardData })
+      await p.world.run(8_000)
+    }
+    await drain(false)
+    t.match(p.where('web').toSorted(), [home, /does not move the host path .*--discard-data/])
+    await drain(true)
+    t.match(p.where('web').join(), new RegExp(`^(?!${home})n.$`))
+  },
+)
 
 t.test('nodes on one machine that see the same directory take over from each other', async t => {
   const p = await aPathWorld(t, { 'n1 /opt/db': 'directory', 'n2 /opt/db': 'directory' })

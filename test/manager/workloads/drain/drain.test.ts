@@ -93,7 +93,7 @@ t.test('cancelling or changing the availability discards a pending drain', async
   t.match([node('n1'), dbNodes()], [{ spec: { availability: PAUSE }, drain: null }, ['n2']])
 })
 
-t.test('names the containers that stay and the tasks that start without their data', async t => {
+t.test('names the containers that stay and the tasks that take their data along', async t => {
   const { texts } = await withDatabase(t, async ({ add }, { store }) => {
     const { container } = mounting('cached')
     const mounts = container.mounts.map(m => ({ ...m, volumeLocality: VolumeLocality.PREFERRED }))
@@ -108,7 +108,7 @@ t.test('names the containers that stay and the tasks that start without their da
   })
   t.match(await texts(), [
     'box stays: it is a standalone container',
-    'cache.1 stops first, then starts on n2 without the data in cached',
+    'cache.1 moves to n2 with its data',
     'db.1 stops and stays down',
     'side.1 stops and stays down',
   ])

@@ -186,7 +186,7 @@ t.test('an exclusive volume is not shared with a lost node, or under a 0.4 manag
   }
 })
 
-t.test('a successor leaves local data on a drained node, but not on a full one', async t => {
+t.test('a successor leaves local data only if a drain discards it', async t => {
   const scene = new Scene(2)
   const task = volume({ volumeLocality: VolumeLocality.PREFERRED })
   scene.tx.create('volume', volumeOn('d', 'n1'))
@@ -194,8 +194,11 @@ t.test('a successor leaves local data on a drained node, but not on a full one',
   scene.add(sized('other', 4))
   const next = scene.pending(sized('db', 6, { task }))
   t.same([scene.place(), scene.outlooks()], [['-'], ['none']])
-  t.match(explain(next, scene.tx, 1).summary, 'volume d is on node n1, where the previous task')
-  scene.tx.update('node', aNode('n1', { spec: { availability: NodeAvailability.DRAIN } }))
+  t.match(explain(next, scene.tx, 1).summary, 'volume d is on node n1; to move it')
+  const drained = aNode('n1', { spec: { availability: NodeAvailability.DRAIN } })
+  scene.tx.update('node', drained)
+  t.same([scene.place(), scene.outlooks()], [['-'], ['none']])
+  scene.tx.update('node', { ...drained, discardsData: true })
   t.same([scene.outlooks(), scene.place()], [['soon'], ['n2']])
 })
 

@@ -8,7 +8,6 @@ import { make } from '../../../../proto/codec.ts'
 import {
   DependencyCondition,
   DeployState,
-  NodeAvailability,
   RestartCondition,
   type Service,
   type ServiceSpec,
@@ -257,22 +256,18 @@ t.test('a stop is rejected until the upgrade is finished', async t => {
 })
 
 t.test('anonymous volumes are kept, and a start waits for their node', async t => {
-  const { w, control, deploy, data, task, losses, node } = await volumeCluster(t)
+  const { w, control, deploy, data, task, losses } = await volumeCluster(t)
   await deploy(spec('db'))
   const [original, home] = [data(), task().nodeId]
-  const setAvailability = (availability: NodeAvailability) =>
-    w.store.update(tx =>
-      tx.update('node', { ...node(home), spec: make(v1.NodeSpec, { availability }) }),
-    )
+  const { details } = w.agent(home)
   await control.stopStack(SHOP, LOCAL)
-  await w.run(MINUTE)
-  await setAvailability(NodeAvailability.DRAIN)
-  await t.rejects(
-    control.startStack(SHOP, LOCAL),
-    /volume at \/data is on node n\d, which is drained/,
-  )
-  await t.rejects(deploy(spec('db')), /which is drained/)
-  await setAvailability(NodeAvailability.ACTIVE)
+  await w.run(20 * SECOND)
+  w.agent(home).silent = true
+  await w.run(40 * SECOND)
+  await t.rejects(control.startStack(SHOP, LOCAL), /volume at \/data is on node n\d, which is down/)
+  await t.rejects(deploy(spec('db')), /which is down/)
+  w.connect(home).details = details
+  await w.run(SECOND)
   await control.startStack(SHOP, LOCAL)
   await w.run(20 * SECOND)
   t.same([data(), losses()], [original, []])

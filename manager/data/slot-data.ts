@@ -1,0 +1,63 @@
+// Slot data is what a slot gives up only if its node is lost: volumes and host paths with preferred
+// locality, and kept anonymous volumes.
+// @see docs/design/volumes.md#data-that-follows-its-slot
+import { make } from '../../proto/codec.ts'
+import { type Node, NodeAvailability, type Task, v1, VolumeLocality } from '../../proto/index.ts'
+import { boundPaths } from '../../services/model/host-path.ts'
+import { inheritsVolumes } from '../../services/model/kept-volumes.ts'
+import { isLostNode } from '../../services/model/node.ts'
+import { byAge } from '../../services/model/task.ts'
+import { claimedPaths } from './paths/record.ts'
+import { pathsOfTask } from './paths/task-paths.ts'
+import { expandedMounts, mountedVolumes } from './volumes/mounted.ts'
+
+export function isDrainedNode(node: Node | undefined): boolean {
+  return node?.spec?.availability === NodeAvailability.DRAIN
+}
+
+/** Whether slots start without their data on this node. A drained node is expected to reboot. */
+export function isDataGivenUp(node: Node | undefined): boolean {
+  return isDrainedNode(node) ? node?.discardsData === true : isLostNode(node)
+}
+
+export function mayHaveSlotData(task: Task): boolean {
+  return task.slot > 0 && (inheritsVolumes(task) || hasPreferredMount(task))
+}
+
+/** Returns the host paths with preferred locality that the task writes to. */
+export function preferredPaths(task: Task): readonly string[] {
+  const optional = pathsOfTask(task).flatMap(({ path, isOptional }) => (isOptional ? path : []))
+  if (optional.length === 0) return []
+  const volumeLocality = VolumeLocality.REQUIRED
+  return boundPaths(expandedMounts(task).map(mount => ({ ...mount, volumeLocality })))
+    .filter(({ path, writes }) => writes && optional.includes(path))
+    .map(({ path }) => path)
+}
+
+/**
+ * Whether a task on the drained node keeps running for as long as this successor is pending. A
+ * task with required data stops instead, because only the user moves that data.
+ */
+export function waitsForSlotData(successor: Task, node: Node): boolean {
+  if (isDataGivenUp(node) || successor.storage?.leavesData) return false
+  const volumes = mountedVolumes(successor)
+  if (volumes.some(({ isRequired }) => isRequired)) return false
+  if (volumes.length + preferredPaths(successor).length > 0) return true
+  return inheritsVolumes(successor) && claimedPaths(successor).length === 0
+}
+
+/** Sets TaskStorage.lastNodeId on a new task. @param tasks the tasks of its service */
+export function withLastNode(task: Task, tasks: readonly Task[]): Task {
+  if (task.slot === 0 || !hasPreferredMount(task)) return task
+  const earlier = tasks.filter(each => each.slot === task.slot && hasPreferredMount(each))
+  const lastNodeId =
+    earlier.sort(byAge).findLast(({ status }) => status?.runningAtMs)?.nodeId ??
+    earlier.at(-1)?.storage?.lastNodeId
+  if (!lastNodeId) return task
+  return { ...task, storage: make(v1.TaskStorage, { ...task.storage, lastNodeId }) }
+}
+
+function hasPreferredMount({ spec }: Task): boolean {
+  const mounts = spec?.container?.mounts
+  return mounts?.some(mount => mount.volumeLocality === VolumeLocality.PREFERRED) ?? false
+}
