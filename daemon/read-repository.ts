@@ -85,7 +85,7 @@ function dropOverrides(environment: RepositoryRequest['environment']): void {
   for (const name of Object.keys(process.env)) if (overrides.test(name)) delete process.env[name]
 }
 
-/** `location` is either the destination passed to `cluster backup --to` or the repository itself. */
+/** `location` is the destination passed to `cluster backup --to` or the repository itself. */
 async function open(location: string, list: ListRepository): Promise<OpenedRepository> {
   let missing: unknown
   for (const repository of [`${location}/${STATE_REPOSITORY}`, location]) {
