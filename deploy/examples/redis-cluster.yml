@@ -1,48 +1,66 @@
-# A six-node Redis Cluster spread across the hosts, with a static address and a volume for each task slot.
+# A Redis Cluster of three shards, each with a master and a replica on different hosts.
 #
 #   skein deploy deploy/examples/redis-cluster.yml
-#   skein exec redis-cluster_redis.1 redis-cli cluster info
+#   skein exec redis-cluster_shard1.1 redis-cli cluster info
 #
-# The nodes form the cluster by themselves, and the deploy returns when it is ready.
+# The nodes form the cluster by themselves, and the deploy returns when it is ready. The shards have
+# the same image and each its own volume, so Skein treats the six nodes as a group: updates and
+# drains stop one node at a time, and only while the others are healthy.
 name: redis-cluster
 
+x-shard: &shard
+  image: ${REDIS_IMAGE:-redis:7}
+  configs:
+    - { source: redis_conf, target: /etc/redis/redis.conf }
+    - { source: start, target: /etc/redis/start.sh }
+    - { source: healthy, target: /etc/redis/healthy.sh }
+  environment:
+    SLOT: "{{.Task.Slot}}"
+  networks: [redis_net]
+  stop_grace_period: 30s
+  healthcheck:
+    test: [CMD, sh, /etc/redis/healthy.sh]
+    interval: 2s
+    timeout: 5s
+    retries: 10
+    # Must be long enough to load or copy a shard's data.
+    start_period: 5m
+  deploy:
+    replicas: 2
+    placement:
+      # Keeps a master apart from its replica.
+      max_replicas_per_node: 1
+    restart_policy:
+      delay: 1s
+
+# A drain moves a node's volume. If its host is lost, the node starts on another host with an empty
+# volume, and copies the data from the other node of its shard.
+x-data: &data
+  per_slot: true
+  locality: preferred
+
 services:
-  redis:
-    image: ${REDIS_IMAGE:-redis:7}
-    command: ["sh", "/etc/redis/start.sh"]
-    hostname: redis-{{.Task.Slot}}
-    configs:
-      - source: redis_conf
-        target: /etc/redis/redis.conf
-      - source: start
-        target: /etc/redis/start.sh
-    volumes:
-      - data:/data
-    networks:
-      - redis_net
-    stop_grace_period: 10s
-    healthcheck:
-      test: ["CMD-SHELL", "test -e /tmp/waiting || { test ! -e /tmp/forming && redis-cli ping | grep -q PONG; }"]
-      interval: 2s
-      timeout: 2s
-      retries: 10
-      start_period: 2m
-    deploy:
-      replicas: 6
-      placement:
-        max_replicas_per_node: 3
-      restart_policy:
-        delay: 1s
+  shard1:
+    <<: *shard
+    command: [sh, /etc/redis/start.sh, "1"]
+    volumes: ["shard1:/data"]
     x-skein:
-      # Each slot keeps its address (172.38.0.11 to 172.38.0.16), whichever host it runs on.
-      addresses:
-        redis_net: 172.38.0.1{{.Task.Slot}}
-      # Each slot has its own volume. If that volume's host is lost, the slot starts on another host with an empty volume.
-      # The other five Redis nodes still have the data, and start.sh adds the new node as a replica.
-      volumes:
-        data:
-          per_slot: true
-          locality: preferred
+      addresses: { redis_net: "172.38.0.1{{.Task.Slot}}" }
+      volumes: { shard1: *data }
+  shard2:
+    <<: *shard
+    command: [sh, /etc/redis/start.sh, "2"]
+    volumes: ["shard2:/data"]
+    x-skein:
+      addresses: { redis_net: "172.38.0.2{{.Task.Slot}}" }
+      volumes: { shard2: *data }
+  shard3:
+    <<: *shard
+    command: [sh, /etc/redis/start.sh, "3"]
+    volumes: ["shard3:/data"]
+    x-skein:
+      addresses: { redis_net: "172.38.0.3{{.Task.Slot}}" }
+      volumes: { shard3: *data }
 
 networks:
   redis_net:
@@ -53,12 +71,14 @@ networks:
           gateway: 172.38.0.1
 
 volumes:
-  data:
+  shard1:
+  shard2:
+  shard3:
 
 configs:
   redis_conf:
     file: ./redis-cluster/redis.conf
-    template_driver: golang
   start:
     file: ./redis-cluster/start.sh
-    template_driver: golang
+  healthy:
+    file: ./redis-cluster/healthy.sh

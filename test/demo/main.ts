@@ -1,8 +1,9 @@
 // npm run demo: starts three hosts as managers, deploys a Redis Cluster, and shows that it survives
-// the loss of the leader's host.
+// a drain and the loss of the leader's host.
 import { resolve } from 'node:path'
 import { Lab, type Host } from '../lab/lab.ts'
 import { Cluster, until } from '../support/cluster.ts'
+import { reportText, startWriter } from '../support/writer/writer.ts'
 import { failureText } from './failure.ts'
 import { announceChanges } from './notice.ts'
 import * as redis from './redis.ts'
@@ -49,15 +50,11 @@ async function demo(lab: Lab): Promise<void> {
     .then(result => expect(result.code === 0, `deploy failed:\n${result.stderr}${result.stdout}`))
   const tasks = await redis.redisTasks(lab.hosts)
   expect(tasks.length === 6, `expected 6 Redis containers, found ${tasks.length}`)
-  const perHost = lab.hosts.map(host => tasks.filter(task => task.host === host).length)
-  expect(
-    perHost.every(count => count === 2),
-    `expected 2 tasks on each host, found ${perHost.join(', ')}`,
-  )
-  done('skein deploy redis-cluster.yml: six Redis nodes, two on each host')
+  expect(new Set(tasks.map(task => task.host)).size === 3, 'a host has no Redis task')
+  done('skein deploy redis-cluster.yml: six Redis nodes on three hosts')
 
   await untilFormed(tasks)
-  done('the Redis Cluster formed: state ok, 16384 slots, 6 nodes, 3 masters')
+  done('the Redis Cluster formed: 3 masters, each with a replica on another host')
 
   const [first, second] = [
     tasks.find(task => task.host === lab.hosts[0]),
@@ -75,7 +72,38 @@ async function demo(lab: Lab): Promise<void> {
     `${redis.KEYS} keys written through ${first.host.name}, read back through ${second.host.name}`,
   )
 
-  await loseTheLeader(lab, cluster, tasks)
+  await drainUnderWrites(cluster, tasks, first, second.host)
+  const moved = await redis.redisTasks(lab.hosts)
+  await loseTheLeader(lab, cluster, moved)
+}
+
+async function drainUnderWrites(
+  cluster: Cluster,
+  tasks: readonly redis.RedisTask[],
+  client: redis.RedisTask,
+  host: Host,
+): Promise<void> {
+  const writer = await startWriter(
+    client,
+    'redis',
+    tasks.map(task => task.address),
+  )
+  try {
+    await cluster.run(client.host, 'node', 'drain', host.name)
+    const others = cluster.lab.hosts.filter(other => other !== host)
+    await until(
+      async () => (await redis.redisTasks(others)).length === 6,
+      30_000,
+      () => `the tasks of ${host.name} did not move`,
+    )
+    await untilFormed(await redis.redisTasks(others))
+    const report = await writer.report()
+    expect(report.lost === 0, `the drain lost acknowledged writes: ${reportText(report)}`)
+    await cluster.run(client.host, 'node', 'update', '--availability', 'active', host.name)
+    done(`skein node drain ${host.name} under load: ${reportText(report)}`)
+  } finally {
+    writer.stop()
+  }
 }
 
 async function untilFormed(tasks: readonly redis.RedisTask[]): Promise<void> {
@@ -95,10 +123,9 @@ async function untilFormed(tasks: readonly redis.RedisTask[]): Promise<void> {
   )
   expect(info.get('cluster_size') === '3', `cluster size is ${info.get('cluster_size')}`)
   await until(
-    async () =>
-      (await redis.clusterNodes(any)).filter(node => node.flags.includes('slave')).length === 3,
+    () => redis.areReplicasApart(tasks),
     30_000,
-    () => 'the replicas did not attach',
+    () => 'the replicas did not attach to masters on other hosts',
   )
   // A replica cannot be promoted until it has completed its initial sync.
   await until(
@@ -157,25 +184,23 @@ async function loseTheLeader(
     async () => {
       const now = await redis.redisTasks(survivors)
       return (
-        lost.every(task => now.some(other => other.slot === task.slot)) && now.length === 6 && now
+        lost.every(task => now.some(other => other.name === task.name)) && now.length === 6 && now
       )
     },
     60_000,
     async () =>
-      `the lost tasks were not rescheduled:\n${await cluster.run(via, 'service', 'ps', redis.SERVICE)}`,
+      `the lost tasks were not rescheduled:\n${await cluster.run(via, 'stack', 'ps', redis.STACK)}`,
   )
   for (const task of lost) {
-    const place = moved.find(other => other.slot === task.slot)
-    expect(place !== undefined, `slot ${task.slot} is not running on any host`)
+    const place = moved.find(other => other.name === task.name)
+    expect(place !== undefined, `${task.name} is not running on any host`)
     const address = await redis.inside(place, 'hostname -i')
     expect(
       address.includes(task.address),
-      `slot ${task.slot} has address ${address}, expected ${task.address}`,
+      `${task.name} has address ${address}, expected ${task.address}`,
     )
   }
-  done(
-    `tasks ${lost.map(task => task.slot).join(' and ')} rescheduled with the same addresses (${since()})`,
-  )
+  done(`${lost.length} tasks rescheduled with the same addresses (${since()})`)
 
   await until(
     async () => {
@@ -197,7 +222,7 @@ async function loseTheLeader(
     (await redis.clusterInfo(witness)).get('cluster_state') === 'ok',
     'cluster_state is not ok',
   )
-  done(`both tasks rejoined as replicas; all ${redis.KEYS} keys readable, cluster_state:ok`)
+  done(`the tasks rejoined as replicas; all ${redis.KEYS} keys readable, cluster_state:ok`)
 
   await comeBack(cluster, leader, via)
 }

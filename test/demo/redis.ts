@@ -1,15 +1,15 @@
 // Helpers that run redis-cli inside the containers of the Redis Cluster example.
 import type { Host } from '../lab/lab.ts'
 
-export const SERVICE = 'redis-cluster_redis'
+export const STACK = 'redis-cluster'
 export const KEYS = 1_000
 
 /** One running Redis task. */
 export interface RedisTask {
   readonly host: Host
   readonly container: string
-  /** The task's slot number, starting at 1. */
-  readonly slot: number
+  /** The service and slot, such as `shard1.2`. */
+  readonly name: string
   readonly address: string
 }
 
@@ -21,20 +21,25 @@ export interface ClusterNode {
   readonly slots: number
 }
 
-/** The containers of the service on the given hosts, by slot. */
+/** The containers of the stack on the given hosts, by name. */
 export async function redisTasks(hosts: readonly Host[]): Promise<RedisTask[]> {
   const found: RedisTask[] = []
   for (const host of hosts) {
     if (!(await host.alive())) continue
-    const filter = `label=io.skein.service.name=${SERVICE}`
+    const filter = `name=${STACK}_shard`
     const lines = await host.docker('ps', '--filter', filter, '--format', '{{.ID}} {{.Names}}')
     for (const line of lines.split('\n').filter(Boolean)) {
       const [container = '', name = ''] = line.split(' ')
-      const slot = Number(name.split('.')[1])
-      found.push({ host, container, slot, address: `172.38.0.1${slot}` })
+      const [, shard, slot] = /shard(\d)\.(\d)/.exec(name) ?? []
+      found.push({
+        host,
+        container,
+        name: `shard${shard}.${slot}`,
+        address: `172.38.0.${shard}${slot}`,
+      })
     }
   }
-  return found.toSorted((a, b) => a.slot - b.slot)
+  return found.toSorted((a, b) => a.name.localeCompare(b.name))
 }
 
 /**
@@ -45,10 +50,7 @@ export function inside(task: RedisTask, script: string): Promise<string> {
   return task.host.docker('exec', task.container, 'sh', '-c', script)
 }
 
-/**
- * Whether the task is a master, or a replica that has synced with its master. Redis starts the
- * initial sync after 5 s.
- */
+/** Whether the task is a master, or a replica that has synced with its master. */
 export async function hasData(task: RedisTask): Promise<boolean> {
   const text = await inside(task, 'timeout 5 redis-cli info replication')
   return text.includes('role:master') || text.includes('master_link_status:up')
@@ -77,6 +79,15 @@ export async function clusterNodes(task: RedisTask): Promise<ClusterNode[]> {
         slots: ranges.reduce((sum, range) => sum + rangeSize(range), 0),
       }
     })
+}
+
+/** Whether there are three replicas, each on another host than its master. */
+export async function areReplicasApart(tasks: readonly RedisTask[]): Promise<boolean> {
+  const nodes = tasks[0] ? await clusterNodes(tasks[0]) : []
+  const hostOf = (id: string): Host | undefined =>
+    tasks.find(task => task.address === nodes.find(node => node.id === id)?.address)?.host
+  const replicas = nodes.filter(node => hostOf(node.id) && hostOf(node.master))
+  return replicas.length === 3 && replicas.every(node => hostOf(node.id) !== hostOf(node.master))
 }
 
 function rangeSize(range: string): number {

@@ -1,5 +1,5 @@
-// Goal: the example Redis Cluster spans three hosts, and keeps its keys when the leader's host is
-// killed.
+// Goal: the example Redis Cluster spans three hosts, and keeps its keys when a host is drained
+// and when the leader's host is killed.
 // Method: run the program behind `npm run demo`, which checks each of its steps.
 import { join } from 'node:path'
 import t from 'tap'
@@ -18,5 +18,6 @@ t.test('the demo passes', async t => {
   const { code, stdout, stderr } = await run([...node, DEMO], options)
   t.equal(code, 0, 'exit code', { stderr, stdout })
   t.match(stdout, /No system packages need to be installed/)
-  t.match(stdout, /both tasks rejoined as replicas; all \d+ keys readable/)
+  t.match(stdout, /node drain h2 under load: \d+ writes, 0 lost/)
+  t.match(stdout, /the tasks rejoined as replicas; all \d+ keys readable/)
 })

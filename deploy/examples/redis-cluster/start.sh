@@ -1,107 +1,75 @@
 #!/bin/sh
-# Starts one Redis node. On the first start, the node in slot 1 also creates the cluster.
-#
-# If a host was lost, its replacement node starts with an empty volume at an address that the cluster already uses, and
-# the other nodes do not recognize it. The new node waits until they have marked the old node as failed, so that a replica
-# is promoted first, and then joins as a replica.
-me=172.38.0.1{{.Task.Slot}}
-peers="172.38.0.11 172.38.0.12 172.38.0.13 172.38.0.14 172.38.0.15 172.38.0.16"
+# Runs one Redis node: SLOT=1|2 start.sh SHARD. The other node of its shard is its partner.
+net=172.38.0
+me=$net.$1$SLOT
+partner=$net.$1$((3 - SLOT))
+nodes="$net.11 $net.12 $net.21 $net.22 $net.31 $net.32"
 
-query() { # PEER COMMAND…
-  peer=$1
-  shift
-  timeout 2 redis-cli -h "$peer" "$@" 2>/dev/null
+query() { timeout 2 redis-cli -h "$@" 2>/dev/null; } # NODE COMMAND…
+is_new() { query "$1" cluster info | grep -qw cluster_known_nodes:1; }
+is_master() { query "$1" cluster nodes | grep -q 'myself,master.* connected [0-9]'; }
+is_replica() { query "$1" cluster nodes | grep -q myself,slave; }
+is_in_sync() { query "$1" info replication | grep -q master_link_status:up; }
+
+# Whether a replica has keys, or has synced with a master that had none.
+has_data() {
+  query "$1" info | grep -q -e '^db0:' -e '^master_link_down_since_seconds:[0-9]'
 }
 
-# Prints the first peer that reports a healthy cluster.
-working_peer() {
-  for peer in $peers; do
-    [ "$peer" = "$me" ] && continue
-    if query "$peer" cluster info | grep -q cluster_state:ok; then
-      echo "$peer"
-      return
-    fi
-  done
-}
-
-# Whether any peer still considers the previous node at this address healthy.
-still_expected() {
-  for peer in $peers; do
-    [ "$peer" = "$me" ] && continue
-    query "$peer" cluster nodes | grep " $me:6379" | grep -vq -e fail -e noaddr && return 0
-  done
-  return 1
-}
-
-replace_old_node() {
-  until query 127.0.0.1 ping | grep -q PONG; do sleep 0.2; done
-  for attempt in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30; do
-    peer=$(working_peer)
-    if [ -n "$peer" ]; then
-      myself=$(query 127.0.0.1 cluster myid)
-      for lost in $(query "$peer" cluster nodes | grep " $me:6379" | grep -v "^$myself" | cut -d' ' -f1); do
-        for other in $peers; do [ "$other" = "$me" ] || query "$other" cluster forget "$lost" >/dev/null; done
-      done
-      query 127.0.0.1 cluster meet "$peer" 6379 >/dev/null
-      sleep 1
-      # The master with the fewest replicas.
-      master=$(query "$peer" cluster nodes | awk '
-        $3 ~ /master/ && $3 !~ /fail/ && NF > 8 { count[$1] += 0 }
-        $3 ~ /slave/ && $3 !~ /fail/ { count[$4] += 1 }
-        END { for (id in count) if (best == "" || count[id] < count[best]) best = id; print best }')
-      [ -n "$master" ] && query 127.0.0.1 cluster replicate "$master" | grep -q OK && return
-    fi
-    sleep 1
-  done
-}
-
-# Whether the cluster has been created. Until then, each node lists only itself.
-cluster_exists() {
-  for peer in $peers; do
-    [ "$peer" = "$me" ] && continue
-    query "$peer" cluster info | grep -q 'cluster_known_nodes:[2-9]' && return 0
-  done
-  return 1
-}
-
-# Retries until all six nodes are up. redis-cli changes nothing unless every node is reachable and empty.
+# A node that does not respond may have data, so all six must report that they are new.
 create_cluster() {
-  until cluster_exists; do
-    redis-cli --cluster create $(printf '%s:6379 ' $peers) --cluster-replicas 1 --cluster-yes && return
-    sleep 2
+  for node in $nodes; do is_new "$node" || return; done
+  redis-cli --cluster create $net.11:6379 $net.21:6379 $net.31:6379 --cluster-yes
+}
+
+# An empty node only ever joins as its partner's replica. If neither has data, the shard stays down.
+join_cluster() {
+  until query "$me" ping | grep -q PONG; do sleep 0.2; done
+  until is_master "$me" || is_replica "$me"; do
+    if is_master "$partner"; then
+      for node in $nodes; do is_new "$node" || query "$me" cluster meet "$node" 6379; done
+      sleep 0.5
+      query "$me" cluster replicate "$(query "$partner" cluster myid)"
+    elif is_new "$me" && is_replica "$partner" && has_data "$partner"; then
+      # This node replaces a lost master. Redis cannot hold an election if it lost two at once.
+      query "$partner" cluster failover takeover
+    elif [ "$me" = $net.11 ]; then
+      create_cluster
+    fi
+    sleep 0.5
+  done
+  until query "$me" acl setuser default +psync +sync | grep -q OK; do sleep 0.2; done
+}
+
+# Redis marks a node as "noaddr" when a new node answers at its address.
+forget_replaced_nodes() {
+  for node in $nodes; do
+    for id in $(query "$node" cluster nodes | grep 'noaddr.*connected$' | cut -d' ' -f1); do
+      query "$node" cluster forget "$id"
+    done
   done
 }
 
-# The health check fails while /tmp/forming exists, so the first deploy returns when the cluster is ready.
-report_when_formed() {
-  until query "$me" cluster info | grep -q cluster_state:ok; do sleep 1; done
-  rm -f /tmp/forming
+# In a manual failover, the master holds back writes until its replica has caught up.
+hand_over() {
+  is_master "$me" && is_in_sync "$partner" || return
+  echo "handing the master role over to $partner"
+  query "$partner" cluster failover
+  deadline=$(($(date +%s) + 6))
+  until is_replica "$me" || [ "$(date +%s)" -ge $deadline ]; do sleep 0.1; done
+  # Redirect the waiting clients before their connections close.
+  sleep 0.3
 }
 
-newcomer=
-if [ ! -s /data/nodes.conf ] && cluster_exists; then
-  newcomer=yes
-  touch /tmp/waiting
-  for second in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30; do
-    still_expected || break
-    sleep 1
-  done
-  rm -f /tmp/waiting
-elif [ ! -s /data/nodes.conf ]; then
-  touch /tmp/forming
-  report_when_formed &
-fi
-
-redis-server /etc/redis/redis.conf &
+redis-server /etc/redis/redis.conf --cluster-announce-ip "$me" &
 server=$!
-trap 'kill -TERM "$server"' TERM INT
-if [ -n "$newcomer" ]; then
-  replace_old_node &
-elif [ {{.Task.Slot}} = 1 ]; then
-  create_cluster &
-fi
-while kill -0 "$server" 2>/dev/null; do
-  wait "$server"
+# Unlike a pre_stop hook, this also runs when the host shuts down.
+trap 'hand_over; kill $server' TERM INT
+{ join_cluster; forget_replaced_nodes; } >/dev/null &
+
+# A signal interrupts `wait`.
+while kill -0 $server 2>/dev/null; do
+  wait $server
   code=$?
 done
 exit "${code:-1}"
