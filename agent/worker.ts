@@ -18,6 +18,7 @@ import { Fencer } from './fencer.ts'
 import { StrayContainers } from './strays.ts'
 import { TableKeeper, type TableKeeperDeps } from './tables/table-keeper.ts'
 import { TaskJournal } from './task-journal.ts'
+import { blockingCommand, writersOf } from './task/database-users.ts'
 import { earlierWriter, matchesObservation, unlessOrphaned } from './task/node-tasks.ts'
 import { TaskManager } from './task/task-manager.ts'
 import { hasVanishedContainer, reportWithoutEngine } from './task/without-engine.ts'
@@ -216,7 +217,9 @@ export class Worker {
       clock,
       random,
       log: log.child({ task_id: task.id, service: task.serviceName }),
-      controller: executor.controller(task, objects),
+      controller: executor.controller(task, objects, location =>
+        writersOf(location, objects.node(), this.#othersThan(task)),
+      ),
       waitsFor: () => this.#obstacleOf(task),
       onStatus: changed => this.#onStatus(changed),
       onPhase: (action, seconds) => metrics.phase(action, seconds),
@@ -259,10 +262,18 @@ export class Worker {
     const lease = this.fencer.blockingCondition(task)
     if (lease !== '') return lease
     const node = this.#deps.objects.node()
-    const writer = earlierWriter(task, node, this.#entries.values())
+    const writer =
+      earlierWriter(task, node, this.#entries.values()) ||
+      blockingCommand(task, node, this.#othersThan(task))
     if (writer !== '') return `${writer} has stopped`
     const inherited = Object.values(task.storage?.inheritedVolumes ?? {})
     return this.#strays.blockingCondition([...writtenSources(task, node), ...inherited])
+  }
+
+  #othersThan({ id }: Task): readonly TaskManager[] {
+    return Array.from(this.#entries.values(), each => each.manager).filter(
+      ({ task }) => task.id !== id,
+    )
   }
 
   #keepOnly(ids: ReadonlySet<string>): void {

@@ -66,6 +66,12 @@ export interface TaskObjects {
   node(): Node
 }
 
+/** Returns the node's other tasks that write to a location. See locationOf(). */
+export type WriterFinder = (location: string) => readonly Task[]
+
+/** The locations of databases that a command may write to. Unknown until it has been observed. */
+export type HeldLocations = readonly string[] | 'unknown'
+
 /**
  * Controls one task's container. Every method is idempotent and may be retried after any failure,
  * even after an agent restart. Methods throw StatusError; the codes Unavailable, DeadlineExceeded,
@@ -105,6 +111,8 @@ export interface Controller {
    * it certainly has no client now.
    */
   acceptedIfIdle?(): number | undefined
+  /** No other task may start with these locations until this one has exited. */
+  heldLocations?(): HeldLocations
   /** Deletes the secrets and configs of a container that will not run again. */
   release(): Promise<void>
   /**
@@ -175,7 +183,7 @@ export type ChangeListener = (taskId: string | undefined, atMs?: number) => void
 /** Runs containers on this node. */
 export interface Executor {
   /** Creates a controller for the task, without calling the engine. */
-  controller(task: Task, objects: TaskObjects): Controller
+  controller(task: Task, objects: TaskObjects, writersOf?: WriterFinder): Controller
   /** All containers of the cluster's tasks on this host, in any state. */
   list(): Promise<readonly ContainerSummary[]>
   /**

@@ -5,7 +5,7 @@ import { type Reason, type StatusError, messageOf, toStatusError } from '../../r
 import { Loop } from '../../runtime/loop.ts'
 import { isJobTask, isStandalone, isTerminal, observedState } from '../../services/model/task.ts'
 import { copyOfStatus, copyOfTask } from '../../services/model/task-fields.ts'
-import type { Observation } from '../executor/types.ts'
+import type { HeldLocations, Observation } from '../executor/types.ts'
 import type { TaskManagerDeps } from './deps.ts'
 import { keepsFiles, LEASE_EXPIRED, TaskFence } from './fence.ts'
 import { ContainerObserver, isReported, hasUnreportedFailure } from './observer.ts'
@@ -76,6 +76,10 @@ export class TaskManager {
   /** The most recently observed state of the container. */
   get seen(): Observation {
     return this.#observer.seen
+  }
+
+  get heldLocations(): HeldLocations {
+    return this.#deps.controller.heldLocations?.() ?? []
   }
 
   /**

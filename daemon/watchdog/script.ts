@@ -13,8 +13,8 @@ for (const id of ids)
 
 /**
  * The arguments are the order file, this watchdog's token, Node.js and the engine's socket. The
- * file has one line, `TOKEN STOP_AT VOID_UNTIL ID…`, with times in centiseconds since boot. Standard
- * input delivers a line once the process is in its cgroup, and closes when the daemon exits.
+ * file has one line, `TOKEN STOP_AT VOID_UNTIL ID…`, with times in centiseconds since boot.
+ * Standard input has a line once the process is in its cgroup, and closes when the daemon exits.
  */
 export const WATCHDOG_SCRIPT = `file=$1 token=$2 node=$3 socket=$4 exited= stopped=
 clock() { read -r now _ </proc/uptime; now=\${now%.*}\${now#*.}; }

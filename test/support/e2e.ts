@@ -43,6 +43,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   holders: '10.80.145',
   failover: '10.80.155',
   fence: '10.80.156',
+  writer: '10.80.157',
   'in-place': '10.80.154',
   packages: '10.80.35',
   operators: '10.80.34',

@@ -7,6 +7,7 @@ import type { SharedNetworks } from '../../network/containers/shared-networks.ts
 import type { NodeNetworks } from '../../network/types.ts'
 import type { TaskFiles } from '../files.ts'
 import type { ContainerCreateDeps } from './create.ts'
+import type { DatabaseGuard } from './database-guard.ts'
 import type { LocalNetworks } from './local-networks.ts'
 import type { Processes } from './processes.ts'
 import type { Subpaths } from './subpaths.ts'
@@ -24,6 +25,8 @@ export interface ControllerDeps extends ContainerCreateDeps {
   readonly sharedNetworks?: SharedNetworks
   readonly files: TaskFiles
   readonly subpaths: Subpaths
+  /** Set for hooks and one-off commands. */
+  readonly databases?: DatabaseGuard | undefined
   readonly clusterId: string
   readonly clock: Clock
   readonly random: Random

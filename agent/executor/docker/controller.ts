@@ -17,7 +17,13 @@ import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
 import { liveLinks } from '../files.ts'
 import { acceptedIfIdle } from '../idle-sockets.ts'
-import { ABSENT, type Controller, type Observation, type TaskObjects } from '../types.ts'
+import {
+  ABSENT,
+  type Controller,
+  type HeldLocations,
+  type Observation,
+  type TaskObjects,
+} from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
 import { observedVolumes, withInheritedVolumes } from './anonymous-volumes.ts'
@@ -132,10 +138,12 @@ export class DockerController implements Controller {
     const known = this.#known()
     if (known) {
       this.#phase = known.phase
+      this.#deps.databases?.observed(undefined)
       return known
     }
     const inspect = await this.#inspector.inspect()
     this.#phase = inspect ? phaseOf(inspect.State.Status) : 'absent'
+    this.#deps.databases?.observed(inspect?.Config.Labels)
     if (!inspect) return ABSENT
     await this.#deps.sharedNetworks?.observed(this.#task, inspect)
     const phase = phaseOf(inspect.State.Status)
@@ -205,6 +213,10 @@ export class DockerController implements Controller {
     }
   }
 
+  heldLocations(): HeldLocations {
+    return this.#deps.databases?.held ?? []
+  }
+
   missing(): readonly string[] {
     return missingObjects(this.#task, this.#objects)
   }
@@ -227,7 +239,7 @@ export class DockerController implements Controller {
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
-    const { adapter, clusterId, subpaths } = this.#deps
+    const { adapter, clusterId, subpaths, databases } = this.#deps
     const expanded = expandTask(this.#task, this.#objects.node())
     const task = withSlotHostname({ ...this.#task, spec: expanded })
     const spec = containerSpec(task)
@@ -250,10 +262,12 @@ export class DockerController implements Controller {
     const hosts = hostsFile(task, payloads)
     const allFiles = [...payloads, ...resolv, ...(hosts ? [hosts] : [])]
     const declared = await withInheritedVolumes(adapter, task, image).catch(failAs('mount'))
-    const mounts = (this.#mounts = await prepareMounts(this.#deps, task, declared, signal))
+    const provided = { ...spec, mounts: await prepareMounts(this.#deps, task, declared, signal) }
+    if (!existing) await databases?.decide(provided, image.reference).catch(failAs('mount'))
+    const container = databases?.apply(provided) ?? provided
+    const mounts = (this.#mounts = container.mounts)
     const files = await this.#deps.files.write(task.id, allFiles, mounts, spec.usernsMode)
     signal.throwIfAborted()
-    const container = { ...spec, mounts }
     const body = createBody(
       { ...task, spec: { ...task.spec, container } },
       { clusterId, networking, files, apiVersion, image: image.reference },
@@ -386,7 +400,7 @@ export class DockerController implements Controller {
     // every run.
     if (error !== '' || isJobTask(this.#task))
       this.#lastLines ??= await this.#deps.adapter.lastLines(inspect, LAST_LINES)
-    return error
+    return this.#deps.databases?.explain(error) ?? error
   }
 
   /**

@@ -17,6 +17,7 @@ import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { BundleSource } from '../../../services/model/bundle.ts'
+import { isCommand } from '../../../services/model/databases.ts'
 import { containerName } from '../../../services/model/task.ts'
 import { UnpackedBundles } from '../../bundles/unpacked.ts'
 import { runTool } from '../../volumes/workspace.ts'
@@ -39,9 +40,11 @@ import type {
   Executor,
   LogLines,
   TaskObjects,
+  WriterFinder,
 } from '../types.ts'
 import { EngineAdapter, type EngineInfo, graceMsOf } from './adapter.ts'
 import { containerUser } from './container-user.ts'
+import { DatabaseGuard } from './database-guard.ts'
 import { DockerController } from './controller.ts'
 import { archiveLog, containerLines } from './container-logs.ts'
 import { describeNode } from './describe.ts'
@@ -183,7 +186,7 @@ export class DockerExecutor implements Executor {
     })
   }
 
-  controller(task: Task, objects: TaskObjects): Controller {
+  controller(task: Task, objects: TaskObjects, writersOf: WriterFinder = () => []): Controller {
     const log = this.#deps.log.child({ task_id: task.id })
     const shared = { log, commands: this.#networkCommands, bridge: this.defaultBridge }
     const deps = {
@@ -207,7 +210,8 @@ export class DockerExecutor implements Executor {
       },
     }
     if (task.engine) return new ContainerController(task, deps)
-    return new DockerController(task, objects, deps)
+    const databases = isCommand(task) ? new DatabaseGuard({ ...deps, writersOf }) : undefined
+    return new DockerController(task, objects, { ...deps, databases })
   }
 
   list(): Promise<readonly ContainerSummary[]> {

@@ -142,7 +142,10 @@ export class Subpaths {
  * Opens the file or directory of a subpath mount. Like the engine, this follows symbolic links as
  * long as they stay inside the volume.
  */
-async function openSubpath(pinRoot: () => Promise<PinnedFile>, mount: Mount): Promise<PinnedFile> {
+export async function openSubpath(
+  pinRoot: () => Promise<PinnedFile>,
+  mount: Mount,
+): Promise<PinnedFile> {
   const create = mount.volumeCreateSubpath ? NEW_DIRECTORY : undefined
   const tree = new VolumeTree(await pinRoot())
   try {

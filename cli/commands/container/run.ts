@@ -3,6 +3,8 @@ import { Command, Option } from 'commander'
 import { type CreateOneOffResponse, OneOffStage, type OneOffStatus } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { hasCode } from '../../../runtime/errors.ts'
+import { asObject } from '../../../runtime/json.ts'
+import { READ_ONLY_LABEL, readOnlyAdvice } from '../../../services/model/databases.ts'
 import { OneOffFollower } from '../../../services/one-off/follower.ts'
 import type { Api } from '../../connection.ts'
 import { ContainerClient } from '../../container/client.ts'
@@ -111,6 +113,8 @@ async function runCommand(
     const status = isInterrupted ? await forwardInterrupt(session, work) : await work
     if (!status) return isInterrupted ? Exit.INTERRUPTED : 0
     isKept = detach && status.stage !== OneOffStage.ONE_OFF_FAILED
+    if (!isInterrupted && status.stage === OneOffStage.ONE_OFF_EXITED && status.exitCode !== 0)
+      await noteReadOnlyData(session, status)
     if (!isKept) return exitCodeOf(context, status, argv)
     context.stdout.write(`${job.name}\n`)
     stderr.write(`Output: skein logs ${job.name}\nExit code: skein job history ${job.name}\n`)
@@ -119,6 +123,17 @@ async function runCommand(
     if (interactive) context.stdio.stdin.destroy()
     if (!isKept) await remove(context, api, job)
   }
+}
+
+/** A server that finds its files read-only may advise the user to delete its lock file. */
+async function noteReadOnlyData(
+  { context, client }: OneOffSession,
+  { containerId }: OneOffStatus,
+): Promise<void> {
+  const found = await client.json('GET', `/containers/${containerId}/json`).catch(() => undefined)
+  const label = asObject(asObject(found?.['Config'])['Labels'])[READ_ONLY_LABEL]
+  if (typeof label === 'string' && label !== '')
+    context.stderr.write(`Note: ${readOnlyAdvice(label)}\n`)
 }
 
 function isRedirected({ stdio }: CommandContext): boolean {

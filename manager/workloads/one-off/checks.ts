@@ -10,6 +10,7 @@ import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { startsDatabase } from '../../../services/model/databases.ts'
 import { isAnonymousMount, isScratchTarget } from '../../../services/model/kept-volumes.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
@@ -56,8 +57,8 @@ function releaseAdvice(tx: ReadTx, task: Task): string {
 }
 
 /**
- * Rejects a job that would start a second server on the service's files, because the lock files of
- * databases do not work across containers.
+ * Rejects a job that would obviously start a second server on the service's files. The agent
+ * protects databases from all other commands (agent/executor/docker/database-guard.ts).
  * @throws StatusError FailedPrecondition
  */
 export function requireOwnCommand(
@@ -85,6 +86,8 @@ function secondServerAdvice(
   container: ContainerSpec | null | undefined,
   { command, entrypoint }: CreateOneOffRequest,
 ): string | undefined {
+  if (startsDatabase(entrypoint ? [entrypoint, ...command] : command))
+    return 'change its command and deploy it'
   if (entrypoint !== undefined) return undefined
   const { command: own = [], args = [] } = container ?? {}
   const [, flag = '', script = ''] = own

@@ -15,6 +15,7 @@ import {
 } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { COMMAND_LABEL } from '../../../services/model/databases.ts'
 import { OBJECT_NAME_MAX } from '../../../services/model/names.ts'
 import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { reasonOf } from '../../../services/model/rollout-text.ts'
@@ -41,7 +42,7 @@ export function derivedName(service: Service, suffix: string): string {
 
 /**
  * Returns a job that runs a hook with a service's container. The job never receives traffic,
- * because it has no ports or aliases. Its only label is the stack label.
+ * because it has no ports or aliases. It inherits only the stack label.
  * @param earlier the job that ran the service's previous hook of this name, if any
  */
 export function hookJob(
@@ -91,7 +92,7 @@ function specOf(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec
         args: hook.command,
         // Other containers resolve a task's host name, so it would attract the service's traffic.
         hostname: '',
-        labels: labelsOf(container.labels),
+        labels: { ...labelsOf(container.labels), [COMMAND_LABEL]: 'true' },
         healthcheck: make(v1.Healthcheck, { test: ['NONE'] }),
       },
       networks: task.networks.map(network => ({

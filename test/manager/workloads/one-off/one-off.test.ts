@@ -163,6 +163,9 @@ t.test('rejects the commands that would start a second server on a volume', asyn
   const shop = await aShop(t, db(1, {}))
   await t.rejects(shop.create({ command: ['serve'] }), /specify another command/)
   await t.rejects(shop.create({ command: ['-i'] }), /put flags such as -i before the service/)
+  await t.rejects(shop.create({ command: ['postgres', '-c', 'fsync=on'] }), /a second instance/)
+  await t.rejects(shop.create({ entrypoint: '/bin/redis-server' }), /a second instance/)
+  await t.resolves(shop.create({ command: ['postgres', '--version'] }))
   const withScript = (script: string): ServiceSpec => {
     const mounts = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
     const container = { image: 'db:1', command: ['sh', '-ec', script], mounts }
