@@ -79,7 +79,9 @@ t.test('a new task takes one call to create, one to start and one to inspect', a
 t.test("a container gets its slot's host name, and reports the one that it has", async t => {
   const storage = { hostname: 'mq-1' }
   const { controller } = rig(aTask({ storage }))
+  await controller.observe()
   await controller.prepare(signal)
+  await controller.observe()
   await controller.start()
   t.equal((await controller.observe()).container?.hostname, 'mq-1')
   const adopted = rig(aTask({ storage, status: { state: TaskState.RUNNING } }), true)
