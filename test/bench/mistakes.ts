@@ -69,7 +69,7 @@ async function measure(
 ): Promise<Round> {
   const repository = await pushImages(lab)
   for (const host of lab.hosts) host.disk.write(`${CONFIG_DIR}/settings`, 'WORKERS=1\n')
-  const platform = await PLATFORMS[system](lab)
+  const platform = await PLATFORMS[system](lab, repository)
   const round = new Map<MistakeCase, MistakeOutcome>()
   const limit = pLimit(CONCURRENT_CASES)
   await Promise.all(

@@ -58,7 +58,9 @@ export async function skeinPlatform(lab: Lab): Promise<DeployPlatform> {
  * Swarm has no routes, and its published ports require IPVS, which some kernels do not have. The
  * client therefore acts as a proxy on a shared network, and looks up the tasks for every request.
  */
-export async function swarmPlatform(lab: Lab): Promise<DeployPlatform> {
+export async function swarmPlatform(lab: Lab, repository: string): Promise<DeployPlatform> {
+  // The lab's engines never pull for Swarm's tasks.
+  for (const host of lab.hosts) await host.docker('pull', '--all-tags', repository)
   await dockerSwarm().up(lab)
   const manager = lab.host('h1')
   const network = '-d overlay --attachable --internal --subnet 10.201.0.0/20 proxy'
