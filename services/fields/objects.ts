@@ -117,7 +117,7 @@ const ONE_OFF_SOURCE = message<P.OneOffSource>({
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint updateStatus jobStatus blockedBy'),
   ...status('message rollout runs images keptVolumes contentProblem referenceOwners confinedJoin'),
-  ...status('stopped scaling watch rollbackVersion retiring'),
+  ...status('stopped scaling watch rollbackVersion retiring retirement predecessors'),
   // The digest covers the environment, and the victims may belong to other stacks.
   trials: secret<readonly P.RevisionTrial[]>([]),
   oneOff: message<P.OneOff>({

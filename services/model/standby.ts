@@ -16,7 +16,7 @@ export function isStandbyFor(task: Task, other: Task): boolean {
 }
 
 /** Whether the task's image was found when its spec was accepted, or one of `others` has run it. */
-export function isImageKnown({ spec }: Task, others: readonly Task[]): boolean {
+export function isImageKnown({ spec }: Pick<Task, 'spec'>, others: readonly Task[]): boolean {
   const { image, imagePlatforms = [] } = spec?.container ?? {}
   return (
     imagePlatforms.length > 0 ||

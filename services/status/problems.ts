@@ -11,7 +11,7 @@ import { linkFinding } from './git.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
 import { spreadCheck } from './spread.ts'
-import { rolledBackFinding } from './updates.ts'
+import { retirementFinding, rolledBackFinding } from './updates.ts'
 import { containerFinding, serviceFinding } from './workloads.ts'
 
 /** The facts that are not stored, or that the manager derives from several objects. */
@@ -63,6 +63,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     const isReportedByLink = rollback && state.byName('link', service.owner).some(linkFinding)
     return [
       finding ?? (isReportedByLink ? undefined : rollback) ?? checkSpread(service),
+      retirementFinding(service, nowMs),
       contentProblem !== '' && {
         code: 'content-copies-missing',
         message: `is missing copies: ${contentProblem}`,

@@ -1,7 +1,7 @@
 // Replacements that make no progress, although the new task has a node.
-import { type Task, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { crashText, hasCrashed } from '../model/crash.ts'
-import { nodeNameOf } from '../model/object-names.ts'
+import { nameOf, nodeNameOf } from '../model/object-names.ts'
 import { shutdownDelayText } from '../model/task-shutdown.ts'
 import { stopDeadlineMs } from '../model/task-withdrawal.ts'
 import {
@@ -47,12 +47,21 @@ export function stalledReplacement(
   return { reason: `the new task of ${name} is waiting for the old one: ${cause}` }
 }
 
+/** Explains why a pruned service still runs. Returns '' for any other service. */
+export function retirementText(service: Service): string {
+  if (!service.retirement) return ''
+  return `keeps serving until ${service.retirement.waitsFor}; to remove it sooner, run: skein service rm ${nameOf(service)}`
+}
+
 /** Explains why a prepared task has not been started, while its predecessor is still stopping. */
 export function predecessorNotes(state: StatusState, next: Task): readonly string[] {
   if (next.desiredState !== TaskState.READY || next.serviceId === '') return []
+  const pruned = state.get('service', next.serviceId)?.predecessors ?? []
   return state
     .tasksOfService(next.serviceId)
-    .filter(old => isSameSlot(old, next) && isVacating(old, state.get('node', old.nodeId)))
+    .filter(old => isSameSlot(old, next))
+    .concat(pruned.flatMap(({ serviceId }) => state.tasksOfService(serviceId)))
+    .filter(old => isVacating(old, state.get('node', old.nodeId)))
     .map(old => {
       const grace = formatDuration(old.spec?.container?.stopGraceMs ?? 0)
       const head = `waiting for the old task on ${nodeNameOf(state, old.nodeId)} to stop (its stop grace period is ${grace})`

@@ -15,7 +15,7 @@ import {
 } from '../model/serving-text.ts'
 import { appliedAtMs } from '../model/task.ts'
 import { isPaused, isPausedManually, isRollback, isUpdating, pauseText } from '../model/update.ts'
-import { isMigrated } from '../model/working-revision.ts'
+import { isMigrated, WATCH_MS } from '../model/working-revision.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
 
@@ -114,6 +114,17 @@ export function waitFinding(
   return tasks.some(hasCrashed)
     ? { ...finding, message: 'is stuck: its update cannot proceed', output: [updateReason.detail] }
     : { ...finding, message: `is stuck: its update is ${updateReason.detail}` }
+}
+
+/** A name is normally kept for as long as its clients are watched, so that is no problem yet. */
+export function retirementFinding(service: Service, nowMs: number): Finding | undefined {
+  const { retirement, meta, stopped } = service
+  const sinceMs = meta?.updatedAtMs ?? 0
+  const normalMs = retirement?.handedOver ? 5 * WATCH_MS : REPORT_AFTER_MS
+  if (!retirement || stopped || nowMs - sinceMs < normalMs) return undefined
+  const message = `was pruned, but keeps serving until ${retirement.waitsFor}`
+  const remedy = `fix that service; to remove this one sooner, run: skein service rm ${quotedName(service)}`
+  return { code: 'update-waiting', message, remedy, sinceMs }
 }
 
 /** Describes a completed rollback that the failure action began, or returns '' if there is none. */

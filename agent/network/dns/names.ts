@@ -138,7 +138,11 @@ export class NetworkNames {
     const services = (this.#services.get(`l${name}`) ?? []).filter(includes)
     const rows = (this.#rows.get(`l${name}`) ?? []).filter(includes)
     if (services.length === 0 && rows.length === 0) return undefined
-    const ready = rows.filter(isReady)
+    // No task has an alias that its service has inherited from a renamed one.
+    const ready =
+      rows.length > 0
+        ? rows.filter(isReady)
+        : services.flatMap(({ serviceId }) => this.#ready(`s${serviceId}`))
     const virtualIpOf = (each: { readonly serviceId: string }): string =>
       this.#virtualIps.get(each.serviceId) ?? ''
     const virtual = [...services, ...rows].map(virtualIpOf).filter(address => address !== '')

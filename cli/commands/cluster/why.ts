@@ -42,6 +42,7 @@ import type { SlotView } from '../../wait/view.ts'
 import { taskWhy } from '../../wait/run.ts'
 import { findSubject } from './why-subject.ts'
 import { autoscaleLines } from '../../output/autoscale.ts'
+import { retirementText } from '../../../services/status/replacement.ts'
 
 /**
  * Maximum number of tasks per service to explain individually. The remaining tasks usually have the
@@ -107,6 +108,7 @@ async function whyService(
   lines.push(...revisionLines(service, tasks, names, context.clock.now()))
   const waits = rolloutText(service, context.clock.now()) || service.rollout?.message
   if (waits) lines.push(`rollout: ${waits}`)
+  if (service.retirement) lines.push(`pruned: ${retirementText(service)}`)
   if (service.blockedBy !== '') lines.push(`blocked: ${service.blockedBy}`)
   lines.push(...autoscaleLines(service, context.clock.now()))
   if (service.contentProblem) lines.push(`missing copies: ${service.contentProblem}`)

@@ -38,6 +38,7 @@ import { awaitsPorts, hasFailedToListen } from '../../../services/model/listenin
 import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
 import { openMeshPorts } from './open-ports.ts'
 import { type TrafficHandover, trafficHandovers } from '../routes/retiring.ts'
+import { aliasesOn } from './aliases.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -146,6 +147,8 @@ function endpointOf(
   node: Node | undefined,
 ): EndpointEntry {
   const attachment = task.networks.find(a => a.networkId === network.id)
+  const isTakingOver =
+    task.desiredState === TaskState.READY && tx.get('service', task.serviceId)?.predecessors.length
   return {
     taskId: task.id,
     address: attachment?.address ?? '',
@@ -154,7 +157,7 @@ function endpointOf(
     nodeId: task.nodeId,
     serviceId: ownerId(task),
     names: namesOf(task, node),
-    aliases: attachment?.aliases ?? [],
+    aliases: isTakingOver ? [] : (attachment?.aliases ?? []),
     ...availabilityOf(task, network, node),
     ports: network.spec?.ingress ? (task.endpoint?.ports ?? []).filter(isMeshPort) : [],
     project: projectOfTask(task),
@@ -244,7 +247,7 @@ function serviceEntry(
     ports: network.spec?.ingress
       ? openMeshPorts(tx, service, handovers)
       : (service.endpoint?.ports ?? []),
-    aliases: spec?.task?.networks.find(({ target }) => target === network.id)?.aliases ?? [],
+    aliases: aliasesOn(tx, service, network.id),
     project: projectOfService(service),
   }
 }

@@ -16,7 +16,7 @@ export function openMeshPorts(
 ): readonly Port[] {
   const side = service.retiring ? 'from' : 'to'
   const handed = handovers.flatMap(each => (each[side].id === service.id ? each.ports : []))
-  if (service.retiring) return handed
+  if (service.retiring) return handed.filter(isMeshPort)
   return ownPorts(tx, service).filter(port => !handed.some(each => portsConflict(each, port)))
 }
 

@@ -4,7 +4,6 @@ import type { Port, Service, WebRoute } from '../../../proto/index.ts'
 import { portsConflict } from '../../../services/model/port.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
 import { routeId } from '../../../services/routes/identity.ts'
-import { isMeshPort } from '../../allocator/ingress.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -14,14 +13,14 @@ export interface TrafficHandover {
   readonly to: Service
   /** As the successor declares them. */
   readonly routes: readonly WebRoute[]
-  /** On the successor's addresses, with the retiring service's targets. */
+  /** On the successor's addresses, with the retiring service's modes and targets. */
   readonly ports: readonly Port[]
 }
 
 export function trafficHandovers(tx: ReadTx): readonly TrafficHandover[] {
   const services = tx.list('service')
   return services
-    .filter(({ retiring }) => retiring)
+    .filter(({ retiring, retirement }) => retiring && !retirement?.handedOver)
     .flatMap(from =>
       services
         .filter(to => !to.retiring && storedOwner(to) === storedOwner(from))
@@ -35,9 +34,9 @@ function handoverOf(from: Service, to: Service): TrafficHandover {
   const forwards = ({ redirectHost }: WebRoute): boolean => redirectHost === ''
   const ids = new Set(spec?.routes.filter(forwards).map(routeId))
   const routes = (to.spec?.routes ?? []).filter(route => forwards(route) && ids.has(routeId(route)))
-  const ports = (to.spec?.endpoint?.ports ?? []).filter(isMeshPort).flatMap(port => {
+  const ports = (to.spec?.endpoint?.ports ?? []).flatMap(port => {
     const old = spec?.endpoint?.ports.find(each => portsConflict(each, port))
-    return old ? { ...port, target: old.target, clientIp: old.clientIp } : []
+    return old ? { ...port, mode: old.mode, target: old.target, clientIp: old.clientIp } : []
   })
   return { from, to, routes, ports }
 }

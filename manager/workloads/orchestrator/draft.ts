@@ -111,6 +111,7 @@ export class PlanDraft {
 
   /** The state that the service's tasks should reach: RUNNING, or COMPLETE for a job. */
   get #goal(): TaskState {
+    if (this.situation.awaitsPredecessor) return TaskState.READY
     return this.isJob ? TaskState.COMPLETE : TaskState.RUNNING
   }
 

@@ -46,6 +46,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
 import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
+import { awaitsPredecessor } from '../../gate/predecessors.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -205,6 +206,7 @@ export function orchestrator(
           newId: () => newId(random),
           nextOrder: () => createdOrder(tx, made++),
           defaultLogDriver,
+          awaitsPredecessor: awaitsPredecessor(tx, service),
           mayAwaitPorts: storesListeners,
           sidecars: [...joining.of(nameOf(service))].flatMap(each => tx.tasksOfService(each)),
           isServed: task => tables.isServed(task),

@@ -49,6 +49,8 @@ export interface ReconcileInput {
   troubledUntilMs?(): number | undefined
   /** Whether another service mounts the volume or host path for writing. */
   isWrittenByOthers?(source: string): boolean
+  /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
+  readonly awaitsPredecessor?: boolean
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
   /** The tasks of the services that join this one. */

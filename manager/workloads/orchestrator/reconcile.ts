@@ -16,6 +16,8 @@ import { stepUpdate } from './update/step.ts'
 import { advanceWatch } from './update/verdict.ts'
 import { reportWait } from './update/wait.ts'
 
+const PREDECESSOR_RECHECK_MS = 250
+
 /**
  * Plans all changes to the tasks of one service: which slots it has, which of them an update may
  * change, and one decision for each slot. This is a pure function.
@@ -42,6 +44,7 @@ function planOf(draft: PlanDraft): ReconcilePlan {
 }
 
 function runService(draft: PlanDraft, global: boolean): void {
+  if (draft.situation.awaitsPredecessor) draft.due(draft.nowMs + PREDECESSOR_RECHECK_MS)
   if (global) coverNodes(draft)
   else scale(draft)
   adoptConstraints(draft)

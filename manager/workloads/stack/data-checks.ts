@@ -33,7 +33,8 @@ export function checkData(
       return mountChangeWarnings(tx, old).map(text => `service ${nameOf(old)}: ${text}`)
     const current = tx.get('service', old.id)
     if (current && !current.retiring) return added.flatMap(service => checkLeftOver(old, service))
-    if (added.some(service => sharedData(old, service).length > 0)) stopTasks(tx, old, nowMs)
+    if (!current && added.some(service => sharedData(old, service).length > 0))
+      stopTasks(tx, old, nowMs)
     const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
     if (left === '') return []
     const renamed = added.filter(service => hasSameRepository(old, service))
@@ -59,7 +60,7 @@ function checkLeftOver(old: Service, added: Service): readonly string[] {
   })
 }
 
-function hasSameRepository(a: Service, b: Service): boolean {
+export function hasSameRepository(a: Service, b: Service): boolean {
   return repositoryOf(imageOf(a.spec)) === repositoryOf(imageOf(b.spec))
 }
 
@@ -67,7 +68,7 @@ export function isServer({ spec }: Service): boolean {
   return spec !== null && !isJob(spec) && desiredReplicas(spec) !== 0
 }
 
-function sharedData(a: Service, b: Service): readonly (readonly [DataMount, DataMount])[] {
+export function sharedData(a: Service, b: Service): readonly (readonly [DataMount, DataMount])[] {
   const written = ({ spec }: Service): readonly DataMount[] =>
     dataMounts(spec).filter(({ mount }) => !mount.readOnly)
   return written(a).flatMap(first =>
@@ -81,7 +82,7 @@ function sharedData(a: Service, b: Service): readonly (readonly [DataMount, Data
  * A node starts a task only after stopping tasks have released its data. The reaper would stop the
  * tasks of the removed service too, but possibly after the new task has reached the node.
  */
-function stopTasks(tx: Tx, { id, spec: lastSpec }: Service, nowMs: number): void {
+export function stopTasks(tx: Tx, { id, spec: lastSpec }: Service, nowMs: number): void {
   const [tasks, nodes] = [tx.tasksOfService(id), nodesById(tx)]
   const plan = reap({ service: undefined, tasks, nodes, historyLimit: 0, nowMs, lastSpec })
   for (const task of plan.remove) tx.update('task', task)

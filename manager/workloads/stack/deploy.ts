@@ -36,7 +36,7 @@ import type { Tables, Tx } from '../../state/store/types.ts'
 import { recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep } from './change-step.ts'
-import { checkData } from './data-checks.ts'
+import { checkData, isServer } from './data-checks.ts'
 import { deployKeptVolumes, renewsVolumes } from './kept-volumes.ts'
 import { supersededPayloads } from './superseded.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from './declared.ts'
@@ -63,7 +63,7 @@ import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { reinstate, removeRetired, retiringWarning, takeOutService } from './retiring.ts'
-import { removedDependencyWarnings } from './removed-dependencies.ts'
+import { linkSuccessors } from './takeover.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -120,7 +120,8 @@ class Deploy {
     // Report these errors first, because services that use a rejected resource would only add
     // follow-on errors.
     parts.throwAny()
-    const earlier = partsOf(this.#tx, 'service', name).filter(({ retiring }) => !retiring)
+    const stored = partsOf(this.#tx, 'service', name)
+    const earlier = stored.filter(({ retiring }) => !retiring)
     const superseded = supersededPayloads(this.#tx, this.#declared, this.#kept)
     // Remove resources before creating services, so that a new service can reuse a removed
     // service's port.
@@ -131,7 +132,7 @@ class Deploy {
     )
     for (const service of kept.services) errors.run(() => this.#service(service))
     errors.throwAny()
-    const retiring = this.#retiring()
+    const retiring = this.#retiring(stored)
     for (const { spec } of services) errors.run(() => checkJoined(this.#tx, spec))
     errors.run(() => checkServiceRoutes(this.#tx, this.#before, nowMs))
     // Stop at the first error, so that a dependency cycle is reported only once.
@@ -175,8 +176,7 @@ class Deploy {
         ...sourceWarnings,
         ...kept.warnings,
         ...dataWarnings,
-        ...removedDependencyWarnings(this.#tx, earlier),
-        ...retiring.map(service => retiringWarning(this.#tx, service)),
+        ...retiring.map(retiringWarning),
         ...[...this.#before].flatMap(([id, before]) =>
           autoscaleWarnings(before, this.#tx.get('service', id)).map(
             text => `service ${nameOf(before)}: ${text}`,
@@ -341,9 +341,13 @@ class Deploy {
     return leaving
   }
 
-  /** Returns the removed services that keep serving for a successor, and deletes the others. */
-  #retiring(): readonly Service[] {
+  /** Returns the removed services that keep serving for now, and deletes the others. */
+  #retiring(stored: readonly Service[]): readonly Service[] {
     const { name, nowMs } = this.#declared
+    const pruned = stored.filter(each => !this.#kept.service.includes(each.id) && isServer(each))
+    // The first service in a chain of renames goes first, so that its names are passed on.
+    for (const old of pruned.sort((a, b) => a.predecessors.length - b.predecessors.length))
+      linkSuccessors(this.#tx, old, this.#before, nowMs)
     const ids = partsOf(this.#tx, 'service', name).flatMap(each => (each.retiring ? each.id : []))
     removeRetired(this.#tx, ids, nowMs)
     return ids.flatMap(id => this.#tx.get('service', id) ?? [])

@@ -2,11 +2,12 @@ import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
 import type { WriteWork } from '../../loops/writer.ts'
 import { Reconciler } from '../../loops/reconciler.ts'
 import type { StoreChange } from '../../state/store/types.ts'
-import type { Stack } from '../../../proto/index.ts'
+import type { Service, Stack } from '../../../proto/index.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
 import { removeRetired } from './retiring.ts'
 import { trafficHandovers } from '../../nodes/routes/retiring.ts'
+import { releasePredecessors } from './takeover.ts'
 
 const DEBOUNCE_MS = 50
 /** A successor that has crashed before becomes ready by running for long enough. */
@@ -32,6 +33,13 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
       isWaiting = true
     },
     pass: async writer => {
+      const heirs = store.view(tx =>
+        tx
+          .list('service')
+          .filter(hasPredecessors)
+          .map(({ id }) => id),
+      )
+      successors = new Set([...heirs, ...store.view(trafficHandovers).map(({ to }) => to.id)])
       let used: InUse | undefined
       const work: WriteWork<Stack, void> = {
         subject: ({ id }) => ({ kind: 'stack', id }),
@@ -49,11 +57,16 @@ export function stackReconciler(deps: LoopDeps): LeaderLoop {
       }
       await writer.all(store.view(waitingStacks), work)
       isWaiting = store.view(waitingStacks).length > 0
-      successors = new Set(store.view(trafficHandovers).map(({ to }) => to.id))
+      await writer.all(heirs, {
+        subject: id => ({ kind: 'service', id }),
+        change: releasePredecessors,
+      })
       return successors.size > 0 ? clock.now() + RECHECK_MS : undefined
     },
   })
 }
+
+const hasPredecessors = ({ predecessors }: Service): boolean => predecessors.length > 0
 
 function mayFree(change: StoreChange): boolean {
   if (change.kind === 'service') return true

@@ -1,6 +1,13 @@
-// Defers the removal of a renamed service until its successors are ready.
+// Defers the removal of a pruned service until its successors are ready and its name is unused.
 // @see docs/design/handover.md#renamed-services
-import { DependencyCondition, type Service, type Task, v1 } from '../../../proto/index.ts'
+import {
+  DependencyCondition,
+  type NetworkAlias,
+  type Retirement,
+  type Service,
+  type Task,
+  v1,
+} from '../../../proto/index.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { publishedTcpPorts, routedPorts } from '../../../services/model/listening.ts'
 import { isLostNode } from '../../../services/model/node.ts'
@@ -8,9 +15,8 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { exclusiveReason } from '../../../services/model/overlap.ts'
 import { effectiveService, isRolloutHeld } from '../../../services/model/rollout.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
+import { desiredReplicas, isJob } from '../../../services/model/service.ts'
 import { isDesired } from '../../../services/model/task.ts'
-import { isMeshPort } from '../../allocator/ingress.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import { takesRequests } from '../../nodes/routes/in-force.ts'
 import { type TrafficHandover, trafficHandovers } from '../../nodes/routes/retiring.ts'
@@ -20,21 +26,32 @@ import { hasWorked, isWorthKeeping } from '../rollout/working.ts'
 import { portsConflict } from '../../../services/model/port.ts'
 import { make } from '../../../proto/codec.ts'
 import { withBackendOf } from '../../../services/routes/working.ts'
+import { equal } from '../../../runtime/equal.ts'
+import { joinedService } from '../../../services/model/joined.ts'
+import { retirementText } from '../../../services/status/replacement.ts'
+import { hasStaticAddresses } from '../../../services/template/expand.ts'
+import { storedOwner } from '../../state/owner.ts'
+import { dnsNamesOf, stillUses } from './name-users.ts'
+import { canTakeOver, successorsOf } from './takeover.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
- * serves and may run beside a successor. Call removeRetired() once the others have been written.
+ * serves and a successor can be prepared beside it.
+ * Call removeRetired() once the others have been written.
  */
 export function takeOutService(tx: Tx, id: string): void {
   const service = tx.get('service', id)
   if (!service) return
   const tasks = tx.tasksOfService(id)
   const specs = [service.spec, service.workingSpec, effectiveService(service).spec]
-  const mayOverlap =
-    specs.every(
-      spec => exclusiveReason(spec) === '' && (spec?.endpoint?.ports ?? []).every(isMeshPort),
-    ) && tasks.filter(isDesired).every(task => exclusiveReason(null, task.spec) === '')
-  if (!mayOverlap || !(service.retiring || tasks.some(takesRequests))) deleteService(tx, id)
+  const blocksSuccessor = specs.some(
+    spec =>
+      spec &&
+      (isJob(spec) ||
+        spec.task?.networks.some(hasStaticAddresses) ||
+        joinedService(spec.task?.container)),
+  )
+  if (blocksSuccessor || !(service.retiring || tasks.some(takesRequests))) deleteService(tx, id)
   else if (!service.retiring) tx.update('service', { ...service, retiring: true })
 }
 
@@ -46,20 +63,63 @@ export function reinstate(tx: Tx, id: string): void {
   const service = tx.get('service', id)
   if (!service?.spec) return
   checkPorts(tx, service.spec, id)
-  tx.update('service', { ...service, retiring: false })
+  tx.update('service', { ...service, retiring: false, retirement: null })
 }
 
-/** Deletes those of the services that retire and have no successor to wait for. */
+/** Deletes those of a stack's services that retire and have nothing to wait for. */
 export function removeRetired(tx: Tx, ids: readonly string[], nowMs: number): void {
-  const retiring = ids.filter(id => tx.get('service', id)?.retiring)
-  if (retiring.length === 0) return
-  const handovers = trafficHandovers(tx)
-  for (const id of retiring) {
-    const own = handovers.filter(({ from }) => from.id === id)
-    if (!own.every(handover => isReady(tx, handover, nowMs))) continue
-    for (const handover of own) passOnRevision(tx, handover, nowMs)
-    deleteService(tx, id)
+  const retiring = ids.flatMap(id => tx.get('service', id) ?? []).filter(each => each.retiring)
+  const [first] = retiring
+  if (!first) return
+  const kept = new Map<string, Retirement>()
+  for (const old of retiring) {
+    const waitsFor = handOver(tx, old, nowMs)
+    if (waitsFor !== '')
+      kept.set(old.id, { waitsFor, handedOver: old.retirement?.handedOver ?? false })
   }
+  const clients = tx
+    .list('service')
+    .filter(
+      each => storedOwner(each) === storedOwner(first) && (!each.retiring || kept.has(each.id)),
+    )
+  const unclaimed = retiring.filter(old => successorsOf(tx, old).length === 0)
+  // The list grows, because a service that is kept needs its own dependencies.
+  for (const client of clients)
+    for (const old of unclaimed) {
+      if (kept.has(old.id) || !stillUses(tx, client, exclusiveNamesOf(old, clients))) continue
+      const waitsFor = `${nameOf(client)} no longer runs, or may fall back to, a revision that refers to it`
+      kept.set(old.id, { waitsFor, handedOver: true })
+      clients.push(old)
+    }
+  for (const old of retiring) {
+    const retirement = kept.get(old.id)
+    if (!retirement) deleteService(tx, old.id)
+    else if (!equal(retirement, old.retirement)) tx.update('service', { ...old, retirement })
+  }
+}
+
+/** Returns no names if a declared service has adopted one, because both would get its clients. */
+function exclusiveNamesOf(old: Service, others: readonly Service[]): readonly NetworkAlias[] {
+  const declared = others.filter(each => !each.retiring).flatMap(dnsNamesOf)
+  const names = dnsNamesOf(old)
+  return names.some(name => declared.some(each => equal(each, name))) ? [] : names
+}
+
+/** Returns what the service's successors have yet to do, or '' once they take over. */
+function handOver(tx: Tx, old: Service, nowMs: number): string {
+  const successors = successorsOf(tx, old)
+  if (successors.length > 0) {
+    const late = successors.filter(next => !canTakeOver(tx, old, next)).map(nameOf)
+    return late.length > 0
+      ? `${namesText(late)} can start in its place, which requires the image and a node with room`
+      : ''
+  }
+  const own = trafficHandovers(tx).filter(({ from }) => from.id === old.id)
+  const late = own.filter(handover => !isReady(tx, handover, nowMs)).map(({ to }) => nameOf(to))
+  if (late.length > 0) return `${namesText(late)} can take over`
+  if (exclusiveReason(effectiveService(old).spec) === '')
+    for (const handover of own) passOnRevision(tx, handover, nowMs)
+  return ''
 }
 
 /** A new service gets its first requests only now, so it may still have to fall back. */
@@ -94,12 +154,8 @@ function passOnRevision(tx: Tx, handover: TrafficHandover, nowMs: number): void 
   if (isWorthKeeping(next)) tx.update('service', next)
 }
 
-export function retiringWarning(tx: ReadTx, service: Service): string {
-  const name = nameOf(service)
-  const next = trafficHandovers(tx).flatMap(({ from, to }) =>
-    from.id === service.id ? nameOf(to) : [],
-  )
-  return `service ${name}: keeps serving until ${namesText(next)} can take over; to remove it sooner, run: skein service rm ${name}`
+export function retiringWarning(service: Service): string {
+  return `service ${nameOf(service)}: ${retirementText(service)}`
 }
 
 /** The successor needs as many working tasks as it replaces, or all of its own. */

@@ -8,7 +8,7 @@ import { isDesired, observedState, taskName } from '../../../services/model/task
 import { satisfies } from '../../../services/model/task-constraints.ts'
 import { isLargeEnough } from '../../../services/resource/demand.ts'
 import { leftVolumesText } from '../../data/left-volumes.ts'
-import { abandonedData, emptyCopies } from '../../data/mount-changes.ts'
+import { abandonedData, dataMounts, emptyCopies } from '../../data/mount-changes.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { firstUnplaceable } from '../scheduler/room.ts'
 import { isServer } from './data-checks.ts'
@@ -33,7 +33,10 @@ export function checkUnattended(tx: ReadTx, stack: string, earlier: readonly Ser
             ...placementRisks(tx, old, current),
             ...routeRisks(old, current, all),
           ]
-        : removalRisks(tx, old, current ? [] : added)
+        : [
+            ...removalRisks(tx, old, current ? [] : added),
+            ...(current && added.length > 0 ? leftDataRisks(old, all) : []),
+          ]
     return texts.map(text => `service ${nameOf(old)}: ${text}`)
   })
   if (risks.length === 0) return
@@ -73,6 +76,21 @@ function routeRisks(old: Service, current: Service, all: readonly Service[]): re
   const lost = [...new Set(hostsOf(old))].filter(host => !served.has(host))
   if (lost.length === 0) return []
   return [`it has no routes left, so the stack stops serving ${namesText(lost)}`]
+}
+
+/** A service that is renamed together with its volume would start empty. */
+function leftDataRisks(old: Service, all: readonly Service[]): readonly string[] {
+  const mounted = all.flatMap(({ spec }) => dataMounts(spec))
+  return dataMounts(old.spec)
+    .filter(
+      ({ mount, location }) =>
+        !mount.readOnly &&
+        !mounted.some(each => each.location === location && each.mount.target === mount.target),
+    )
+    .map(
+      ({ mount, location }) =>
+        `it is removed, and no service mounts ${location} at ${mount.target}`,
+    )
 }
 
 function removalRisks(tx: ReadTx, old: Service, added: readonly Service[]): readonly string[] {

@@ -265,17 +265,19 @@ t.test('a commit cannot abandon anonymous volumes', async t => {
   t.ok(s.service('shop_db'))
 })
 
-t.test('a renamed volume or service is deployed only when that commit is forced', async t => {
+t.test('a renamed volume is deployed only when that commit is forced', async t => {
   const withVolume = (name: string, source: string) => {
     const volumeLabels = { [STACK_LABEL]: 'shop' }
     const mounts = [
       { type: MountType.VOLUME, source: `shop_${source}`, target: '/data', volumeLabels },
     ]
-    return aSpec(name, { task: { container: { image: 'v1', mounts } } })
+    const endpoint = { ports: [{ published: 8080, target: 80 }] }
+    return aSpec(name, { task: { container: { image: 'v1', mounts } }, endpoint })
   }
   for (const [renamed, message] of [
     [withVolume('shop_web', 'other'), /volume shop_data is no longer mounted/],
-    [withVolume('shop_app', 'data'), /removed at once/],
+    [withVolume('shop_app', 'other'), /no service mounts shop_data/],
+    [{ ...withVolume('shop_app', 'other'), endpoint: null }, /removed at once/],
   ] as const) {
     const s = await deployed(t)
     await s.push('c2', [withVolume('shop_web', 'data')])

@@ -22,7 +22,7 @@ const CRASHES_MAX = 5
 
 export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[] {
   const { task, rollout } = service.spec ?? {}
-  const words = wordsOf(task)
+  const words = new Set(wordListOf(task))
   const networks = new Set(task?.networks.map(({ target }) => target))
   const isImplied = (other: Service): boolean => {
     const spec = other.spec?.task ?? null
@@ -43,10 +43,10 @@ export function dependenciesOf(tx: ReadTx, service: Service): readonly Service[]
 }
 
 /** Returns what could be a host name in the task's environment and command. */
-export function wordsOf(task: TaskSpec | null | undefined): ReadonlySet<string> {
+export function wordListOf(task: TaskSpec | null | undefined): readonly string[] {
   const { env = [], command = [], args = [] } = task?.container ?? {}
   const values = env.map(each => each.slice(each.indexOf('=') + 1))
-  return new Set([...values, ...command, ...args].join(' ').split(/[^\w-]+/))
+  return [...values, ...command, ...args].join(' ').split(/[^\w-]+/)
 }
 
 /** Returns a cached troubledUntilMs() of all dependencies, which is undefined if there are none. */

@@ -43,7 +43,14 @@ for (const source of ['pg', '/srv/pg'])
     await deploy([writer('postgres', source)], true)
     t.equal(
       store.view(tx => tx.get('task', 't1')?.desiredState),
+      TaskState.RUNNING,
+    )
+    await deploy([writer('other', '/elsewhere'), writer('postgres', source)], true)
+    await deploy([writer('other', source)], true)
+    t.equal(
+      store.view(tx => tx.get('task', 't1')?.desiredState),
       TaskState.REMOVE,
+      'an existing service does not wait',
     )
   })
 

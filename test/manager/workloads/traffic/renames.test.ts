@@ -1,4 +1,4 @@
-// Goal: a renamed service serves until its successor is ready, unless it writes to a volume.
+// Goal: a renamed service serves until its successor is ready.
 // Method: run the leader's loops with in-memory agents, and resolve routes and ports as nodes do.
 import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
@@ -49,16 +49,21 @@ t.test('an atomic rename that fails leaves the old task alone', async t => {
   t.same(w.running(service('web').id), tasks)
 })
 
-t.test('a service with data, or without a successor, is removed immediately', async t => {
-  const { deploy, service, control, images } = await aSite(t)
-  const volume = { spec: { annotations: { name: 'data' } } }
-  await control.createVolume(make(v1.CreateVolumeRequest, volume), caller)
-  const task = { container: { mounts: [{ type: MountType.VOLUME, source: 'data', target: '/d' }] } }
-  await deploy(spec('web', 'v1', { ...on(80), task }), spec('worker', 'v1'))
-  t.same(images('web'), ['v1'])
-  await deploy(spec('app', 'slow', { ...on(80), task }))
-  t.same([service('web'), service('worker')], [undefined, undefined])
-})
+t.test(
+  'a service with data, or without a successor, waits for no task to become ready',
+  async t => {
+    const { deploy, service, control, images } = await aSite(t)
+    const volume = { spec: { annotations: { name: 'data' } } }
+    await control.createVolume(make(v1.CreateVolumeRequest, volume), caller)
+    const task = {
+      container: { mounts: [{ type: MountType.VOLUME, source: 'data', target: '/d' }] },
+    }
+    await deploy(spec('web', 'v1', { ...on(80), task }), spec('worker', 'v1'))
+    t.same(images('web'), ['v1'])
+    await deploy(spec('app', 'slow', { ...on(80), task }))
+    t.same([service('web'), service('worker')], [undefined, undefined])
+  },
+)
 
 t.test('a successor that fails after it has taken over runs the old revision', async t => {
   const { deploy, served, service, agent, run, w } = await aSite(t)
@@ -70,16 +75,4 @@ t.test('a successor that fails after it has taken over runs the old revision', a
     await run(10 * SECOND)
   }
   t.same(served(), OLD)
-})
-
-t.test('a deploy warns if it removes a service that the working revision needs', async t => {
-  const { deploy } = await aSite(t)
-  const web = (db: string) =>
-    spec('web', 'v1', { task: { container: { env: [`URL=redis://${db}:6379`] } } })
-  await deploy(web('db'), spec('db', 'v1'), spec('unused', 'v1'))
-  const { warnings } = await deploy(web('cache'), spec('cache', 'v1'))
-  t.match(
-    warnings?.filter(each => each.includes('refer to')),
-    { length: 1, 0: /web: .* refer to db,/ },
-  )
 })

@@ -1,0 +1,40 @@
+// Finds the services that still need a name which their stack no longer declares.
+// @see docs/design/handover.md#names
+import type { NetworkAlias, Service, ServiceSpec, TaskSpec } from '../../../proto/index.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { effectiveService } from '../../../services/model/rollout.ts'
+import { holdsResources } from '../../../services/model/task.ts'
+import type { ReadTx } from '../../state/store/types.ts'
+import { wordListOf } from '../rollout/watch/dependencies.ts'
+
+export function dnsNamesOf(service: Service): readonly NetworkAlias[] {
+  const own = (effectiveService(service).spec?.task?.networks ?? []).flatMap(
+    ({ target, aliases }) =>
+      [nameOf(service), ...aliases].map(name => ({ networkId: target, name })),
+  )
+  return [...own, ...service.predecessors.flatMap(({ aliases }) => aliases)]
+}
+
+/**
+ * Whether a revision that the client runs or may return to has a reference that its newest spec has
+ * dropped. References are counted, because `postgres` is also a URL scheme and a user name.
+ */
+export function stillUses(tx: ReadTx, client: Service, aliases: readonly NetworkAlias[]): boolean {
+  const newest = client.retiring ? null : client.spec
+  const specs = [client.workingSpec, effectiveService(client).spec]
+  const running = tx.tasksOfService(client.id).filter(holdsResources)
+  const tasks = [...new Set([...specs.map(spec => spec?.task), ...running.map(({ spec }) => spec)])]
+  return aliases.some(
+    ({ name }) =>
+      tasks.some(task => mentions(task, name) > mentions(newest?.task, name)) ||
+      (specs.some(spec => dependsOn(spec, name)) && !dependsOn(newest, name)),
+  )
+}
+
+function mentions(task: TaskSpec | null | undefined, name: string): number {
+  return ` ${wordListOf(task).join('  ')} `.split(` ${name.replaceAll('.', '  ')} `).length - 1
+}
+
+function dependsOn(spec: ServiceSpec | null, name: string): boolean {
+  return spec?.rollout?.dependsOn.some(({ service }) => service === name) ?? false
+}
