@@ -32,7 +32,7 @@ import { retirementText } from '../../../services/status/replacement.ts'
 import { hasStaticAddresses } from '../../../services/template/expand.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { dnsNamesOf, stillUses } from './name-users.ts'
-import { canTakeOver, successorsOf } from './takeover.ts'
+import { canTakeOver, closestSuccessor, successorsOf } from './takeover.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
@@ -110,9 +110,12 @@ function handOver(tx: Tx, old: Service, nowMs: number): string {
   const successors = successorsOf(tx, old)
   if (successors.length > 0) {
     const late = successors.filter(next => !canTakeOver(tx, old, next)).map(nameOf)
-    return late.length > 0
-      ? `${namesText(late)} can start in its place, which requires the image and a node with room`
-      : ''
+    if (late.length > 0)
+      return `${namesText(late)} can start in its place, which requires the image and a node with room`
+    const to = closestSuccessor(old, successors)
+    const ports = effectiveService(old).spec?.endpoint?.ports ?? []
+    if (to) passOnRevision(tx, { from: old, to, routes: to.spec?.routes ?? [], ports }, nowMs)
+    return ''
   }
   const own = trafficHandovers(tx).filter(({ from }) => from.id === old.id)
   const late = own.filter(handover => !isReady(tx, handover, nowMs)).map(({ to }) => nameOf(to))
