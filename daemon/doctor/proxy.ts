@@ -8,6 +8,8 @@ import { findBinary, missingBinary, parseBuild } from '../proxy/binary.ts'
 import { proxyDir } from '../proxy/process.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 
+const UPLOAD_ADVICE = 'can lose the response to an unfinished upload; 3.0 is recommended'
+
 export async function checkProxy(
   program: string,
   run: RunProgram,
@@ -15,7 +17,8 @@ export async function checkProxy(
   const binary = await findBinary(program)
   const build = binary && parseBuild(binary.path, (await run([binary.path, '-vv'])).output)
   const defect = build ? build.defect : missingBinary(program)
-  if (!defect) return [{ part: 'proxy', verdict: 'ok', text: `HAProxy ${build?.version}` }]
+  const advice = build && build.release[0] < 3 ? ` (${UPLOAD_ADVICE})` : ''
+  if (!defect) return [{ part: 'proxy', verdict: 'ok', text: `HAProxy ${build?.version}${advice}` }]
   const text = `${defect.problem}, so this host cannot serve routes`
   return [{ part: 'proxy', verdict: 'note', text, next: defect.next }]
 }

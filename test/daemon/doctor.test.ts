@@ -6,6 +6,7 @@ import { evaluateEngine } from '../../daemon/doctor/engine.ts'
 import { findingLines, type RunProgram } from '../../daemon/doctor/finding.ts'
 import { resticFailure } from '../../agent/volumes/restic/errors.ts'
 import { checkPrograms } from '../../daemon/doctor/programs.ts'
+import { checkProxy } from '../../daemon/doctor/proxy.ts'
 import { parseBuild } from '../../daemon/proxy/binary.ts'
 import { type GitHostFacts, evaluateGit } from '../../daemon/doctor/git.ts'
 import { checkDisk } from '../../daemon/doctor/host.ts'
@@ -46,6 +47,16 @@ t.test('the remedy for an old tool does not install the same version again', asy
   ])
   t.match(resticFailure('/r', 'unknown flag: --from-repo\n').message, /too old.*restic\/releases/)
   t.match(parseBuild('haproxy', 'HAProxy version 2.4.24-0ubuntu0.22.04.1').defect?.next, /ppa:/)
+})
+
+t.test('recommends HAProxy 3.0 only to hosts with an older version', async t => {
+  const check = (version: string) =>
+    checkProxy(process.execPath, async () => ({
+      code: 0,
+      output: `HAProxy version ${version} +OPENSSL +LUA`,
+    }))
+  t.match(await check('2.6.12'), [{ verdict: 'ok', text: /3.0 is recommended/ }])
+  t.match(await check('3.0.11'), [{ verdict: 'ok', text: /^HAProxy 3.0.11$/ }])
 })
 
 t.test('what Git links need is a fault only if a link needs it', async t => {

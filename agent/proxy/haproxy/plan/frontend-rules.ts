@@ -23,12 +23,12 @@ export const HOST = 'req.fhdr(host),field(1,:),rtrim(.),lower'
 /**
  * Sets these variables for the backend: txn.scheme, txn.key (the lookup key that matched) and
  * txn.route (the record). X-Real-Ip always has the client's address afterwards.
- * @param first rules that may delay the request, or name a backend for it in txn.handover
+ * @param first rules that may delay the request
  */
 export function frontendRules(dir: string, log: AccessLogRules, first: string): string {
   return `  tcp-request connection expect-proxy layer4 if { src -m ip -f ${dir}/${PROXY_PROTOCOL_ACL} }
 ${first}${log.frontend}  # A replaced worker leaves the request unchanged for its successor.
-  http-request set-var-fmt(txn.handover,ifnotexists) successor_%[so_name] if { stopping }
+  http-request set-var-fmt(txn.handover) successor_%[so_name] if { stopping }
   http-request allow if { var(txn.handover) -m found }
 ${ownResponses(dir, log)}
 ${directHeaders(dir)}

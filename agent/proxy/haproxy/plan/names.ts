@@ -13,7 +13,6 @@ export const PROXY_PROTOCOL_ACL = 'proxy-protocol.acl'
 /** Contains the key "draining" while the node is being drained. */
 export const CONDITIONS_ACL = 'conditions.acl'
 export const SCRIPT_FILE = 'routes.lua'
-export const FILTER_FILE = 'upload-filter.lua'
 /** The listener that relays forward auth requests to the ADDRESS:PORT in AUTH_SERVER_HEADER. */
 export const AUTH_SOCKET = 'auth.sock'
 export const AUTH_SERVER_HEADER = 'x-skein-auth-server'

@@ -5,9 +5,8 @@ import { assignBackends } from './backends.ts'
 import { fallbackOf, planCertificates } from './certificates.ts'
 import { configOf } from './config.ts'
 import { luaScript } from './lua/script.ts'
-import { UPLOAD_FILTER_LUA } from './lua/upload-filter.ts'
 import { planMaps } from './maps.ts'
-import { FILTER_FILE, SCRIPT_FILE } from './names.ts'
+import { SCRIPT_FILE } from './names.ts'
 import { PAGE_FILES } from './pages.ts'
 import { reuseMap } from './reuse.ts'
 import { compileRoute, routingEntries } from './routes.ts'
@@ -42,11 +41,7 @@ export function planProxy(
   const certificates = planCertificates(state.table.certificates.values(), previous?.certificates)
   const certified = new Set([...certificates.values()].map(({ name }) => name))
   const routing = routingEntries(routes, backendOf, certified)
-  const staticFiles = new Map([
-    [SCRIPT_FILE, luaScript()],
-    [FILTER_FILE, UPLOAD_FILTER_LUA],
-    ...PAGE_FILES,
-  ])
+  const staticFiles = new Map([[SCRIPT_FILE, luaScript()], ...PAGE_FILES])
   return {
     config: configOf(frame, host, backends.size, fallbackOf(certificates).size > 0),
     staticFiles: reuseMap(staticFiles, previous?.staticFiles),

@@ -2,32 +2,37 @@
 // (see "A request runs once" in docs/design/proxy.md). These rules respond with 502 instead.
 import type { HaproxyHost } from '../types.ts'
 
-export const IS_SAFE = '{ method GET HEAD OPTIONS }'
+const IS_SAFE = '{ method GET HEAD OPTIONS }'
 /** A body of this size fits in the request's buffer, unless the headers are unusually large. */
-export const SMALL_BODY_BYTES = 20_000
+const SMALL_BODY_BYTES = 20_000
 /** Leaves it to the idle timeout to end a wait. */
-export const UNLIMITED = '20d'
+const UNLIMITED = '20d'
 
 /** For a backend or its defaults. */
-export const UNSAFE_METHOD_RULES = `  # A request that may have reached a task is repeated only if its method is safe.
+export const UNANSWERED_DEFAULTS = `  # A request that may have reached a task is repeated only if its method is safe.
   http-request disable-l7-retry unless ${IS_SAFE}
   tcp-response inspect-delay ${UNLIMITED}
   tcp-response content set-var(txn.sent_ms,ifnotexists) date(0,ms) unless ${IS_SAFE}
   tcp-response content lua.await_early_response if { var(txn.is_upload) -m found }
+  http-response set-var(txn.has_response) int(1),lua.skip_filter
+  http-after-response set-var(txn.has_response) int(1)
 `
 
 /**
  * Returns a rule that waits until a response arrives or the connection closes. Every backend must
  * repeat it, because HAProxy skips the rules of a defaults section after one of them has waited.
+ * The filter responds if the task fails at a moment when no rule runs.
  */
-export function unansweredRule(idleMs: number): string {
+export function unansweredRules(idleMs: number): string {
   const condition = '{ var(txn.sent_ms) -m found } !{ status gt 0 }'
-  return `  tcp-response content lua.report_unanswered ${idleMs} if ${condition}\n`
+  return `  tcp-response content lua.report_unanswered ${idleMs} if ${condition}
+  filter lua.ensure_response
+`
 }
 
 /**
- * HAProxy 2.6 runs no rule if a task resets the connection before the client has sent the whole
- * body, so small bodies are received first. This must precede routing, which may change meanwhile.
+ * HAProxy 2.6 can lose a response that arrives before the client has sent the whole body, so small
+ * bodies are received first. This must precede routing, which may change meanwhile.
  */
 export function bodyRules({ version: [major] }: HaproxyHost): string {
   if (major >= 3) return ''
@@ -36,5 +41,6 @@ export function bodyRules({ version: [major] }: HaproxyHost): string {
   acl is_upload req.hdr_val(content-length) gt ${SMALL_BODY_BYTES}
   acl is_upload req.hdr(transfer-encoding) -m found
   http-request set-var(txn.is_upload) bool(1) if !${IS_SAFE} is_upload
+  http-request set-var(txn.is_upload) bool(1) if !${IS_SAFE} { fc_http_major 2 } !{ req.hdr(content-length) -m found }
 `
 }

@@ -14,17 +14,17 @@ local CHECK_SECONDS = 20
 
 -- Separate caches, so that guessing does not evict the credentials of signed-in users.
 local accepted, rejected = new_cache(4096), new_cache(1024)
--- The running checks: their client and the time at which they started.
-local slots = {}
 
--- Returns a free slot, unless the client already has a check.
-local function free_slot(client)
+-- Returns a free slot, unless the client already has a check. A slot is a variable that holds the
+-- start time and the client of a running check.
+local function free_slot(txn, client)
   local free, now = nil, now_ms()
   for index = 1, MAX_CHECKS do
-    local check = slots[index]
-    if not check or now - check.started_at > ABANDONED_MS then
-      free = index
-    elseif check.client == client then
+    local slot = 'proc.password_check_' .. index
+    local started_at, owner = (txn:get_var(slot) or ''):match('(%d+) (.*)')
+    if not started_at or now - tonumber(started_at) > ABANDONED_MS then
+      free = slot
+    elseif owner == client then
       return nil
     end
   end
@@ -49,21 +49,30 @@ end
 -- Returns "match", "mismatch", "busy" if the check could not start in time, or "error".
 local function check_password(txn, client, password, hash)
   local key = txn.c:digest(hash .. ':' .. password, 'sha256')
+  -- Passes a recent match on to the other threads.
+  local shared = 'proc.password_match_' .. key:byte()
   local deadline, slot = now_ms() + CHECK_QUEUE_MS, nil
   while true do
     if accepted.get(key) then return 'match' end
     if rejected.get(key) then return 'mismatch' end
-    slot = free_slot(client)
+    if txn:get_var(shared) == txn.c:hex(key) then
+      accepted.set(key, true)
+      return 'match'
+    end
+    slot = free_slot(txn, client)
     if slot then break end
     if now_ms() > deadline then return 'busy' end
     core.msleep(100)
   end
-  local check = { client = client, started_at = now_ms() }
-  slots[slot] = check
+  local check = now_ms() .. ' ' .. client
+  txn:set_var(slot, check)
   local result = query_checker(txn.c:base64(hash .. ':' .. password) .. '\n') or 'error'
-  if result == 'match' then accepted.set(key, true) end
+  if result == 'match' then
+    accepted.set(key, true)
+    txn:set_var(shared, txn.c:hex(key))
+  end
   if result == 'mismatch' then rejected.set(key, true) end
-  check.started_at = 0
+  if txn:get_var(slot) == check then txn:unset_var(slot) end
   return result
 end
 

@@ -7,20 +7,23 @@ local MAX_HELD_PER_ROUTE, MAX_HELD = 1000, 5000
 local awaited = Map.new(directory .. '/${AWAITED_MAP}', Map._str)
 
 -- Held requests are counted anew every second, because an aborted action cannot uncount itself.
-local held = { second = 0, current = {}, previous = {} }
-
-local function held_second()
-  local second = now_ms() // 1000
-  if second ~= held.second then
-    held = { second = second, current = {}, previous = second == held.second + 1 and held.current or {} }
-  end
-  return second
+-- Returns the latest second, its count and the count of the second before it.
+local function read_held(txn, key)
+  local now = now_ms() // 1000
+  local second, current, previous = (txn:get_var('proc.held_' .. key) or '0 0 0'):match('(%d+) (%d+) (%d+)')
+  local age = now - tonumber(second)
+  -- Another thread's clock may be slightly ahead.
+  if age == 0 or age == -1 then return now - age, tonumber(current), tonumber(previous) end
+  return now, 0, age == 1 and tonumber(current) or 0
 end
 
-local function held_count(key) return math.max(held.current[key] or 0, held.previous[key] or 0) end
+local function held_count(txn, key) return math.max(select(2, read_held(txn, key))) end
 
-local function count_held(counts, backend)
-  counts[backend], counts.all = (counts[backend] or 0) + 1, (counts.all or 0) + 1
+local function count_held(txn, backend, is_new)
+  for _, key in ipairs({ backend, 'all' }) do
+    local second, current, previous = read_held(txn, key)
+    txn:set_var('proc.held_' .. key, ('%d %d %d'):format(second, current + 1, previous + (is_new and 1 or 0)))
+  end
 end
 
 -- Tells a task whose stop has stalled from one that is shutting down. Requests share the result.
@@ -42,15 +45,15 @@ end
 -- Waits until is_ready(key), within the limits. Returns the last resort if it is to be used instead.
 local function hold(txn, key, is_ready)
   txn:set_var('txn.waited', 1)
-  local backend, since, counted = txn.sf:be_name(), now_ms(), held_second()
-  if held_count(backend) >= MAX_HELD_PER_ROUTE or held_count('all') >= MAX_HELD then return end
-  count_held(held.current, backend)
-  count_held(held.previous, backend)
+  local backend, since = txn.sf:be_name(), now_ms()
+  if held_count(txn, backend) >= MAX_HELD_PER_ROUTE or held_count(txn, 'all') >= MAX_HELD then return end
+  count_held(txn, backend, true)
+  local counted = since // 1000
   local deadline = since + SHORT_HOLD_MS
   while not is_ready(key) and now_ms() < deadline do
-    if held_second() ~= counted then
-      counted = held.second
-      count_held(held.current, backend)
+    if now_ms() // 1000 ~= counted then
+      counted = now_ms() // 1000
+      count_held(txn, backend, false)
     end
     local last_resort = awaited:lookup(key)
     if last_resort then

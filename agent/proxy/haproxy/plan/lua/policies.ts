@@ -46,7 +46,7 @@ local function parse_policy(text)
 end
 
 -- The content of an ID never changes, so a cached policy is never stale.
-local policies = new_cache(4096)
+local policies = new_cache(512)
 
 local function find_policy(id)
   local policy = policies.get(id)

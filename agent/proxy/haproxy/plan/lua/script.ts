@@ -1,5 +1,7 @@
 // The Lua script for what HAProxy's rules cannot express. It runs on Lua 5.3 and 5.4, and is kept
 // in strings so that it is part of the daemon's bundle. Each part may use the parts before it.
+// Each thread has its own Lua state, because HAProxy 2.6 creates filters without locking a shared
+// one. Limits are shared through "proc" variables, whose updates are not atomic.
 import { ACTIONS_LUA } from './actions.ts'
 import { BASIC_AUTH_LUA } from './basic-auth.ts'
 import { FORWARD_AUTH_LUA } from './forward-auth.ts'

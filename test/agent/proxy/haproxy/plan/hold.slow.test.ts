@@ -1,11 +1,14 @@
 // Goal: requests wait for a task of their route or its auth service only if it is on its way.
 // Method: run real HAProxy, and add servers only after the short wait of other routes has ended.
+import { once } from 'node:events'
+import http2 from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { AUTH_SERVERS_MAP } from '../../../../../agent/proxy/haproxy/plan/names.ts'
 import { authServersKey } from '../../../../../agent/proxy/haproxy/plan/policy.ts'
 import { make } from '../../../../../proto/codec.ts'
 import { EndpointState, RouteTls, v1 } from '../../../../../proto/index.ts'
+import { until } from '../../../../support/cluster.ts'
 import { echoApp, startProxy, testEachVersion } from './fixture.ts'
 import { endpointEntry, routeEntry } from '../../states.ts'
 
@@ -52,4 +55,29 @@ testEachVersion(t, 'holds requests until the replacement is ready', async (t, ve
     )
   t.strictSame(await guarded, ['site', 'site', 'site', 503])
   t.notMatch(proxy.output(), /Lua/)
+})
+
+testEachVersion(t, 'limits the held requests of all threads together', async (t, version) => {
+  const proxy = await startProxy(t, version, {
+    routes: [routeEntry('web', { host: 'web.test', tls: RouteTls.TLS_OFF })],
+    endpoints: [endpointEntry('web', 1, STARTING)],
+  })
+  let rejected = 0
+  for (let connection = 0; connection < 14; connection++) {
+    const session = http2.connect(`http://127.0.0.1:${proxy.httpPort}`).on('error', () => {})
+    t.teardown(() => session.destroy())
+    await once(session, 'remoteSettings')
+    for (let index = 0; index < 100; index++)
+      session
+        .request({ ':authority': 'web.test' })
+        .on('response', () => rejected++)
+        .on('error', () => {})
+    await sleep(50)
+  }
+  await until(
+    async () => rejected >= 200,
+    15_000,
+    () => `${rejected} rejected`,
+  )
+  t.ok(rejected <= 500, `rejects ${rejected} of 1,400`)
 })

@@ -13,6 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { RouteLedger } from '../../../../../agent/proxy/haproxy/counters.ts'
 import { parseStats } from '../../../../../agent/proxy/haproxy/socket/stats.ts'
+import { RouteTls } from '../../../../../proto/index.ts'
 import { SimClock } from '../../../../../runtime/clock.ts'
 import { until } from '../../../../support/cluster.ts'
 import { certificateEntry, endpointEntry, routeEntry } from '../../states.ts'
@@ -46,6 +47,10 @@ function failingApp(t: Test, protocol: Protocol, runs: string[]): Promise<number
     if (request.url === '/') response.end()
     if (request.url === '/close') setImmediate(() => socket?.destroy())
     if (request.url === '/reset') setImmediate(() => socket?.resetAndDestroy())
+    if (request.url === '/continue') response.writeContinue()
+    if (request.url === '/hints') response.writeEarlyHints({ link: '</a>; rel=preload' })
+    if (request.url === '/continue' || request.url === '/hints')
+      setTimeout(() => socket?.destroy(), 20)
     if (request.url !== '/invalid') return
     if (request.httpVersionMajor === 2) response.destroy(new Error('resets the stream'))
     else request.socket.end('garbage\r\n\r\n')
@@ -113,21 +118,23 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
       t.strictSame(errors, [count, count], `${ownerId}: ${message}`)
     }
   }
-  const clients = { 'HTTP/1.1': http1Client(t, proxy), 'HTTP/2': http2Client(t, proxy) }
-  const failures = { '/close': 'POST', '/reset': 'PATCH', '/invalid': 'POST' }
-  for (const [name, send] of Object.entries(clients))
-    for (const app of NAMES)
-      for (const [path, method] of Object.entries(failures)) {
-        const statuses = [await send(app, method, '/'), await send(app, method, path)]
-        t.strictSame(
-          [...statuses, ...runs.splice(0)],
-          [200, 502, '/', path],
-          `${name} ${app}${path}`,
-        )
-      }
+  const expectOneRun = async (failures: Record<string, string>): Promise<void> => {
+    const clients = { 'HTTP/1.1': http1Client(t, proxy), 'HTTP/2': http2Client(t, proxy) }
+    for (const [name, send] of Object.entries(clients))
+      for (const app of NAMES)
+        for (const [path, method] of Object.entries(failures)) {
+          const statuses = [await send(app, method, '/'), await send(app, method, path)]
+          t.strictSame(
+            [...statuses, ...runs.splice(0)],
+            [200, 502, '/', path],
+            `${name} ${app}${path}`,
+          )
+        }
+  }
+  await expectOneRun({ '/close': 'POST', '/reset': 'PATCH', '/invalid': 'POST' })
   await expectErrors(6, 'counts each 502')
 
-  await Promise.all(NAMES.map(app => clients['HTTP/2'](app, 'GET', '/close')))
+  await Promise.all(NAMES.map(app => http2Client(t, proxy)(app, 'GET', '/close')))
   t.equal(runs.splice(0).length, 4 * NAMES.length, 'retries a GET')
   await expectErrors(7, 'counts a retried request once')
 
@@ -142,6 +149,30 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
   cancelled.destroy()
   await expectErrors(7, 'does not count a cancelled request')
 
+  for (const length of [1, 9e6])
+    for (const scope of ['stream', 'connection']) {
+      const session = http2Session(t, proxy)
+      const abort = new AbortController()
+      runs.length = 0
+      for (const app of NAMES) {
+        const target = { ':authority': `${app}.once.test`, ':method': 'POST', ':path': '/hang' }
+        const request = session.request(
+          { ...target, 'content-length': length },
+          { signal: abort.signal },
+        )
+        request.on('error', () => {}).write('x')
+        if (length === 1) request.end()
+      }
+      await until(
+        async () => runs.length === NAMES.length,
+        30_000,
+        () => proxy.output(),
+      )
+      if (scope === 'stream') abort.abort()
+      else session.destroy()
+      await expectErrors(7, `does not count a cancelled ${scope} with a body of length ${length}`)
+    }
+
   await proxy.reload({ ...state, frame: { idleTimeoutMs: 1500 } })
   ledger.workerChanged()
   const hanging = Promise.all(NAMES.map(app => http1Client(t, proxy)(app, 'POST', '/hang')))
@@ -152,24 +183,35 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
   )
   await expectErrors(8, 'counts a timeout that spans samples, after a reload')
   t.strictSame(await hanging, [504, 504, 504, 504])
+
+  await proxy.reload(state)
+  runs.length = 0
+  await expectOneRun({ '/continue': 'PUT', '/hints': 'POST' })
+  await until(sample, 30_000, () => 'a request is still in flight')
 })
 
-testEachVersion(t, 'an HTTP/2 upload runs once', async (t, version) => {
+testEachVersion(t, 'an upload runs once', async (t, version) => {
   const runs: http.IncomingMessage[] = []
   const app = http.createServer({ maxHeaderSize: 65_536 }, (request, response) => {
     const { url, socket } = request
     runs.push(request)
     if (url === '/echo') return void request.pipe(response)
     request.resume()
+    if (url === '/') response.end()
     if (url === '/close') socket.end()
     if (url === '/reset') socket.resetAndDestroy()
+    if (url === '/hints') socket.write('HTTP/1.1 103 \r\n\r\n', () => socket.resetAndDestroy())
     if (url === '/invalid') socket.write('garbage\r\n\r\n', () => socket.resetAndDestroy())
     if (url === '/early')
       socket.end('HTTP/1.1 413 \r\nconnection: close\r\ncontent-length: 0\r\n\r\n')
   })
+  const port = await listen(t, app)
   const state = {
-    routes: [routeEntry('web', { host: 'web.once.test' })],
-    endpoints: [endpointEntry('web', await listen(t, app))],
+    routes: [
+      routeEntry('web', { host: 'web.once.test' }),
+      routeEntry('plain', { host: 'plain.test', tls: RouteTls.TLS_OFF }),
+    ],
+    endpoints: [endpointEntry('web', port), endpointEntry('plain', port)],
     certificates: [certificate],
   }
   const proxy = await startProxy(t, version, state)
@@ -188,6 +230,31 @@ testEachVersion(t, 'an HTTP/2 upload runs once', async (t, version) => {
   for (const [path, status] of Object.entries(statuses))
     t.strictSame([await statusOf(upload(path).end(body)), runs.splice(0).length], [status, 1], path)
 
+  const agent = new http.Agent({ keepAlive: true })
+  const cleartext = http2.connect(`http://127.0.0.1:${proxy.httpPort}`).on('error', () => {})
+  t.teardown(() => cleartext.destroy())
+  for (const length of [{ 'content-length': body.length }, {}]) {
+    const headers = { host: 'plain.test', ...length }
+    await proxy.get('http://plain.test/', { agent })
+    const request = http.request(`http://127.0.0.1:${proxy.httpPort}/reset`, {
+      method: 'POST',
+      headers,
+      agent,
+    })
+    request.on('error', () => {}).write('x')
+    const status = await once(request, 'response').then(([got]) => got.statusCode, String)
+    t.strictSame([status, request.reusedSocket], [502, true], 'resets an HTTP/1.1 upload')
+    request.destroy()
+    const stream = cleartext.request({
+      ':authority': 'plain.test',
+      ':method': 'POST',
+      ':path': '/reset',
+      ...length,
+    })
+    stream.on('error', () => {}).write('x')
+    t.equal(await statusOf(stream), 502, 'resets a cleartext HTTP/2 upload')
+  }
+
   for (const length of [body.length, undefined]) {
     const cancelled = upload('/hang', { 'content-length': length })
     cancelled.write(body.subarray(0, 100_000))
@@ -195,6 +262,13 @@ testEachVersion(t, 'an HTTP/2 upload runs once', async (t, version) => {
     cancelled.session?.destroy()
     await t.rejects(finished(request), `a cancelled upload of length ${length} is incomplete`)
   }
+
+  for (let round = 0; round < 20; round++) await proxy.get('http://plain.test/hints').catch(String)
+  await until(
+    async () => !(await proxy.command('show sess')).includes('be=route1'),
+    10_000,
+    () => 'a request was not released',
+  )
 
   const echoed = upload('/echo', { cookie: 'x'.repeat(20_000) })
   const received = buffer(echoed)
@@ -208,6 +282,7 @@ testEachVersion(t, 'an HTTP/2 upload runs once', async (t, version) => {
   })
   const log = await proxy.command('show events requests')
   t.equal(log.match(/\/early$/gm)?.length, 1, 'logs an upload once')
+  t.equal(log.match(/\t502\t.*\/reset$/gm)?.length, 5, 'logs each 502')
   await proxy.reload({ ...state, frame: { idleTimeoutMs: 1500 } })
   echoed.end(body.subarray(100_000))
   t.ok(body.equals(await received), 'streams in both directions across a reload')
