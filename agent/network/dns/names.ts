@@ -146,7 +146,12 @@ export class NetworkNames {
       ...named,
       ...rows.flatMap(row => this.#byId.get(row.serviceId) ?? []),
     ])
-    return serviceNames([...services], rows.filter(isReady), this.#clientOf(client))
+    // No task has an alias that its service has inherited from a renamed one.
+    const ready =
+      rows.length > 0
+        ? rows.filter(isReady)
+        : named.flatMap(({ serviceId }) => this.#ready(`s${serviceId}`))
+    return serviceNames([...services], ready, this.#clientOf(client))
   }
 
   #clientOf(row: EndpointEntry | undefined): MemberClient | undefined {

@@ -39,6 +39,7 @@ import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
 import { groupEntries } from './member-entries.ts'
 import { openMeshPorts } from './open-ports.ts'
 import { type TrafficHandover, trafficHandovers } from '../routes/retiring.ts'
+import { aliasesOn } from './aliases.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -147,6 +148,8 @@ function endpointOf(
   node: Node | undefined,
 ): EndpointEntry {
   const attachment = task.networks.find(a => a.networkId === network.id)
+  const isTakingOver =
+    task.desiredState === TaskState.READY && tx.get('service', task.serviceId)?.predecessors.length
   return {
     taskId: task.id,
     address: attachment?.address ?? '',
@@ -155,7 +158,7 @@ function endpointOf(
     nodeId: task.nodeId,
     serviceId: ownerId(task),
     names: namesOf(task, node),
-    aliases: attachment?.aliases ?? [],
+    aliases: isTakingOver ? [] : (attachment?.aliases ?? []),
     ...availabilityOf(task, network, node),
     ports: network.spec?.ingress ? (task.endpoint?.ports ?? []).filter(isMeshPort) : [],
     project: projectOfTask(task),
@@ -245,7 +248,7 @@ function serviceEntry(
     ports: network.spec?.ingress
       ? openMeshPorts(tx, service, handovers)
       : (service.endpoint?.ports ?? []),
-    aliases: spec?.task?.networks.find(({ target }) => target === network.id)?.aliases ?? [],
+    aliases: aliasesOn(tx, service, network.id),
     project: projectOfService(service),
     group: groupEntries(service).get(network.id) ?? null,
   }

@@ -48,6 +48,7 @@ import { priorityOf } from '../../../services/model/priority.ts'
 import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
 import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.ts'
+import { awaitsPredecessor } from '../../gate/predecessors.ts'
 
 /** Tracks which endpoint table versions the nodes have acknowledged. */
 export interface EndpointTableAcks {
@@ -208,6 +209,7 @@ export function orchestrator(
           newId: () => newId(random),
           nextOrder: () => createdOrder(tx, made++),
           defaultLogDriver,
+          awaitsPredecessor: awaitsPredecessor(tx, service),
           mayAwaitPorts: storesListeners,
           sidecars: [...joining.of(nameOf(service))].flatMap(each => tx.tasksOfService(each)),
           isServed: task => tables.isServed(task),

@@ -54,6 +54,8 @@ export interface ReconcileInput {
   isInGroup?(): boolean
   /** Returns why the task's group cannot spare it, or undefined if it can. */
   groupObstacle?(task: Task, options: GroupCheckOptions): GroupWait | undefined
+  /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */
+  readonly awaitsPredecessor?: boolean
   /** Whether new tasks may stay STARTING until they listen. */
   readonly mayAwaitPorts?: boolean
   /** The tasks of the services that join this one. */
