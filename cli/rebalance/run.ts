@@ -1,5 +1,5 @@
 // Rebalances the cluster until no additional move would improve the task distribution.
-import type { PlannedMove, RebalanceRequest } from '../../proto/index.ts'
+import type { PlannedMove, RebalanceRequest, StayingTask } from '../../proto/index.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
@@ -34,6 +34,7 @@ export async function moveAll(
   }
   const begun = new Map<string, PlannedMove>()
   let isFirst = true
+  let staying: readonly StayingTask[] = []
   await poll(context, polling, async () => {
     const response = await api.control.rebalance(request)
     for (const move of response.moves) {
@@ -43,10 +44,11 @@ export async function moveAll(
     if (isFirst && response.begun === 0)
       for (const line of planLines(response, names)) display.print(line)
     isFirst = false
+    staying = response.staying
     const isDone = response.begun === 0 && response.underWay.length === 0
     return isDone || options.isDetached ? true : undefined
   })
-  if (!options.isDetached) await reportAbandonedMoves(api, [...begun.values()], names)
+  if (!options.isDetached) await reportAbandonedMoves(api, [...begun.values()], staying, names)
 }
 
 /**
@@ -56,12 +58,15 @@ export async function moveAll(
 async function reportAbandonedMoves(
   api: Api,
   moves: readonly PlannedMove[],
+  staying: readonly StayingTask[],
   names: NodeNameLookup,
 ): Promise<void> {
   const why: string[] = []
   for (const move of moves) {
     const response = await unlessMissing(api.control.getTask({ id: move.taskId }))
-    const givenUp = response?.task?.move?.givenUp ?? ''
+    // A volume's move can fail before its task is involved.
+    const stays = staying.find(({ taskId }) => taskId === move.taskId)
+    const givenUp = response?.task?.move?.givenUp ?? stays?.reason ?? ''
     if (givenUp !== '') why.push(`${move.name} stays on ${names.of(move.fromNodeId)}: ${givenUp}`)
   }
   if (why.length === 0) return

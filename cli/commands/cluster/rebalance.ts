@@ -14,6 +14,7 @@ import { addPlanOptions } from '../../flags/preview.ts'
 
 interface RebalanceFlags extends ReportFlags, WaitFlags {
   readonly dryRun?: boolean
+  readonly moveData?: boolean
   readonly maxMoves?: string
 }
 
@@ -31,6 +32,10 @@ export function command(context: CommandContext): Command {
       '--max-moves <n>',
       'maximum number of tasks to move concurrently (default: the cluster setting, initially 1)',
     )
+    .option(
+      '--move-data',
+      'also spread the members of groups by moving their volumes, one at a time',
+    )
     .action(async (services: readonly string[], flags: RebalanceFlags) => {
       requirePlanForFormat(flags)
       const maxMoves =
@@ -38,8 +43,14 @@ export function command(context: CommandContext): Command {
       const api = await context.connect()
       const { nodes } = await api.control.listNodes({})
       const names = new NodeNameLookup(nodes)
+      const request = {
+        dryRun: flags.dryRun === true,
+        maxMoves,
+        services,
+        ...(flags.moveData && { moveData: true }),
+      }
       if (flags.dryRun === true) {
-        const plan = await api.control.rebalance({ dryRun: true, maxMoves, services })
+        const plan = await api.control.rebalance(request)
         context.stdout.write(
           flags.format === undefined
             ? linesText(planLines(plan, names))
@@ -47,7 +58,6 @@ export function command(context: CommandContext): Command {
         )
         return
       }
-      const request = { dryRun: false, maxMoves, services }
       const options = { isDetached: flags.detach === true, timeoutMs: timeoutOf(flags) }
       await withDisplay(context, flags, display =>
         moveAll(context, api, display, request, names, options),

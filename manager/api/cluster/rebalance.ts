@@ -2,6 +2,11 @@ import type { RebalanceRequest, RebalanceResponse, Service } from '../../../prot
 import { beginMoves, planMoves } from '../../workloads/rebalance/begin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
+import { planSpread, type SpreadPlan } from '../../workloads/rebalance/members.ts'
+import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
+import { accessOf } from '../node/drain.ts'
+import { newId } from '../../../runtime/random.ts'
+import { beginMove } from '../../data/volumes/move/request.ts'
 
 /**
  * Plans which tasks to move and starts as many moves as the concurrency limit allows. With
@@ -17,8 +22,39 @@ export async function rebalance(
     maxMoves: request.maxMoves,
     nowMs: deps.clock.now(),
   })
-  if (request.dryRun) return deps.store.view(tx => planMoves(tx, optionsFor(tx)))
-  return deps.store.update(tx => beginMoves(tx, optionsFor(tx)))
+  const spreadOf = (tx: ReadTx): SpreadPlan => {
+    if (!request.moveData) return { moves: [], staying: [], underWay: [] }
+    const planner = new DestinationPlanner(tx, deps.clock.now(), deps.addresses?.())
+    return planSpread({ ...optionsFor(tx), planner, access: accessOf(deps, tx) })
+  }
+  if (request.dryRun)
+    return deps.store.view(tx => merged(planMoves(tx, optionsFor(tx)), spreadOf(tx)))
+  const id = request.moveData ? newId(deps.random) : ''
+  return deps.store.update(tx => {
+    const spread = spreadOf(tx)
+    const moves = spread.moves.slice(0, 1)
+    const order = { id, startedAtMs: deps.clock.now(), keepSource: false }
+    for (const { volumes, fromNodeId, toNodeId } of moves) {
+      // The mover adds the anonymous volumes, which a limited role may not create.
+      const stored = volumes.filter(({ meta }) => meta)
+      beginMove(tx, stored.length > 0 ? stored : volumes, { ...order, fromNodeId, toNodeId })
+    }
+    // Other tasks move afterwards, because the members change the load of the nodes.
+    const isSpreading = moves.length + spread.underWay.length > 0
+    const others = beginMoves(tx, { ...optionsFor(tx), ...(isSpreading && { services: [] }) })
+    return { ...merged(others, { ...spread, moves }), begun: others.begun + moves.length }
+  })
+}
+
+function merged(plan: RebalanceResponse, spread: SpreadPlan): RebalanceResponse {
+  const members = [...spread.moves, ...spread.staying, ...spread.underWay].map(({ name }) => name)
+  const isOther = ({ name }: { readonly name: string }): boolean => !members.includes(name)
+  return {
+    begun: plan.begun,
+    moves: [...spread.moves.map(({ volumes: _, ...move }) => move), ...plan.moves],
+    underWay: [...spread.underWay, ...plan.underWay.filter(isOther)],
+    staying: [...spread.staying, ...plan.staying.filter(isOther)],
+  }
 }
 
 function servicesOf(tx: ReadTx, references: readonly string[]): readonly Service[] {

@@ -75,7 +75,7 @@ function planFor(deps: ControlDeps, tx: ReadTx, node: Node, request: PlanDrainRe
   return planNodeDrain({ tx, node, nowMs, addresses, access }, request)
 }
 
-function accessOf({ permits }: ControlDeps, tx: ReadTx): DrainAccess {
+export function accessOf({ permits }: ControlDeps, tx: ReadTx): DrainAccess {
   return {
     viewsAll: permits?.('view', ALL_STACKS) ?? true,
     allows: (permission, kind, object) => permits?.(permission, ownerOf(tx, kind, object)) ?? true,

@@ -13,7 +13,7 @@ import type { DestinationPlanner, VolumeDestination } from '../scheduler/data-gr
 import type { SchedulerNodeInfo } from '../scheduler/node-info.ts'
 import { placementOn, toAssignedTask } from '../scheduler/place.ts'
 import { isPending } from '../scheduler/waiting.ts'
-import type { DrainDryRun } from './dry-run.ts'
+import type { DrainAccess, DrainDryRun } from './dry-run.ts'
 import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
 import { requiredVolumeObstacle } from '../slot-data/decide.ts'
 import { stepWithoutReplacement } from '../../../services/model/drain.ts'
@@ -40,7 +40,7 @@ export function planVolumeMoves(
   run: DrainDryRun,
   planner: DestinationPlanner,
 ): readonly VolumeGroupPlan[] {
-  return planMoves(run, planner, volumesOn(run), volumes => permissionObstacle(run, volumes))
+  return planMoves(run, planner, volumesOn(run), volumes => permissionObstacle(run.access, volumes))
 }
 
 /** Like planVolumeMoves(), for the volumes that the leader moves once the node is drained. */
@@ -104,7 +104,8 @@ function tasksToFollow(
 
 const stay = (problem: string): VolumeDestination => ({ nodeId: '', problem })
 
-function permissionObstacle({ access }: DrainDryRun, volumes: readonly Volume[]): string {
+/** Returns why the user may not move the volumes, or ''. */
+export function permissionObstacle(access: DrainAccess, volumes: readonly Volume[]): string {
   if (!volumes.every(volume => access.allows('deploy', 'volume', volume)))
     return 'moving it requires the "deploy" permission for the stacks that use it'
   if (volumes.some(volume => boundDirectory(volume) && !access.allows('host', 'volume', volume)))

@@ -187,3 +187,25 @@ t.test('only an anonymous volume with data is recorded when its slot stops', asy
   await r.w.run(SECOND)
   t.same(recorded(), [])
 })
+
+t.test('a rebalance with --move-data spreads a group again after a drain', async t => {
+  const r = await rig(t, 'preferred', 3)
+  await r.drain('n1')
+  await r.w.run(8 * SECOND)
+  await r.change('n1', { availability: ACTIVE })
+  const rebalance = (moveData: boolean) =>
+    r.control.rebalance({ dryRun: false, maxMoves: 0, services: [], moveData }, LOCAL)
+  t.same((await rebalance(false)).moves, [])
+  t.match(await rebalance(true), { begun: 1, moves: [{ toNodeId: 'n1' }] })
+  t.match(await rebalance(true), { begun: 0, underWay: [{ toNodeId: 'n1' }] })
+  await r.w.run(8 * SECOND)
+  t.same(
+    r
+      .running()
+      .map(({ nodeId }) => nodeId)
+      .sort(),
+    NODES,
+  )
+  t.same(r.rows(), [ROWS, ROWS, ROWS])
+  t.same(await rebalance(true), { begun: 0, moves: [], underWay: [], staying: [] })
+})
