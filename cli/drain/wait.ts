@@ -12,6 +12,8 @@ import { poll, type Polling, waitLimitMs } from '../wait/poll.ts'
 import { blockingReason } from './plan.ts'
 
 const POLL_MS = 500
+/** A replacement is briefly unschedulable before the managers start to move its data. */
+const QUIET_MS = 2_000
 /**
  * How long a non-interactive drain may make no progress before the command fails. Without a
  * terminal, no user is present to free up capacity.
@@ -83,11 +85,14 @@ export async function waitUntilDrained(
       if (isStuck && !canRedraw(context)) throw notEmpty(passedMs)
     },
   }
+  const quietUntilMs = context.clock.monotonic() + QUIET_MS
   await poll(context, polling, async () => {
     left = await remainingTasks(api, node.id)
     if (left.length === 0) return true
     total = Math.max(total, left.length)
-    display.show(node.id, progressOf(name, left, total))
+    const isQuiet = context.clock.monotonic() < quietUntilMs
+    const shown = left.map(each => (isQuiet ? { ...each, reason: '' } : each))
+    display.show(node.id, progressOf(name, shown, total))
     return undefined
   })
 }

@@ -68,6 +68,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   sets: '10.80.135',
   seed: '10.80.91',
   'kept-data': '10.80.92',
+  'drain-data': '10.80.94',
   wordpress: '10.80.81',
   'wp-local': '10.80.83',
   tutorial: '10.80.220',
