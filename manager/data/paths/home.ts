@@ -63,10 +63,15 @@ export function homeOf(
       !consumer.user.startsWith('/')
       ? { is: 'vanished', nodeId: own.nodeId }
       : pinnedTo([own])
-  if (own?.state === CONTENT)
-    return filled.length > 0
-      ? pinnedTo(filled)
+  if (own?.state === CONTENT) {
+    // Another replica's directory is not a restored copy of this one.
+    const restored = filled.filter(
+      copy => !bound.writes || siblingsAt(copy, consumer.user).length === 0,
+    )
+    return restored.length > 0
+      ? pinnedTo(restored)
       : { is: 'excluded', nodeId: own.nodeId, isOwn: true }
+  }
   return homeFromOtherUsers(copies, allowed, bound, consumer)
 }
 
@@ -105,6 +110,11 @@ export function ownCopy(copies: readonly PathCopy[], user: string): PathCopy | u
     copies.find(({ users }) => users.includes(user)) ??
     copies.find(({ users }) => users.includes(service))
   )
+}
+
+/** Returns the other replicas of the user's service that use the copy. */
+export function siblingsAt({ users }: PathCopy, user: string): readonly string[] {
+  return users.filter(other => other !== user && serviceOfUser(other) === serviceOfUser(user))
 }
 
 /** Whether a replica of the task's service was replaced, and left these files behind. */

@@ -5,7 +5,7 @@ import { type BoundPath, isVolatile } from '../../../services/model/host-path.ts
 import { volumeOfBind } from '../volumes/directories/mounts.ts'
 import { directoryOn, withBindVolumes } from '../../../services/model/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { isPortable, ownCopy } from './home.ts'
+import { isPortable, ownCopy, siblingsAt } from './home.ts'
 import { isPerNode, pathsOfContainer, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
 
 const { MISSING } = v1.PathCopy.State
@@ -78,12 +78,17 @@ export function withUser(
   const found = copies.find(copy => copy.nodeId === nodeId)
   const before = ownCopy(copies, user)
   if (found && (found === before || isPortable(found))) return copies
-  const moving = before?.users.includes(user) === false ? serviceOfUser(user) : user
+  // Replicas that shared a directory also share its restored copy.
+  const isRestored = before && found?.state === v1.PathCopy.State.CONTENT
+  const moving =
+    before?.users.includes(user) === false
+      ? [serviceOfUser(user)]
+      : [user, ...(isRestored ? siblingsAt(before, user) : [])]
   const here = found ?? make(v1.PathCopy, { nodeId })
   const arrived: PathCopy = {
     ...here,
-    users: [...here.users, moving],
-    formerUsers: here.formerUsers.filter(former => former !== moving),
+    users: [...here.users, ...moving],
+    formerUsers: here.formerUsers.filter(former => !moving.includes(former)),
     existed: here.users.length > 0 ? here.existed : here.state !== MISSING,
     projectPaths: [...new Set([...here.projectPaths, ...(before?.projectPaths ?? [])])],
   }
@@ -91,7 +96,7 @@ export function withUser(
     .filter(copy => copy !== found)
     .map(copy =>
       copy === before
-        ? { ...copy, users: copy.users.filter(other => other !== moving), projectPaths: [] }
+        ? { ...copy, users: copy.users.filter(other => !moving.includes(other)), projectPaths: [] }
         : copy,
     )
   return [...others, arrived]
