@@ -173,6 +173,7 @@ async function joinOver(
     tokenSecret: token.secret,
     availability: options.availability,
     logFormat: LOG_FORMAT,
+    keepsRestores: true,
     network: options.network ?? null,
   }
   const response = await connection.verified(root).issueCertificate(request)

@@ -1,7 +1,7 @@
 import { waitUntil } from '../../../runtime/deadline.ts'
 import { NodeRole, NodeState, TaskState, type Node, type NodeSpec } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
-import { isConnected, nodeReference } from '../../../services/model/node.ts'
+import { isConnected, nodeReference, runsEarlierRelease } from '../../../services/model/node.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { isTerminal, observedState } from '../../../services/model/task.ts'
 import { validateNode } from '../../../services/spec/validate.ts'
@@ -76,6 +76,7 @@ export async function updateNode(
         requireCompatibleRelease(tx.cluster(), node.description?.logFormat ?? 0, {
           name: describe('node', node),
           remedy: 'promote it again',
+          keepsRestores: !runsEarlierRelease(node),
         })
       // An explicit change of availability supersedes a drain that is waiting for volume moves.
       const { discardsData: _, ...plain } = node

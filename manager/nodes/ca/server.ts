@@ -199,6 +199,7 @@ function admitJoin(
   if (admission.role === NodeRole.MANAGER)
     requireCompatibleRelease(cluster, request.logFormat, {
       name: 'this host',
+      keepsRestores: request.keepsRestores === true,
       remedy: 'join again, or join as a worker: skein swarm join-token worker',
     })
   return { ...admission, cluster }
