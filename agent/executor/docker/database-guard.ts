@@ -5,7 +5,7 @@ import { posix } from 'node:path'
 import { type ContainerSpec, type Mount, MountType } from '../../../proto/index.ts'
 import { ignoreErrors } from '../../../runtime/fs.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
-import type { PinDirectory } from '../../../runtime/pinned-file.ts'
+import type { PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
 import { textsOf } from '../../../services/docker/containers/run-body.ts'
 import {
   configuredDataDirectory,
@@ -100,7 +100,7 @@ export class DatabaseGuard {
         configuredDataDirectory({
           argv: [...(command.length > 0 ? command : textsOf(config, 'Entrypoint')), ...args],
           env: [...textsOf(config, 'Env'), ...env],
-          dir: dir || String(config['WorkingDir'] ?? ''),
+          dir: dir || (typeof config['WorkingDir'] === 'string' ? config['WorkingDir'] : ''),
         }) ?? [],
     )
   }
@@ -118,14 +118,23 @@ export class DatabaseGuard {
     )
     if (!root) return []
     const [found, isDedicated] =
-      (await Promise.all([findDatabases(root, countsDump), hasOneSubdirectory(root)])
-        .catch(ignoreErrors('EACCES', 'ENOENT'))
-        .finally(() => root.close())) ?? []
+      (await searchAndClose(root, countsDump).catch(ignoreErrors('EACCES', 'ENOENT'))) ?? []
     if (!found?.length) return []
     if (volume?.driver === 'local' && !('device' in volume.options)) return found
     // Elsewhere, a container could redirect the mount of a subdirectory with a symbolic link, so
     // the whole mount is protected. `.:/app` may merely contain another service's database.
     return found.includes('') || isDedicated ? [''] : []
+  }
+}
+
+async function searchAndClose(
+  root: PinnedFile,
+  countsDump: boolean,
+): Promise<[readonly string[], boolean]> {
+  try {
+    return [await findDatabases(root, countsDump), await hasOneSubdirectory(root)]
+  } finally {
+    await root.close()
   }
 }
 

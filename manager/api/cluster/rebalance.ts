@@ -51,7 +51,7 @@ function merged(plan: RebalanceResponse, spread: SpreadPlan): RebalanceResponse 
   const isOther = ({ name }: { readonly name: string }): boolean => !members.includes(name)
   return {
     begun: plan.begun,
-    moves: [...spread.moves.map(({ volumes: _, ...move }) => move), ...plan.moves],
+    moves: [...spread.moves.map(({ volumes: _volumes, ...move }) => move), ...plan.moves],
     underWay: [...spread.underWay, ...plan.underWay.filter(isOther)],
     staying: [...spread.staying, ...plan.staying.filter(isOther)],
   }

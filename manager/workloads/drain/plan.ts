@@ -46,7 +46,7 @@ export function planNodeDrain(
 }
 
 /** Returns the node with availability DRAIN and no pending drain. */
-export function drained({ discardsData: _, ...node }: Node, discardsData = false): Node {
+export function drained({ discardsData: _before, ...node }: Node, discardsData = false): Node {
   const spec = node.spec && { ...node.spec, availability: NodeAvailability.DRAIN }
   return { ...node, spec, drain: null, ...(discardsData && { discardsData }) }
 }

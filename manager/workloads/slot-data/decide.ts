@@ -52,7 +52,7 @@ interface Departure {
   readonly from: Node
   readonly data: readonly SlotData[]
   /** Whether the task's other data, and the task that it joins, allow this node. */
-  accepts(nodeId: string): boolean
+  readonly accepts: (nodeId: string) => boolean
 }
 
 export function decideSlotData(task: Task, context: SlotDataContext): SlotDataDecision {

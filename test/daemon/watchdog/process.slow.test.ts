@@ -23,7 +23,7 @@ async function requestAfter(t: Test, steps: string): Promise<string | undefined>
   const runDir = mkdtempSync(join(tmpdir(), 'skein-watchdog-'))
   const engineSocket = join(runDir, 'engine.sock')
   const engine = createServer((_, response) => response.end()).listen(engineSocket)
-  const program = `import { ProcessWatchdog } from '${MODULE}'
+  const program = `import { ProcessWatchdog } from '${MODULE.href}'
     const create = () => new ProcessWatchdog(${JSON.stringify({ runDir, engineSocket })})
     const watchdog = create()
     const arm = (stopInMs, voidOnExitForMs) =>

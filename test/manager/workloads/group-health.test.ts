@@ -28,7 +28,7 @@ async function aGroup(t: Test) {
     stored,
     members: p.tasks('db') as [Task, Task, Task],
     isSpared: ({ id, nodeId }: Task) => world.agent(nodeId).tasks.get(id)?.spared,
-    report(task: Task, health: string, state: TaskState = RUNNING) {
+    report: (task: Task, health: string, state: TaskState = RUNNING) => {
       const agent = world.agent(task.nodeId)
       agent.details = () => ({ ...details(), container: { health } })
       agent.report(task, state, state === FAILED ? 'unhealthy' : '')

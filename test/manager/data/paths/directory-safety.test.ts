@@ -102,7 +102,7 @@ t.test('a drain moves a directory with "host" permission, and no absolute path',
         addresses: undefined,
         nowMs: p.deps.clock.now(),
       },
-      true,
+      { moveData: true },
     ),
   )
   t.same(
