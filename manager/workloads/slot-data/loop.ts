@@ -5,10 +5,12 @@ import { make } from '../../../proto/codec.ts'
 import { type Task, v1, type Volume } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { newId } from '../../../runtime/random.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
 import type { Addresses } from '../../allocator/addresses.ts'
 import { isDataGivenUp, isDrainedNode, mayHaveSlotData } from '../../data/slot-data.ts'
 import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
 import type { NodeLoopDeps } from '../../data/volumes/node-orders.ts'
+import { movingWith } from '../../data/volumes/together.ts'
 import type { LeaderLoop } from '../../loops/loop.ts'
 import { OperationRunner } from '../../loops/operations.ts'
 import type { LoopWriter } from '../../loops/writer.ts'
@@ -17,6 +19,7 @@ import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { isPending } from '../scheduler/waiting.ts'
 import { decideSlotData, type SlotDataDecision, type SlotDataMove } from './decide.ts'
 import { EmptinessProbes } from './emptiness.ts'
+import { yieldsToMember } from './precedence.ts'
 
 const RECHECK_MS = 3_000
 
@@ -101,8 +104,12 @@ function isWaiting(task: Task | undefined): boolean {
 
 /** A move whose tasks have stopped is completed, because that is the fastest way to start them. */
 function needlessMoves(tx: ReadTx): readonly Volume[] {
-  return tx.list('volume').filter(({ move }) => {
-    if (!move?.forDrain || move.phase === v1.VolumeMove.Phase.SETTLING) return false
+  return tx.list('volume').filter(volume => {
+    const { move } = volume
+    if (!move || move.restore || move.phase === v1.VolumeMove.Phase.SETTLING) return false
+    if (yieldsToMember(tx, [volume, ...movingWith(tx, move)].map(nameOf), move.fromNodeId))
+      return true
+    if (!move.forDrain) return false
     const from = tx.get('node', move.fromNodeId)
     return !isDrainedNode(from) || isDataGivenUp(from)
   })

@@ -134,19 +134,25 @@ export function volumeMover(deps: NodeLoopDeps, remake: RecreateContainer): Lead
     const volume = tx.get('volume', id)
     if (!volume?.move) return undefined
     const nowMs = clock.now()
+    const stopUsers = (of: Volume, move: VolumeMove): void =>
+      stopForMove(tx, of, move, {
+        nowMs,
+        remake: (container, task) => remake(tx, container, task, newId(random)),
+      })
     if (step.do === 'report')
       tx.update('volume', { ...volume, move: { ...volume.move, groupWait: step.groupWait } })
     if (step.do === 'settle') {
       requireMembers(tx, stoppedBy(tx, volume, volume.move))
       requireSuccessors(tx, [volume, ...movingWith(tx, volume.move)])
       const phase = v1.VolumeMove.Phase.SETTLING
-      tx.update('volume', { ...volume, move: { ...volume.move, phase, settlingAtMs: nowMs } })
+      // The group check holds only for this transaction, so all volumes settle in it.
+      for (const each of [volume, ...movingWith(tx, volume.move)]) {
+        if (!each.move || each.move.phase === phase) continue
+        tx.update('volume', { ...each, move: { ...each.move, phase, settlingAtMs: nowMs } })
+        stopUsers(each, each.move)
+      }
     }
-    if (step.do === 'settle' || step.do === 'stop')
-      stopForMove(tx, volume, volume.move, {
-        nowMs,
-        remake: (container, task) => remake(tx, container, task, newId(random)),
-      })
+    if (step.do === 'stop') stopUsers(volume, volume.move)
     if (step.do === 'prepare') {
       const reason = `volume ${nameOf(volume)} is moving to that node`
       requestSuccessors(tx, volume.move, step.tasks, { reason, nowMs })

@@ -90,7 +90,11 @@ function overtaken({ task, cause }: SlotMember, state: SlotState): Verdict | und
     if (byAge(task, next) >= 0 || !(mayBeRunning(next) || hasTakenData(state.draft, task, next)))
       continue
     const conflict = overlapConflict(state.gate.spec, task, next)
-    if (conflict) return { cause: cause ?? 'lost', stopFirst: conflict.reason, because: next }
+    if (!conflict) continue
+    // A drain that discards the data is still a planned change.
+    const isPlanned = cause === 'drain' && !mayBeRunning(next)
+    const wait = isPlanned ? awaitGroup(state.draft, task) : undefined
+    return wait ?? { cause: cause ?? 'lost', stopFirst: conflict.reason, because: next }
   }
   return undefined
 }

@@ -29,16 +29,13 @@ export function gapKeeper(
     }
     if (cause !== 'update') return awaitGroup(draft, predecessor)
     if (draft.isPausedAt(successor)) return { waitsFor: '' }
-    // Tasks that return mostly errors leave no gap that is worth limiting.
-    if (
-      !isWorkingMember(predecessor, draft.node(predecessor.nodeId)) ||
-      hasBadResponses(draft.service)
-    )
-      return undefined
+    if (!isWorkingMember(predecessor, draft.node(predecessor.nodeId))) return undefined
     // A parallelism that was chosen for start-first could stop all replicas at once.
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
     const wait = awaitGroup(draft, predecessor, limit)
     if (wait) return wait
+    // Tasks that return mostly errors leave no gap that is worth limiting.
+    if (hasBadResponses(draft.service)) return undefined
     free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
     return free-- > 0 ? undefined : { waitsFor: '' }
   }
