@@ -2,6 +2,7 @@
 // the user asked for, because the promises have exceptions for that.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { autoscale, evict } from './capacity-actions.ts'
+import { deployGroup } from './group-actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import type { Backup, Oracle } from './oracle/oracle.ts'
 import { type Action, type App, canScaleOut, hasData, NODES, serviceOf } from './plan.ts'
@@ -19,6 +20,8 @@ export interface StepContext {
   readonly episode: Episode
   readonly oracle: Oracle
 }
+
+export type SharedContext = Omit<StepContext, 'team' | 'app'>
 
 /** @returns whether Skein accepted and completed the action */
 export function perform(action: Action, context: StepContext): Promise<boolean> {
@@ -212,6 +215,8 @@ const HANDLERS: {
     await site.run(site.manager, `skein node update --availability active ${node}`)
     return code === 0
   },
+
+  'update-group': deployGroup,
 
   async move(context) {
     const { site, episode, oracle, app } = context

@@ -78,6 +78,7 @@ const PARAMETERS: {
   prune: () => ({}),
   renumber: () => ({}),
   drain: () => ({}),
+  'update-group': () => ({}),
   move: app => hasVolume(app) && {},
   'back-up': app => hasVolume(app) && {},
   restore: (app, choose) => hasVolume(app) && { snapshot: choose('oldest', 'newest') },
@@ -123,7 +124,7 @@ export function drawPlan({ seed, steps: count, only }: DrawOptions): Plan {
     ...each,
     network: each.id === 'shop-web' ? 'both' : choose('default', 'backend', 'both'),
   })
-  return { apps: apps.map(withNetwork), stacks, steps }
+  return { apps: apps.map(withNetwork), stacks, hasGroup: true, steps }
 }
 
 const POSTGRES = {
@@ -175,6 +176,8 @@ function drawFault(kind: FaultName, app: App, choose: Choose): Step {
     kind === 'network-pause'
       ? choose(1, 3, 5, 8, 20, 60)
       : choose(2, 8, 20, 20, 40, 2, 8, 20, 40, LONG_SECONDS)
-  const action = drawAction(choose('restart', 'edit', 'move', 'push'), app, choose)
+  if (kind === 'power-cut' && choose(true, false))
+    return { ...fault, seconds, replacesMembers: true }
+  const action = drawAction(choose('restart', 'edit', 'move', 'push', 'update-group'), app, choose)
   return { ...fault, seconds, ...(action && choose(true, false, false) && { meanwhile: action }) }
 }

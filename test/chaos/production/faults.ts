@@ -5,6 +5,7 @@ import type { Host } from '../../lab/lab.ts'
 import { signal } from '../../lab/processes.ts'
 import { until } from '../../support/cluster.ts'
 import { perform, type StepContext } from './actions.ts'
+import { replaceMembers } from './group-actions.ts'
 import type { Container } from './oracle/episode.ts'
 import type { Fault, FaultName } from './plan.ts'
 import type { Site } from './site.ts'
@@ -38,6 +39,7 @@ export async function inject(fault: Fault, context: StepContext): Promise<boolea
     site.journal.push(`lab$ sleep ${fault.seconds}`)
     await sleep(fault.seconds * 1_000)
     await oracle.checkStatus(episode)
+    if (fault.replacesMembers) await replaceMembers(context, host.name)
     episode.fault.revertedMs = Date.now()
     await revert()
     episode.fault.toMs = Date.now()

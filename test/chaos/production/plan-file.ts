@@ -58,6 +58,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   prune: {},
   renumber: {},
   drain: {},
+  'update-group': {},
   move: {},
   'back-up': {},
   restore: { snapshot: ['oldest', 'newest'] },
@@ -69,7 +70,11 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
 export function readPlan(file: string): Plan {
   try {
     const plan = JSON.parse(readFileSync(file, 'utf8').trim()) as Plan
-    requireFields('plan', plan, { apps: 'object', stacks: 'object', steps: 'object' })
+    requireFields(
+      'plan',
+      { hasGroup: false, ...plan },
+      { hasGroup: 'boolean', apps: 'object', stacks: 'object', steps: 'object' },
+    )
     for (const [at, app] of plan.apps.entries()) {
       requireFields(`application ${at + 1}`, { network: 'default', ...app }, APP)
       requireFields(`stack ${app.stack}`, plan.stacks[app.stack], { from, isGit: 'boolean' })
@@ -92,7 +97,12 @@ function requireStep(
   if (!faults.includes(step.do))
     return requireFields(where, step, { ...common, ...ACTIONS[step.do as Action['do']] })
   const { meanwhile, ...fault } = step
-  requireFields(where, fault, { ...common, seconds: 'number' })
+  const replacesMembers = step.do === 'power-cut' ? 'boolean' : [false]
+  requireFields(
+    where,
+    { replacesMembers: false, ...fault },
+    { ...common, seconds: 'number', replacesMembers },
+  )
   if (meanwhile) requireStep(`${where}, meanwhile`, meanwhile, [step.app], [])
 }
 

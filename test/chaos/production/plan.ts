@@ -4,6 +4,11 @@ export const NODES = ['h1', 'h2', 'h3'] as const
 export const STACKS = ['shop', 'blog'] as const
 /** The service outside the stacks that fills the cluster in the step `evict`. */
 export const BATCH = 'batch'
+/** The administrator's stack, whose services form a group. */
+export const GROUP = 'ring'
+/** Its volume has preferred locality. The other members wait for their nodes. */
+export const PREFERRED_MEMBER = 'member3'
+export const MEMBERS: readonly string[] = ['member1', 'member2', PREFERRED_MEMBER]
 export type StackName = (typeof STACKS)[number]
 
 /** One version of an application. */
@@ -73,6 +78,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'prune' }
   | { readonly do: 'renumber' }
   | { readonly do: 'drain' }
+  | { readonly do: 'update-group' }
   | { readonly do: 'move' }
   | { readonly do: 'back-up' }
   | { readonly do: 'restore'; readonly snapshot: 'oldest' | 'newest' }
@@ -102,6 +108,8 @@ export interface Fault {
   readonly app: string
   readonly seconds: number
   readonly meanwhile?: Action
+  /** For a power cut: whether the administrator replaces the group's members on that node. */
+  readonly replacesMembers?: boolean
 }
 
 export type Step = Action | Fault
@@ -109,6 +117,7 @@ export type Step = Action | Fault
 export interface Plan {
   readonly apps: readonly App[]
   readonly stacks: Readonly<Record<StackName, { readonly from: Origin; readonly isGit: boolean }>>
+  readonly hasGroup?: boolean
   readonly steps: readonly Step[]
 }
 

@@ -5,8 +5,9 @@ import { testedEngines } from '../../lab/engine-build.ts'
 import { Gitea } from '../../lab/gitea.ts'
 import { Lab } from '../../lab/lab.ts'
 import { postgresPath } from '../postgres.ts'
-import { perform } from './actions.ts'
+import { perform, type SharedContext } from './actions.ts'
 import { inject } from './faults.ts'
+import { deployGroup } from './group-actions.ts'
 import type { Alert } from './oracle/alerts.ts'
 import { Episode } from './oracle/episode.ts'
 import { Oracle } from './oracle/oracle.ts'
@@ -87,7 +88,7 @@ async function play(
       const journalStart = site.journal.length
       const episode = new Episode(step, apps(), Date.now())
       if (step) outcomes.push({ step, isDone: await take(step, teams, { site, episode, oracle }) })
-      else await deployAll(plan, site, teams, episode)
+      else await deployAll(plan, teams, { site, episode, oracle })
       if (!step && plan.apps.some(app => app.hasRoute))
         oracle.clients.ca = await site.run(site.manager, 'skein certificate authority')
       const violations = await oracle.judge(episode)
@@ -114,18 +115,15 @@ async function play(
   return { ...activity, containers, played, failures, journal: site.journal }
 }
 
-async function deployAll(
-  plan: Plan,
-  site: Site,
-  teams: readonly Team[],
-  episode: Episode,
-): Promise<void> {
+async function deployAll(plan: Plan, teams: readonly Team[], shared: SharedContext): Promise<void> {
+  const { site, episode } = shared
   for (const app of plan.apps.filter(({ storage }) => storage === 'absolute'))
     await site.run(site.cluster.lab.host('h3'), `install -d -o 2000 ${absolutePathOf(app)}`)
   const deploys = teams.map(team => {
     const apps = plan.apps.filter(({ stack }) => stack === team.stack)
     return team.deploy(episode, apps, plan.stacks[team.stack].from)
   })
+  if (plan.hasGroup) deploys.push(deployGroup(shared))
   if ((await Promise.all(deploys)).includes(false)) throw new Error('the first deploy failed')
   const pushed = plan.steps.filter(isPush).map(({ app }) => app)
   const linked = teams.filter(team => team.live.some(({ id }) => pushed.includes(id)))
@@ -134,11 +132,7 @@ async function deployAll(
   for (const team of linked) await link(site, gitea, team, episode)
 }
 
-function take(
-  step: Step,
-  teams: readonly Team[],
-  shared: { readonly site: Site; readonly episode: Episode; readonly oracle: Oracle },
-): Promise<boolean> {
+function take(step: Step, teams: readonly Team[], shared: SharedContext): Promise<boolean> {
   for (const team of teams) {
     const app = team.live.find(({ id }) => id === step.app)
     if (!app) continue

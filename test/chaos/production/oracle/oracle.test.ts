@@ -7,6 +7,7 @@ import type { App, FaultName } from '../plan.ts'
 import { type Alert, checkCauses, checkOutages } from './alerts.ts'
 import { checkRecords, checkWriters } from './data.ts'
 import { type Container, Episode, type Request, type Violation } from './episode.ts'
+import { checkMemberStops, GroupOracle } from './group.ts'
 import { checkHealthyWork } from './healthy-work.ts'
 import { checkPush, type LinkRow, type PushReports } from './pushes.ts'
 import { checkRequests } from './requests.ts'
@@ -41,6 +42,34 @@ function episode(kind?: FaultName, to = 160): Episode {
     result.fault = { kind, node: 'h3', peer: 'h2', revertedMs: to * 1_000, ...period(100, to) }
   return result
 }
+
+t.test('a group loses one member at a time', async t => {
+  const member = (n: number, from = 0, to = Infinity) => ({
+    ...container(`h${n}`, from, to),
+    app: `member${n}`,
+  })
+  const stops = (step: Episode, at: number, isUpdate = true) => {
+    if (isUpdate) step.changed.add('member1').add('member3')
+    const all = [member(1, 0, at), member(2), member(3, 0, 101), member(3, 170)]
+    return [...new Set(checksOf(checkMemberStops(step, all)))]
+  }
+  t.strictSame(stops(episode(), 175), [])
+  t.strictSame(stops(episode(), 101), ['members-stopped'], 'at the same moment')
+  t.strictSame(stops(episode(), 105), ['members-stopped'])
+  t.strictSame(stops(episode('reboot'), 105), [], 'before the fault was noticed')
+  t.strictSame(stops(episode('reboot'), 140), ['members-stopped'])
+  t.strictSame(stops(episode(), 175, false), ['container-stopped'])
+
+  const lost = (n: number, step: Episode, records: string) => {
+    const [group, running] = [new GroupOracle(), [{ ...member(n), node: 'h3' }]]
+    group.checkData(episode(), running, () => 'a')
+    return checksOf(group.checkData(step, running, () => records))
+  }
+  t.strictSame(lost(3, episode(), 'ab'), [])
+  t.strictSame(lost(3, episode(), 'b'), ['records-lost'])
+  t.strictSame(lost(3, episode('power-cut'), 'b'), [], 'preferred locality')
+  t.strictSame(lost(1, episode('power-cut'), 'b'), ['records-lost'])
+})
 
 t.test('data is kept', async t => {
   const lost = (app: App, step: Episode, at: number, events: Record<string, string>[] = []) =>

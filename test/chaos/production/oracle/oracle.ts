@@ -7,6 +7,7 @@ import { type ClientOptions, Clients, entrancesOf } from './clients.ts'
 import { Containers, isHealthy } from './containers.ts'
 import { checkRecords, checkWriters } from './data.ts'
 import { type Episode, timeOf, type Violation } from './episode.ts'
+import { checkMemberStops, GroupOracle } from './group.ts'
 import { checkHealthyWork } from './healthy-work.ts'
 import { checkIsolation } from './isolation.ts'
 import { checkPush, type Push, type PushReports } from './pushes.ts'
@@ -25,6 +26,7 @@ export interface Backup {
 export class Oracle {
   readonly containers: Containers
   readonly clients: Clients
+  readonly group = new GroupOracle()
   /** The most acknowledged records that one check has read back, by application. */
   readonly verified = new Map<string, number>()
   /** The number of connections between containers of the same stack. */
@@ -108,6 +110,8 @@ export class Oracle {
     ])
     this.connections += isolation.allowed
     this.report(...isolation.violations)
+    this.report(...checkMemberStops(episode, this.containers.all))
+    this.report(...this.group.checkData(episode, this.containers.running()))
     this.#episodes.push(episode)
     const alerts = this.#alerts()
     const fresh = alerts.slice(this.#judgedAlerts)
@@ -142,6 +146,7 @@ export class Oracle {
     let quietFromMs = Date.now()
     const isQuiet = (): boolean => {
       const problems = this.#apps().flatMap(app => this.#problemOf(app, episode) ?? [])
+      problems.push(...this.group.problemsOf(this.containers.running()))
       if (problems.length > 0) [lastProblems, quietFromMs] = [problems, Date.now()]
       return Date.now() - quietFromMs >= QUIET_MS[episode.fault ? 'fault' : 'action']
     }
