@@ -33,8 +33,8 @@ export interface CauseScript {
   undo?(stage: CaseStage): Promise<void>
 }
 
-const isScalable = ({ mode, mounts }: ServiceShape): boolean =>
-  !mode && !mounts?.[0]?.volumeExclusive
+const isScalable = ({ mode, mounts, peers }: ServiceShape): boolean =>
+  !mode && !peers && !mounts?.[0]?.volumeExclusive
 const rollBack = ({ user }: CaseStage) => user.rollBack('app')
 const scaleBy =
   (more: number) =>
@@ -44,6 +44,11 @@ const scaleBy =
 async function crash({ cluster }: CaseStage): Promise<void> {
   const first = cluster.processes().find(({ task }) => task.serviceName === 'app')
   if (first) cluster.agent(first.task.nodeId)?.crash(first)
+}
+
+/** Returns the nodes of the first two members. */
+function twoHomes({ cluster }: CaseStage): readonly string[] {
+  return [...new Set(cluster.containers().map(({ task }) => task.nodeId))].slice(0, 2)
 }
 
 export const CAUSES: Readonly<Record<string, CauseScript>> = {
@@ -81,6 +86,22 @@ export const CAUSES: Readonly<Record<string, CauseScript>> = {
         await cluster.run(15_000)
         await user.setAvailability(nodeId, 'ACTIVE')
       }
+    },
+  },
+  'two-drains': {
+    needsRoom: true,
+    appliesTo: ({ isGroup = false }) => isGroup,
+    async begin(stage) {
+      for (const id of twoHomes(stage)) await stage.user.setAvailability(id, 'DRAIN')
+    },
+    async undo(stage) {
+      for (const id of twoHomes(stage)) await stage.user.setAvailability(id, 'ACTIVE')
+    },
+  },
+  'two-drains-without-data': {
+    appliesTo: ({ isGroup = false, movesData = false }) => isGroup && movesData,
+    async begin(stage) {
+      for (const id of twoHomes(stage)) await stage.user.drainWithoutData(id)
     },
   },
   'label-removed': {

@@ -1,4 +1,4 @@
-// Three model agents and a leader's real control loops, in virtual time.
+// A few model agents and a leader's real control loops, in virtual time.
 import { setImmediate } from 'node:timers/promises'
 import { Registry } from 'prom-client'
 import { leaderLoops } from '../../manager/leader-loops.ts'
@@ -16,7 +16,6 @@ import { HEARTBEAT_MS, ModelAgent, type ModelContainer, hasProcess } from './age
 import type { SuccessorFault } from './faults.ts'
 import type { Dispatcher } from '../../manager/nodes/dispatcher/dispatcher.ts'
 
-export const NODE_IDS = ['n1', 'n2', 'n3']
 /** The loops that take part in a replacement. The others would only cost time. */
 const LOOPS = new Set([
   'addresses',
@@ -53,7 +52,8 @@ export class SmallCluster {
     isReachable: () => Promise.resolve(false),
     nodeId: () => 'n1',
   }
-  readonly agents: readonly ModelAgent[] = NODE_IDS.map(id => new ModelAgent(this, id))
+  readonly nodeIds: readonly string[]
+  readonly agents: readonly ModelAgent[]
   /** What happens to all new containers of a service, whatever their spec, by service name. */
   readonly hostFaults = new Map<string, SuccessorFault>()
   /** Called just before a container's process starts. */
@@ -66,12 +66,17 @@ export class SmallCluster {
   #loops: readonly LeaderLoop[] = []
   #timers = 0
 
+  constructor(nodes = 3) {
+    this.nodeIds = Array.from({ length: nodes }, (_, index) => `n${index + 1}`)
+    this.agents = this.nodeIds.map(id => new ModelAgent(this, id))
+  }
+
   async start(): Promise<void> {
     await this.store.update(tx => {
       const spec = { taskHistoryLimit: 5, defaultSubnetSize: 24, heartbeatMs: HEARTBEAT_MS }
       const rootCa = { certificatePem: 'PEM' }
       tx.create('cluster', make(v1.Cluster, { id: 'cluster', spec, rootCa, logFormat: LOG_FORMAT }))
-      for (const name of NODE_IDS) {
+      for (const name of this.nodeIds) {
         const node = aNode(name, { spec: { annotations: { name, labels: { web: 'yes' } } } })
         tx.create('node', { ...node, status: null })
       }

@@ -22,11 +22,15 @@ export function possibleEvents(
   const isReplaced = ({ task }: ModelContainer): boolean =>
     task.slot > 0 ? task.slot === successor?.task.slot : task.nodeId === successor?.task.nodeId
   const predecessor = old.find(isReplaced) ?? old[0]
+  const peer = stage.shape.isGroup
+    ? live.find(each => each !== predecessor && earlier.includes(each))
+    : undefined
 
   const events = new Map<string, Action>()
   for (const [role, container] of [
     ['old', predecessor],
     ['new', successor],
+    ['peer', peer],
   ] as const) {
     const agent = container && cluster.agent(container.task.nodeId)
     if (!container || !agent) continue

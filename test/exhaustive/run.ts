@@ -5,10 +5,10 @@ import { messageOf } from '../../runtime/errors.ts'
 import { stateName } from '../../services/model/task.ts'
 import { CAUSES, type CaseStage, type CauseScript } from './causes.ts'
 import { type EndExpectation, checkEnd } from './checks/end.ts'
-import { type ReportViolation, isUp, labelOf, stateOf } from './checks/facts.ts'
+import { type ReportViolation, isDrained, isUp, labelOf, stateOf } from './checks/facts.ts'
 import { startCheck } from './checks/starts.ts'
 import { StopCheck } from './checks/stops.ts'
-import { NODE_IDS, SmallCluster } from './cluster.ts'
+import { SmallCluster } from './cluster.ts'
 import { possibleEvents } from './events.ts'
 import { FAULTS, type SuccessorFault } from './faults.ts'
 import { SHAPES, type ServiceShape } from './shapes.ts'
@@ -42,8 +42,8 @@ class CaseRun {
   readonly #event: string
   readonly #eventStep: number
   readonly #trace: ((line: string) => void) | undefined
-  readonly #cluster = new SmallCluster()
-  readonly #user = new ModelUser(this.#cluster)
+  readonly #cluster: SmallCluster
+  readonly #user: ModelUser
   readonly #violations = new Map<string, string>()
   readonly #steps: string[][] = []
   #changedAtMs = 0
@@ -55,6 +55,8 @@ class CaseRun {
     const [shape, cause] = [SHAPES[shapeName], CAUSES[causeName]]
     const fault = FAULTS.find(each => each === faultName)
     if (!shape || !cause || !fault) throw new Error(`unknown case ${name}`)
+    this.#cluster = new SmallCluster(shape.nodes)
+    this.#user = new ModelUser(this.#cluster, shape.peers)
     this.#name = name
     this.#shape = shape
     this.#cause = cause
@@ -117,7 +119,7 @@ class CaseRun {
       await user.deploy(name, sketch)
       await cluster.run(100)
     }
-    const paused = cause.startsCrowded && !shape.isTight ? NODE_IDS.slice(1) : []
+    const paused = cause.startsCrowded && !shape.isTight ? cluster.nodeIds.slice(1) : []
     for (const id of paused) await user.setAvailability(id, 'PAUSE')
     await user.deploy('app', { ...shape, ...cause.initial })
     await cluster.run(100)
@@ -174,7 +176,11 @@ class CaseRun {
     const { hasLostNode } = this.#cluster
     const isUndone = event === 'undo' && cause.deploys !== undefined
     const isSound = this.#fault === 'sound' || event === 'second-change' || isUndone
-    const isBound = shape.isTight || shape.hasLocalData
+    // A drained node is expected to return, so its data is not given up.
+    const awaitsNode = this.#cluster.agents.some(
+      ({ id, isLost }) => isLost && isDrained(this.#cluster.node(id)),
+    )
+    const isBound = shape.isTight || (shape.hasLocalData && (!shape.movesData || awaitsNode))
     const lacksRoom = isBound && (hasLostNode || (cause.needsRoom && event !== 'undo'))
     // The crash of a new task may pause an update.
     const converges = isSound && !lacksRoom && event !== 'crash-new'

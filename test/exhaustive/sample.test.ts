@@ -24,6 +24,16 @@ const KNOWN_BUGS = [
   ['a broken service evicts for every replica', 'full/eviction/crashes', 'eviction-limit'],
   ['a broken service keeps the room', 'full/eviction/never-healthy', 'room-not-returned'],
   ['a global task is evicted needlessly', 'priority/eviction/sound', 'global-evicted'],
+  [
+    'drains that discard data ignore the group',
+    'group-preferred/two-drains-without-data/sound',
+    'group',
+  ],
+  [
+    'two members wait for each other to move',
+    'group-preferred/two-drains/sound/crash-peer@1',
+    'stalled',
+  ],
 ] as const
 const STRIDE = 47
 

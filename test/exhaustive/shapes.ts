@@ -1,6 +1,6 @@
 // The services under test. Each states what the checks may expect of it, so that no check has to
 // ask the product.
-import { MountType } from '../../proto/index.ts'
+import { MountType, VolumeLocality } from '../../proto/index.ts'
 import type { ServiceSketch } from './sketch.ts'
 
 export interface ServiceShape extends ServiceSketch {
@@ -8,6 +8,14 @@ export interface ServiceShape extends ServiceSketch {
   readonly isExclusive?: boolean
   /** A slot's data is on its node. */
   readonly hasLocalData?: boolean
+  /** The data follows its slot, and is given up if its node is lost. */
+  readonly movesData?: boolean
+  /** The slots of the service and of its peers hold copies of the same data. */
+  readonly isGroup?: boolean
+  /** Services of the same stack, which get every change that "app" gets. */
+  readonly peers?: readonly `app${number}`[]
+  /** The size of the cluster. Defaults to 3. */
+  readonly nodes?: number
   /** No node has room for another task. */
   readonly isTight?: boolean
   /** Other services, which are deployed first. */
@@ -17,6 +25,9 @@ export interface ServiceShape extends ServiceSketch {
 const VOLUME = { type: MountType.VOLUME, source: 'data', target: '/data' }
 const NFS = { ...VOLUME, volumeOptions: { type: 'nfs', device: ':/data' } }
 const LOCAL = { mounts: [VOLUME], isExclusive: true, hasLocalData: true }
+const ANONYMOUS = { mounts: [{ ...VOLUME, source: '' }], keepsVolumes: true, movesData: true }
+const PREFERRED = { ...VOLUME, volumeLocality: VolumeLocality.PREFERRED }
+const GROUP = { ...LOCAL, isGroup: true }
 const TIGHT = { replicas: 3, startsFirst: true, isTight: true }
 const MONITOR = { mode: 'global', cpus: 1 } as const
 
@@ -30,7 +41,18 @@ export const SHAPES: Readonly<Record<string, ServiceShape>> = {
   'volume-start-first': { ...LOCAL, startsFirst: true },
   nfs: { mounts: [NFS], stopGraceMs: 180_000, startsFirst: true, isExclusive: true },
   'exclusive-volume': { mounts: [{ ...NFS, volumeExclusive: true }], isExclusive: true },
-  'anonymous-volume': { ...LOCAL, mounts: [{ ...VOLUME, source: '' }], keepsVolumes: true },
+  'anonymous-volume': { ...LOCAL, ...ANONYMOUS },
+  group: { ...GROUP, replicas: 3 },
+  // Replicas on one node would share their copy. A case can take three nodes away.
+  'group-preferred': {
+    ...GROUP,
+    replicas: 3,
+    maxPerNode: 1,
+    mounts: [PREFERRED],
+    movesData: true,
+    nodes: 6,
+  },
+  'group-of-services': { ...GROUP, ...ANONYMOUS, stack: 'db', peers: ['app2', 'app3'], nodes: 4 },
   'static-address': { addresses: ['10.9.0.101', '10.9.0.102'], isExclusive: true },
   'host-port': { ...TIGHT, hostPort: 8080 },
   full: { ...TIGHT, cpus: 3 },

@@ -8,10 +8,12 @@ import {
   UpdateOrder,
   v1,
 } from '../../proto/index.ts'
+import { STACK_LABEL } from '../../services/model/compose-project.ts'
 
 export interface ServiceSketch {
   readonly mode?: 'global' | 'replicatedJob' | 'globalJob'
   readonly replicas?: number
+  readonly stack?: string
   readonly image?: string
   /** Changes the environment, and so replaces the tasks. */
   readonly revision?: number
@@ -43,7 +45,7 @@ export function specOf(name: string, sketch: ServiceSketch): ServiceSpec {
   const onFailure = sketch.rollsBack && { failureAction: UpdateFailureAction.FAILURE_ROLLBACK }
   const condition = maxAttempts > 0 ? RestartCondition.ON_FAILURE : RestartCondition.ANY
   return make(v1.ServiceSpec, {
-    annotations: { name },
+    annotations: { name, labels: sketch.stack ? { [STACK_LABEL]: sketch.stack } : {} },
     [mode]: modes[mode],
     task: {
       container: {

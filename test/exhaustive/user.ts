@@ -1,4 +1,5 @@
 // What a user does to the cluster. Changes go through the Control API's handlers and admission.
+import { drainNode } from '../../manager/api/node/drain.ts'
 import { updateNode } from '../../manager/api/node/node.ts'
 import { createService, updateService } from '../../manager/api/service/service.ts'
 import { beginMoves } from '../../manager/workloads/rebalance/begin.ts'
@@ -16,8 +17,11 @@ export class ModelUser {
   readonly #cluster: SmallCluster
   /** What the user means each service to be, without the faults. */
   readonly #intended = new Map<string, ServiceSketch>()
+  readonly #peers: readonly string[]
 
-  constructor(cluster: SmallCluster) {
+  /** @param peers the services that get every change that "app" gets */
+  constructor(cluster: SmallCluster, peers: readonly string[] = []) {
+    this.#peers = peers
     this.#cluster = cluster
   }
 
@@ -27,6 +31,10 @@ export class ModelUser {
     change: ServiceSketch,
     fault: SuccessorFault = 'sound',
   ): Promise<void> {
+    for (const each of this.#withPeers(name)) await this.#deploy(each, change, fault)
+  }
+
+  async #deploy(name: string, change: ServiceSketch, fault: SuccessorFault): Promise<void> {
     this.onAction(`deploy ${name} ${JSON.stringify(change)} ${fault}`)
     const { deps, store } = this.#cluster
     const before = this.#intended.get(name)
@@ -41,9 +49,14 @@ export class ModelUser {
     await store.update(tx => tx.update('service', service))
   }
 
-  rollBack(name: string): Promise<void> {
+  async rollBack(name: string): Promise<void> {
     this.onAction(`roll back ${name}`)
-    return this.#update(name, { rollback: true })
+    for (const each of this.#withPeers(name)) await this.#update(each, { rollback: true })
+  }
+
+  async drainWithoutData(id: string): Promise<void> {
+    this.onAction(`DRAIN ${id} and discard its data`)
+    await drainNode(this.#cluster.deps, make(v1.DrainNodeRequest, { id, discardData: true }))
   }
 
   setAvailability(id: string, to: 'ACTIVE' | 'PAUSE' | 'DRAIN'): Promise<void> {
@@ -61,6 +74,10 @@ export class ModelUser {
     const options = { services: [this.#cluster.service(name)], maxMoves: 2, nowMs: clock.now() }
     const { begun } = await store.update(tx => beginMoves(tx, options))
     this.onAction(`rebalance ${name}: ${begun} moves`)
+  }
+
+  #withPeers(name: string): readonly string[] {
+    return name === 'app' ? [name, ...this.#peers] : [name]
   }
 
   async #update(name: string, change: { spec?: ServiceSpec; rollback?: boolean }): Promise<void> {

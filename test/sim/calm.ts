@@ -17,6 +17,7 @@ import { isBetweenRuns, isJob } from '../../services/model/service.ts'
 import { isDesired, isTerminal, observedState, taskName } from '../../services/model/task.ts'
 import { hasFailedRevision, isMigrated } from '../../services/model/working-revision.ts'
 import { astray } from './promises/astray.ts'
+import { awaitsGroup } from './promises/groups.ts'
 import { GRACE_SECONDS } from './promises/requests.ts'
 import { misreportedContainer } from './promises/status.ts'
 import { isStopped, undecided } from './canaries.ts'
@@ -161,7 +162,7 @@ function unserved(world: World, service: Service): string | undefined {
   )
   if (stopping) return `task ${taskName(stopping)} (${stopping.id}) is still stopping`
   if (state === UpdateState.UPDATING || state === UpdateState.ROLLBACK_STARTED)
-    return restless(world, service)
+    return tasks.some(task => awaitsGroup(world, task)) ? undefined : restless(world, service)
   const slots = [...bySlot(tasks.filter(task => task.desiredState < TaskState.REMOVE)).values()]
   const filled = slots.filter(slot => slot.some(isDesired)).length
   const givenUp = slots.filter(
@@ -184,7 +185,8 @@ function unsettledSlot(world: World, service: Service, slot: readonly Task[]): s
     // A task without an image fails, shows its error during the backoff, and is retried forever.
     if (task === running || !isDesired(task) || lacksImage(task)) continue
     const state = observedState(task)
-    if (state === TaskState.READY && running && isPaused(service)) continue
+    if (state === TaskState.READY && running && (isPaused(service) || awaitsGroup(world, running)))
+      continue
     // No tasks are assigned to a paused node, not even a replacement for its global task.
     if (isTerminal(state) && task.slot === 0 && !takes(world, task.nodeId)) continue
     if (state >= TaskState.ASSIGNED)

@@ -1,6 +1,7 @@
 import { runEvictions } from './evictions/run.ts'
 import { BAD_RELEASES } from './releases/bad.ts'
 import { GOOD_RELEASES } from './releases/good.ts'
+import { GROUPS } from './scenarios/groups.ts'
 import { NETWORKS } from './scenarios/networks.ts'
 import { PARTITIONS } from './scenarios/partitions.ts'
 import { PLACEMENT } from './scenarios/placement.ts'
@@ -19,6 +20,7 @@ export const SCENARIOS = {
   ...NETWORKS,
   ...ROUTES,
   ...VOLUMES,
+  ...GROUPS,
   ...SICK_NODES,
   ...SESSIONS,
   ...PARTITIONS,

@@ -6,6 +6,7 @@ import {
   MountType,
   type Task,
   type Volume,
+  VolumeLocality,
 } from '../../proto/index.ts'
 import { hasExclusiveVolume } from '../../services/model/fencing.ts'
 import { isTerminal, isDesired, observedState } from '../../services/model/task.ts'
@@ -18,6 +19,8 @@ export const EXCLUSIVE_SERVICE = 's01'
 export const BIND_SERVICE = 's10'
 /** This service writes to NFS volumes that are not exclusive. promises/overlap.ts checks it. */
 export const NFS_SERVICE = 's11'
+/** This service's volumes have preferred locality, so a slot may get another copy. */
+export const PREFERRED_SERVICE = 'ring'
 
 /**
  * Returns true for the first service of the first simulated user, under any name that the service
@@ -41,6 +44,8 @@ export function drawMounts(world: World, service: string, mode: string): readonl
 
 export function mountsOf(service: string, mode: string | undefined): readonly MountInit[] {
   if (keepsData(service)) return [slotVolume(service)]
+  if (service === PREFERRED_SERVICE)
+    return [{ ...slotVolume(service), volumeLocality: VolumeLocality.PREFERRED }]
   if (ownerOf(service) === BIND_SERVICE && mode === 'replicated')
     return [{ type: MountType.BIND, source: `/srv/${BIND_SERVICE}`, target: '/data' }]
   if (ownerOf(service) === NFS_SERVICE && mode === 'replicated')
@@ -150,6 +155,7 @@ export class Volumes {
     const name = (after ?? before)?.spec?.annotations?.name ?? ''
     if (after) this.#volumes.set(name, after)
     else this.#volumes.delete(name)
+    if (ownerOf(name) === PREFERRED_SERVICE) return
     const earlier = before?.move ? [] : (before?.copies ?? [])
     const nodes = new Set([...earlier, ...(after?.copies ?? [])].map(c => c.nodeId))
     if (nodes.size > 1) this.#fail(`volume ${name} has copies on ${[...nodes].join(' and ')}`)

@@ -2,10 +2,11 @@
 import { type Service, TaskState, UpdateState } from '../../../proto/index.ts'
 import { serviceFinding } from '../../../services/status/workloads.ts'
 import type { CaseStage } from '../causes.ts'
-import { NODE_IDS, type SmallCluster } from '../cluster.ts'
+import type { SmallCluster } from '../cluster.ts'
 import { checkFallback } from './fallback.ts'
 import {
   type ReportViolation,
+  isApp,
   isCurrent,
   isDrained,
   isUp,
@@ -44,8 +45,9 @@ export function checkEnd(
       if (!difference) return `${name} has converged`
       const reason = visibleReason(cluster, service, name)
       const text = `${name}: ${difference} (${reason || 'no reason'})`
-      if (name === 'app' && expected.converges) report('stalled', text)
-      else if (expected.broken && expected.broken !== name) report('room-not-returned', text)
+      if (isApp(name) && expected.converges) report('stalled', text)
+      else if (expected.broken && !name.startsWith(expected.broken))
+        report('room-not-returned', text)
       else if (!reason) report('unexplained', text)
       return text
     })
@@ -67,7 +69,9 @@ function checkSlots(
     !tasks.some(task => task.slot === 1 && task.desiredState < TaskState.REMOVE)
   )
     report('data-slot-removed', 'the first slot, which has the data, is gone')
-  const counts = NODE_IDS.map(id => tasks.filter(task => isUp(task) && task.nodeId === id).length)
+  const counts = cluster.nodeIds.map(
+    id => tasks.filter(task => isUp(task) && task.nodeId === id).length,
+  )
   // Start-first outranks the spread if only one node has room for a second task.
   const evictsForRoom = shape.startsFirst && shape.priority
   if (expected.keepsSpread && !evictsForRoom && Math.max(...counts) > 1)
@@ -77,7 +81,7 @@ function checkSlots(
 /** How the containers differ from the spec, or '' if they do not. */
 function differenceOf(cluster: SmallCluster, service: Service, name: string): string {
   const { spec, jobStatus, updateStatus } = service
-  const eligible = NODE_IDS.filter(id => {
+  const eligible = cluster.nodeIds.filter(id => {
     const node = cluster.node(id)
     return !cluster.agent(id)?.isLost && !isDrained(node) && qualifies(node, spec?.task)
   })
@@ -111,7 +115,7 @@ function differenceOf(cluster: SmallCluster, service: Service, name: string): st
 
 /** What `skein status`, the update message or `service ps` gives as the reason. */
 function visibleReason(cluster: SmallCluster, service: Service, name: string): string {
-  const nodes = new Map(NODE_IDS.map(id => [id, cluster.node(id)]))
+  const nodes = new Map(cluster.nodeIds.map(id => [id, cluster.node(id)]))
   const finding = cluster.store.view(tx => serviceFinding(tx, service, nodes, cluster.clock.now()))
   if (finding) return finding.message
   const message = service.updateStatus?.message ?? ''

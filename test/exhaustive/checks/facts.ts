@@ -11,6 +11,8 @@ import {
 /** Records a violation under the name of the check that found it. */
 export type ReportViolation = (check: string, detail: string) => void
 
+/** Whether this is the service under test, or one of its peers. */
+export const isApp = (service: string): boolean => service.startsWith('app')
 export const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW
 export const slotOf = (task: Task): string => `${task.serviceName}.${task.slot || task.nodeId}`
 export const labelOf = (task: Task): string =>

@@ -3,7 +3,7 @@ import type { Task } from '../../../proto/index.ts'
 import type { ModelContainer } from '../agent.ts'
 import type { SmallCluster } from '../cluster.ts'
 import type { ServiceShape } from '../shapes.ts'
-import { type ReportViolation, cpusOf, isWanted, labelOf, slotOf } from './facts.ts'
+import { type ReportViolation, cpusOf, isApp, isWanted, labelOf, slotOf } from './facts.ts'
 
 const NODE_CPUS = 4
 
@@ -12,7 +12,9 @@ export function startCheck(
   shape: ServiceShape,
   report: ReportViolation,
 ): (container: ModelContainer) => void {
-  const data = new Map<number, { nodeId: string; volume: string | undefined }>()
+  const data = new Map<string, { nodeId: string; volume: string | undefined }>()
+  const isGivenUp = (id: string): boolean | undefined =>
+    cluster.agent(id)?.isLost || cluster.node(id).discardsData
   return ({ task, volume }) => {
     const running = cluster.processes().map(each => each.task)
     const local = running.filter(({ nodeId }) => nodeId === task.nodeId)
@@ -25,7 +27,7 @@ export function startCheck(
       'address-clash',
       running.find(other => addressOf(other) === addressOf(task)),
     )
-    if (task.serviceName !== 'app') return
+    if (!isApp(task.serviceName)) return
 
     const replicas = local.filter(({ serviceId }) => serviceId === task.serviceId)
     if (shape.hostPort) forbid('port-clash', replicas[0])
@@ -40,12 +42,14 @@ export function startCheck(
       )
     if (!shape.hasLocalData) return
 
-    const known = data.get(task.slot)
-    const isThere = known?.nodeId === task.nodeId || cluster.copies.has(`${volume} ${task.nodeId}`)
+    const known = data.get(slotOf(task))
+    const isThere =
+      known?.nodeId === task.nodeId ||
+      cluster.copies.has(`${volume ?? shape.mounts?.[0]?.source} ${task.nodeId}`)
     const isEmpty = known && (!isThere || known.volume !== volume)
-    if (isEmpty && !(shape.keepsVolumes && cluster.hasLostNode))
+    if (isEmpty && !(shape.movesData && isGivenUp(known.nodeId)))
       report('data-left', `${labelOf(task)} starts without the data on ${known.nodeId}`)
-    data.set(task.slot, { nodeId: task.nodeId, volume })
+    data.set(slotOf(task), { nodeId: task.nodeId, volume })
   }
 }
 

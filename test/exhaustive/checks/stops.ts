@@ -15,6 +15,7 @@ import {
   slotOf,
   stateOf,
 } from './facts.ts'
+import { checkGroup } from './group.ts'
 
 export class StopCheck {
   readonly #cluster: SmallCluster
@@ -55,7 +56,9 @@ export class StopCheck {
     const peers = this.#cluster
       .tasks(task.serviceName)
       .filter(each => slotOf(each) === slotOf(task) && isWanted(each))
-    if (peers.some(isUp) || this.#isRequested(task, peers) || this.#mustLeave(task, peers)) return
+    if (peers.some(isUp) || this.#isRequested(task, peers)) return
+    if (this.#shape.isGroup) checkGroup(this.#cluster, task, this.#report)
+    if (this.#mustLeave(task, peers)) return
     if (!peers.some(peer => stateOf(peer) >= TaskState.READY))
       this.#report('unprepared', `${labelOf(task)} stops before a successor is prepared`)
     else if (!this.#mayStopFirst(task))
@@ -66,7 +69,7 @@ export class StopCheck {
     for (const { id, isLost } of this.#cluster.agents)
       if (isLost) this.#gaps.delete(`${task.serviceName}.${id}`)
     this.#gaps.add(slotOf(task))
-    const gaps = [...this.#gaps].filter(slot => slot.startsWith(task.serviceName))
+    const gaps = [...this.#gaps].filter(slot => slot.startsWith(`${task.serviceName}.`))
     if (gaps.length > 1) this.#report('parallelism', `${gaps.join(', ')} are stopped together`)
   }
 
@@ -92,8 +95,7 @@ export class StopCheck {
       qualifies(cluster.node(other.nodeId), service.spec?.task)
     if (task.slot === 0)
       return isUnfit || (isExcluded && cluster.tasks(task.serviceName).some(servesNewRevision))
-    if (shape.keepsVolumes && peers.some(({ nodeId }) => nodeId !== '' && nodeId !== node.id))
-      return isUnfit || isExcluded
+    if (shape.movesData) return node.discardsData === true
     if (!isDrained(node)) return false
     const failures = cluster.containers().filter(({ state }) => state >= TaskState.FAILED).length
     if (shape.maxAttempts && failures >= shape.maxAttempts) return peers.length === 0

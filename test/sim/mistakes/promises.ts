@@ -27,6 +27,18 @@ export const PROMISES: readonly Mistake[] = [
     ],
   },
   {
+    name: 'a volume move does not wait for the group',
+    scenario: 'group-maintenance',
+    reports: /is stopped while .* of its group is down/,
+    edits: [edit('manager/data/volumes/move/step.ts', ' || groupWait !== undefined', '')],
+  },
+  {
+    name: 'a drain leaves the preferred data of a group behind',
+    scenario: 'group-maintenance',
+    reports: /finds volume .* empty/,
+    edits: [edit('manager/data/slot-data.ts', 'node?.discardsData === true', 'true')],
+  },
+  {
     name: 'a change to a node evicts tasks that still fit on it',
     scenario: 'restarted-daemon',
     reports: /is stopped, although no user asked for it/,

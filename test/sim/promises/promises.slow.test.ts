@@ -103,6 +103,7 @@ t.test('the promises hold when a node is sick or tasks are replaced', LIMIT, asy
     ...Object.keys(SICK_NODES),
     'removed-label',
     'crowded-update',
+    'lost-member',
     'random-changes',
     'failover-without-engine',
     'failover-after-exit',

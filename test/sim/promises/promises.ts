@@ -6,6 +6,7 @@ import type { Host } from '../host.ts'
 import { DataIsKept } from './data.ts'
 import { entrancesOf } from './entrances.ts'
 import { Fallbacks } from './fallback.ts'
+import { Groups } from './groups.ts'
 import { Handovers } from './handover.ts'
 import { HealthyWorkIsLeftAlone } from './healthy-work.ts'
 import { StacksAreIsolated } from './isolation.ts'
@@ -21,6 +22,7 @@ export class Promises {
   readonly #data: DataIsKept
   readonly #work: HealthyWorkIsLeftAlone
   readonly #handovers: Handovers
+  readonly #groups: Groups
   readonly #fallbacks: Fallbacks
   readonly #overlap: NoForbiddenOverlap
   readonly #requests: RequestsAreServed
@@ -32,6 +34,7 @@ export class Promises {
     this.#data = new DataIsKept(world, this.#reporter('data is kept'))
     this.#work = new HealthyWorkIsLeftAlone(world, this.#reporter('healthy work is left alone'))
     this.#handovers = new Handovers(world, this.#reporter('healthy work is left alone'))
+    this.#groups = new Groups(world, this.#reporter('healthy work is left alone'))
     this.#fallbacks = new Fallbacks({
       services: world.invariants.services,
       reportData: this.#reporter('data is kept'),
@@ -50,6 +53,7 @@ export class Promises {
       ...this.#data.stats,
       ...this.#work.stats,
       ...this.#handovers.stats,
+      ...this.#groups.stats,
       ...this.#fallbacks.stats,
       ...this.#requests.stats,
     }
@@ -61,6 +65,8 @@ export class Promises {
 
   changed(change: StoreChange): void {
     this.#work.changed(change)
+    this.#data.changed(change)
+    this.#groups.changed(change)
     this.#fallbacks.changed(change)
     if (change.kind !== 'service' || !change.after) return
     this.#isolation.servicesChanged()
@@ -69,6 +75,7 @@ export class Promises {
   /** Called after all changes of a store version. */
   committed(): void {
     this.#handovers.committed()
+    this.#groups.committed()
     this.#overlap.committed()
   }
 
