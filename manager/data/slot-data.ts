@@ -10,6 +10,8 @@ import { byAge } from '../../services/model/task.ts'
 import { claimedPaths } from './paths/record.ts'
 import { pathsOfTask } from './paths/task-paths.ts'
 import { expandedMounts, mountedVolumes } from './volumes/mounted.ts'
+import type { ReadTx } from '../state/store/types.ts'
+import { isPortable } from './paths/home.ts'
 
 export function isDrainedNode(node: Node | undefined): boolean {
   return node?.spec?.availability === NodeAvailability.DRAIN
@@ -32,6 +34,14 @@ export function preferredPaths(task: Task): readonly string[] {
   return boundPaths(expandedMounts(task).map(mount => ({ ...mount, volumeLocality })))
     .filter(({ path, writes }) => writes && optional.includes(path))
     .map(({ path }) => path)
+}
+
+/** Returns one of those paths whose files exist only on the task's node. */
+export function localPreferredPath(tx: ReadTx, task: Task): string | undefined {
+  return preferredPaths(task).find(
+    path =>
+      !tx.get('path', path)?.copies.some(copy => copy.nodeId === task.nodeId && isPortable(copy)),
+  )
 }
 
 /**

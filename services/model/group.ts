@@ -65,7 +65,10 @@ function groupsOfOwner(services: readonly Service[]): readonly MemberGroup[] {
   const left = new Set(named.get(''))
   const targets = [...left].flatMap(service =>
     [
-      ...new Set([...ownMounts(service).map(each => each.target), ...anonymousTargets(service)]),
+      ...new Set([
+        ...ownMounts(service).map(each => each.target),
+        ...anonymousTargets(service).map(target => `${target} ${programOf(service)}`),
+      ]),
     ].map(target => ({ service, target })),
   )
   const alike = groupBy(targets, ({ service, target }) => `${imageOf(service)} ${target}`)
@@ -93,6 +96,14 @@ const imageOf = memoized(({ spec }: Service): string =>
   repositoryOf(spec?.task?.container?.image ?? ''),
 )
 
+/** Tells apart a web server, a worker and a scheduler that only share an image with a volume. */
+function programOf({ spec }: Service): string {
+  const { command = [], args = [] } = spec?.task?.container ?? {}
+  const words = [...command, ...args]
+  const firstOption = words.findIndex((word, at) => at > 0 && /^-|[./=]/.test(word))
+  return (firstOption < 0 ? words : words.slice(0, firstOption)).join(' ').split('=')[0] ?? ''
+}
+
 const dataMounts = memoized(({ task }: ServiceSpec): readonly Mount[] => {
   const written = new Set(writtenVolumes({ spec: task }))
   return (task?.container?.mounts ?? []).filter(
@@ -101,7 +112,9 @@ const dataMounts = memoized(({ task }: ServiceSpec): readonly Mount[] => {
   )
 })
 
+/** Many images of web applications declare a volume that they leave empty. */
 function anonymousTargets(service: Service): readonly string[] {
+  if (service.spec?.routes.length) return []
   const [slot] = service.keptVolumes?.slots ?? []
   return Object.keys((slot && keptVolumesOf(service, slot)?.volumes) ?? {})
 }

@@ -20,7 +20,7 @@ import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
 export async function moveVolume(
   deps: ControlDeps,
   request: MoveVolumeRequest,
-): Promise<{ volume: Volume }> {
+): Promise<{ volume: Volume; warnings: readonly string[] }> {
   const id = newId(deps.random)
   const volume = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
@@ -49,7 +49,7 @@ export async function moveVolume(
     })
     return first ?? volume
   })
-  return { volume }
+  return { volume, warnings: [] }
 }
 
 /** @throws StatusError FailedPrecondition if the volume is not being moved */

@@ -16,6 +16,7 @@ import type { DrainDryRun } from './dry-run.ts'
 import { displace, placeReplacements, type Displacement } from './replacements.ts'
 import { displacedStep, followerStep } from './steps.ts'
 import { planVolumeMoves, type VolumeGroupPlan, volumesOn, planPreferredMoves } from './volumes.ts'
+import { withGroupWaits } from './group-waits.ts'
 
 export interface DrainPlan {
   /** The part of the plan that the user may view. */
@@ -41,7 +42,10 @@ export function planNodeDrain(
     const { toNodeId = '', obstacle = '' } = groupOf.get(volume.id) ?? {}
     return { volumeId: volume.id, name: displayName(volume), toNodeId, obstacle }
   })
-  const response = { steps: stepsOf(run).toSorted(byName), volumes: volumes.toSorted(byName) }
+  const response = {
+    steps: withGroupWaits(run, stepsOf(run).toSorted(byName)),
+    volumes: volumes.toSorted(byName),
+  }
   return { response, groups }
 }
 

@@ -102,7 +102,7 @@ export function requiredVolumeObstacle(tx: ReadTx, volumes: readonly Volume[], f
     .flatMap(mountedVolumes)
     .find(({ name, isRequired }) => isRequired && names.includes(name))
   return required
-    ? `volume ${required.name} has required locality (skein node drain --move-data moves it)`
+    ? `volume ${required.name} has required locality (a drain with --move-data moves it)`
     : ''
 }
 

@@ -48,6 +48,7 @@ t.test(
       inspect: async () => ({
         Id: 'c1',
         State: state,
+        Config: {},
         HostConfig: {},
         NetworkSettings: { Ports: {} },
       }),

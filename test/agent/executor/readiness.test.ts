@@ -48,6 +48,7 @@ function rig(t: Test, init: TaskInit, Config: object = {}, HostConfig: object = 
         inspect: async () => ({
           Id: 'c1',
           State,
+          Config: {},
           HostConfig,
           Config,
           NetworkSettings: { Ports: {} },

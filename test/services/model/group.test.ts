@@ -46,3 +46,22 @@ t.test('a name joins any services of one stack', async t => {
     'db: 2',
   ])
 })
+
+t.test("an image's volume joins only services that run the same program", async t => {
+  const running = (...commands: string[]) =>
+    found(
+      ...commands.map((command, at) =>
+        make(v1.Service, {
+          id: `${at}`,
+          owner: 'shop',
+          spec: {
+            task: { container: { image: 'app', args: command.split(' ') } },
+            replicated: { replicas: 1 },
+          },
+          keptVolumes: { slots: [{ slot: 1, nodeId: 'n1', volumes: { '/data': `v${at}` } }] },
+        }),
+      ),
+    )
+  t.same(running('server a.conf', 'server b.conf', 'server --port 3'), ['app: 012'])
+  t.same(running('bundle exec puma', 'bundle exec sidekiq', 'bundle exec clock'), [])
+})

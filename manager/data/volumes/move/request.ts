@@ -20,8 +20,7 @@ import { endSuccessors } from './successors.ts'
 import { isEngineUp, isReady } from '../../../../services/model/node.ts'
 import { isOutOfService } from '../restore/state.ts'
 import { lastBackupMs } from '../restore/lost-home.ts'
-import { preferredPaths, isDataGivenUp } from '../../slot-data.ts'
-import { isPortable } from '../../paths/home.ts'
+import { localPreferredPath, isDataGivenUp } from '../../slot-data.ts'
 
 /** Returns the reason why the volumes cannot move between these nodes, or '' if they can. */
 export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node, to: Node): string {
@@ -116,10 +115,7 @@ function taskObstacle(tx: ReadTx, volume: Volume, from: Node, to: Node): string 
   for (const task of tasksUsing(tx, name, from.id)) {
     if (task.slot === 0 && !isStandalone(task))
       return `cannot move volume ${name} because global service ${task.serviceName} has a separate copy on each node`
-    const path = preferredPaths(task).find(
-      each =>
-        !tx.get('path', each)?.copies.some(copy => copy.nodeId === from.id && isPortable(copy)),
-    )
+    const path = localPreferredPath(tx, task)
     if (path && !isDataGivenUp(from))
       return `${taskName(task)} also writes to the host path ${path}, which Skein does not move`
     // Use the service's current constraints. The task's constraints may be outdated, because a

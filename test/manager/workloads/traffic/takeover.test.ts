@@ -102,14 +102,15 @@ for (const [kind, shape] of Object.entries({
   t.test(`a renamed service with ${kind} runs until its successor can start`, async t => {
     const { deploy, service, resolve, agent, run, w } = await aShop(t, shape)
     const { id } = service('db')
-    const tasks = w.running(id)
+    const running = () => w.running(id).map(task => task.id)
+    const tasks = running()
     const { warnings } = await deploy(spec('pg', 'typo', shape))
     t.match(warnings?.join(), /db: keeps serving until pg/)
-    t.same(w.running(id), tasks)
+    t.same(running(), tasks)
     if (kind === 'an alias') t.equal(resolve('sql'), 'db')
     const placement = { constraints: ['node.hostname==none'] }
     await deploy(spec('pg', 'v1', { ...shape, task: { ...shape.task, placement } }))
-    t.same(w.running(id), tasks, 'while the successor fits nowhere')
+    t.same(running(), tasks, 'while the successor fits nowhere')
     t.match(retirementFinding(service('db'), w.clock.now())?.message, /until pg can start/)
     const oldAtStart: number[] = []
     agent.outcome = () => {

@@ -1,0 +1,28 @@
+// Adds to a drain's plan the members that their group cannot spare.
+import { type DrainStep, type Task, TaskState } from '../../../proto/index.ts'
+import { groupObstacle } from '../../gate/group.ts'
+import { statusIn } from '../../state/task-status.ts'
+import type { DrainDryRun } from './dry-run.ts'
+
+/** @param steps in the order of their slots. A member that stays down holds up the later ones. */
+export function withGroupWaits(
+  { tx, nowMs }: DrainDryRun,
+  steps: readonly DrainStep[],
+): readonly DrainStep[] {
+  const down = new Set<string>()
+  const latest = (task: Task): Task =>
+    down.has(task.id) ? { ...task, status: statusIn(task, TaskState.SHUTDOWN, '', nowMs) } : task
+  return steps.map(step => {
+    const task = tx.get('task', step.taskId)
+    if (task && step.action === 'stop-then-move') {
+      const wait = groupObstacle(tx, [task])
+      return wait ? { ...step, text: `${step.text}, after ${wait.text}` } : step
+    }
+    if (!task || step.action !== 'stop') return step
+    const wait = groupObstacle(tx, [task], { latest })
+    if (wait)
+      return { ...step, action: 'stay', blocked: true, text: `keeps running here, ${wait.text}` }
+    down.add(task.id)
+    return step
+  })
+}
