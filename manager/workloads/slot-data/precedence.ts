@@ -1,4 +1,4 @@
-// The copies of a volume move one at a time. A move that waits for its group must therefore yield to
+// The copies of a volume move one at a time. A move that waits for its group must yield to
 // the copy of a member that is down, or each would wait for the other.
 import type { Task } from '../../../proto/index.ts'
 import { type GroupWait, isWorkingMember } from '../../../services/model/group-members.ts'

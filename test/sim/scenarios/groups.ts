@@ -55,7 +55,7 @@ export const GROUPS = {
       }
     },
   },
-  /** Scenario: a member's host loses power during an update, so its slot starts without its data. */
+  /** Scenario: a member's host loses power during an update, so its slot starts empty. */
   'lost-member': {
     async play(stage) {
       const { world } = stage
