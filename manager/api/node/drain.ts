@@ -4,14 +4,17 @@ import type {
   Node,
   PlanDrainRequest,
   PlanDrainResponse,
+  VolumeMove,
 } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
+import { nodeName } from '../../../services/model/object-names.ts'
 import { ALL_STACKS } from '../../../services/model/permissions.ts'
 import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
 import { type DrainPlan, drained, planNodeDrain } from '../../workloads/drain/plan.ts'
+import { permissionObstacle } from '../../workloads/drain/volumes.ts'
 import type { ControlDeps } from '../deps.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
@@ -41,19 +44,42 @@ export async function drainNode(
       return { plan: null }
     }
     const { response: plan, groups } = planFor(deps, tx, node, request)
-    if (groups.length === 0) {
-      tx.update('node', drained(node, request.discardData), { spec: true })
-      return { plan }
-    }
-    for (const [at, { volumes, toNodeId }] of groups.entries()) {
-      if (toNodeId === '' || volumes.some(({ move }) => move !== null)) continue
-      const order = { fromNodeId: node.id, toNodeId, startedAtMs, keepSource: false }
-      beginMove(tx, volumes, { ...order, id: `${id}${at}` })
-    }
+    beginMoves(tx, groups, { id, fromNodeId: node.id, startedAtMs })
     const volumeIds = groups.flatMap(({ volumes }) => volumes.map(volume => volume.id))
-    tx.update('node', { ...node, drain: { startedAtMs, volumeIds, failed: false } })
+    if (groups.length === 0) tx.update('node', drained(node, request.discardData), { spec: true })
+    else tx.update('node', { ...node, drain: { startedAtMs, volumeIds, failed: false } })
+    redirectOtherDrains(deps, tx, node, id)
     return { plan }
   })
+}
+
+function beginMoves(
+  tx: Tx,
+  groups: DrainPlan['groups'],
+  order: Pick<VolumeMove, 'id' | 'fromNodeId' | 'startedAtMs'>,
+): void {
+  for (const [at, { volumes, toNodeId }] of groups.entries())
+    if (toNodeId !== '' && volumes.every(({ move }) => move === null))
+      beginMove(tx, volumes, { ...order, toNodeId, keepSource: false, id: `${order.id}${at}` })
+}
+
+/** Chooses new destinations for the volumes that other drains are moving to the node. */
+function redirectOtherDrains(deps: ControlDeps, tx: Tx, node: Node, id: string): void {
+  const [access, startedAtMs] = [accessOf(deps, tx), deps.clock.now()]
+  for (const [at, other] of tx.list('node').entries()) {
+    const arriving = (other.drain?.volumeIds ?? [])
+      .flatMap(volumeId => tx.get('volume', volumeId) ?? [])
+      .filter(
+        ({ move }) => move?.fromNodeId === other.id && move.toNodeId === node.id && !move.restore,
+      )
+    if (arriving.length === 0 || permissionObstacle(access, arriving) !== '') continue
+    for (const volume of arriving)
+      cancelMove(tx, volume, startedAtMs, `${nodeName(node)} is being drained`)
+    const ids = new Set(arriving.map(volume => volume.id))
+    const { groups } = planFor(deps, tx, other, { id: other.id, moveData: true })
+    const cancelled = groups.filter(({ volumes }) => volumes.some(volume => ids.has(volume.id)))
+    beginMoves(tx, cancelled, { id: `${id}r${at}r`, fromNodeId: other.id, startedAtMs })
+  }
 }
 
 /** Discards the pending drain. Moves that the caller may not cancel continue. */

@@ -62,9 +62,9 @@ export function beginMove(
 export const CANCELLED = 'cancelled'
 
 /** Aborts the volume's move, and returns the updated volume. */
-export function cancelMove(tx: Tx, volume: Volume, nowMs: number): Volume {
-  endSuccessors(tx, volume, CANCELLED, nowMs)
-  const after = withMoveAborted(volume, CANCELLED, nowMs)
+export function cancelMove(tx: Tx, volume: Volume, nowMs: number, reason = CANCELLED): Volume {
+  endSuccessors(tx, volume, reason, nowMs)
+  const after = withMoveAborted(volume, reason, nowMs)
   tx.update('volume', after)
   return after
 }
@@ -86,6 +86,7 @@ function nodeObstacle(volume: Volume, from: Node, to: Node): string {
   if (isOn(volume, to.id)) return `${host} already has its own data for volume ${name}`
   if (!isEngineUp(from)) return unreadableSource(volume, from)
   if (!isReady(to)) return notReady(to)
+  if (to.drain?.failed === false) return `${host} is being drained`
   return (to.spec?.availability ?? NodeAvailability.ACTIVE) === NodeAvailability.ACTIVE
     ? ''
     : `${host} is not accepting tasks because it is drained or paused`
