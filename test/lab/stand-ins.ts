@@ -1,7 +1,7 @@
 // Uses Debian packages to build substitutes for the public images in deploy/examples. Each
 // substitute follows the original image's conventions for environment variables, paths and
-// first-start behaviour. All images share one layer with the packages, and each adds the files from
-// its directory in stand-ins/.
+// first-start behaviour. The images of a set share one layer with the packages, and each adds the
+// files from its directory in stand-ins/, if it has one.
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { debianRootWith } from './debian-root.ts'
@@ -63,6 +63,47 @@ const IMAGES: readonly ImageConfig[] = [
   },
 ]
 
+export interface StandInSet {
+  readonly suite: string
+  readonly packages: readonly string[]
+  readonly excluded: readonly string[]
+  readonly images: readonly ImageConfig[]
+}
+
+const WEB_APPLICATIONS: StandInSet = {
+  suite: 'bookworm',
+  packages: PACKAGES,
+  excluded: EXCLUDED,
+  images: IMAGES,
+}
+
+export const CLUSTERED_APPLICATIONS: StandInSet = {
+  suite: 'trixie',
+  packages: ['amqp-tools', 'etcd-client', 'etcd-server', 'rabbitmq-server', 'redis-server'],
+  excluded: ['./dev/*', './var/lib/rabbitmq/*'],
+  images: [
+    { tag: 'etcd:3.5', config: { Env: [`PATH=${PATH}`], Cmd: ['etcd'] } },
+    {
+      tag: 'rabbitmq:4',
+      config: {
+        Env: [`PATH=/usr/lib/rabbitmq/bin:${PATH}`, 'HOME=/var/lib/rabbitmq', 'LANG=C.UTF-8'],
+        User: 'rabbitmq',
+        Cmd: ['rabbitmq-server'],
+        Volumes: { '/var/lib/rabbitmq': {} },
+      },
+    },
+    {
+      tag: 'redis:8',
+      config: {
+        Env: [`PATH=${PATH}`],
+        Cmd: ['redis-server'],
+        WorkingDir: '/data',
+        Volumes: { '/data': {} },
+      },
+    },
+  ],
+}
+
 export interface StandIns {
   /** Path of the image archive, for `docker load` or a lab's `archive` option. */
   readonly archive: string
@@ -74,17 +115,20 @@ export interface StandIns {
  * Builds the images, unless they are cached.
  * @throws {LabError} with the output of the command that failed
  */
-export async function standIns(log: (line: string) => void): Promise<StandIns> {
-  const root = await debianRootWith(PACKAGES, log)
+export async function standIns(
+  log: (line: string) => void,
+  set = WEB_APPLICATIONS,
+): Promise<StandIns> {
+  const root = await debianRootWith(set.packages, log, set.suite)
   const listing = 'cd "$0" && find . -type f -exec sha256sum {} + | sort'
   const files = await runOk(['sh', '-c', listing, filesOf('')])
-  const key = sha256(Buffer.from(JSON.stringify([IMAGES, EXCLUDED, files]))).slice(0, 12)
+  const key = sha256(Buffer.from(JSON.stringify([set.images, set.excluded, files]))).slice(0, 12)
   const archive = `${root}-images-${key}.tar`
   if (!existsSync(archive))
     await withInstallLock(async () => {
       if (existsSync(archive)) return
-      log(`building ${IMAGES.map(({ tag }) => tag).join(', ')}`)
-      await build(root, archive)
+      log(`building ${set.images.map(({ tag }) => tag).join(', ')}`)
+      await build(set, root, archive)
     })
   return { archive, root }
 }
@@ -95,33 +139,36 @@ export async function standIns(log: (line: string) => void): Promise<StandIns> {
 export async function preloadStandIns(
   engine: readonly EngineName[],
   log: (line: string) => void,
+  set = WEB_APPLICATIONS,
 ): Promise<void> {
-  const { archive } = await standIns(log)
+  const { archive } = await standIns(log, set)
   const name = 'stand-ins'
   await (await Lab.attach(name).catch(() => undefined))?.down()
   await (await Lab.up({ name, hosts: engine.length, engine, archive })).down()
 }
 
 /** Writes the image archive in `docker save` format. */
-async function build(root: string, archive: string): Promise<void> {
+async function build(set: StandInSet, root: string, archive: string): Promise<void> {
   const draft = `${archive}.draft`
   const dir = join(draft, 'content')
   rmSync(draft, { recursive: true, force: true })
   mkdirSync(dir, { recursive: true })
   try {
-    const excluded = EXCLUDED.map(pattern => `--exclude=${pattern}`)
+    const excluded = set.excluded.map(pattern => `--exclude=${pattern}`)
     const base = await pack(root, join(dir, 'base.tar'), excluded)
     const manifest = []
-    for (const image of IMAGES) {
+    for (const image of set.images) {
       const [name = ''] = image.tag.split(':')
       // File owners and modes in the archive must not depend on which user checked out the
       // repository.
       const options = ['--owner=0', '--group=0', '--mode=u=rwX,go=rX']
-      const own = await pack(filesOf(name), join(dir, `${name}.tar`), options)
-      const config = Buffer.from(JSON.stringify(imageJson(image, [base, own])))
+      const layers = new Map([['base.tar', base]])
+      if (existsSync(filesOf(name)))
+        layers.set(`${name}.tar`, await pack(filesOf(name), join(dir, `${name}.tar`), options))
+      const config = Buffer.from(JSON.stringify(imageJson(image, [...layers.values()])))
       const file = `${sha256(config)}.json`
       writeFileSync(join(dir, file), config)
-      manifest.push({ Config: file, RepoTags: [image.tag], Layers: ['base.tar', `${name}.tar`] })
+      manifest.push({ Config: file, RepoTags: [image.tag], Layers: [...layers.keys()] })
     }
     writeFileSync(join(dir, 'manifest.json'), JSON.stringify(manifest))
     const whole = join(draft, 'images.tar')

@@ -12,7 +12,7 @@ import { ensurePackages, LAB_PACKAGES, type Package } from '../lab/install.ts'
 import { PEBBLE_VERSIONS, pebblePrograms } from '../lab/pebble-versions.ts'
 import { resticDirectories } from '../lab/restic-versions.ts'
 import { installSops } from '../lab/sops.ts'
-import { preloadStandIns } from '../lab/stand-ins.ts'
+import { CLUSTERED_APPLICATIONS, preloadStandIns } from '../lab/stand-ins.ts'
 import { guestImage } from '../lab/vm/image.ts'
 import { installGenerator } from '../manual/site/build.ts'
 import { builtPackages } from '../support/packages.ts'
@@ -89,6 +89,10 @@ const DEPENDENCIES: readonly TestDependency[] = [
   {
     files: /^test\/e2e\/(examples\/|tutorial\.)/,
     fetch: log => preloadStandIns(testedEngines(), log),
+  },
+  {
+    files: /^test\/e2e\/(clustered\/|how-to\/clustered\.)/,
+    fetch: log => preloadStandIns(testedEngines(), log, CLUSTERED_APPLICATIONS),
   },
   { files: /^test\/e2e\/volume-move\./, packages: ['docker-compose'] },
   { files: /^test\/e2e\/hosts\./, fetch: guestImage },

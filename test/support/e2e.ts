@@ -94,6 +94,11 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'git-leaders': '10.80.252',
   'git-errors': '10.80.253',
   'git-production': '10.80.254',
+  redis: '10.80.120',
+  'etcd-services': '10.80.121',
+  'etcd-replicas': '10.80.122',
+  rabbitmq: '10.80.123',
+  clustered: '10.80.124',
   placement: '10.80.113',
   'sick-node': '10.80.231',
 }

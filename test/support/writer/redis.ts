@@ -1,9 +1,13 @@
 // A Redis Cluster client that follows redirects, for commands with a reply of one line.
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { groupBy } from '../../../runtime/collections.ts'
 import { type KeyStore, REQUEST_TIMEOUT_MS } from './store.ts'
 
 const REDIRECTS_MAX = 3
+
+/** Keys with the same hash tag can be read together. The keys end in a counter. */
+const tagOf = (key: string): string => `{${key.slice(-2)}}`
 
 export function redisStore(addresses: readonly string[]): KeyStore {
   const sockets = new Map<string, Socket>()
@@ -30,13 +34,18 @@ export function redisStore(addresses: readonly string[]): KeyStore {
     failures++
     throw new Error(reply)
   }
+  const hasAll = async (keys: readonly string[]): Promise<boolean> =>
+    (await call(`EXISTS ${keys.map(key => tagOf(key) + key).join(' ')}`)) === `:${keys.length}`
   return {
     async write(key) {
-      await call(`SET ${key} 1`)
+      await call(`SET ${tagOf(key)}${key} 1`)
     },
     async missing(keys) {
       const missing = []
-      for (const key of keys) if ((await call(`EXISTS ${key}`)) !== ':1') missing.push(key)
+      for (const batch of groupBy(keys, tagOf).values()) {
+        if (await hasAll(batch)) continue
+        for (const key of batch) if (!(await hasAll([key]))) missing.push(key)
+      }
       return missing
     },
   }
