@@ -48,7 +48,6 @@ function rig(t: Test, init: TaskInit, Config: object = {}, HostConfig: object = 
         inspect: async () => ({
           Id: 'c1',
           State,
-          Config: {},
           HostConfig,
           Config,
           NetworkSettings: { Ports: {} },
