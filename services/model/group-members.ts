@@ -7,7 +7,7 @@ import { GROUP_LIMIT_LABEL } from './group-settings.ts'
 import { isMonitored } from './monitor.ts'
 import { isEngineUp, isLostNode } from './node.ts'
 import { nameOf, nodeName } from './object-names.ts'
-import { mayRestart } from './restart.ts'
+import { isFailure, mayRestart } from './restart.ts'
 import { isCanarySlot } from './rollout.ts'
 import { appliedAtMs, byAge, isDesired, observedState } from './task.ts'
 import { LOOP_FROM } from './crash.ts'
@@ -57,12 +57,19 @@ export function membersOf(group: MemberGroup, state: GroupState): readonly Group
       )
         return []
       const trouble = troubleOf(task, state.node(task.nodeId))
-      const times = all.flatMap(each => [appliedAtMs(each), each.leaving?.sinceMs ?? 0])
-      const nodeMs = state.node(task.nodeId)?.status?.sinceMs ?? 0
-      const sinceMs = task.crashCount >= LOOP_FROM ? 0 : Math.max(nodeMs, ...times)
+      const sinceMs = progressAtMs(task, all, state.node(task.nodeId))
       return { name: `${nameOf(service)}.${slot}`, task, trouble, sinceMs }
     })
   })
+}
+
+/** Another attempt after a failed start is not progress. @param slot its tasks, oldest first */
+function progressAtMs(task: Task, slot: readonly Task[], node: Node | undefined): number {
+  const [previous, newest = task] = [slot.at(-2), slot.at(-1)]
+  const isRetry = previous && isFailure(previous) && !previous.status?.runningAtMs
+  if (task.crashCount >= LOOP_FROM || (isRetry && !isUp(newest))) return 0
+  const times = slot.flatMap(each => [appliedAtMs(each), each.leaving?.sinceMs ?? 0])
+  return Math.max(node?.status?.sinceMs ?? 0, ...times)
 }
 
 /** Whether stopping the task could take anything away from its group. */

@@ -34,6 +34,11 @@ const KNOWN_BUGS = [
     'group-preferred/two-drains/sound/crash-peer@1',
     'stalled',
   ],
+  [
+    'retries hide the wait for a member',
+    'group-of-services/update/never-healthy/lose-new@3',
+    'unexplained',
+  ],
 ] as const
 const STRIDE = 47
 

@@ -18,6 +18,7 @@ export function serveVolumeOrder(
   if (order.kind === 'offer')
     return ours.send(make(v1.StreamFrame, { streamId, volume: { offer: { token: 't' } } }))
   cluster.clock.after(order.kind === 'fetch' ? COPY_MS : 1, () => {
+    if (cluster.agent(nodeId)?.isLost) return
     if (order.kind === 'fetch' && order.fetch.last) cluster.copies.add(`${order.volume} ${nodeId}`)
     ours.send(make(v1.StreamFrame, { streamId, volume: { reserved: true }, end: true }))
   })

@@ -15,7 +15,10 @@ export function checkFallback({ cluster, shape, fault }: CaseStage, report: Repo
   const serving = new Set(sound.map(({ task }) => slotOf(task)))
   const hasData = shape.keepsVolumes || shape.mounts?.some(({ readOnly }) => !readOnly)
   if (hasData && !shape.rollsBack && (fault === 'crashes' || fault === 'never-healthy')) {
-    const ran = own.filter(each => each.fault === fault && each.state === TaskState.FAILED)
+    // A task that has created its own anonymous volume had no earlier data to change.
+    const ran = own
+      .filter(each => each.fault === fault && each.state === TaskState.FAILED)
+      .filter(({ volume, task }) => volume !== task.id)
     const returned = ran.map(({ task }) => slotOf(task)).find(slot => serving.has(slot))
     if (returned) report('old-code-on-new-data', `${returned} runs the earlier image again`)
     return

@@ -15,7 +15,7 @@ export function startCheck(
   const data = new Map<string, { nodeId: string; volume: string | undefined }>()
   const isGivenUp = (id: string): boolean | undefined =>
     cluster.agent(id)?.isLost || cluster.node(id).discardsData
-  return ({ task, volume }) => {
+  return ({ task, volume, fault }) => {
     const running = cluster.processes().map(each => each.task)
     const local = running.filter(({ nodeId }) => nodeId === task.nodeId)
     const forbid = (check: string, other: Task | undefined): void => {
@@ -47,8 +47,14 @@ export function startCheck(
       known?.nodeId === task.nodeId ||
       cluster.copies.has(`${volume ?? shape.mounts?.[0]?.source} ${task.nodeId}`)
     const isEmpty = known && (!isThere || known.volume !== volume)
-    if (isEmpty && !(shape.movesData && isGivenUp(known.nodeId)))
+    const name = known?.volume ?? shape.mounts?.[0]?.source
+    const homes = cluster.nodeIds.filter(
+      id => id === known?.nodeId || cluster.copies.has(`${name} ${id}`),
+    )
+    if (isEmpty && !(shape.movesData && homes.some(isGivenUp)))
       report('data-left', `${labelOf(task)} starts without the data on ${known.nodeId}`)
+    // A new volume has no data until its task has served.
+    if (isEmpty && fault === 'never-healthy') return
     data.set(slotOf(task), { nodeId: task.nodeId, volume })
   }
 }
