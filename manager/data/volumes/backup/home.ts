@@ -6,9 +6,14 @@ import { homeNodeIds, settleAdvice } from '../restore/state.ts'
 /**
  * Returns the node whose copy of the volume is backed up. An unclaimed copy (one that was found on
  * an engine and that no task uses) is chosen only if there is no claimed copy.
- * @throws StatusError FailedPrecondition if the volume has no data, or has data on several nodes
+ * @throws StatusError FailedPrecondition unless exactly one node stores the volume's data
  */
 export function backupHome(volume: Volume): string {
+  if (volume.spec?.options['device'] !== undefined)
+    throw new StatusError(
+      'FailedPrecondition',
+      `volume ${nameOf('volume', volume)} is a mount of a host path or a share; only volumes stored in the Docker Engine's data directory can be backed up`,
+    )
   const [home, other] = homeNodeIds(volume)
   if (home !== undefined && other === undefined) return home
   const problem =
