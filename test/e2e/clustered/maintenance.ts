@@ -24,7 +24,7 @@ export interface ClusteredApplication {
   /** What the operator does for a member whose host is gone. */
   replace?(lost: RunningMember, survivor: RunningMember): Promise<void>
   /** Must become true after every step. */
-  isSound?(): Promise<boolean>
+  readonly isSound?: () => Promise<boolean>
 }
 
 export async function maintain(t: Test, stack: LabStack, app: ClusteredApplication): Promise<void> {

@@ -44,7 +44,7 @@ export const GROUPS = {
           .map(task => stage.hostOf(task))
         for (const host of hosts) await stage.drain(host)
         await world.run(world.below(2_000))
-        await extra()
+        await Promise.resolve(extra())
         await stage.settle()
         await untilLeft(
           stage,
