@@ -9,7 +9,7 @@ import {
 } from '../../proto/index.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import { groupOf, mayBeInGroup } from '../../services/model/group.ts'
-import { memberAddresses } from '../../services/model/identity.ts'
+import { memberAddresses, mountsData } from '../../services/model/identity.ts'
 import { isLostNode } from '../../services/model/node.ts'
 import { overlapConflict } from '../../services/model/overlap.ts'
 import { effectiveService, isCanarySlot } from '../../services/model/rollout.ts'
@@ -19,6 +19,7 @@ import { outgoingSpec } from '../../services/model/working-revision.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { holdsAddresses } from './addresses.ts'
 import { isOverlay } from './allocated.ts'
+import { groupSettings } from '../../services/model/group-settings.ts'
 
 /** Bounds the size of a service and of its entries in the endpoint tables. */
 const SLOTS_MAX = 256
@@ -33,9 +34,16 @@ export interface MemberAttachment {
 
 /** Members keep their addresses when their group shrinks, because their peers still use them. */
 export function keepsAddresses(tx: ReadTx, service: Service): boolean {
-  if (!mayBeInGroup(service)) return false
+  if (!mayBeInGroup(service) || mayBeStateless(tx, service)) return false
   if (memberAddresses(service).length > 0) return true
   return networksOf(tx, service).length > 0 && groupOf(tx.list('service'), service.id) !== undefined
+}
+
+/** A sole replica with only anonymous volumes must be able to overlap with its successor. */
+function mayBeStateless(tx: ReadTx, { id, spec, scaling }: Service): boolean {
+  if (!spec || mountsData(spec.task) || groupSettings(spec).name !== undefined) return false
+  const services = groupOf(tx.list('service'), id)?.services.length ?? 1
+  return services === 1 && desiredReplicas(spec, scaling) === 1
 }
 
 /** Lists each slot on each network, including slots that have no task yet. */

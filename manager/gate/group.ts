@@ -1,6 +1,6 @@
 // The gate's last check: whether a group can spare a member.
 // @see docs/design/groups.md#the-check
-import type { Task } from '../../proto/index.ts'
+import { NodeAvailability, type Task } from '../../proto/index.ts'
 import { groupOf, type MemberGroup, mayBeInGroup } from '../../services/model/group.ts'
 import {
   type GroupMember,
@@ -26,6 +26,9 @@ export function groupObstacle(
   stopping: readonly Task[],
   { parallelism = 1, latest }: GroupCheckOptions = {},
 ): GroupWait | undefined {
+  const [node, other] = tx.list('node')
+  // Draining the only node is a request to stop everything.
+  if (!other && node?.spec?.availability === NodeAvailability.DRAIN) return undefined
   const working = stopping.filter(task => isWorkingMember(task, tx.get('node', task.nodeId)))
   for (const [group, tasks] of groupsOfTasks(tx, working)) {
     const limit = Math.max(group.maxUnavailable, parallelism)

@@ -5,6 +5,7 @@ import type { PeerHealth } from '../../../services/model/group-health.ts'
 import type { GroupMember } from '../../../services/model/group-members.ts'
 import { observedState } from '../../../services/model/task.ts'
 import { isUpdating } from '../../../services/model/update.ts'
+import { groupSettings } from '../../../services/model/group-settings.ts'
 
 /** How long a member may take to rejoin healthy peers, in addition to two health checks. */
 export const REJOIN_MS = 30_000
@@ -26,7 +27,9 @@ export interface UnhealthyMember {
 /** Returns for how long the member is spared while its peers stay as they are. */
 export function sparedForMs(member: UnhealthyMember): number {
   const { task, service, peers, followsOutage, detectionMs } = member
-  if (peers.down.length > 0) return Infinity
+  // Replicas of a site with a volume each are rarely a quorum, and a hung one needs its restart.
+  const mayBeSite = service.spec?.routes.length && groupSettings(service.spec).name === undefined
+  if (peers.down.length > 0) return mayBeSite ? FORMING_MS : Infinity
   const isOnlyOne = peers.unhealthy.length === 0
   const wasHealthy = observedState(task) === TaskState.RUNNING
   const isNew = isOnTrial(service, task)
@@ -34,10 +37,7 @@ export function sparedForMs(member: UnhealthyMember): number {
   if (isNew && !followsOutage && (isOnlyOne || wasHealthy)) return detectionMs
   const { intervalMs, startPeriodMs = 0 } = task.spec?.container?.healthcheck ?? {}
   const checksMs = 2 * (intervalMs || DEFAULT_INTERVAL_MS) + (followsOutage ? startPeriodMs : 0)
-  if (isOnlyOne) return Math.max(detectionMs, REJOIN_MS + checksMs)
-  const isMinority = peers.unhealthy.length + 1 < peers.healthy.length
-  if (isNew || !wasHealthy || isMinority) return Math.max(detectionMs, FORMING_MS + checksMs)
-  return Infinity
+  return Math.max(detectionMs, (isOnlyOne ? REJOIN_MS : FORMING_MS) + checksMs)
 }
 
 /** Whether a peer has just returned. A health check may report its absence only afterwards. */

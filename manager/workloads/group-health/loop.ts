@@ -57,7 +57,12 @@ export function groupHealth(deps: LoopDeps): LeaderLoop {
     const { heartbeatMs } = healthConfig(tx)
     const detectionMs = DETECTION_PERIODS * heartbeatMs
     const limitMs = sparedForMs({ task, service, peers, followsOutage, detectionMs })
-    return { peers: state, sinceMs, followsOutage, isOver: !isDown && nowMs - sinceMs >= limitMs }
+    return {
+      peers: state,
+      sinceMs,
+      followsOutage,
+      isOver: isReachable && nowMs - sinceMs >= limitMs,
+    }
   }
 
   /** Returns the tasks whose flag is wrong. */

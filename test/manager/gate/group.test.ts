@@ -33,8 +33,13 @@ const FORMS = {
 }
 const labelled = (labels: Record<string, string>) => ({ annotations: { labels } })
 
-async function aGroup(t: Test, services: ServiceSpecInit[], others: ServiceSpecInit[] = []) {
-  const s = await aStack(t, ['n1', 'n2', 'n3'])
+async function aGroup(
+  t: Test,
+  services: ServiceSpecInit[],
+  others: ServiceSpecInit[] = [],
+  nodes = ['n1', 'n2', 'n3'],
+) {
+  const s = await aStack(t, nodes)
   const { store } = s.w
   if (others.length > 0) await s.deploy(others)
   const { steps } = await s.deploy([...others, ...services])
@@ -161,5 +166,12 @@ t.test('services that opt out are updated together', async t => {
   g.startAs(TaskState.STARTING)
   await g.start(of('db:2'))
   await g.run(5 * SECOND)
+  t.equal(g.seen.fewest, 0)
+})
+
+t.test('draining the only node stops all members', async t => {
+  const g = await aGroup(t, FORMS['three services']('db:1'), [], ['n1'])
+  await g.set('n1', NodeAvailability.DRAIN)
+  await g.run(10 * SECOND)
   t.equal(g.seen.fewest, 0)
 })

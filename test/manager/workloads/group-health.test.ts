@@ -66,10 +66,17 @@ t.test('spares a member from before a peer is lost until after it has returned',
 t.test('keeps and reports a group that is all unhealthy, until it opts out', async t => {
   const { p, run, members, isSpared, report, status } = await aGroup(t)
   for (const task of members) report(task, 'unhealthy')
-  await run(150)
+  await run(60)
   t.ok(members.every(isSpared))
   t.match(status(), /3 unhealthy tasks.*all members of group shop_db are unhealthy/)
   await p.deploy(file('', 'labels: { skein.group: "false" }'))
+  t.same(members.map(isSpared), [false, false, false])
+})
+
+t.test('members that all hang are restarted in the end', async t => {
+  const { run, members, isSpared, report } = await aGroup(t)
+  for (const task of members) report(task, 'unhealthy')
+  await run(150)
   t.same(members.map(isSpared), [false, false, false])
 })
 

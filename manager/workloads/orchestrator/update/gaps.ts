@@ -33,9 +33,9 @@ export function gapKeeper(
     // A parallelism that was chosen for start-first could stop all replicas at once.
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
     const wait = awaitGroup(draft, predecessor, limit)
+    // A task that returns mostly errors is kept only for a member that is about to return.
+    if (hasBadResponses(draft.service)) return wait?.waitsFor === '' ? wait : undefined
     if (wait) return wait
-    // Tasks that return mostly errors leave no gap that is worth limiting.
-    if (hasBadResponses(draft.service)) return undefined
     free ??= limit - slots.filter(slot => isServiceable(draft, slot) && isInGap(draft, slot)).length
     return free-- > 0 ? undefined : { waitsFor: '' }
   }
