@@ -22,7 +22,7 @@ export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
   if (!mover) return
   // The successor of a task that follows its volume has to be prepared on the volume's new node.
   if (mover.move?.volumeMove)
-    for (const task of wanted(slot).filter(each => each.nodeId === ''))
+    for (const task of wanted(slot).filter(isUnrelatedSuccessor))
       draft.stop(task, { cause: 'surplus', removes: true })
   const others = wanted(draft.reread(slot)).filter(task => task.id !== mover.id)
   const obstacle = obstacleOf(draft, mover, others)
@@ -32,6 +32,11 @@ export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
   for (const task of others)
     if (task.awaitsMove !== '' || (task.nodeId !== '' && observedState(task) < TaskState.ASSIGNED))
       draft.stop(task, { cause: 'surplus', removes: true })
+}
+
+/** An update may have created it, or even placed it, before the move was recorded. */
+function isUnrelatedSuccessor({ nodeId, desiredState, awaitsMove }: Task): boolean {
+  return nodeId === '' || (desiredState === TaskState.READY && awaitsMove === '')
 }
 
 /** Returns the reason why the move must be cancelled, or '' if it may continue. */
