@@ -35,8 +35,8 @@ export function cancelBlockedMove(draft: PlanDraft, slot: TaskSlot): void {
 }
 
 /** An update may have created it, or even placed it, before the move was recorded. */
-function isUnrelatedSuccessor({ nodeId, desiredState, awaitsMove }: Task): boolean {
-  return nodeId === '' || (desiredState === TaskState.READY && awaitsMove === '')
+function isUnrelatedSuccessor(task: Task): boolean {
+  return task.nodeId === '' || (task.desiredState === TaskState.READY && task.awaitsMove === '')
 }
 
 /** Returns the reason why the move must be cancelled, or '' if it may continue. */
