@@ -71,7 +71,6 @@ const SPECIAL: readonly Package[] = [
   'etcd-server',
   'iperf3',
   'nghttp2-client',
-  'rsync',
   'restic',
   'python3',
   'python3-dbus',

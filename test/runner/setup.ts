@@ -35,7 +35,7 @@ export interface TestDependency {
 const DEPENDENCIES: readonly TestDependency[] = [
   {
     files: /^test\/e2e\/|\.e2e\./,
-    packages: [...LAB_PACKAGES, 'openssl', 'restic', 'rsync', 'xz-utils'],
+    packages: [...LAB_PACKAGES, 'openssl', 'restic', 'xz-utils'],
   },
   {
     files: /^test\/e2e\//,
