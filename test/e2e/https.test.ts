@@ -70,7 +70,8 @@ t.test('three nodes make one order, although the leader is killed', async t => {
   const restartedMs = performance.now()
   await untilServed(lab, `https://${PUBLIC_SITE}/`, publicRoot, { limitMs: 90_000 })
   log(`served ${Math.round(performance.now() - restartedMs)} ms after the restart`)
-  t.equal(pebble.orders(), 1)
+  const invalid = pebble.output().match(/.*invalid.*/gi) ?? []
+  t.equal(pebble.orders(), 1, ['one order', ...invalid].join('; '))
   t.equal(
     await statusOf(lab, { url: `http://${PUBLIC_SITE}/`, node: h3, rootPem: publicRoot }),
     '308',

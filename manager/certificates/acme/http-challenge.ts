@@ -9,8 +9,6 @@ import { AcmeFailure } from './failure.ts'
 
 const POLL_MS = 250
 const WAIT_MS = 30_000
-/** How long to wait for a proxy that is still starting, as all are after the first route. */
-const STARTING_WAIT_MS = 5_000
 const CONCURRENT_QUERIES = 32
 
 const NO_PROXY =
@@ -26,8 +24,8 @@ export async function waitForProxy({ deps, signal }: AcmeStepContext): Promise<v
 }
 
 /**
- * Waits until every running proxy has the token. After a timeout, one proxy is enough, so that an
- * unresponsive node cannot prevent renewals.
+ * Waits until every running or starting proxy has the token. After a timeout, one proxy is enough,
+ * so that an unresponsive node cannot prevent renewals.
  * @throws AcmeFailure if no proxy has it
  */
 export async function waitForToken(context: AcmeStepContext, token: string): Promise<void> {
@@ -40,7 +38,7 @@ export async function waitForToken(context: AcmeStepContext, token: string): Pro
     store
       .view(servingNodes)
       .filter(node => !confirmed.has(node.id))
-      .filter(node => isRunning(node) || (isStarting(node) && elapsedMs() < STARTING_WAIT_MS))
+      .filter(node => isRunning(node) || isStarting(node))
   const query = async ({ id }: Node): Promise<void> => {
     if (signal.aborted || elapsedMs() >= WAIT_MS) return
     const proxy = { counters: false, ownerIds: [] }

@@ -79,6 +79,16 @@ t.test('validation waits for a slow proxy, but not forever for a dead one', asyn
   t.equal(sim.authority.orders[0]?.status, 'valid')
 })
 
+t.test('validation waits for a proxy that is slow to start', async t => {
+  const sim = new AcmeSimulation(t)
+  sim.cluster.starting.add('n1')
+  await sim.start()
+  await sim.run(15_000)
+  t.equal(sim.authority.orders[0]?.status, 'pending')
+  await sim.run(MINUTE)
+  t.equal(sim.authority.orders[0]?.status, 'valid')
+})
+
 t.test('no validation is requested while no proxy has the challenge', async t => {
   const sim = new AcmeSimulation(t)
   for (const id of ['n1', 'n2', 'n3']) sim.cluster.lagging.add(id)
