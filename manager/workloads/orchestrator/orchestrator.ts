@@ -199,7 +199,7 @@ export function orchestrator(
       change: (tx, id, reservation, load) => {
         const service = tx.get('service', id)
         if (!service || awaitsAllocator(service, tx)) return undefined
-        let isInGroup: boolean | undefined
+        const grouped: Record<string, boolean> = {}
         const input: ReconcileInput = {
           service,
           tasks: tx.tasksOfService(id),
@@ -232,7 +232,8 @@ export function orchestrator(
                 ({ spec, rollout }) =>
                   !rollout?.hookOf && writtenVolumes({ spec: spec?.task ?? null }).includes(source),
               ),
-          isInGroup: () => (isInGroup ??= groupsOfTasks(tx, input.tasks.slice(0, 1)).length > 0),
+          isInGroup: each =>
+            (grouped[each] ??= groupsOfTasks(tx, tx.tasksOfService(each).slice(0, 1)).length > 0),
           groupObstacle: (task, options) => groupObstacle(tx, [task], options),
           isDataMissing: task => missingDataNotes(tx, task).length > 0,
           isDataHome: task => isDataHome(tx, task),

@@ -51,7 +51,7 @@ export interface ReconcileInput {
   troubledUntilMs?(): number | undefined
   /** Whether another service mounts the volume or host path for writing. */
   isWrittenByOthers?(source: string): boolean
-  isInGroup?(): boolean
+  isInGroup?(serviceId: string): boolean
   /** Returns why the task's group cannot spare it, or undefined if it can. */
   groupObstacle?(task: Task, options: GroupCheckOptions): GroupWait | undefined
   /** Whether tasks may only be prepared, because a pruned service still has their data or ports. */

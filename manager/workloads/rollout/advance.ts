@@ -107,14 +107,19 @@ function check(input: RolloutInput, rollout: Rollout): Checked {
   return watchUpdate(input, rollout)
 }
 
-function wait({ service, find, nodes, nowMs }: RolloutInput, rollout: Rollout): RolloutStep {
+function wait(input: RolloutInput, rollout: Rollout): RolloutStep {
+  const { service, find, holdsUp, nodes, nowMs } = input
   const { dependsOn = [], waitLimitMs = 0 } = service.spec?.rollout ?? {}
+  const awaited = dependsOn.filter(each => {
+    const found = find(each.service)
+    return !(found && holdsUp?.(found))
+  })
   // A restart is often an attempt at repair, so it waits only for dependencies that restart too.
-  const unmet = dependsOn
+  const unmet = awaited
     .filter(each => !rollout.restart || isRestarting(find(each.service), nodes))
     .flatMap(each => unmetCondition(each, find(each.service), nodes) ?? [])
   if (unmet.length === 0) {
-    const names = dependsOn.map(each => each.service)
+    const names = awaited.map(each => each.service)
     const durationMs = Math.floor((nowMs - rollout.sinceMs) / 1_000) * 1_000
     if (names.length === 0 || durationMs <= 0) return PASS
     return { kind: 'pass', reason: reasonOf(RolloutCode.DEPENDENCIES_MET, { names, durationMs }) }

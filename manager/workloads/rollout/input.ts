@@ -12,6 +12,8 @@ export interface RolloutInput extends ServiceTasks {
   readonly nodes: ReadonlyMap<string, Node>
   /** Looks up another service by name. */
   readonly find: (name: string) => ServiceTasks | undefined
+  /** Whether another service cannot be updated until this one works again. Defaults to false. */
+  readonly holdsUp?: (other: ServiceTasks) => boolean
   readonly newId: () => string
   /**
    * Connection counts of the canary tasks and the other tasks. Undefined until the nodes have been

@@ -20,6 +20,7 @@ import { type RolloutChanges, advance } from './advance.ts'
 import { isBaked } from './canary.ts'
 import { compareConnections, type ConnectionComparison } from './connections.ts'
 import { hasRoutedCanary, ResponseSampler } from './response-sampler.ts'
+import { waitsForMember } from './group-wait.ts'
 import type { ServiceTasks } from './input.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import { stopTask } from '../../gate/stop.ts'
@@ -77,7 +78,9 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
         jobs.size > 0 &&
         change.before?.status?.state !== change.after?.status?.state
       )
-    return open.size > 0 && change.kind === 'task' && hasNewState(change.before, change.after)
+    if (open.size === 0 || change.kind !== 'task') return false
+    const { before, after } = change
+    return hasNewState(before, after) || before?.groupWait !== after?.groupWait
   }
 
   const work: WriteWork<string, RolloutChanges | undefined> = {
@@ -100,6 +103,7 @@ export function rollouts(deps: LoopDeps & AgentStreamDeps): LeaderLoop {
             : tx.byName('service', name)[0]
           return found && withTasks(tx, found)
         },
+        holdsUp: other => waitsForMember(tx, other.service, id),
         newId: () => newId(random),
         connections: connections.get(id),
         responses: samplers.get(id)?.counts,

@@ -3,10 +3,13 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../proto/codec.ts'
 import {
+  DependencyCondition,
   MountType,
   NodeAvailability,
   type ServiceSpecInit,
+  type Task,
   TaskState,
+  UpdateOrder,
   v1,
   type Volume,
 } from '../../../proto/index.ts'
@@ -21,7 +24,10 @@ const member = (name: string, image: string, source: string, more: ServiceSpecIn
     ...more,
     annotations: { ...more.annotations, name },
     task: {
-      container: { mounts: [{ type: MountType.VOLUME, source, target: '/data', volumeLabels }] },
+      container: {
+        ...more.task?.container,
+        mounts: [{ type: MountType.VOLUME, source, target: '/data', volumeLabels }],
+      },
     },
   })
 const FORMS = {
@@ -175,3 +181,74 @@ t.test('draining the only node stops all members', async t => {
   await g.run(10 * SECOND)
   t.equal(g.seen.fewest, 0)
 })
+
+const after = (service: string) => ({
+  rollout: { dependsOn: [{ service, condition: DependencyCondition.DEPENDENCY_HEALTHY }] },
+})
+
+for (const dependency of ['db1', 'db2', 'proxy'])
+  t.test(`a broken member is repaired before ${dependency}, which is waiting for it`, async t => {
+    const of = (tag: number) => [
+      member('db1', `db:${tag}`, 'data1', {}),
+      member('db2', `db:${tag}`, 'data2', after('db1')),
+      spec('proxy', `proxy:${tag}`, after('db1')),
+      member('db3', `db:${tag}`, 'data3', after(dependency)),
+    ]
+    const g = await aGroup(t, of(1))
+    g.failing.add('db3 db:1')
+    for (const task of g.w.running(g.service('db3').id))
+      g.w.agent(task.nodeId).report(task, TaskState.FAILED)
+    const order = new Set<string>()
+    g.w.store.watch(({ changes }) => {
+      for (const { kind, after } of changes)
+        if (kind === 'task' && after?.spec?.container?.image === 'db:2')
+          order.add(after.serviceName)
+    })
+    await g.deploy(of(2))
+    t.same([g.versions(), g.seen.fewest], [['db:2', 'db:2', 'db:2'], 2])
+    t.same([...order], ['db1', 'db3', 'db2'], 'the healthy member still follows its dependency')
+  })
+
+const joining = (name: string) => ({ task: { container: { networkMode: `service:${name}` } } })
+const JOINED = {
+  'three services': (image: string, more: ServiceSpecInit) =>
+    [1, 2, 3].flatMap(n => [
+      spec(`vpn${n}`, image, more),
+      member(`db${n}`, 'db:1', `data${n}`, joining(`vpn${n}`)),
+    ]),
+  'three replicas': (image: string, more: ServiceSpecInit) => [
+    spec('vpn', image, { ...more, replicated: { replicas: 3 } }),
+    ...FORMS['three replicas']('db:1', joining('vpn')),
+  ],
+}
+
+for (const [form, of] of Object.entries(JOINED))
+  for (const order of [UpdateOrder.START_FIRST, UpdateOrder.STOP_FIRST]) {
+    const joinedImages = (g: Awaited<ReturnType<typeof aGroup>>) =>
+      g
+        .tasks()
+        .map(
+          task => g.w.store.view(tx => tx.get('task', task.joinedTaskId))?.spec?.container?.image,
+        )
+
+    t.test(`${form}, order ${order}: the tasks that members join stop in turn`, async t => {
+      const update = { order, parallelism: 3 }
+      const g = await aGroup(t, of('vpn:1', { update }))
+      await g.deploy(of('vpn:2', { update }))
+      await g.run(10 * SECOND)
+      t.same([joinedImages(g), g.seen.fewest], [['vpn:2', 'vpn:2', 'vpn:2'], 2])
+    })
+
+    t.test(`${form}, order ${order}: the task that a broken member joins is replaced`, async t => {
+      const update = { order, parallelism: 1 }
+      const g = await aGroup(t, of('vpn:1', { update }))
+      const broken = g.tasks().find(task => task.slot === 2 || task.serviceName === 'db2') as Task
+      const agent = g.w.agent(broken.nodeId)
+      agent.outcome = task =>
+        task.joinedTaskId === broken.joinedTaskId ? TaskState.STARTING : TaskState.RUNNING
+      agent.report(broken, TaskState.FAILED)
+      await g.deploy(of('vpn:2', { update }))
+      await g.run(10 * SECOND)
+      t.same([joinedImages(g), g.seen.fewest], [['vpn:2', 'vpn:2', 'vpn:2'], 2])
+    })
+  }

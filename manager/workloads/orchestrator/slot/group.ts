@@ -1,6 +1,9 @@
 // Applies the group check to the decisions of one plan.
 import type { Task } from '../../../../proto/index.ts'
 import { isWorkingMember, lastingText } from '../../../../services/model/group-members.ts'
+import { groupBy } from '../../../../runtime/collections.ts'
+import { hasBadResponses } from '../../../../services/model/working-revision.ts'
+import type { GroupCheckOptions } from '../../../gate/group.ts'
 import type { GateWait } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { type TaskSlot, wanted } from '../slots.ts'
@@ -9,16 +12,34 @@ import { type TaskSlot, wanted } from '../slots.ts'
 const RECHECK_MS = 500
 
 /** Returns why the task's group cannot spare it now, or undefined if it can. */
-export function awaitGroup(draft: PlanDraft, task: Task, parallelism = 1): GateWait | undefined {
+export function awaitGroup(
+  draft: PlanDraft,
+  task: Task,
+  options: GroupCheckOptions = {},
+): GateWait | undefined {
   const latest = (each: Task): Task => draft.latest(each)
-  const wait = draft.situation.groupObstacle?.(task, { parallelism, latest })
+  const wait = draft.situation.groupObstacle?.(task, { ...options, latest })
   if (!wait) return undefined
   draft.due(draft.nowMs + RECHECK_MS)
   return { waitsFor: lastingText(wait, draft.nowMs), isForGroup: true }
 }
 
-/** The new revision may be the repair that the other members are waiting for. */
+/** Like awaitGroup(), for a task whose successor serves. Members may have joined its namespaces. */
+export function awaitJoiners(draft: PlanDraft, task: Task): GateWait | undefined {
+  if (!draft.situation.sidecars?.length) return undefined
+  const wait = awaitGroup(draft, task, { overlaps: true })
+  return wait?.waitsFor && hasBadResponses(draft.service) ? undefined : wait
+}
+
+/**
+ * Whether the slot, or one that joins its namespaces, is a member that does not work. The new
+ * revision may be the repair that the other members are waiting for.
+ */
 export function isBrokenMember(draft: PlanDraft, slot: TaskSlot): boolean {
-  const works = wanted(slot).some(task => isWorkingMember(task, draft.node(task.nodeId)))
-  return !works && draft.situation.isInGroup?.() === true
+  const isBroken = (serviceId: string, tasks: readonly Task[]): boolean =>
+    !tasks.some(task => isWorkingMember(task, draft.node(task.nodeId))) &&
+    draft.situation.isInGroup?.(serviceId) === true
+  if (isBroken(draft.service.id, wanted(slot))) return true
+  const joining = draft.situation.sidecars?.filter(task => task.slot === slot.slot) ?? []
+  return [...groupBy(joining, task => task.serviceId)].some(([id, tasks]) => isBroken(id, tasks))
 }

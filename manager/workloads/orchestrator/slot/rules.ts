@@ -18,7 +18,7 @@ import { isUnconfirmed } from './lost-node.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
-import { awaitGroup } from './group.ts'
+import { awaitGroup, awaitJoiners } from './group.ts'
 import { waitsForSlotData } from '../../../data/slot-data.ts'
 
 export interface SlotStop extends TaskStop {
@@ -191,7 +191,7 @@ function surplus(member: SlotMember, state: SlotState): Verdict | undefined {
   const because = [successor, predecessor?.task].find(each => each && draft.serves(each))
   if (!because) return member.cause === 'lost' ? undefined : KEEP
   if (awaitsDaemon(draft, member.task)) return { waitsFor: WAITING.daemon }
-  return { cause: member.cause ?? 'surplus', because }
+  return awaitJoiners(draft, member.task) ?? { cause: member.cause ?? 'surplus', because }
 }
 
 function replaced({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
@@ -200,7 +200,8 @@ function replaced({ task, cause }: SlotMember, state: SlotState): Verdict | unde
   if (!successor || noData({ task: successor, cause: undefined }, state)) return undefined
   if (cause === 'update' && awaitsDaemon(state.draft, task)) return { waitsFor: WAITING.daemon }
   const verdict = passGate({ cause: cause ?? 'surplus', predecessor: task, successor }, state.gate)
-  return 'cause' in verdict ? { ...verdict, because: successor } : verdict
+  if (!('cause' in verdict)) return verdict
+  return awaitJoiners(state.draft, task) ?? { ...verdict, because: successor }
 }
 
 /** A successor that was never allowed to start leaves no history. */

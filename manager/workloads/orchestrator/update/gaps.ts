@@ -32,7 +32,7 @@ export function gapKeeper(
     if (!isWorkingMember(predecessor, draft.node(predecessor.nodeId))) return undefined
     // A parallelism that was chosen for start-first could stop all replicas at once.
     const limit = startsFirst(draft) ? 1 : parallelismOf(draft)
-    const wait = awaitGroup(draft, predecessor, limit)
+    const wait = awaitGroup(draft, predecessor, { parallelism: limit })
     // A task that returns mostly errors is kept only for a member that is about to return.
     if (hasBadResponses(draft.service)) return wait?.waitsFor === '' ? wait : undefined
     if (wait) return wait
