@@ -23,7 +23,6 @@ import type { PathProber } from './reachability/types.ts'
 import { ReadinessChecker, CHECK_MS as ABILITY_MS, type ReadinessCheckerDeps } from './readiness.ts'
 import { Remotes } from './remotes.ts'
 import { Reporter } from './reporter.ts'
-import { QUORUM_HEARTBEAT } from './session.ts'
 import { SessionLoop, type SessionLoopDeps, type SessionStatus } from './session-loop.ts'
 import { SpareConnections, type SpareConnectionsDeps } from './spare-connections.ts'
 import { Storage } from './storage.ts'
@@ -180,7 +179,7 @@ export class Agent {
       isUrgent: () => this.#worker.tasks().some(task => this.#worker.fencer.isLeased(task)),
       load: isNewSession => usage?.load.take(isNewSession),
       assignments: assignments => this.#assignments(assignments),
-      acknowledged: (version, heartbeatMs) => this.#worker.acknowledged(version, heartbeatMs),
+      acknowledged: version => this.#worker.acknowledged(version),
       quorumConfirmed: () => this.#worker.fencer.quorumConfirmed(),
       knownTables: () => this.#worker.tables.known(),
       knownRoutes: () => this.#worker.tables.knownRoutes(),
@@ -226,8 +225,8 @@ export class Agent {
   /** Closes the session and stops all background work. Containers keep running. */
   async stop(): Promise<void> {
     const { clock, log } = this.#deps
-    const heartbeat = QUORUM_HEARTBEAT
-    await this.#worker.fencer.beforeExit(() => this.#send?.({ message: 'heartbeat', heartbeat }))
+    if (this.needsLease()) this.#describer.set({ leaseSuspended: true })
+    await this.#worker.fencer.beforeExit(heartbeat => this.#send?.(heartbeat))
     const ended = Promise.all([
       this.#session.stop('the agent is shutting down'),
       this.#spares.stop(),

@@ -1,16 +1,11 @@
 // Stops the containers that use exclusive and failover volumes whenever the managers may give those
 // volumes to another node.
 // @see docs/design/volumes.md#exclusive-volumes
-import type { Task, UnfencedTask } from '../proto/index.ts'
+import type { AgentMessage, Task, UnfencedTask } from '../proto/index.ts'
 import { sleep } from '../runtime/clock.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { StatusError } from '../runtime/errors.ts'
-import {
-  FENCE_GRACE_MS,
-  hasExclusiveVolume,
-  LEASE_MS,
-  SILENT_PERIODS,
-} from '../services/model/fencing.ts'
+import { FENCE_GRACE_MS, hasExclusiveVolume } from '../services/model/fencing.ts'
 import {
   hasProcess,
   isDesired,
@@ -24,6 +19,7 @@ import type { Executor } from './executor/types.ts'
 import { Lease, type LeaseDeps } from './lease.ts'
 import { LeasedVolumes, type LeasedVolumesDeps } from './leased-volumes.ts'
 import type { ObjectStore } from './objects.ts'
+import { QUORUM_HEARTBEAT } from './session.ts'
 import { HOST_SHUTDOWN, LEASE_EXPIRED } from './task/fence.ts'
 import type { TaskManager } from './task/task-manager.ts'
 import type { Watchdog } from './watchdog.ts'
@@ -35,8 +31,6 @@ const KILL_MS = 2_000
 const RESTART_MS = 15_000
 const RESEND_MS = 1_000
 const POLL_MS = 100
-/** Assumed until the first acknowledgement. */
-const HEARTBEAT_MS = 1_000
 
 export type FencerDeps = LeaseDeps &
   LeasedVolumesDeps & {
@@ -53,7 +47,6 @@ export class Fencer {
   #isReleased = false
   #hasQuorum = false
   #isWatching = false
-  #heartbeatMs = HEARTBEAT_MS
 
   /** @param managers returns the managers of all tasks on the node */
   constructor(deps: FencerDeps, managers: () => readonly TaskManager[]) {
@@ -76,7 +69,8 @@ export class Fencer {
 
   async stop(): Promise<void> {
     // The watchdog finishes a fence that the engine has not carried out.
-    if (this.#lease.state !== 'ended') this.#deps.watchdog?.disarm()
+    const mayRun = this.#hasQuorum || !this.#leased().some(isUp)
+    if (mayRun && this.#lease.state !== 'ended') this.#deps.watchdog?.disarm()
     this.#isWatching = false
     await Promise.all([this.#lease.stop(), this.#volumes.stop()])
   }
@@ -85,8 +79,7 @@ export class Fencer {
    * Call this only after the session's assignments have arrived. Otherwise, an outdated task could
    * start using a volume that has failed over to another node.
    */
-  renew(heartbeatMs = this.#heartbeatMs): void {
-    this.#heartbeatMs = heartbeatMs
+  renew(): void {
     this.#lease.renew()
     this.#volumes.set(this.#deps.objects.node().volumeLeases)
     this.#updateWatchdog()
@@ -121,17 +114,17 @@ export class Fencer {
   }
 
   /**
-   * The managers cannot tell that a daemon has exited while its node is cut off, and assume that
-   * the lease stops its containers. An open session does not prove contact, because a cut takes
-   * seconds to detect. The containers are therefore stopped unless a quorum responds now.
+   * The managers assume that the lease stops the containers, until they have stored
+   * `lease_suspended`. Report that first: the leader then acknowledges a quorum heartbeat only once
+   * it is stored. Without that acknowledgement, the containers are stopped.
    */
-  async beforeExit(sendHeartbeat: () => void): Promise<void> {
+  async beforeExit(send: (message: AgentMessage) => void): Promise<void> {
     const hasWriter = (): boolean => this.#leased().some(isUp)
     if (this.isOverridden || this.#isReleased || !hasWriter()) return
     const isSafe = (): boolean =>
       (this.#hasQuorum && this.#lease.state === 'confirmed') || !hasWriter()
     for (let waitedMs = 0; waitedMs < RECONNECT_MS; waitedMs += RESEND_MS) {
-      sendHeartbeat()
+      send({ message: 'heartbeat', heartbeat: QUORUM_HEARTBEAT })
       if (await this.#waitFor(RESEND_MS, isSafe)) return
     }
     this.#lease.end()
@@ -203,14 +196,8 @@ export class Fencer {
       .filter(({ task, seen }) => !isTerminal(observedState(task)) || seen.phase === 'running')
       .flatMap(({ task, seen }) => (seen.container ?? task.status?.container)?.containerId || [])
     if (containerIds.length === 0 || this.isOverridden) return watchdog.disarm()
-    const { remainingMs, state } = this.#lease
-    const silentInMs = SILENT_PERIODS * this.#heartbeatMs - (LEASE_MS - remainingMs)
-    watchdog.arm({
-      containerIds,
-      // The agent goes first, because it also runs the pre_stop hooks.
-      stopInMs: remainingMs + FENCE_GRACE_MS,
-      voidOnExitForMs: state === 'confirmed' ? silentInMs : 0,
-    })
+    // The agent goes first, because it also runs the pre_stop hooks.
+    watchdog.arm({ containerIds, stopInMs: this.#lease.remainingMs + FENCE_GRACE_MS })
   }
 
   #leased(): readonly TaskManager[] {

@@ -43,7 +43,7 @@ export interface AgentSessionDeps extends DetourDeps {
    */
   assignments(assignments: Assignments): boolean
   /** Called when the manager has acknowledged a heartbeat. */
-  acknowledged(tablesVersion: number, heartbeatMs: number): void
+  acknowledged(tablesVersion: number): void
   /** Called when the leader has acknowledged a QUORUM_HEARTBEAT. */
   quorumConfirmed?(): void
   reported(sequence: number): void

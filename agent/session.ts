@@ -319,7 +319,7 @@ export class AgentSession {
   #acknowledged({ sequence, heartbeatMs, tablesVersion, returnWithinMs }: HeartbeatAck): void {
     this.#returnWithinMs = returnWithinMs || this.#returnWithinMs
     this.#deps.spares.sized(this.#returnWithinMs)
-    this.#deps.acknowledged(tablesVersion, heartbeatMs || this.#heartbeatMs)
+    this.#deps.acknowledged(tablesVersion)
     if (sequence === QUORUM_HEARTBEAT.sequence) return this.#deps.quorumConfirmed?.()
     this.#isAcknowledged = sequence === this.#sequence
     if (this.#isAcknowledged)

@@ -174,9 +174,9 @@ export class Worker {
    * @param tablesVersion the store version up to which the manager has sent changes, or 0 if
    * unknown
    */
-  acknowledged(tablesVersion: number, heartbeatMs?: number): void {
+  acknowledged(tablesVersion: number): void {
     if (this.#revision === undefined) return
-    this.fencer.renew(heartbeatMs)
+    this.fencer.renew()
     this.tables.setVersion(tablesVersion)
   }
 

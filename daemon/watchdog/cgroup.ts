@@ -1,25 +1,29 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-
-/** The mount points of the hierarchies that are used to freeze or signal a whole cgroup. */
-const MOUNT_POINTS: Readonly<Record<string, readonly string[]>> = {
-  '': ['/sys/fs/cgroup', '/sys/fs/cgroup/unified'],
-  freezer: ['/sys/fs/cgroup/freezer'],
-  'name=systemd': ['/sys/fs/cgroup/systemd'],
-}
+import { dirname, join } from 'node:path'
 
 /**
- * Moves a child process from the cgroup of the daemon's unit or container to a sibling, so that
- * `docker pause`, `systemctl freeze` and `systemctl kill` do not affect it.
+ * Moves a child process out of the cgroups of the daemon's unit or container, which systemd and the
+ * engine freeze and kill as a whole. On cgroup v1, they use several hierarchies for that.
+ * @param root the host's root directory, because a container on v1 sees only its own cgroups
+ * @throws Error if the process may still be killed together with the daemon
  */
-export function moveToSiblingCgroup(pid: number, name: string, isInContainer: boolean): void {
-  const lines = readFileSync(`/proc/${pid}/cgroup`, 'utf8').matchAll(/^\d+:([^:]*):(\/.+)$/gm)
+export function leaveCgroups(pid: number, isInContainer: boolean, root: string): void {
+  const cgroupsOf = (id: number): string => readFileSync(join(root, `proc/${id}/cgroup`), 'utf8')
+  const cgroups = cgroupsOf(pid)
+  const lines = [...cgroups.matchAll(/^\d+:(?:name=)?([^:]*):(\/.+)$/gm)]
+  if (isInContainer && (lines.length === 0 || cgroups === cgroupsOf(1)))
+    throw new Error('the container needs --pid host and --cgroupns host')
   for (const [, controller = '', path = ''] of lines) {
-    if (!isInContainer && basename(path) !== 'skein.service') continue
-    const root = MOUNT_POINTS[controller]?.find(at => existsSync(join(at, path, 'cgroup.procs')))
-    if (root === undefined) continue
-    const sibling = join(root, dirname(path), name)
-    mkdirSync(sibling, { recursive: true })
-    writeFileSync(join(sibling, 'cgroup.procs'), String(pid))
+    if (!isInContainer && !path.endsWith('.service')) continue
+    const own = (controller === '' ? ['', 'unified'] : [controller])
+      .map(hierarchy => join(root, 'sys/fs/cgroup', hierarchy, path))
+      .find(dir => existsSync(join(dir, 'cgroup.procs')))
+    // A host with cgroup v1 may list the unified hierarchy without using it.
+    if (own === undefined && controller === '' && lines.length > 1) continue
+    if (own === undefined) throw new Error(`cgroup ${path} is not in /sys/fs/cgroup`)
+    // Only leaves may have processes on v2, whereas a new cpuset on v1 would have no CPUs.
+    const target = join(dirname(own), controller === '' ? 'skein-watchdog' : '')
+    mkdirSync(target, { recursive: true })
+    writeFileSync(join(target, 'cgroup.procs'), String(pid))
   }
 }

@@ -1,21 +1,23 @@
 // Runs the watchdog as a child process, for as long as it has an order.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Watchdog, WatchdogOrder } from '../../agent/watchdog.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
-import { moveToSiblingCgroup } from './cgroup.ts'
+import { leaveCgroups } from './cgroup.ts'
 import { WATCHDOG_SCRIPT } from './script.ts'
 
-const NAME = 'skein-watchdog'
+/** The command line does not contain "skein", so that `pkill -f skein` leaves the fence intact. */
+const NAME = 'volume-watchdog'
 /** The script kills every process whose cgroup contains the ID, so it must be complete. */
 const CONTAINER_ID = /^[0-9a-f]{64}$/
 
 export interface ProcessWatchdogDeps {
   readonly runDir: string
   readonly engineSocket: string
+  readonly hostRoot: string
   readonly isInContainer: boolean
   readonly log: Log
   /** Called when `isWorking` has changed. */
@@ -36,25 +38,22 @@ export class ProcessWatchdog implements Watchdog {
     this.#file = resolve(deps.runDir, 'watchdog')
   }
 
-  /** False from a failure until a new process has survived from one order to the next. */
+  /** False from a failure until a new process is ready and independent of the daemon. */
   get isWorking(): boolean {
     return this.#isWorking
   }
 
-  arm({ containerIds, stopInMs, voidOnExitForMs }: WatchdogOrder): void {
+  arm({ containerIds, stopInMs }: WatchdogOrder): void {
     this.#mayHaveOrder = true
     try {
       if (!this.#child) this.#token = randomUUID()
       const uptimeMs = Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1_000
-      const times = [stopInMs, voidOnExitForMs].map(ms => Math.round((uptimeMs + ms) / 10))
-      const fields = [this.#token, ...times, ...containerIds.filter(id => CONTAINER_ID.test(id))]
+      const stopAt = Math.round((uptimeMs + stopInMs) / 10)
+      const fields = [this.#token, stopAt, ...containerIds.filter(id => CONTAINER_ID.test(id))]
       // The thread pool may be waiting for a slow disk, whereas the run directory is in memory.
       writeFileSync(`${this.#file}.tmp`, `${fields.join(' ')}\n`, { mode: 0o600 })
       renameSync(`${this.#file}.tmp`, this.#file)
-      if (!this.#child) return this.#spawn()
-      if (this.#isWorking) return
-      this.#isWorking = true
-      this.#deps.changed()
+      if (!this.#child) this.#spawn()
     } catch (error) {
       // The previous order would stop the containers although their lease has been renewed.
       this.disarm()
@@ -76,15 +75,7 @@ export class ProcessWatchdog implements Watchdog {
   }
 
   #spawn(): void {
-    const { engineSocket, isInContainer, log } = this.#deps
-    const args = [NAME, this.#file, this.#token, process.execPath, resolve(engineSocket)]
-    // The script is passed in the environment to keep the output of `ps` readable.
-    const child = spawn('sh', ['-c', 'eval "$SCRIPT"', ...args], {
-      detached: true,
-      cwd: '/',
-      env: { PATH: process.env['PATH'], SCRIPT: WATCHDOG_SCRIPT },
-      stdio: ['pipe', 'ignore', 'ignore'],
-    })
+    const child = this.#startScript()
     const lost = (error: string): void => {
       if (this.#child !== child) return
       this.#child = undefined
@@ -94,20 +85,52 @@ export class ProcessWatchdog implements Watchdog {
     child.on('error', error => lost(error.message))
     child.on('exit', (code, signal) => lost(`${NAME} exited with ${signal ?? `code ${code}`}`))
     child.unref()
+    child.stdout?.once('data', () => child.stdout?.destroy())
     try {
-      if (child.pid) moveToSiblingCgroup(child.pid, NAME, isInContainer)
+      if (child.pid) leaveCgroups(child.pid, this.#deps.isInContainer, this.#deps.hostRoot)
+      child.stdout?.once('data', () => this.#ready(child))
     } catch (error) {
-      log.warn("failed to move the watchdog out of the daemon's cgroup", {
-        error: messageOf(error),
-      })
+      // The process is still useful, but the managers must not count on it.
+      this.#failed(`it would be killed together with the daemon: ${messageOf(error)}`)
     }
-    child.stdin.on('error', error => lost(error.message)).write('\n')
+    child.stdin?.on('error', error => lost(error.message)).write('\n')
+  }
+
+  #startScript(): ChildProcess {
+    const { engineSocket, isInContainer } = this.#deps
+    // `docker rm` removes the image's tools, so the script uses those of the host.
+    const prefix = isInContainer ? ['nsenter', '-t', '1', '-m', '--'] : []
+    const [program = '', ...args] = [...prefix, 'sh', '-c', 'eval "$SCRIPT"', NAME]
+    const env = {
+      PATH: `${process.env['PATH'] ?? '/usr/bin'}:/bin`,
+      SCRIPT: WATCHDOG_SCRIPT,
+      FILE: this.#file,
+      TOKEN: this.#token,
+      SOCKET: resolve(engineSocket),
+    }
+    const node = openSync('/proc/self/exe', 'r')
+    try {
+      return spawn(program, args, {
+        detached: true,
+        cwd: '/',
+        env,
+        stdio: ['pipe', 'pipe', 'ignore', node],
+      })
+    } finally {
+      closeSync(node)
+    }
+  }
+
+  #ready(child: ChildProcess): void {
+    if (this.#child !== child || this.#isWorking) return
+    this.#isWorking = true
+    this.#deps.changed()
   }
 
   #failed(error: string): void {
     if (!this.#isWorking) return
     this.#isWorking = false
-    this.#deps.log.error('the fencing watchdog failed; will retry', { error })
+    this.#deps.log.error('the fencing watchdog failed; a failover may need --force', { error })
     this.#deps.changed()
   }
 }

@@ -11,28 +11,35 @@ for (const id of ids)
   http.request({ socketPath, method: "POST", path: "/containers/" + id + "/stop?t=${GRACE_S}" })
     .on("error", () => {}).end()`
 
+/** An open file, because an upgrade or `docker rm` may remove the binary's path. */
+const NODE = '/proc/self/fd/3'
+
 /**
- * The arguments are the order file, this watchdog's token, Node.js and the engine's socket. The
- * file has one line, `TOKEN STOP_AT VOID_UNTIL ID…`, with times in centiseconds since boot.
- * Standard input has a line once the process is in its cgroup, and closes when the daemon exits.
+ * The environment has the order FILE, this watchdog's TOKEN and the engine's SOCKET. The file has
+ * one line, `TOKEN STOP_AT ID…`, with the time in centiseconds since boot. Standard input has a
+ * line once the process is in its cgroup, and closes when the daemon exits. The script prints a
+ * line once it has found everything that it needs.
  */
-export const WATCHDOG_SCRIPT = `file=$1 token=$2 node=$3 socket=$4 exited= stopped=
+export const WATCHDOG_SCRIPT = `exited= stopped=
+trap '' PIPE
 clock() { read -r now _ </proc/uptime; now=\${now%.*}\${now#*.}; }
 pause() {
-  if [ "$exited" ]; then sleep "$1"; elif timeout "$1" cat; then clock; exited=$now; fi
+  if [ "$exited" ]; then sleep "$1"; elif timeout "$1" cat; then exited=1; fi
 }
 pids() { for id in $ids; do grep -lsF "$id" /proc/[0-9]*/cgroup; done | cut -d/ -f3; }
 read -r _
-for tool in timeout cat sleep grep cut; do command -v $tool || exit 1; done
-while read -r owner stop_at void_until ids <"$file" && [ "$owner" = "$token" ]; do
-  [ "$exited" ] && [ "$exited" -lt "$void_until" ] && break
+for tool in timeout cat sleep grep cut; do command -v $tool >/dev/null || exit 127; done
+${NODE} --version >/dev/null || exit 126
+[ -r "$FILE" ] && echo
+exec >/dev/null
+while read -r owner stop_at ids <"$FILE" && [ "$owner" = "$TOKEN" ]; do
   clock
   if [ "$now" -lt "$stop_at" ]; then
     pause $(((stop_at - now + 99) / 100))
   elif [ "$stopped" != "$stop_at" ] || [ "$(pids)" ]; then
     stopped=$stop_at
-    timeout -s KILL ${ENGINE_LIMIT_S} "$node" -e '${STOP_WITH_ENGINE}' "$socket" $ids
-    [ -e "$file" ] && kill -KILL $(pids)
+    timeout -s KILL ${ENGINE_LIMIT_S} ${NODE} -e '${STOP_WITH_ENGINE}' "$SOCKET" $ids
+    [ -e "$FILE" ] && kill -KILL $(pids)
     pause 1
   elif [ "$exited" ]; then
     break

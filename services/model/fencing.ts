@@ -2,7 +2,7 @@
 // a partitioned node stops the task when its lease expires, and only then do the managers assign
 // the volume to another task. The same lease protects volumes that can fail over
 // (manager/workloads/failover/leases.ts).
-import { type Task, TaskState } from '../../proto/index.ts'
+import { type Node, type Task, TaskState } from '../../proto/index.ts'
 import { isDesired, observedState } from './task.ts'
 
 /**
@@ -23,11 +23,6 @@ export const FENCE_GRACE_MS = 5_000
  * the task, and a safety margin in case a former leader was still acknowledging the node.
  */
 export const FENCED_AFTER_MS = 60_000
-/**
- * A session that closes after this many heartbeat periods without a message indicates a lost node,
- * rather than a daemon that has exited.
- */
-export const SILENT_PERIODS = 2
 
 /**
  * A `docker run` label that lists the volumes that the container uses exclusively, e.g. `db,cache`.
@@ -43,6 +38,12 @@ export function hasExclusiveVolume({ spec }: Pick<Task, 'spec'>): boolean {
   if (!container) return false
   for (const { volumeExclusive } of container.mounts) if (volumeExclusive) return true
   return (container.labels[EXCLUSIVE_LABEL] ?? '') !== ''
+}
+
+/** Whether a node's leased containers keep running, with neither an agent nor a watchdog. */
+export function outlivesLease({ status, description }: Node): boolean {
+  const isWatched = description?.hasWatchdog && !description.leaseSuspended
+  return status?.unattended === true && !isWatched
 }
 
 /** The names of the volumes that the container's label marks as exclusive. */

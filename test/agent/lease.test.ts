@@ -59,6 +59,7 @@ t.test('the watchdog is armed only while the agent runs leased containers', asyn
   on.worker.apply(complete([exclusive(), plain]))
   await advance(on.clock, 200)
   t.ok(on.watchdog.isArmed)
+  on.worker.fencer.quorumConfirmed()
   await on.worker.stop()
   on.worker.acknowledged(0)
   t.notOk(on.watchdog.isArmed, 'a daemon that is stopped leaves its containers running')
@@ -68,18 +69,12 @@ t.test('the watchdog is armed only while the agent runs leased containers', asyn
   t.notOk(next.watchdog.isArmed)
 })
 
-t.test('a crash voids the order of the watchdog only if the node was in contact', async t => {
+t.test('the watchdog stays armed after an exit that no quorum has confirmed', async t => {
   const on = await node()
   on.worker.apply(complete([exclusive()]))
-  const isArmedAfter = async (silentMs: number, heartbeatMs: number): Promise<boolean> => {
-    on.worker.acknowledged(0, heartbeatMs)
-    await advance(on.clock, silentMs, 100)
-    on.watchdog.daemonExited()
-    return on.watchdog.isArmed
-  }
-  t.equal(await isArmedAfter(1_500, 1_000), false)
-  t.equal(await isArmedAfter(2_500, 1_000), true)
-  t.equal(await isArmedAfter(9_000, 8_000), false)
+  await advance(on.clock, 200)
+  await on.worker.stop()
+  t.ok(on.watchdog.isArmed)
 })
 
 t.test('a restarted agent keeps an exclusive volume for a short time only', async t => {

@@ -121,14 +121,14 @@ async function loseHome(
   { fault, trouble, isBrief, shape = 'complete' }: Loss,
 ): Promise<void> {
   world.trace(`failover: ${fault} on ${home.id}; during the restore: ${trouble}`)
-  if (fault === 'daemon' || fault === 'stop' || fault === 'engine') {
+  if (fault === 'stop' || fault === 'engine') {
     // The host's containers keep running, so a failover would create a second writer.
-    if (fault === 'daemon') home.kill()
-    else if (fault === 'stop') await world.finished(home.stop())
+    if (fault === 'stop') await world.finished(home.stop())
     else home.engine.setUp(false)
     return world.run(FENCED_AFTER_MS + 30_000)
   }
   if (fault === 'power') home.cutPower()
+  else if (fault === 'daemon') home.kill()
   else if (fault === 'shutdown') await world.finished(home.shutDown())
   else if (fault === 'engine and containers') {
     home.engine.setUp(false)

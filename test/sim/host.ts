@@ -267,7 +267,6 @@ export class Host {
     const { life } = this
     if (life === undefined) return
     life.end()
-    this.#watchdog.daemonExited()
     this.life = undefined
     this.daemon = undefined
     this.raftDisk.crash(() => this.#deps.random.next())

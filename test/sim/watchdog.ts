@@ -1,16 +1,15 @@
-// Models daemon/watchdog: a process that keeps running while the daemon is paused.
+// Models daemon/watchdog: a process that keeps running while the daemon is paused or dead.
 import type { Watchdog, WatchdogOrder } from '../../agent/watchdog.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
 import type { FakeExecutor } from '../support/fake-executor.ts'
 
 export class SimWatchdog implements Watchdog {
-  readonly #clock: Pick<Clock, 'after' | 'monotonic'>
+  readonly #clock: Pick<Clock, 'after'>
   readonly #engine: FakeExecutor
   #cancel: (() => void) | undefined
-  #voidUntilMs = 0
 
-  constructor(clock: Pick<Clock, 'after' | 'monotonic'>, engine: FakeExecutor) {
+  constructor(clock: Pick<Clock, 'after'>, engine: FakeExecutor) {
     this.#clock = clock
     this.#engine = engine
   }
@@ -19,9 +18,8 @@ export class SimWatchdog implements Watchdog {
     return this.#cancel !== undefined
   }
 
-  arm({ containerIds, stopInMs, voidOnExitForMs }: WatchdogOrder): void {
+  arm({ containerIds, stopInMs }: WatchdogOrder): void {
     this.disarm()
-    this.#voidUntilMs = this.#clock.monotonic() + voidOnExitForMs
     this.#cancel = this.#clock.after(Math.max(0, stopInMs + FENCE_GRACE_MS), () => {
       for (const { id, taskId } of this.#engine.containers.values())
         if (containerIds.includes(id)) this.#engine.exit(taskId, 137)
@@ -31,9 +29,5 @@ export class SimWatchdog implements Watchdog {
   disarm(): void {
     this.#cancel?.()
     this.#cancel = undefined
-  }
-
-  daemonExited(): void {
-    if (this.#clock.monotonic() < this.#voidUntilMs) this.disarm()
   }
 }

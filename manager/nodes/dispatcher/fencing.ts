@@ -1,11 +1,15 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
-import { FENCED_AFTER_MS, hasExclusiveVolume } from '../../../services/model/fencing.ts'
+import {
+  FENCED_AFTER_MS,
+  hasExclusiveVolume,
+  outlivesLease,
+} from '../../../services/model/fencing.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { type NodeContact, type HealthConfig, hadMissedHeartbeats } from './node-health.ts'
 
 /**
  * Whether the node's containers are running without an agent because the daemon exited while the
- * host stayed up. In that case, nothing stops the containers when their volume leases expire. An
+ * host stayed up. In that case, only a watchdog stops the containers when their leases expire. An
  * agent that has released its lease has left no such containers.
  *
  * @param hostResponds whether the host responded to a probe even though its agent has not
@@ -17,7 +21,9 @@ export function isUnattended(
   config: HealthConfig,
   hostResponds: boolean,
 ): boolean {
-  if (contact?.connected || node.description?.leaseReleased) return false
+  if (node.description?.leaseReleased) return false
+  if (node.description?.leaseSuspended) return true
+  if (contact?.connected) return false
   if (contact?.lostMs === undefined) return hostResponds || (node.status?.unattended ?? false)
   // The leader did not see what happened to the agent, as after a leader change.
   if (contact.isRelayLost && !contact.goodBye) return hostResponds
@@ -46,12 +52,13 @@ export class Fences {
    * Returns the time (monotonic ms) at which the node becomes fenced, or undefined if it is already
    * fenced or will not be.
    */
-  dueMs({ id, status }: Node, nowMs: number): number | undefined {
+  dueMs(node: Node, nowMs: number): number | undefined {
+    const { id, status } = node
     if (status?.state !== NodeState.DOWN) {
       this.#lostSinceMs.delete(id)
       return undefined
     }
-    if (status.unattended || status.fenced) return undefined
+    if (outlivesLease(node) || status.fenced) return undefined
     const sinceMs = this.#lostSinceMs.get(id) ?? nowMs
     this.#lostSinceMs.set(id, sinceMs)
     return sinceMs + FENCED_AFTER_MS

@@ -1,6 +1,5 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
 import { joinAddress } from '../../../runtime/address.ts'
-import { SILENT_PERIODS } from '../../../services/model/fencing.ts'
 import { connectedState, isConnected, nodeAddress } from '../../../services/model/node.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -43,6 +42,11 @@ const PAUSE_MS = 3_000
 const MAX_EXTENSION_MS = 60_000
 /** Number of missed heartbeats after which a node is marked DOWN. */
 export const HEARTBEATS_MISSED = 3
+/**
+ * A session that closes after this many heartbeat periods without a message indicates a lost node,
+ * rather than a daemon that has exited.
+ */
+const SILENT_PERIODS = 2
 
 /**
  * Maximum number of heartbeats across the cluster in one base heartbeat period. Larger clusters use

@@ -197,9 +197,13 @@ export class SessionHandler {
         break
       }
       case 'description':
-        register(this.#registrations, this.#deps.clock, session, message.description).catch(
-          (error: unknown) => session.end(toStatusError(error)),
+        session.described = register(
+          this.#registrations,
+          this.#deps.clock,
+          session,
+          message.description,
         )
+        session.described.catch((error: unknown) => session.end(toStatusError(error)))
         break
       case 'applied':
         session.setApplied(message.applied.revision)
@@ -228,9 +232,12 @@ export class SessionHandler {
     this.#deps.store.view(tx => tx.loads?.record(tx, session, report))
   }
 
-  /** A leader that is cut off keeps acknowledging ordinary heartbeats until it steps down. */
+  /**
+   * A leader that is cut off keeps acknowledging ordinary heartbeats until it steps down. This
+   * response also proves that every later leader has the node's last description.
+   */
   #answerWithQuorum(term: DispatcherTerm, session: DispatcherSession, heartbeat: Heartbeat): void {
-    Promise.resolve(this.#deps.confirmLeadership?.())
+    Promise.all([session.described, this.#deps.confirmLeadership?.()])
       .then(() => {
         if (this.#roster.has(session)) this.#answer(term, session, heartbeat)
       })

@@ -87,6 +87,8 @@ export class DispatcherSession {
   responses = 0
   /** Whether the relaying manager reported that the agent closed the stream. */
   isClosedByAgent = false
+  /** Resolves when the last description that the agent sent has been stored. */
+  described: Promise<unknown> | undefined
   /** Whether the node was last heard through a probe, which means that this stream was stuck. */
   isBypassed = false
   /** Whether this session is, or has been, its node's current session. */

@@ -93,6 +93,8 @@ function leftBehind(node: Node, version: number, nowMs: number): Node {
     },
     spec: node.spec && { ...node.spec, role: NodeRole.WORKER },
     manager: null,
+    // The daemon may have stopped since the backup, or the former managers may renew its lease.
+    description: node.description && { ...node.description, leaseSuspended: true },
     status: {
       state: NodeState.DOWN,
       message: 'has not connected since the cluster was restored from a backup',

@@ -3,6 +3,7 @@
 // used to decide when to start and how old a backup is. If only the node's engine is down, its
 // agent reports which containers have exited, and that takes the place of fencing.
 import { type Node, type Volume, type Task, TaskState } from '../../../proto/index.ts'
+import { outlivesLease } from '../../../services/model/fencing.ts'
 import { nodeName } from '../../../services/model/object-names.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import { nameOf } from '../../state/store/kinds.ts'
@@ -132,7 +133,7 @@ function delayOf(input: FailoverInput): FailoverDecision | undefined {
   }
   // Fencing takes longer than the policy's `after` delay only if a new leader had to restart the
   // fencing timer.
-  if (home?.status && isLostNode(home) && !home.status.fenced && !home.status.unattended)
+  if (home?.status && isLostNode(home) && !home.status.fenced && !outlivesLease(home))
     return { do: 'wait' }
   for (const { lastMove, lastFailover } of members.map(({ volume }) => volume)) {
     if (!lastMove || lastMove.id !== lastFailover?.moveId || lastMove.error === '') continue
@@ -161,7 +162,7 @@ function fenceRisk({ members, home, tasks }: FailoverInput): string {
   }
   if (engineProblem(home) !== undefined && tasks.some(mayBeWriting))
     return `Docker Engine on ${host} was not responding when the node was lost, so its containers may still be running`
-  if (home.status?.unattended)
+  if (outlivesLease(home))
     return `the daemon on ${host} exited or hung before the node was lost, so its containers may still be running`
   const unconfirmed = members.find(member => !hasConfirmedLease(home, nameIn(member)))
   if (unconfirmed && !unconfirmed.volume.failover)

@@ -1,5 +1,5 @@
 // Goal: the watchdog stops containers when its order is due, unless the order was renewed or
-// withdrawn, or the daemon exited while it was in contact with the managers.
+// withdrawn.
 // Method: the real script, started by a process that stands in for the daemon, and an HTTP server
 // that stands in for the engine.
 import { spawn } from 'node:child_process'
@@ -24,10 +24,11 @@ async function requestAfter(t: Test, steps: string): Promise<string | undefined>
   const engineSocket = join(runDir, 'engine.sock')
   const engine = createServer((_, response) => response.end()).listen(engineSocket)
   const program = `import { ProcessWatchdog } from '${MODULE.href}'
-    const create = () => new ProcessWatchdog(${JSON.stringify({ runDir, engineSocket })})
+    const create = () => new ProcessWatchdog({
+      ...${JSON.stringify({ runDir, engineSocket, hostRoot: '/' })}, log: console, changed() {} })
     const watchdog = create()
-    const arm = (stopInMs, voidOnExitForMs) =>
-      watchdog.arm({ containerIds: ['not-an-id', '${ID}'], stopInMs, voidOnExitForMs })
+    const arm = stopInMs =>
+      watchdog.arm({ containerIds: ['not-an-id', '${ID}'], stopInMs })
     console.log('started')
     ${steps}`
   const flags = ['--import=tsx', '--conditions=development', '--input-type=module']
@@ -43,11 +44,10 @@ async function requestAfter(t: Test, steps: string): Promise<string | undefined>
 }
 
 const CASES = [
-  ['a frozen daemon is fenced', `arm(1000, 60000); ${FREEZE}`, STOP],
-  ['a daemon that dies after losing contact is fenced', `arm(1000, 0); ${KILL}`, STOP],
-  ['a crash stops nothing', `arm(2000, 60000); ${KILL}`, undefined],
-  ['a renewal postpones the stop', `arm(1000, 0); arm(20000, 0); ${FREEZE}`, undefined],
-  ['the next daemon withdraws the order', `arm(1000, 0); create().disarm(); ${KILL}`, undefined],
+  ['a frozen daemon is fenced', `arm(1000); ${FREEZE}`, STOP],
+  ['a daemon that dies is fenced', `arm(1000); ${KILL}`, STOP],
+  ['a renewal postpones the stop', `arm(1000); arm(20000); ${FREEZE}`, undefined],
+  ['the next daemon withdraws the order', `arm(1000); create().disarm(); ${KILL}`, undefined],
 ] as const
 
 t.jobs = CASES.length

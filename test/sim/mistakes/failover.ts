@@ -14,6 +14,12 @@ export const FAILOVER: readonly Mistake[] = [
     ],
   },
   {
+    name: 'a daemon disarms its watchdog without suspending its lease',
+    scenario: 'writer-stopped-before-cut',
+    reports: /is written by task/,
+    edits: [edit('agent/agent.ts', 'leaseSuspended: true', 'leaseSuspended: false')],
+  },
+  {
     name: 'a volume fails over even though the agent on its node is not running',
     scenario: 'failover-without-agent',
     reports: /is written by task/,

@@ -114,10 +114,13 @@ export const SESSIONS = {
       await requireFence(stage, host, true)
     },
   },
-  /** Scenario: the containers keep running, and no agent stops them. */
+  /** Scenario: the containers keep running, and neither an agent nor a watchdog stops them. */
   'relayed-daemon-exits': {
     async play(stage) {
       const host = aWorker(stage)
+      host.hasWatchdog = false
+      await stage.world.finished(host.stop().then(() => host.start()))
+      await stage.settle()
       await relay(stage, host)
       host.kill()
       await requireFence(stage, host, false)

@@ -3,6 +3,7 @@ import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
 import { cutOff } from '../cut-off.ts'
 import { failOver } from '../failover.ts'
 import { loseWriter } from '../lost-writer.ts'
+import type { Host } from '../host.ts'
 import { ISOLATING_SHAPES } from '../partitions.ts'
 import { BIND_SERVICE, EXCLUSIVE_SERVICE, LOCAL_SERVICE, mountsOf } from '../volumes.ts'
 import { replicated, type Scenario, type Stage } from './stage.ts'
@@ -29,6 +30,34 @@ async function freezeWriter(stage: Stage, hasWatchdog: boolean): Promise<void> {
   if (hasWatchdog && stage.hostOf(stage.task(EXCLUSIVE_SERVICE)) === host)
     throw new Error('scenario: the volume was not reassigned')
   await world.run(1_000)
+}
+
+/** Applies a fault to the leader while it holds an exclusive volume. */
+async function loseLeader(
+  stage: Stage,
+  fault: (host: Host) => unknown,
+  outcome: 'moves' | 'stays',
+): Promise<void> {
+  const { world } = stage
+  const container = { mounts: mountsOf(EXCLUSIVE_SERVICE, 'replicated') }
+  const placement = { constraints: ['node.role==manager'] }
+  await stage.deploy(EXCLUSIVE_SERVICE, replicated(1, { container, placement }))
+  await stage.settle()
+  const task = stage.task(EXCLUSIVE_SERVICE)
+  const host = stage.hostOf(task)
+  const member = world.leader() === host ? undefined : world.leader()?.daemon?.manager?.member
+  await world.finished(Promise.resolve(member?.transferLeadership(host.raftId)))
+  await world.run(5_000)
+  await world.finished(Promise.resolve(fault(host)))
+  await world.run(2 * FENCED_AFTER_MS - 5_000)
+  const writers = world.hosts.filter(({ engine }) =>
+    [...engine.containers.values()].some(({ phase }) => phase === 'running'),
+  )
+  if (writers.length !== 1 || writers.includes(host) !== (outcome === 'stays'))
+    throw new Error(
+      `scenario: ${host.id} was lost; writers: [${writers.map(({ id }) => id).join()}]`,
+    )
+  await world.run(5_000)
 }
 
 export const VOLUMES = {
@@ -63,11 +92,32 @@ export const VOLUMES = {
   },
   'frozen-writer': { play: stage => freezeWriter(stage, true) },
   'frozen-writer-without-watchdog': { play: stage => freezeWriter(stage, false) },
+  'frozen-leading-writer': {
+    play: stage => loseLeader(stage, host => host.life?.stall(2 * FENCED_AFTER_MS), 'moves'),
+  },
+  'writer-killed-at-cut': {
+    play(stage) {
+      const fault = (host: Host): void => {
+        stage.world.isolate(host)
+        host.kill()
+      }
+      return loseLeader(stage, fault, 'moves')
+    },
+  },
+  /** Scenario: the next leader neither saw the daemon stop nor reaches its host. */
+  'writer-stopped-before-cut': {
+    play: stage =>
+      loseLeader(stage, host => host.stop().then(() => stage.world.isolate(host)), 'stays'),
+  },
   'failover-after-cut': {
     play: ({ world, nemesis }) => failOver(world, nemesis, [{ fault: 'cut', trouble: 'none' }]),
   },
   'failover-without-agent': {
-    play: ({ world, nemesis }) => failOver(world, nemesis, [{ fault: 'daemon', trouble: 'none' }]),
+    play: ({ world, nemesis }) =>
+      failOver(world, nemesis, [
+        { fault: 'stop', trouble: 'none' },
+        { fault: 'daemon', trouble: 'none' },
+      ]),
   },
   'failover-after-exit': {
     play: ({ world, nemesis }) =>

@@ -1,4 +1,5 @@
 import type { Task } from '../../../../proto/index.ts'
+import { outlivesLease } from '../../../../services/model/fencing.ts'
 import { engineProblem } from '../../../../services/model/node.ts'
 import { taskName } from '../../../../services/model/task.ts'
 import { NodeState } from '../../../../proto/index.ts'
@@ -28,7 +29,7 @@ export function exclusiveVolumeFilter(task: Task, view: ClusterView): Filter | u
 function useOf(task: string, node: ReturnType<ClusterView['nodeOf']>, view: ClusterView): string {
   const host = node?.description?.hostname || (node?.id ?? '')
   if (node?.status?.state !== NodeState.DOWN) return `is in use by ${task} on ${host}`
-  if (node.status.unattended)
+  if (outlivesLease(node))
     return `may still be in use by ${task} on ${host}, where the Skein daemon has stopped; start the daemon, or remove the node: skein node rm ${view.referenceTo(node.id)}`
   if (engineProblem(node) !== undefined)
     return `may still be in use by ${task} on ${host}, whose engine was not responding when the node was lost; make sure that the host is off, and remove the node: skein node rm ${view.referenceTo(node.id)}`
