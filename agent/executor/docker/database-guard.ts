@@ -63,8 +63,10 @@ export class DatabaseGuard {
       else if (configuredMounts.includes(mount)) databases.set(mount, [''])
     }
     // Nothing is awaited from here on, so no task can start between the check and the hold.
-    const isUsed = (mount: Mount): boolean => this.#deps.writersOf(locationOf(mount)).length > 0
-    this.#held = [...databases.keys()].filter(mount => !isUsed(mount)).map(locationOf)
+    const locations = (mount: Mount): string[] => locationsOf(mount, databases.get(mount) ?? [])
+    const isUsed = (mount: Mount): boolean =>
+      locations(mount).some(location => this.#deps.writersOf(location).length > 0)
+    this.#held = [...databases.keys()].filter(mount => !isUsed(mount)).flatMap(locations)
     this.#readOnly = [...databases]
       .filter(([mount]) => isUsed(mount))
       .flatMap(([{ target }, paths]) => paths.map(path => normalPath(posix.join(target, path))))
@@ -136,6 +138,15 @@ async function searchAndClose(
   } finally {
     await root.close()
   }
+}
+
+/** A task may reach a database through any directory between the mount's root and its files. */
+function locationsOf(mount: Mount, paths: readonly string[]): string[] {
+  const directories = paths
+    .filter(Boolean)
+    .flatMap(path => path.split('/').map((_, at, names) => posix.join(...names.slice(0, at + 1))))
+  const root = locationOf(mount)
+  return [root, ...new Set(directories.map(directory => `${root}/${directory}`))]
 }
 
 function isWritableData({ type, source, readOnly }: Mount): boolean {

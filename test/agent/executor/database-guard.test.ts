@@ -24,7 +24,7 @@ async function guarded(
   files: Files,
   Config = {},
   type: MountType = VOLUME,
-  isUsed = true,
+  usedLocation?: string,
 ) {
   const root = t.testdir(files)
   const mounts = Object.keys(files).map(source => ({ type, source, target: `/${source}` }))
@@ -36,7 +36,7 @@ async function guarded(
     },
     hostPaths: { locate: async (path: string) => join(root, path) },
     pinDirectory: systemPinDirectory,
-    writersOf: () => (isUsed ? [aTask()] : []),
+    writersOf: (location: string) => ((usedLocation ?? location) === location ? [aTask()] : []),
   }
   const [guard, restarted] = [new DatabaseGuard(deps), new DatabaseGuard(deps)]
   await guard.decide(spec, 'image')
@@ -60,8 +60,15 @@ for (const [name, readOnly, ...setup] of CASES)
   t.test(name, async t => t.same(await guarded(t, ...setup), { readOnly, held: [] }))
 
 t.test('a command holds a database that no task uses', async t => {
-  const result = await guarded(t, { data: PG, uploads: {} }, {}, VOLUME, false)
+  const result = await guarded(t, { data: PG, uploads: {} }, {}, VOLUME, 'other')
   t.same(result, { readOnly: [], held: ['data'] })
+})
+
+t.test('a database is protected if its task mounts only a part of the volume', async t => {
+  const files = { data: { db: { 17: PG }, uploads: {} } }
+  t.same(await guarded(t, files, {}, VOLUME, 'data/db'), { readOnly: ['/data/db/17'], held: [] })
+  const { held } = await guarded(t, files, {}, VOLUME, 'data/uploads')
+  t.same(held, ['data', 'data/db', 'data/db/17'])
 })
 
 t.test('tasks and commands take turns', async t => {

@@ -17,9 +17,13 @@ async function setUp(t: Test) {
   const w = new World()
   await w.start(['n1'])
   t.teardown(() => w.stop())
-  const connect = async (address: string, description: object = aDescription('n1')) => {
+  const connect = async (
+    address: string,
+    description: object = aDescription('n1'),
+    onMessage: (message: ManagerMessage) => void = () => undefined,
+  ) => {
     const [agent, manager] = duplexPair<ManagerMessage, AgentMessage>()
-    agent.onMessage(() => undefined)
+    agent.onMessage(onMessage)
     w.dispatcher.session({ nodeId: 'n1', address }, manager)
     agent.send(make(v1.AgentMessage, { hello: { description, protocol: 1, takesPatches: true } }))
     await w.run(50)
@@ -70,6 +74,19 @@ t.test('a node that has not read its host yet keeps its name, address and key', 
   t.match(stored(), { ...ofHost, engine: { version: '28' } })
   await connect('10.1.1.1:99', { ...ofHost, hostname: 'renamed' })
   t.equal(stored()?.hostname, 'renamed')
+})
+
+t.test('a quorum heartbeat is acknowledged only after the description is stored', async t => {
+  const { w, connect } = await setUp(t)
+  const storedAtAck: unknown[] = []
+  const agent = await connect('10.1.1.1:99', undefined, ({ heartbeatAck }) => {
+    if (heartbeatAck?.sequence === 7)
+      storedAtAck.push(w.store.view(tx => tx.get('node', 'n1')?.description?.leaseSuspended))
+  })
+  agent.send(make(v1.AgentMessage, { description: { leaseSuspended: true } }))
+  agent.send(make(v1.AgentMessage, { heartbeat: { sequence: 7, needsQuorum: true } }))
+  await w.run(50)
+  t.strictSame(storedAtAck, [true])
 })
 
 t.test('a new session closes followed logs; a new address closes all streams', async t => {
