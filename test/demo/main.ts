@@ -216,12 +216,16 @@ async function loseTheLeader(
     async () =>
       `the moved nodes did not rejoin:\n${await redis.inside(witness, 'redis-cli cluster nodes')}`,
   )
-  const read = await redis.readKeys(witness)
-  expect(read === redis.KEYS, `only ${read} of ${redis.KEYS} keys are readable`)
-  expect(
-    (await redis.clusterInfo(witness)).get('cluster_state') === 'ok',
-    'cluster_state is not ok',
+  await until(
+    () => redis.isSettled(moved),
+    30_000,
+    async () => `the nodes do not agree on the new masters: ${await redis.summary(moved)}`,
   )
+  const read = await redis.readKeys(witness)
+  if (read !== redis.KEYS)
+    throw new Error(
+      `only ${read} of ${redis.KEYS} keys are readable: ${await redis.summary(moved)}`,
+    )
   done(`the tasks rejoined as replicas; all ${redis.KEYS} keys readable, cluster_state:ok`)
 
   await comeBack(cluster, leader, via)

@@ -90,6 +90,24 @@ export async function areReplicasApart(tasks: readonly RedisTask[]): Promise<boo
   return replicas.length === 3 && replicas.every(node => hostOf(node.id) !== hostOf(node.master))
 }
 
+/** Whether every node is up and redirects to live masters. Gossip reaches the nodes one by one. */
+export async function isSettled(tasks: readonly RedisTask[]): Promise<boolean> {
+  for (const task of tasks) {
+    if ((await clusterInfo(task)).get('cluster_state') !== 'ok') return false
+    const owners = (await clusterNodes(task)).filter(node => node.slots > 0)
+    if (owners.some(node => node.flags.some(flag => /fail|noaddr/.test(flag)))) return false
+  }
+  return true
+}
+
+/** Returns each task's host, role and number of keys. */
+export async function summary(tasks: readonly RedisTask[]): Promise<string> {
+  const script = 'echo $(redis-cli role | head -n 1) $(redis-cli dbsize)'
+  const describe = async (task: RedisTask): Promise<string> =>
+    `${task.name} ${task.host.name} ${await inside(task, script)}`
+  return (await Promise.all(tasks.map(describe))).join(', ')
+}
+
 function rangeSize(range: string): number {
   const match = /^(\d+)(?:-(\d+))?$/.exec(range)
   return match ? Number(match[2] ?? match[1]) - Number(match[1]) + 1 : 0

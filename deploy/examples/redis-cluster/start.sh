@@ -8,6 +8,7 @@ nodes="$net.11 $net.12 $net.21 $net.22 $net.31 $net.32"
 query() { timeout 2 redis-cli -h "$@" 2>/dev/null; } # NODE COMMAND…
 is_new() { query "$1" cluster info | grep -qw cluster_known_nodes:1; }
 is_master() { query "$1" cluster nodes | grep -q 'myself,master.* connected [0-9]'; }
+is_unassigned() { query "$1" cluster nodes | grep -q 'myself,master.* connected$'; }
 is_replica() { query "$1" cluster nodes | grep -q myself,slave; }
 is_in_sync() { query "$1" info replication | grep -q master_link_status:up; }
 
@@ -27,10 +28,10 @@ join_cluster() {
   until query "$me" ping | grep -q PONG; do sleep 0.2; done
   until is_master "$me" || is_replica "$me"; do
     if is_master "$partner"; then
-      for node in $nodes; do is_new "$node" || query "$me" cluster meet "$node" 6379; done
+      for node in $nodes; do is_master "$node" && query "$me" cluster meet "$node" 6379; done
       sleep 0.5
       query "$me" cluster replicate "$(query "$partner" cluster myid)"
-    elif is_new "$me" && is_replica "$partner" && has_data "$partner"; then
+    elif is_unassigned "$me" && is_replica "$partner" && has_data "$partner"; then
       # This node replaces a lost master. Redis cannot hold an election if it lost two at once.
       query "$partner" cluster failover takeover
     elif [ "$me" = $net.11 ]; then
@@ -38,6 +39,7 @@ join_cluster() {
     fi
     sleep 0.5
   done
+  until is_master "$me" || is_in_sync "$me"; do sleep 0.2; done
   until query "$me" acl setuser default +psync +sync | grep -q OK; do sleep 0.2; done
 }
 
@@ -50,13 +52,28 @@ forget_replaced_nodes() {
   done
 }
 
+# Masters ignore a failover request from a node that they do not list as a replica yet.
+is_electable() {
+  for node in $nodes; do
+    is_master "$node" || continue
+    query "$node" cluster nodes | grep -q " $1:6379[^ ]* slave " || return
+  done
+}
+
+# SECONDS COMMAND…
+wait_until() {
+  deadline=$(($(date +%s) + $1))
+  shift
+  until "$@" || [ "$(date +%s)" -ge $deadline ]; do sleep 0.1; done
+}
+
 # In a manual failover, the master holds back writes until its replica has caught up.
 hand_over() {
   is_master "$me" && is_in_sync "$partner" || return
   echo "handing the master role over to $partner"
+  wait_until 6 is_electable "$partner"
   query "$partner" cluster failover
-  deadline=$(($(date +%s) + 6))
-  until is_replica "$me" || [ "$(date +%s)" -ge $deadline ]; do sleep 0.1; done
+  wait_until 6 is_replica "$me"
   # Redirect the waiting clients before their connections close.
   sleep 0.3
 }
