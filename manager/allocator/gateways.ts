@@ -2,7 +2,7 @@ import type { Network, NetworkAttachment, NodeGateway } from '../../proto/index.
 import { isTerminal, observedState } from '../../services/model/task.ts'
 import { areNeighbours } from '../../services/net/subnets.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import type { AddressReservation } from './addresses.ts'
+import type { AddressReservation } from './address-reservation.ts'
 import { isIngressUsed } from './ingress.ts'
 
 /**

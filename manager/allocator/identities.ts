@@ -12,7 +12,7 @@ import { isJob } from '../../services/model/service.ts'
 import { hasStaticAddresses } from '../../services/template/expand.ts'
 import { mayWrite } from '../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import type { AddressReservation } from './addresses.ts'
+import type { AddressReservation } from './address-reservation.ts'
 import { adoptedHostnames } from './hostnames.ts'
 import {
   awaitsRecord,

@@ -3,7 +3,7 @@ import { type Network, type Port, PublishMode, type Service, v1 } from '../../pr
 import { messageOf } from '../../runtime/errors.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import type { AddressReservation } from './addresses.ts'
+import type { AddressReservation } from './address-reservation.ts'
 import { isAllocated } from './allocated.ts'
 import { claimedRoutes } from '../../services/routes/claims.ts'
 import { tasksOnNetwork } from '../../services/net/ingress.ts'

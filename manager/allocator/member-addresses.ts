@@ -17,7 +17,7 @@ import { desiredReplicas } from '../../services/model/service.ts'
 import { byAge, isDesired, observedState } from '../../services/model/task.ts'
 import { outgoingSpec } from '../../services/model/working-revision.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { holdsAddresses } from './addresses.ts'
+import { holdsAddresses } from './held-addresses.ts'
 import { isOverlay } from './allocated.ts'
 import { groupSettings } from '../../services/model/group-settings.ts'
 

@@ -2,7 +2,7 @@ import type { NetworkAttachment, Task } from '../../proto/index.ts'
 import { macOf } from '../../services/net/ip.ts'
 import { addressFor } from '../../services/template/expand.ts'
 import type { Tx } from '../state/store/types.ts'
-import type { AddressReservation } from './addresses.ts'
+import type { AddressReservation } from './address-reservation.ts'
 import { ensureGateway, gatewayInSubnet, gatewaysOf } from './gateways.ts'
 
 /**

@@ -1,33 +1,31 @@
 import { SetMap } from '../../../runtime/collections.ts'
-import type { Network, Node, Role, Service, Task } from '../../../proto/index.ts'
+import type { Network, Node, Service, Task } from '../../../proto/index.ts'
 import { referenceTo } from '../../../services/model/node.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import {
-  holdsResources,
-  isActive,
-  isTerminal,
-  observedState,
-} from '../../../services/model/task.ts'
+import { isActive, isTerminal, observedState } from '../../../services/model/task.ts'
 import { AddressHolders } from '../../allocator/address-holders.ts'
-import { holderOf } from '../../allocator/addresses.ts'
+import { holderOf } from '../../allocator/held-addresses.ts'
 import { PathIndex } from '../../data/paths/path-index.ts'
 import type { StoreChange, ReadTx } from '../../state/store/types.ts'
 import { ExclusiveVolumes } from '../../data/volumes/exclusive.ts'
 import { VolumeIndex } from '../../data/volumes/volume-index.ts'
 import { GroupClaims } from './data-groups/claims.ts'
 import { DataLinks } from './data-groups/links.ts'
-import { SchedulerNodeInfo, PlacedTask, type TaskPlacement } from './node-info.ts'
+import {
+  SchedulerNodeInfo,
+  PlacedTask,
+  type TaskPlacement,
+  usesSameResources,
+} from './node-info.ts'
 import { NodeLog } from './node-log.ts'
+import { ServiceIndex } from './service-index.ts'
 import { ServiceLists } from './service-lists.ts'
 import { Rankings } from './rankings.ts'
 import { UsageLedger } from './usage-ledger.ts'
 import { Capacities } from './capacities.ts'
-import { isBoundTo } from '../../state/name-binding.ts'
 import { HeldPlaces } from './priority/held-places.ts'
 import { SlotLedger } from './slot-ledger.ts'
 import { isStandby } from '../../../services/model/standby.ts'
 import { TrialLimits } from './priority/trial-limits.ts'
-import { groupOf, mayBeInGroup } from '../../../services/model/group.ts'
 import { isDrill } from '../../../services/model/drill.ts'
 
 /**
@@ -59,11 +57,7 @@ export class ClusterView {
     touched: info => this.#touched(info),
   })
   readonly #services = new ServiceLists()
-  readonly #servicesByName = new Map<string, Service>()
-  /** The services that may be in a group, by ID, and as a list that is built on demand. */
-  readonly #groupable = new Map<string, Service>()
-  #groupableList: readonly Service[] | undefined
-  readonly #roles = new Map<string, Role>()
+  readonly #index = new ServiceIndex()
   readonly #capacities = new Capacities()
   /** The indexes of removed nodes, which are available for reuse. */
   readonly #numbers: number[] = []
@@ -85,9 +79,7 @@ export class ClusterView {
     this.usage.reset(tx.loads)
     this.slots.clear()
     this.#services.clear()
-    this.#servicesByName.clear()
-    this.#roles.clear()
-    this.#groupable.clear()
+    this.#index.clear()
     this.#numbers.length = 0
     this.#strays.clear()
     this.networks.clear()
@@ -103,7 +95,7 @@ export class ClusterView {
     this.#tasks.clear()
     for (const node of tx.list('node'))
       this.nodes.set(node.id, new SchedulerNodeInfo(node, this.nodes.size, this.#capacities))
-    for (const role of tx.list('role')) this.#roles.set(role.id, role)
+    for (const role of tx.list('role')) this.#index.putRole(role.id, role)
     for (const network of tx.list('network')) this.networks.set(network.id, network)
     for (const volume of tx.list('volume')) this.volumes.putVolume(volume.id, volume)
     for (const service of tx.list('service')) this.#putService(service.id, undefined, service)
@@ -127,8 +119,7 @@ export class ClusterView {
       this.volumes.putVolume(id, change.after)
       if (change.before?.move && !change.after?.move) this.claims.clear()
     } else if (change.kind === 'role') {
-      if (change.after) this.#roles.set(id, change.after)
-      else this.#roles.delete(id)
+      this.#index.putRole(id, change.after)
     } else if (change.kind === 'path') {
       this.paths.put(id, change.after)
     } else if (change.kind === 'cluster') {
@@ -142,17 +133,12 @@ export class ClusterView {
     this.volumes.putService(id, after)
     this.trials.putService(id, after)
     this.links.putService(before, after)
-    if (after && mayBeInGroup(after)) this.#groupable.set(id, after)
-    else this.#groupable.delete(id)
-    this.#groupableList = undefined
+    this.#index.putService(id, before, after)
     if (after?.keptVolumes?.slots.length) this.volumeKeepers.set(id, after)
     else this.volumeKeepers.delete(id)
     if (after?.spec?.priority) this.priorities.set(id, after.spec.priority)
     else this.priorities.delete(id)
     if (before?.meta?.specVersion !== after?.meta?.specVersion) this.claims.remove(id)
-    const name = nameOf(after ?? before)
-    if (after) this.#servicesByName.set(name, after)
-    else if (this.#servicesByName.get(name)?.id === id) this.#servicesByName.delete(name)
   }
 
   /**
@@ -266,9 +252,7 @@ export class ClusterView {
 
   /** Like nodesOf(), but for all members of the service's group, which are spread together. */
   spreadOf(serviceId: string): readonly number[] {
-    if (!this.#groupable.has(serviceId)) return this.nodesOf(serviceId)
-    this.#groupableList ??= [...this.#groupable.values()]
-    const { services = [] } = groupOf(this.#groupableList, serviceId) ?? {}
+    const services = this.#index.groupOf(serviceId)?.services ?? []
     return services.length > 1
       ? services.flatMap(({ id }) => this.nodesOf(id))
       : this.nodesOf(serviceId)
@@ -277,7 +261,7 @@ export class ClusterView {
   /** Returns the active, assigned tasks of the service with this name. */
   tasksOf(serviceName: string): readonly Task[] {
     return this.#services
-      .tasksOf(this.#servicesByName.get(serviceName)?.id ?? '')
+      .tasksOf(this.#index.byName(serviceName)?.id ?? '')
       .flatMap(task => [...this.slots.others(task).map(other => other.task), task])
       .filter(isActive)
   }
@@ -294,8 +278,7 @@ export class ClusterView {
 
   /** Whether a service name in the task's spec now belongs to an owner that it is not bound to. */
   isNameTaken({ serviceName }: Task, name: string): boolean {
-    const [own, other] = [serviceName, name].map(each => this.#servicesByName.get(each))
-    return !!own && !!other && !isBoundTo([...this.#roles.values()], own, other)
+    return this.#index.isNameTaken(serviceName, name)
   }
 
   /** Returns the active, assigned tasks of standalone containers. */
@@ -401,21 +384,4 @@ export class ClusterView {
   #touched(info: SchedulerNodeInfo): void {
     if (!this.rankings.isEmpty) this.#log.touched(info)
   }
-}
-
-/**
- * Whether a task still uses the same resources on the same node, which is true for most updates
- * because they only change the state. Versions of a task share their unchanged fields, so comparing
- * references is enough.
- */
-function usesSameResources(before: Task, after: Task): boolean {
-  return (
-    before.nodeId === after.nodeId &&
-    before.spec === after.spec &&
-    before.endpoint === after.endpoint &&
-    before.networks === after.networks &&
-    before.assignedGeneric === after.assignedGeneric &&
-    holdsResources(before) &&
-    holdsResources(after)
-  )
 }

@@ -1,5 +1,6 @@
 import type { Task } from '../../../proto/index.ts'
-import type { Addresses, AddressReservation } from '../../allocator/addresses.ts'
+import type { Addresses } from '../../allocator/addresses.ts'
+import type { AddressReservation } from '../../allocator/address-reservation.ts'
 import { finalizeAttachments } from '../../allocator/settle.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import { duration, incrementCounter, PHASE_SECONDS } from '../../metrics/instruments.ts'

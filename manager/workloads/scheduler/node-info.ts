@@ -292,3 +292,20 @@ export class PlacedTask {
     return placement.generic ? { ...demand, generic: placement.generic } : demand
   }
 }
+
+/**
+ * Whether a task still uses the same resources on the same node, which is true for most updates
+ * because they only change the state. Versions of a task share their unchanged fields, so comparing
+ * references is enough.
+ */
+export function usesSameResources(before: Task, after: Task): boolean {
+  return (
+    before.nodeId === after.nodeId &&
+    before.spec === after.spec &&
+    before.endpoint === after.endpoint &&
+    before.networks === after.networks &&
+    before.assignedGeneric === after.assignedGeneric &&
+    holdsResources(before) &&
+    holdsResources(after)
+  )
+}

@@ -3,7 +3,7 @@ import { DESCRIPTORS, KINDS } from '../../../services/kinds/descriptors.ts'
 import type { ReadTx, StoreObject } from '../../../manager/state/store/types.ts'
 import { type Codec, codec } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { holdsAddresses } from '../../../manager/allocator/addresses.ts'
+import { holdsAddresses } from '../../../manager/allocator/held-addresses.ts'
 import type { Daemon, Host } from '../host.ts'
 import type { Operator } from './operator.ts'
 

@@ -6,7 +6,8 @@ import {
   ipv6AddressFor,
   hasStaticAddresses,
 } from '../../../../services/template/expand.ts'
-import { type Addresses, holderOf } from '../../../allocator/addresses.ts'
+import type { Addresses } from '../../../allocator/addresses.ts'
+import { holderOf } from '../../../allocator/held-addresses.ts'
 import { mountsData } from '../../../data/marks/sites.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
 import type { ClusterView } from '../cluster-view.ts'
