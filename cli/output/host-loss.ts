@@ -1,12 +1,19 @@
 // The part of `skein status` that says what would stay down if one node were lost.
-import type { HostLoss, HostLossRisk } from '../../proto/index.ts'
+import type { CrowdedGroup, HostLoss, HostLossRisk } from '../../proto/index.ts'
 import { table } from './table.ts'
 
 const ROWS_MAX = 20
 
 export function hostLossText(hostLoss: HostLoss | null): string {
   if (!hostLoss || hostLoss.nodes === 0) return ''
-  const { risks, nodes, checkedNodes } = hostLoss
+  return risksText(hostLoss) + hostLoss.crowdedGroups.map(crowdingText).join('')
+}
+
+function crowdingText({ name, node, members, membersOnNode, remedy }: CrowdedGroup): string {
+  return `\nGroup ${name} has ${membersOnNode} of its ${members} members on ${node}; to spread them, run: ${remedy}\n`
+}
+
+function risksText({ risks, nodes, checkedNodes }: HostLoss): string {
   const scope =
     checkedNodes < nodes ? `Checked the ${checkedNodes} of ${nodes} nodes most at risk.\n` : ''
   if (risks.length === 0)
@@ -39,6 +46,14 @@ export function hostLossReport(hostLoss: HostLoss | null): object | null {
       LeftReplicas: risk.leftReplicas,
       Code: risk.code,
       Reason: risk.reason,
+    })),
+    CrowdedGroups: hostLoss.crowdedGroups.map(group => ({
+      Name: group.name,
+      ServiceIDs: group.serviceIds,
+      Node: group.node,
+      Members: group.members,
+      MembersOnNode: group.membersOnNode,
+      Remedy: group.remedy,
     })),
   }
 }

@@ -12,7 +12,11 @@ export function needsBackups({ backup, copies, spec }: Volume): boolean {
   return backup !== null || (copies.length > 0 && !isSetAside)
 }
 
-export function volumeFindings(volume: Volume): readonly (Finding | false)[] {
+/** @param groupWaitOf see StatusFacts */
+export function volumeFindings(
+  volume: Volume,
+  groupWaitOf: (volume: Volume) => string,
+): readonly (Finding | false)[] {
   const { move, failoverObstacle } = volume
   const name = shellQuote(displayName(volume))
   const backups = backupsOf(volume)
@@ -36,7 +40,7 @@ export function volumeFindings(volume: Volume): readonly (Finding | false)[] {
       remedy: `restore the node, or see: skein volume inspect ${name}`,
       output: [failoverObstacle],
     },
-    ...backupFindings(backups, commandFor),
+    ...backupFindings(backups, commandFor, () => groupWaitOf(volume)),
     exposed.length > 0 && {
       code: 'backup-unprotected',
       message: 'has backups that are damaged or have too few copies',
@@ -50,14 +54,20 @@ export function volumeFindings(volume: Volume): readonly (Finding | false)[] {
 export function backupFindings(
   backups: readonly VolumeBackup[],
   commandFor: (backup: VolumeBackup) => string,
+  groupWait = (): string => '',
 ): readonly (Finding | false)[] {
   const failed = backups.filter(({ error, cancelled }) => error !== '' && !cancelled)
   const late = backups.filter(backup => backup.late && !failed.includes(backup))
+  // Alerts omit the output, so the message has to name the member and the override.
+  const wait = failed.some(({ stop }) => stop) ? groupWait() : ''
+  const repair = wait
+    ? 'repair that member, or set x-skein: { group: false } if the services are unrelated'
+    : 'fix the cause'
   return [
     failed.length > 0 && {
       code: 'backup-failed',
-      message: 'could not be backed up',
-      remedy: `fix the cause, then run: ${failed.map(commandFor).join('; ')}`,
+      message: `could not be backed up${wait && `: stopping its containers requires ${wait}`}`,
+      remedy: `${repair}, then run: ${failed.map(commandFor).join('; ')}`,
       output: failed.map(({ error }) => error),
     },
     late.length > 0 && {

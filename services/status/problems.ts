@@ -1,5 +1,10 @@
 // Lists everything that needs attention. `skein status` and the console show this list.
-import type { Annotations, CertificateListing, ListRoutesResponse } from '../../proto/index.ts'
+import type {
+  Annotations,
+  CertificateListing,
+  ListRoutesResponse,
+  Volume,
+} from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import type { StoreTables } from '../kinds/tables.ts'
@@ -21,6 +26,8 @@ export interface StatusFacts {
   readonly oneSuffices: boolean
   readonly routes: ListRoutesResponse
   readonly certificates: readonly CertificateListing[]
+  /** Returns why a group cannot spare the tasks that use the volume, or ''. */
+  readonly groupWaitOf: (volume: Volume) => string
 }
 
 type Findings = readonly (Finding | false | undefined)[]
@@ -53,7 +60,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       remedy: 'remove the network, or a network whose addresses it needs; see: skein network ls',
     },
   ])
-  yield* problemsOfKind(state, 'volume', volumeFindings)
+  yield* problemsOfKind(state, 'volume', each => volumeFindings(each, facts.groupWaitOf))
   const failing = new Set<string>()
   const checkSpread = spreadCheck(state, nodes)
   yield* problemsOfKind(state, 'service', service => {

@@ -3,6 +3,7 @@ import type {
   ListProblemsRequest,
   ListProblemsResponse,
   ManagerFacts,
+  Volume,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
@@ -15,6 +16,7 @@ import { type Principal, userOf } from '../../access/principal.ts'
 import { allowsHostName } from '../../access/host-names.ts'
 import { mayView } from '../../access/response-filter.ts'
 import type { CurrentProblems } from '../../alerts/loop.ts'
+import { groupWaitText } from '../../data/volumes/backup/groups.ts'
 import type { Kind, ReadTx } from '../../state/store/types.ts'
 import { certificateListings } from '../certificate.ts'
 import type { ControlDeps } from '../deps.ts'
@@ -67,6 +69,8 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
     oneSuffices: deps.raft?.status().oneSuffices ?? false,
     routes,
     certificates: certificateListings(tx),
+    groupWaitOf: (volume: Volume): string =>
+      deps.store.view(latest => groupWaitText(latest, volume, deps.clock.now())),
   }))
   const problems: Problem[] = []
   const pace = new TimeSlicer(deps.clock)
@@ -119,11 +123,15 @@ async function leaderFacts({ raft }: ControlDeps): Promise<ManagerFacts | undefi
 }
 
 function visibleRisks(tx: ReadTx, user: Principal, hostLoss: HostLoss): HostLoss {
-  const risks = hostLoss.risks.filter(({ serviceId }) => {
+  const isShown = (serviceId: string): boolean => {
     const service = tx.get('service', serviceId)
     return service !== undefined && mayView(tx, user, 'service', service)
-  })
-  return { ...hostLoss, risks }
+  }
+  return {
+    ...hostLoss,
+    risks: hostLoss.risks.filter(({ serviceId }) => isShown(serviceId)),
+    crowdedGroups: hostLoss.crowdedGroups.filter(({ serviceIds }) => serviceIds.every(isShown)),
+  }
 }
 
 /** A user who is limited to some stacks sees only the problems of those stacks. */

@@ -1,6 +1,7 @@
 // Checks the loss of each node in turn, when a user asks, within a limited share of the leader's
 // time. @see docs/design/status.md#loss-of-a-host
 import {
+  type CrowdedGroup,
   type HostLoss,
   type HostLossRisk,
   type Node,
@@ -12,6 +13,7 @@ import { groupBy } from '../../../runtime/collections.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { occupyingTasks } from '../../../services/model/drain.ts'
+import { groupsOf } from '../../../services/model/group.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { desiredReplicas } from '../../../services/model/service.ts'
@@ -21,6 +23,7 @@ import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { ClusterView } from '../scheduler/cluster-view.ts'
 import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
+import { crowdingOf, SPREAD_NODES_MIN } from './crowded-group.ts'
 import { type StrandedTask, strandedBy } from './predict.ts'
 
 /** No further node is checked after this time, once NODES_MIN have been checked. */
@@ -64,7 +67,7 @@ export class HostLossAdvisor {
   async #check(): Promise<HostLoss> {
     const { store, clock, addresses, oneSuffices = false } = this.#deps
     if (store.view(tx => tx.list('node').length) < 2)
-      return { risks: [], nodes: 0, checkedNodes: 0 }
+      return { risks: [], nodes: 0, checkedNodes: 0, crowdedGroups: [] }
     const [beganMs, pace, copies] = [
       clock.monotonic(),
       new TimeSlicer(clock),
@@ -86,7 +89,27 @@ export class HostLossAdvisor {
       })
       checkedNodes += 1
     }
-    return { risks: risks.toSorted(worstFirst), nodes: nodes.length, checkedNodes }
+    const crowdedGroups = nodes.length < SPREAD_NODES_MIN ? [] : await this.#crowded(view, pace)
+    return { risks: risks.toSorted(worstFirst), nodes: nodes.length, checkedNodes, crowdedGroups }
+  }
+
+  async #crowded(view: ClusterView, pace: TimeSlicer): Promise<readonly CrowdedGroup[]> {
+    const { store, clock, addresses } = this.#deps
+    const groups = store.view(tx => groupsOf(tx.list('service')))
+    const memberIds = new Set(groups.flatMap(({ services }) => services.map(({ id }) => id)))
+    const endMs = clock.monotonic() + CHECK_LIMIT_MS
+    const crowded: CrowdedGroup[] = []
+    for (const group of groups) {
+      if (clock.monotonic() >= endMs) break
+      if (pace.isDue()) await pace.pause()
+      store.view(tx => {
+        const nowMs = clock.now()
+        const planner = new DestinationPlanner(tx, nowMs, addresses, view)
+        const found = crowdingOf(group, memberIds, { planner, nowMs })
+        if (found) crowded.push(found)
+      })
+    }
+    return crowded
   }
 }
 

@@ -52,7 +52,7 @@ export function planSpread(input: SpreadInput): SpreadPlan {
   }
 }
 
-function movingMembers(tx: ReadTx, { services }: MemberGroup): readonly PlannedMove[] {
+export function movingMembers(tx: ReadTx, { services }: MemberGroup): readonly PlannedMove[] {
   const moves = services
     .flatMap(({ id }) => tx.tasksOfService(id))
     .flatMap(task => {
@@ -66,7 +66,8 @@ function movingMembers(tx: ReadTx, { services }: MemberGroup): readonly PlannedM
   return [...new Map(moves.map(move => [move.name, move])).values()]
 }
 
-function spreadGroup(
+/** @param memberIds the IDs of the services of all groups */
+export function spreadGroup(
   input: SpreadInput,
   group: MemberGroup,
   memberIds: ReadonlySet<string>,
@@ -74,9 +75,8 @@ function spreadGroup(
   const { planner, services, access } = input
   const { tx, view } = planner
   const tasks = group.services.flatMap(({ id }) => tx.tasksOfService(id)).filter(isActive)
-  const placed = new Map(
-    tasks.filter(task => task.nodeId).map(task => [taskName(task), task.nodeId]),
-  )
+  const placed = memberNodes(tx, group)
+  if (new Set(placed.values()).size === placed.size) return { moves: [], staying: [] }
   const count = (nodeId: string): number => [...placed.values()].filter(id => id === nodeId).length
   const ready = [...view.nodes.values()].flatMap(({ isReady, node }) => (isReady ? node.id : []))
   const emptier = (nodeId: string) => ready.filter(id => count(id) + 1 < count(nodeId))
@@ -108,6 +108,12 @@ function spreadGroup(
     placed.set(subject.name, toNodeId)
   }
   return { moves, staying: staying.filter(({ nodeId }) => emptier(nodeId).length > 0) }
+}
+
+/** Returns the node ID of each member that has a node, by the member's name. */
+export function memberNodes(tx: ReadTx, { services }: MemberGroup): Map<string, string> {
+  const tasks = services.flatMap(({ id }) => tx.tasksOfService(id)).filter(isActive)
+  return new Map(tasks.filter(task => task.nodeId).map(task => [taskName(task), task.nodeId]))
 }
 
 function obstacleOf(

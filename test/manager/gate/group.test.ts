@@ -1,6 +1,9 @@
 // Goal: planned changes take one member of a group at a time, and say whom they wait for.
 // Method: run the leader's loops in virtual time, and count the running members after every commit.
 import t, { type Test } from 'tap'
+import { hostLossText } from '../../../cli/output/host-loss.ts'
+import { itemOf } from '../../../manager/alerts/conditions.ts'
+import { HostLossAdvisor } from '../../../manager/workloads/host-loss/advisor.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   DependencyCondition,
@@ -14,6 +17,8 @@ import {
   type Volume,
 } from '../../../proto/index.ts'
 import { isDesired, observedState } from '../../../services/model/task.ts'
+import { problemsIn } from '../../services/status/support.ts'
+import { caller } from '../api/fixture.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
 import { aStack, spec } from '../workloads/stack/fixture.ts'
 import { SECOND } from '../world.ts'
@@ -151,6 +156,28 @@ for (const [form, of] of Object.entries(FORMS)) {
     t.same([g.volumes().map(({ lastMove }) => lastMove?.error), g.seen.fewest], [['', '', ''], 2])
   })
 
+  t.test(`${form}: status advises a rebalance if that spreads the members`, async t => {
+    const g = await aGroup(t, of('db:1'))
+    new DataWorld(g.w).write()
+    const advisor = new HostLossAdvisor({
+      ...g.w.deps,
+      addresses: undefined,
+      onlyCopies: () => new Map(),
+    })
+    const advice = async () => /^Group .*/m.exec(hostLossText(await advisor.assess()))?.[0] ?? ''
+    await g.control.drainNode(make(v1.DrainNodeRequest, { id: 'n1', moveData: true }), caller)
+    await g.run(10 * SECOND)
+    t.equal(await advice(), '', 'no other node accepts a member')
+    await g.set('n1', NodeAvailability.ACTIVE)
+    const [text, names = ''] = (await advice()).split(' skein rebalance --move-data ')
+    t.match(text, /^Group db has 2 of its 3 members on n[23];/)
+    t.same(await problemsIn(g.w), [])
+    const services = names.split(' ')
+    await g.control.rebalance({ dryRun: false, maxMoves: 0, services, moveData: true }, caller)
+    await g.run(10 * SECOND)
+    t.same([new Set(g.tasks().map(({ nodeId }) => nodeId)).size, await advice()], [3, ''])
+  })
+
   t.test(`${form}: backups stop one member`, async t => {
     const g = await aGroup(t, of('db:1'))
     const disks = new DataWorld(g.w)
@@ -175,12 +202,53 @@ t.test('services that opt out are updated together', async t => {
   t.equal(g.seen.fewest, 0)
 })
 
+t.test('a rebalance is not advised with two nodes, where one has a majority anyway', async t => {
+  const g = await aGroup(t, FORMS['three services']('db:1'), [], ['n1', 'n2'])
+  new DataWorld(g.w).write()
+  await g.control.drainNode(make(v1.DrainNodeRequest, { id: 'n1', moveData: true }), caller)
+  await g.run(20 * SECOND)
+  await g.set('n1', NodeAvailability.ACTIVE)
+  const deps = { ...g.w.deps, addresses: undefined, onlyCopies: () => new Map() }
+  const { crowdedGroups } = await new HostLossAdvisor(deps).assess()
+  t.same([g.tasks().map(({ nodeId }) => nodeId), crowdedGroups], [['n2', 'n2', 'n2'], []])
+})
+
 t.test('draining the only node stops all members', async t => {
   const g = await aGroup(t, FORMS['three services']('db:1'), [], ['n1'])
   await g.set('n1', NodeAvailability.DRAIN)
   await g.run(10 * SECOND)
   t.equal(g.seen.fewest, 0)
 })
+
+t.test(
+  'the alert for a backup that its group prevents names the member and the remedies',
+  async t => {
+    const of = (more = {}) => FORMS['three services']('db:1', more)
+    const g = await aGroup(t, of())
+    const disks = new DataWorld(g.w)
+    const backUp = (runId: string) =>
+      g.changeVolumes(volume =>
+        volume.spec?.annotations?.name === 'data1'
+          ? { backup: make(v1.VolumeBackup, { repository: '/to', runId, stop: true }) }
+          : {},
+      )
+    await g.set(g.w.running(g.service('db3').id)[0]?.nodeId ?? '', NodeAvailability.DRAIN)
+    await g.run(5 * SECOND)
+    await backUp('first')
+    await g.run(305 * SECOND)
+    t.match(
+      (await problemsIn(g.w)).map(itemOf).find(({ code }) => code === 'backup-failed'),
+      {
+        message: /waiting for db3\.1 of group db, .*max-unavailable=2 db1$/,
+        remedy: /group: false.*skein volume backup data1$/,
+      },
+    )
+    await g.start(of(labelled({ 'skein.group': 'false' })))
+    await backUp('second')
+    await g.run(5 * SECOND)
+    t.equal(disks.backupOrders.length, 1)
+  },
+)
 
 const after = (service: string) => ({
   rollout: { dependsOn: [{ service, condition: DependencyCondition.DEPENDENCY_HEALTHY }] },

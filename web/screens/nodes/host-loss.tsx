@@ -20,14 +20,20 @@ const COLUMNS: readonly Column<HostLossRisk & { readonly id: string }>[] = [
 export function HostLossAdvice() {
   const sizes = [nodes.value.length, tables.service.value.size]
   const hostLoss = useQuery(() => control.listProblems({ hostLoss: true }), sizes).data?.hostLoss
-  if (!hostLoss?.risks.length) return null
+  if (!hostLoss || hostLoss.risks.length + hostLoss.crowdedGroups.length === 0) return null
   const rows = hostLoss.risks.map(risk => ({ ...risk, id: `${risk.serviceId} ${risk.nodeId}` }))
   return (
     <Section title="If one node is lost">
       {hostLoss.checkedNodes < hostLoss.nodes && (
         <p>Checked the {hostLoss.checkedNodes} nodes most at risk.</p>
       )}
-      <Table label="Replicas at risk" columns={COLUMNS} rows={rows} />
+      {hostLoss.crowdedGroups.map(({ name, node, members, membersOnNode, remedy }) => (
+        <p key={remedy}>
+          Group {name} has {membersOnNode} of its {members} members on {node}. To spread them, run{' '}
+          <code>{remedy}</code>.
+        </p>
+      ))}
+      {rows.length > 0 && <Table label="Replicas at risk" columns={COLUMNS} rows={rows} />}
     </Section>
   )
 }

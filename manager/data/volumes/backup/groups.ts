@@ -1,7 +1,8 @@
 // A backup interrupts only one member of a group at a time.
-import type { Task } from '../../../../proto/index.ts'
+import type { Task, Volume } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
+import { lastingText } from '../../../../services/model/group-members.ts'
 import { nameOf } from '../../../../services/model/object-names.ts'
 import { groupObstacle, groupsOfTasks } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -13,7 +14,7 @@ import type { SetMember } from './set.ts'
 const WAIT_LIMIT_MS = 5 * 60_000
 const POLL_MS = 1_000
 
-export function usersOfAll(tx: ReadTx, volumes: readonly SetMember[]): readonly Task[] {
+export function usersOfAll(tx: ReadTx, volumes: readonly Volume[]): readonly Task[] {
   return volumes.flatMap(volume =>
     volume.copies.flatMap(({ nodeId }) => tasksUsing(tx, nameOf(volume), nodeId)),
   )
@@ -25,6 +26,11 @@ export function groupKeys(tx: ReadTx, set: readonly SetMember[]): readonly strin
   return groupsOfTasks(tx, usersOfAll(tx, interrupting)).map(
     ([{ services }]) => `group ${services[0]?.id} ${set[0]?.backup.everyMs}`,
   )
+}
+
+/** Returns what a backup that stops the volume's tasks would have to wait for, or ''. */
+export function groupWaitText(tx: ReadTx, volume: Volume, nowMs: number): string {
+  return lastingText(groupObstacle(tx, usersOfAll(tx, [volume])), nowMs)
 }
 
 /** @throws StatusError FailedPrecondition if the groups cannot spare the volumes' tasks in time */

@@ -131,7 +131,12 @@ t.test('nothing is replaced without a quorum, and one node gets no advice', asyn
     'a n1 quorum: the managers would have no quorum without n1',
   ])
   const alone = await cluster([manager], [['a', 'n1']])
-  t.same(await alone.advisor().assess(), { risks: [], nodes: 0, checkedNodes: 0 })
+  t.same(await alone.advisor().assess(), {
+    risks: [],
+    nodes: 0,
+    checkedNodes: 0,
+    crowdedGroups: [],
+  })
 })
 
 t.test('a slow check covers the riskiest nodes, and its result is reused', async t => {
