@@ -9,7 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName, nodeName, specName } from '../../../services/model/object-names.ts'
+import { displayName, nameOf, nodeName, specName } from '../../../services/model/object-names.ts'
 import { hasPlugin } from '../../../services/model/plugin.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
@@ -18,6 +18,8 @@ import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 import { requireUnused, endWatchesUsing } from '../usage.ts'
+import { maxReplicas } from '../../../services/model/service.ts'
+import { isOfService } from '../../data/volumes/home.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
@@ -85,8 +87,8 @@ export async function listVolumes(
 
 /**
  * Selects which node's copy to use when several nodes have data under the same volume name.
- * @throws StatusError NotFound, or FailedPrecondition if the node has no data for the volume or the
- * volume is being moved
+ * @throws StatusError NotFound, or FailedPrecondition if the node has no data for the volume, the
+ * volume is being moved, or replicas use separate copies
  */
 export async function settleVolume(
   deps: ControlDeps,
@@ -103,6 +105,7 @@ export async function settleVolume(
       throw failedPrecondition(
         `node ${host} has no data for volume ${name}${lostSlotHint(tx, volume.id)}`,
       )
+    requireNoReplicaCopies(tx, volume)
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
     const usedAtMs = deps.clock.now()
     const copies = [
@@ -113,6 +116,19 @@ export async function settleVolume(
     return volume.id
   })
   return { volume: readCommitted(deps.store, 'volume', id, request.id) }
+}
+
+/** Settling would take all but one replica's data away, and make them write to the same files. */
+function requireNoReplicaCopies(tx: ReadTx, volume: Volume): void {
+  for (const service of tx.list('service')) {
+    const [name, replicas] = [nameOf(service), (service.spec && maxReplicas(service.spec)) ?? 1]
+    if (replicas < 2 || !serviceVolumes(service.spec).includes(nameOf(volume))) continue
+    const copies = volume.copies.filter(({ owner }) => isOfService(owner, `${name}.1`))
+    if (new Set(copies.map(({ nodeId }) => nodeId)).size < 2) continue
+    throw failedPrecondition(
+      `the replicas of ${name} each have their own copy of volume ${displayName(volume)}, and would all write to the chosen one; if they can safely share it and the other copies are not needed, scale the service to 1 first`,
+    )
+  }
 }
 
 /**

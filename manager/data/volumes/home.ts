@@ -138,7 +138,7 @@ function nodesOf(copies: readonly VolumeCopy[]): readonly string[] {
 }
 
 /** Whether the copy's owner is a slot of the same service as `slot`. */
-function isOfService(owner: string, slot: string): boolean {
+export function isOfService(owner: string, slot: string): boolean {
   const service = slot.slice(0, slot.lastIndexOf('.') + 1)
   return owner.startsWith(service) && /^\d+$/.test(owner.slice(service.length))
 }

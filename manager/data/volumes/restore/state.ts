@@ -34,7 +34,11 @@ export function homeNodeIds({ copies }: Volume): readonly string[] {
 
 /** The remedy for an operation that fails because several nodes have the volume's data. */
 export function settleAdvice(volume: Volume): string {
-  return `to choose the copy to use, run: skein volume settle ${nameOf('volume', volume)} --node NODE`
+  const isPerReplica = volume.copies.filter(({ owner }) => owner !== '').length > 1
+  const condition = isPerReplica
+    ? 'only if one copy has all the data that you need'
+    : 'to choose the copy to use'
+  return `${condition}, run: skein volume settle ${nameOf('volume', volume)} --node NODE`
 }
 
 /** @throws StatusError FailedPrecondition unless exactly one node has the volume's data */

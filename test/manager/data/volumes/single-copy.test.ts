@@ -69,3 +69,12 @@ t.test('errors about data on several nodes name volume settle', async t => {
   await control.settleVolume({ id, nodeId: 'm1' }, ROOT)
   await t.resolves(backUp())
 })
+
+t.test('replicas that have their own copies cannot be made to share one', async t => {
+  const { control, deploy, scale } = await setUp(t, ['m1', 'n2'])
+  const settle = () => control.settleVolume({ id, nodeId: 'm1' }, ROOT)
+  await deploy('replicas: 2', '')
+  await t.rejects(settle(), /replicas of shop_db each have their own copy.*scale the service to 1/)
+  await scale(1)
+  await t.resolves(settle())
+})
