@@ -5,7 +5,15 @@ import { autoscale, evict } from './capacity-actions.ts'
 import { deployGroup } from './group-actions.ts'
 import type { Episode } from './oracle/episode.ts'
 import type { Backup, Oracle } from './oracle/oracle.ts'
-import { type Action, type App, canScaleOut, hasData, NODES, serviceOf } from './plan.ts'
+import {
+  type Action,
+  type App,
+  canScaleOut,
+  hasData,
+  NODES,
+  PREFERRED_MEMBER,
+  serviceOf,
+} from './plan.ts'
 import { greetingOf } from './project.ts'
 import { push } from './push-actions.ts'
 import { releaseBug } from './release-actions.ts'
@@ -206,14 +214,16 @@ const HANDLERS: {
     return (await site.attempt(site.manager, command)).code === 0
   },
 
-  async drain({ site, episode, oracle, app }) {
-    const node = oracle.containers.nodeOf(app.id)
-    episode.drained = node
-    const drain = `skein node drain --move-data ${WAIT} ${node}`
-    const { code } = await site.attempt(site.manager, drain)
-    if (code !== 0) await site.attempt(site.manager, `skein node drain --cancel ${node}`)
-    await site.run(site.manager, `skein node update --availability active ${node}`)
-    return code === 0
+  drain: context => drain(context, context.oracle.containers.nodeOf(context.app.id), '--move-data'),
+
+  'drain-member'(context) {
+    const { containers } = context.oracle
+    const node = containers.nodeOf(PREFERRED_MEMBER)
+    // A plain drain moves the member's data, but stops applications whose volumes are required.
+    const hasOtherData = context.episode.before
+      .filter(hasData)
+      .some(({ id }) => containers.running(id).some(each => each.node === node))
+    return drain(context, node, hasOtherData ? '--move-data' : '')
   },
 
   'update-group': deployGroup,
@@ -310,4 +320,16 @@ async function volumeOf({ site, app }: StepContext): Promise<string> {
   if (app.storage === 'volume') return named
   const names = ((await site.query('volume ls')) ?? []).map(row => row['Name'] ?? '')
   return names.find(name => name.includes(`${app.id}-data`) && !name.includes('-before-')) ?? named
+}
+
+async function drain(
+  { site, episode }: StepContext,
+  node: string,
+  flags: string,
+): Promise<boolean> {
+  episode.drained = node
+  const { code } = await site.attempt(site.manager, `skein node drain ${WAIT} ${node} ${flags}`)
+  if (code !== 0) await site.attempt(site.manager, `skein node drain --cancel ${node}`)
+  await site.run(site.manager, `skein node update --availability active ${node}`)
+  return code === 0
 }

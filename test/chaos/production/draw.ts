@@ -78,6 +78,7 @@ const PARAMETERS: {
   prune: () => ({}),
   renumber: () => ({}),
   drain: () => ({}),
+  'drain-member': () => ({}),
   'update-group': () => ({}),
   move: app => hasVolume(app) && {},
   'back-up': app => hasVolume(app) && {},

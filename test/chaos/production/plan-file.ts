@@ -58,6 +58,7 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   prune: {},
   renumber: {},
   drain: {},
+  'drain-member': {},
   'update-group': {},
   move: {},
   'back-up': {},

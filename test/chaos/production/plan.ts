@@ -78,6 +78,7 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'prune' }
   | { readonly do: 'renumber' }
   | { readonly do: 'drain' }
+  | { readonly do: 'drain-member' }
   | { readonly do: 'update-group' }
   | { readonly do: 'move' }
   | { readonly do: 'back-up' }
