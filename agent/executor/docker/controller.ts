@@ -1,21 +1,12 @@
 import { make } from '../../../proto/codec.ts'
-import {
-  type Mount,
-  type Task,
-  type TaskSpec,
-  TaskState,
-  v1,
-  type ContainerSpec,
-} from '../../../proto/index.ts'
+import { type Task, type TaskSpec, TaskState, v1 } from '../../../proto/index.ts'
 import { detach } from '../../../runtime/detach.ts'
-import { StatusError, hasCode, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
+import { StatusError, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
 import { liveSignals } from '../../../services/model/live-files.ts'
 import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
-import { isStandby } from '../../../services/model/standby.ts'
-import { reportedHostname, withSlotHostname } from '../../../services/model/identity.ts'
+import { reportedHostname } from '../../../services/model/identity.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
-import { liveLinks } from '../files.ts'
 import { acceptedIfIdle } from '../idle-sockets.ts'
 import {
   ABSENT,
@@ -26,9 +17,8 @@ import {
 } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
-import { observedVolumes, withInheritedVolumes } from './anonymous-volumes.ts'
-import { containerSpec, createBody, stopTimeoutSeconds } from './convert.ts'
-import { createContainer } from './create.ts'
+import { observedVolumes } from './anonymous-volumes.ts'
+import { containerSpec, stopTimeoutSeconds } from './convert.ts'
 import {
   LAST_LINES,
   containerStatus,
@@ -39,21 +29,17 @@ import {
   runFailure,
 } from './failure.ts'
 import { probedHealth } from './health.ts'
-import { HOSTS, hostsFile } from './hosts-file.ts'
 import { LifecycleHooks } from './lifecycle-hooks.ts'
 import { chosenMacs } from './macs.ts'
-import { missingObjects, payloadFiles, resolvFile } from './payloads.ts'
+import { missingObjects, payloadFiles } from './payloads.ts'
 import { boundPorts, hasVisibleSockets, routablePorts } from './ports.ts'
-import { connectRemaining, pullImages, requireRunnable } from './prepare-steps.ts'
-import { subpathMounts } from './subpaths.ts'
-import type { TaskImage } from './task-images.ts'
-import { prepareMounts, requireTaskData, markDeps } from './task-mounts.ts'
-import { prepareNetworks } from './task-networks.ts'
+import { markDeps } from './task-mounts.ts'
 import type { TaskDeps } from './controller-deps.ts'
 import { ContainerInspector } from './inspector.ts'
 import { markVolume } from '../../volumes/marks.ts'
 import { PortWatch } from '../port-watch.ts'
 import { StartupProbe } from './startup-probe.ts'
+import { ContainerPreparer } from './preparer.ts'
 
 /**
  * How long to wait for a server to accept its pending connections before the stop signal is sent.
@@ -97,16 +83,13 @@ export class DockerController implements Controller {
   readonly #ports: PortWatch
   #hasVisibleSockets = false
   #probe: StartupProbe
-  /** ID of the container that `create` has just created. Cleared once observe() has reported it. */
-  #createdId: string | undefined
+  readonly #preparer: ContainerPreparer
   /**
    * True if no agent has accepted the task before, in which case the task should have no container
    * yet. If an agent did create a container without reporting it, `create` gets a name conflict and
    * adopts that container.
    */
   #isNew: boolean
-  /** The container's mounts, once this agent process has prepared them. */
-  #mounts: readonly Mount[] | undefined
   /** True until the anonymous volumes that the task keeps have been marked. */
   #needsMarks: boolean
 
@@ -117,6 +100,7 @@ export class DockerController implements Controller {
     this.#deps = deps
     this.#name = containerName(task)
     this.#inspector = new ContainerInspector(task, deps, () => this.#stopping)
+    this.#preparer = new ContainerPreparer(() => this.#task, objects, deps)
     this.#ports = new PortWatch(task, deps)
     this.#probe = new StartupProbe(deps)
     this.#hooks = new LifecycleHooks(task, deps)
@@ -187,9 +171,8 @@ export class DockerController implements Controller {
    * container exists, and immediately after it is created.
    */
   #known(): Observation | undefined {
-    const [isNew, containerId] = [this.#isNew, this.#createdId]
+    const [isNew, containerId] = [this.#isNew, this.#preparer.takeCreatedId()]
     this.#isNew = false
-    this.#createdId = undefined
     if (isNew) return ABSENT
     if (containerId === undefined) return undefined
     const container = make(v1.ContainerStatus, { containerId })
@@ -238,53 +221,8 @@ export class DockerController implements Controller {
     this.#olderSpec = null
   }
 
-  async prepare(signal: AbortSignal): Promise<void> {
-    const { adapter, clusterId, subpaths, databases } = this.#deps
-    const expanded = expandTask(this.#task, this.#objects.node())
-    const task = withSlotHostname({ ...this.#task, spec: expanded })
-    const spec = containerSpec(task)
-    const payloads = payloadFiles(task, this.#objects)
-    // Skip the lookup if the container was just observed to be absent. If it does exist, `create`
-    // detects the conflict.
-    const existing = this.#phase === 'absent' ? undefined : await adapter.inspect(this.#name)
-    if (existing && phaseOf(existing.State.Status) !== 'created') return
-    const [networking, apiVersion, image] = await Promise.all([
-      prepareNetworks(task, this.#deps).catch(failAs('network')),
-      this.#deps.apiVersion(),
-      existing
-        ? { reference: spec.image, id: undefined, mounts: spec.mounts }
-        : pullImages(this.#deps.images, task.id, spec, signal).catch(failAs('image')),
-    ])
-    signal.throwIfAborted()
-    if (image.id !== undefined) this.#deps.tracker?.used(image.id)
-    requireRunnable(image, spec, this.#objects.node().description)
-    const resolv = networking.resolvConf === undefined ? [] : [resolvFile(networking.resolvConf)]
-    const hosts = hostsFile(task, payloads)
-    const allFiles = [...payloads, ...resolv, ...(hosts ? [hosts] : [])]
-    const declared = await withInheritedVolumes(adapter, task, image).catch(failAs('mount'))
-    const provided = { ...spec, mounts: await prepareMounts(this.#deps, task, declared, signal) }
-    if (!existing) await databases?.decide(provided, image.reference).catch(failAs('mount'))
-    const container = databases?.apply(provided) ?? provided
-    const mounts = (this.#mounts = container.mounts)
-    const files = await this.#deps.files.write(task.id, allFiles, mounts, spec.usernsMode)
-    signal.throwIfAborted()
-    const body = createBody(
-      { ...task, spec: { ...task.spec, container } },
-      { clusterId, networking, files, apiVersion, image: image.reference },
-    )
-    const create = (given: typeof body): Promise<string> => this.#create(given, spec)
-    const id =
-      existing?.Id ??
-      (await (this.#hasSubpaths ? subpaths.create(task.id, body, create) : create(body)))
-    await this.#requireImage(id, image).catch(failAs('image'))
-    const named = hostsFile(task, payloads, id)
-    const hostsPath = files.find(({ target }) => target === HOSTS)?.source
-    if (named && hostsPath) await this.#deps.hostFiles.overwrite(hostsPath, named.data)
-    await this.#deps.files.grant(id, files).catch(failAs('mount'))
-    if (!this.#hasSubpaths) await adapter.link(id, liveLinks(allFiles))
-    // The task's predecessor is stopped once this one is prepared.
-    else if (isStandby(task)) await subpaths.check(subpathMounts(mounts)).catch(failAs('mount'))
-    await connectRemaining(adapter, id, { networking, apiVersion }).catch(failAs('network'))
+  prepare(signal: AbortSignal): Promise<void> {
+    return this.#preparer.prepare(this.#phase === 'absent', signal)
   }
 
   async start(again = false): Promise<void> {
@@ -295,7 +233,7 @@ export class DockerController implements Controller {
       this.#probe = new StartupProbe(this.#deps)
       this.#lastLines = undefined
     } else if (!(await this.#isFresh())) return
-    await this.#provideMounts().catch(failAs('mount'))
+    await this.#preparer.provideMounts().catch(failAs('mount'))
     try {
       await adapter.start(this.#name)
     } catch (error) {
@@ -310,24 +248,6 @@ export class DockerController implements Controller {
         error: messageOf(error),
       }),
     )
-  }
-
-  get #hasSubpaths(): boolean {
-    return subpathMounts(this.#mounts ?? this.#task.spec?.container?.mounts ?? []).length > 0
-  }
-
-  async #provideMounts(): Promise<void> {
-    const { adapter, subpaths, newDirectories } = this.#deps
-    const task = { ...this.#task, spec: expandTask(this.#task, this.#objects.node()) }
-    const mounts = this.#mounts ?? containerSpec(task).mounts
-    if (mounts.length === 0) return
-    await requireTaskData(this.#deps, task)
-    if (this.#hasSubpaths) await subpaths.provide(task.id, subpathMounts(mounts))
-    await newDirectories.grant(task, this.#name, mounts)
-    if (!this.#hasSubpaths) return
-    // Create the symbolic links only at this point, because the engine has to mount the container's
-    // volumes to write the links.
-    await adapter.link(this.#name, liveLinks(payloadFiles(task, this.#objects)))
   }
 
   /**
@@ -378,7 +298,7 @@ export class DockerController implements Controller {
     await this.#deps.localNetworks.leave(this.#task)
     await this.#deps.files.wipe(this.#task.id)
     await this.#deps.unpacked?.release(this.#task)
-    if (this.#hasSubpaths) await this.#deps.subpaths.release(this.#task.id)
+    if (this.#preparer.hasSubpaths) await this.#deps.subpaths.release(this.#task.id)
   }
 
   async remove(keepsVolumes = false, latest = this.#task): Promise<void> {
@@ -401,42 +321,5 @@ export class DockerController implements Controller {
     if (error !== '' || isJobTask(this.#task))
       this.#lastLines ??= await this.#deps.adapter.lastLines(inspect, LAST_LINES)
     return this.#deps.databases?.explain(error) ?? error
-  }
-
-  /**
-   * Verifies that the container uses the expected image. A pull or build may have moved the tag to
-   * another image just before the create call.
-   */
-  async #requireImage(containerId: string, { reference, id }: TaskImage): Promise<void> {
-    if (id === undefined || reference === id) return
-    const { adapter } = this.#deps
-    if ((await adapter.inspect(containerId))?.Image === id) return
-    this.#createdId = undefined
-    await adapter.remove(this.#name)
-    throw new StatusError(
-      'Aborted',
-      `image ${reference} changed while the container was being created`,
-    )
-  }
-
-  async #create(body: object, spec: ContainerSpec): Promise<string> {
-    try {
-      const { Id: id, Warnings: warnings } = await createContainer(
-        this.#deps,
-        this.#name,
-        body,
-        spec,
-      )
-      for (const warning of warnings ?? [])
-        this.#deps.log.warn('container created with a warning', { container: this.#name, warning })
-      this.#createdId = id
-      return id
-    } catch (error) {
-      // A name conflict means that an earlier call created the container but the response was lost.
-      const existing =
-        hasCode(error, 'AlreadyExists') && (await this.#deps.adapter.inspect(this.#name))
-      if (existing) return existing.Id
-      throw runFailure(spec.image, toStatusError(error))
-    }
   }
 }
