@@ -14,6 +14,7 @@ const {
   ENDPOINT_READY: READY,
   ENDPOINT_UNCONFIRMED: UNCONFIRMED,
   ENDPOINT_FALLBACK: FALLBACK,
+  ENDPOINT_UNREPLACED: UNREPLACED,
 } = EndpointState
 
 type Tables = ReadonlyMap<string, NetworkTable>
@@ -34,7 +35,8 @@ export function isUnverified({ state }: EndpointEntry): boolean {
 /**
  * Returns the table's rows, with each offered endpoint READY if it is reachable, and UNCONFIRMED if
  * it is not. If none of a service's endpoints is reachable, its reachable fallbacks are READY, or
- * else all of its other endpoints.
+ * else all of its other endpoints. An UNREPLACED endpoint is a fallback for unreachable endpoints
+ * only, so that requests still wait for the successor of a sole replica.
  * @param routes routes whose containers can stand in for each other, like the tasks of a service
  * @param group the tables whose endpoints share the traffic, including `table`
  */
@@ -52,18 +54,27 @@ export function effectiveEndpoints(
   const poolOf = ({ serviceId, project, aliases, taskId }: EndpointEntry): string =>
     owners.get(serviceId) ?? (serviceId || (aliases[0] ? `${project} ${aliases[0]}` : taskId))
   const isReached = (row: EndpointEntry): boolean => reach.of(table, row) === 'reachable'
-  const reached = group.flatMap(each =>
-    each.endpoints.filter(row => isOffered(row) && reach.of(each, row) === 'reachable'),
+  const reachable = group.flatMap(each =>
+    each.endpoints.filter(row => reach.of(each, row) === 'reachable'),
   )
+  const cutOff = new Set(group.flatMap(each => each.endpoints.filter(isRegular).map(poolOf)))
+  for (const row of reachable) if (isOffered(row)) cutOff.delete(poolOf(row))
+  const isUsable = (row: EndpointEntry): boolean =>
+    isOffered(row) || (row.state === UNREPLACED && cutOff.has(poolOf(row)))
+  const reached = reachable.filter(isUsable)
   const served = new Set(reached.map(poolOf))
-  const servedNormally = new Set(reached.filter(row => row.state !== FALLBACK).map(poolOf))
+  const servedNormally = new Set(reached.filter(isRegular).map(poolOf))
   const stateOf = (row: EndpointEntry): EndpointState => {
-    if (row.state === FALLBACK)
-      return isReached(row) && !servedNormally.has(poolOf(row)) ? READY : FALLBACK
+    if (!isRegular(row))
+      return isReached(row) && !servedNormally.has(poolOf(row)) ? READY : row.state
     return isReached(row) || !served.has(poolOf(row)) ? READY : UNCONFIRMED
   }
-  const rows = endpoints.map(row => (isOffered(row) ? withState(row, stateOf(row)) : row))
+  const rows = endpoints.map(row => (isUsable(row) ? withState(row, stateOf(row)) : row))
   return rows.every((row, at) => row === endpoints[at]) ? endpoints : rows
+}
+
+function isRegular({ state }: EndpointEntry): boolean {
+  return state === READY || state === UNCONFIRMED
 }
 
 function withState(row: EndpointEntry, state: EndpointState): EndpointEntry {

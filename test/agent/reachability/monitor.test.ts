@@ -288,3 +288,21 @@ t.test('returns to an unreplaced task while it has no session', async t => {
   node.assign(rows)
   t.strictSame([node.balanced(), readyIn(node.proxy?.endpoints)], ['', ''])
 })
+
+// The agent of an isolated leader keeps its session until that leader steps down.
+t.test('prefers an unreplaced task to unreachable ones, even with a session', async t => {
+  const { ENDPOINT_DRAINING, ENDPOINT_UNREPLACED } = EndpointState
+  const rows = { 1: { state: ENDPOINT_UNREPLACED }, 3: { state: ENDPOINT_DRAINING } }
+  const node = new ProbingNode().assign(rows).use()
+  const used = async () => {
+    await node.run(3_000)
+    return [node.balanced(), readyIn(node.proxy?.endpoints)]
+  }
+  t.strictSame(await used(), ['t2', 't2'])
+  node.cut(2)
+  t.strictSame(await used(), ['t1', 't1'])
+  node.assign({ ...rows, 2: { serviceId: 'other' } })
+  t.strictSame(await used(), ['t2', 't2'], 'requests for a sole replica are still held')
+  node.assign(rows).dropped.clear()
+  t.strictSame(await used(), ['t2', 't2'])
+})
