@@ -3,6 +3,8 @@ import type { Cluster, Node, RootCa, VolumeBackup } from '../../proto/index.ts'
 import { mapBackups } from '../../services/model/backup-destinations.ts'
 import { cancelBackups } from '../data/volumes/backup/requests.ts'
 import type { RestorableState } from '../state/store/restored.ts'
+import { nameOf } from '../../services/model/object-names.ts'
+import { dnsHookRunName } from '../../services/routes/dns-hook.ts'
 
 /**
  * Modifies the tables of `state`.
@@ -47,12 +49,15 @@ function withoutAddresses(node: Node): Node {
 
 /**
  * Workloads have production's credentials, so only a user may start one. Standalone containers and
- * one-off commands cannot be held, and are removed.
+ * one-off commands cannot be held, and are removed. So is the run of the DNS hook, which would
+ * otherwise resume with its stack.
  */
-function stopWorkloads({ tables }: RestorableState): void {
+function stopWorkloads({ tables, cluster }: RestorableState): void {
+  const hookRun = dnsHookRunName(cluster.spec?.proxy?.acme?.dnsHook ?? '')
   const services = tables.of('service')
   for (const service of services.list()) {
-    if (service.oneOff) services.remove(service.id)
+    const isHookRun = service.rollout?.hookOf && nameOf(service) === hookRun
+    if (service.oneOff || isHookRun) services.remove(service.id)
     else tables.put('service', { ...service, stopped: true })
   }
   for (const { id } of tables.of('container').list()) tables.of('container').remove(id)

@@ -4,6 +4,7 @@ import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import { signersOf } from '../../nodes/ca/external.ts'
 import { validateRoot } from '../../nodes/ca/next-root.ts'
 import { failedPrecondition } from '../sequence.ts'
+import { disabledInDrill } from '../../../services/model/drill.ts'
 
 const MAX_CAS = 16
 const MAX_URL_LENGTH = 2_048
@@ -12,7 +13,7 @@ const MAX_URL_LENGTH = 2_048
  * Fills in the root certificate of each external CA in a spec, using the first of these that is
  * available: the root certificate set on the CA itself, the new root in this request, the cluster's
  * next root, or the cluster's current root. CAs that are already stored are not validated again.
- * @throws StatusError InvalidArgument if a CA is invalid
+ * @throws StatusError InvalidArgument if a CA is invalid, or FailedPrecondition in a drill
  */
 export function externalCasOf(
   { externalCas }: ClusterSpec,
@@ -20,6 +21,7 @@ export function externalCasOf(
   request: { readonly rootCertificatePem: string },
   nowMs: number,
 ): readonly ExternalCa[] {
+  if (current.drill && externalCas.length > 0) throw disabledInDrill('external CAs')
   if (externalCas.length > MAX_CAS)
     throw invalid(`at most ${MAX_CAS} CAs are allowed (got ${externalCas.length})`)
   const storedCas = current.spec?.externalCas ?? []

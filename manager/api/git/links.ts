@@ -13,6 +13,7 @@ import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 import { failedPrecondition } from '../sequence.ts'
 import { linkStatus } from './status.ts'
+import { disabledInDrill, isDrill } from '../../../services/model/drill.ts'
 
 type Handler<Request = GitLinkRequest> = (
   deps: ControlDeps,
@@ -40,6 +41,7 @@ export const pollGit: Handler = async (deps, { stack }) =>
   })
 
 export const syncGit = changing((tx, link, { stack, force }: SyncGitRequest) => {
+  if (isDrill(tx)) throw disabledInDrill('Git links')
   if (link.paused !== '')
     throw failedPrecondition(
       `the Git link of ${stack} is paused (${link.paused}); first run: skein git resume ${shellQuote(stack)}`,

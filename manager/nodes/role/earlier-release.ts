@@ -3,17 +3,17 @@ import { StatusError } from '../../../runtime/errors.ts'
 
 /**
  * Rejects a prospective manager that cannot read the Raft log's format, or that would
- * discard the record of a restore.
+ * discard the record of a restore or drill.
  *
  * @param logFormat the newest format version that the candidate can read
  * @throws StatusError FailedPrecondition
  */
 export function requireCompatibleRelease(
-  { logFormat: needed, logRelease, restores }: Cluster,
+  { logFormat: needed, logRelease, restores, drill }: Cluster,
   logFormat: number,
   candidate: { readonly name: string; readonly remedy: string; readonly keepsRestores: boolean },
 ): void {
-  if (restores.length > 0 && !candidate.keepsRestores)
+  if ((drill || restores.length > 0) && !candidate.keepsRestores)
     throw new StatusError(
       'FailedPrecondition',
       `${candidate.name} runs an older release of Skein that would write this restored cluster's backups into the original's repositories; install the release that the managers run on it, then ${candidate.remedy}`,

@@ -1,11 +1,13 @@
 import { hasCode, StatusError } from '../../../../runtime/errors.ts'
 import type { VolumeListEntry } from '../../../../services/docker/swarm/write-volume.ts'
 import { type HttpResponse, done } from '../../http/response.ts'
-import { requestAllNodes, errorOfResponse } from '../engines/request.ts'
+import { errorOfResponse, findOnNodes, onEach, requestNode } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { knownVolumes } from './known.ts'
 import { replaceAdvice } from '../../../../services/model/missing-data.ts'
+import { disabledInDrill } from '../../../../services/model/drill.ts'
+import type { Node } from '../../../../proto/index.ts'
 
 /**
  * Removes a volume and its data on every node.
@@ -17,18 +19,39 @@ export async function removeVolume(backend: Backend, call: DockerApiCall): Promi
   const isForced = call.flag('force')
   const volume = (await knownVolumes(backend)).find(each => each.name === name)
   if (volume) requireRemovable(volume, isForced)
+  const mayDeleteOn = await deletionFilter(backend, call)
   // If containers use the volume, send the removal request to the engine first, so that its error
   // lists those containers. Otherwise remove the volume's record now, so that the managers verify
   // again that no newly created service uses the volume.
   if (volume && volume.containers.length === 0) await removeRecord(backend, name, isForced)
   const path = `/volumes/${encodeURIComponent(name)}${isForced ? '?force=1' : ''}`
-  const { responses: answers } = await requestAllNodes(backend, call, path, { method: 'DELETE' })
+  const { responses: answers } = await onEach(backend, async node =>
+    mayDeleteOn(node)
+      ? requestNode(backend, call, node, path, { method: 'DELETE' })
+      : { node, status: 404, json: undefined, headers: {} },
+  )
   const failed = answers.find(({ status }) => status !== 204 && status !== 404)
   if (failed) throw errorOfResponse(failed)
   const isFound = volume !== undefined || answers.some(({ status }) => status === 204)
   if (!isFound) throw new StatusError('NotFound', `get ${name.slice(0, 200)}: no such volume`)
   if (volume && volume.containers.length > 0) await removeRecord(backend, name, true)
   return done(204)
+}
+
+/**
+ * A plugin deletes a volume's data on its storage system, which a drill shares with production. A
+ * drill therefore deletes only on the engines that report a volume of the local driver.
+ */
+async function deletionFilter(
+  backend: Backend,
+  call: DockerApiCall,
+): Promise<(node: Node) => boolean> {
+  const { cluster } = await backend.control.getCluster({})
+  if (!cluster?.drill) return () => true
+  const found = await findOnNodes(backend, call, `/volumes/${encodeURIComponent(call.id)}`)
+  if (found.some(({ json }) => (json as { readonly Driver?: string }).Driver !== 'local'))
+    throw disabledInDrill('plugin volumes')
+  return ({ id }) => found.some(({ node }) => node.id === id)
 }
 
 function requireRemovable({ name, services, nodes }: VolumeListEntry, isForced: boolean): void {

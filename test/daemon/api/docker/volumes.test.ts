@@ -189,3 +189,21 @@ t.test('a prune spares the anonymous volumes that a service keeps', async t => {
   const { json } = await api.ask('POST', '/volumes/prune')
   t.strictSame(json, { VolumesDeleted: [old], SpaceReclaimed: 7 })
 })
+
+t.test("a drill does not let a plugin delete production's volume", async t => {
+  const engine = (line: string) =>
+    line.startsWith('GET /volumes/')
+      ? { json: { Driver: line.endsWith('/san') ? 'netapp' : 'local' } }
+      : listing('san', 'own')(line)
+  const api = await rig(t, { m1: listing(), w1: engine })
+  t.equal((await api.ask('DELETE', '/volumes/san')).status, 204)
+  await api.store.update(tx => tx.update('cluster', { ...tx.cluster(), drill: true }))
+  api.asked.length = 0
+  t.match(JSON.stringify(await api.ask('DELETE', '/volumes/san')), /--drill/)
+  t.equal((await api.ask('DELETE', '/volumes/own')).status, 204)
+  t.same(
+    api.asked.filter(line => line.includes('DELETE')),
+    ['w1 DELETE /volumes/own'],
+    'only engines that have confirmed a local volume get the request',
+  )
+})
