@@ -1,4 +1,4 @@
-// Goal: the watchdog leaves every cgroup that is killed with the daemon, or the failure is reported.
+// Goal: the watchdog leaves every cgroup that is killed with the daemon, or reports the failure.
 // Method: a directory with the layout of /proc and /sys/fs/cgroup.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

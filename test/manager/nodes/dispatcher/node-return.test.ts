@@ -10,6 +10,7 @@ import {
   type StreamFrame,
   v1,
 } from '../../../../proto/index.ts'
+import { sleep } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { aDescription, World } from '../../world.ts'
 
@@ -83,6 +84,8 @@ t.test('a quorum heartbeat is acknowledged only after the description is stored'
     if (heartbeatAck?.sequence === 7)
       storedAtAck.push(w.store.view(tx => tx.get('node', 'n1')?.description?.leaseSuspended))
   })
+  const update = w.store.update.bind(w.store)
+  w.store.update = (...args) => sleep(w.clock, 10).then(() => update(...args))
   agent.send(make(v1.AgentMessage, { description: { leaseSuspended: true } }))
   agent.send(make(v1.AgentMessage, { heartbeat: { sequence: 7, needsQuorum: true } }))
   await w.run(50)
