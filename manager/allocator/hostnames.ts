@@ -8,8 +8,14 @@ import { hasDefaultHostname, mountsData, shortContainerId } from '../../services
 import { keptVolumesOf } from '../../services/model/kept-volumes.ts'
 import { runsEarlierRelease } from '../../services/model/node.ts'
 import { nameOf } from '../../services/model/object-names.ts'
-import { isJob } from '../../services/model/service.ts'
-import { byAge, isSameSlot, isTerminal, observedState } from '../../services/model/task.ts'
+import { isGlobal, isJob, maxReplicas } from '../../services/model/service.ts'
+import {
+  byAge,
+  isDesired,
+  isSameSlot,
+  isTerminal,
+  observedState,
+} from '../../services/model/task.ts'
 import { KEPT_SLOTS_MAX } from '../state/kept-volumes.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
@@ -44,6 +50,31 @@ export function adoptedHostnames(tx: ReadTx, service: Service): readonly SlotHos
   return [...names.values()]
     .filter(({ slot, nodeId }) => slot !== 0 || tx.get('node', nodeId))
     .slice(0, KEPT_SLOTS_MAX)
+}
+
+/** Returns the names to record for a new service that takes over the data of `old`. */
+export function inheritedHostnames(
+  tx: ReadTx,
+  old: Service,
+  next: Service,
+): readonly SlotHostname[] {
+  if (!old.spec || !next.spec || isGlobal(old.spec) !== isGlobal(next.spec)) return []
+  const { task: spec } = old.spec
+  const tasks = tx.tasksOfService(old.id)
+  // The new slots are numbered from 1, while scaling down may have left gaps in the old ones.
+  const isNumbered = spec?.container?.mounts.some(({ source }) => source.includes('.Task.Slot'))
+  const used = isNumbered ? [] : tasks.filter(isDesired).map(({ slot }) => slot)
+  const numbers = new Set(used.sort((a, b) => a - b))
+  const count = Math.max(1, maxReplicas(old.spec) ?? 0, maxReplicas(next.spec) ?? 0)
+  for (let slot = 1; numbers.size < count; slot++) numbers.add(slot)
+  const slots: readonly Slot[] = isGlobal(old.spec)
+    ? tx.list('node').map(({ id }) => ({ slot: 0, nodeId: id }))
+    : [...numbers].map(slot => ({ slot, nodeId: '' }))
+  return slots.slice(0, KEPT_SLOTS_MAX).flatMap((from, index) => {
+    if (!keepsHostname(old, from, spec)) return []
+    const own = tasks.filter(task => isSameSlot(task, from))
+    return { ...from, slot: from.slot && index + 1, hostname: hostnameOf(tx, old, from, own) }
+  })
 }
 
 /** Returns the name that the slot keeps while it has no task, if it keeps one. */

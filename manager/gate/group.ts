@@ -107,6 +107,7 @@ export function storedMembers(
     tasksOf: ({ id }) => tx.tasksOfService(id).map(latest).map(expected),
     node: id => tx.get('node', id),
     hasData: task => {
+      if (tx.get('service', task.serviceId)?.predecessors.length) return true
       owners ??= new Set(tx.list('volume').flatMap(({ copies }) => copies.map(each => each.owner)))
       return owners.has(dataSlotName(task))
     },

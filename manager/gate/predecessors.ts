@@ -1,7 +1,10 @@
 // @see docs/design/handover.md#data-and-host-ports
 import type { Service } from '../../proto/index.ts'
+import type { MemberGroup } from '../../services/model/group.ts'
+import { groupWait, isWorkingMember } from '../../services/model/group-members.ts'
 import { holdsResources, isDesired } from '../../services/model/task.ts'
-import type { ReadTx } from '../state/store/types.ts'
+import type { ReadTx, Tx } from '../state/store/types.ts'
+import { groupsOfTasks, requireMembers, storedMembers } from './group.ts'
 import { isWrittenOff } from './handover.ts'
 
 /** Whether a pruned service may still be using the service's data or host ports. */
@@ -14,4 +17,19 @@ export function awaitsPredecessor(tx: ReadTx, { predecessors }: Service): boolea
       .filter(holdsResources)
       .some(task => isDesired(task) || !isWrittenOff(task, tx.get('node', task.nodeId)))
   })
+}
+
+/** Returns the group that cannot spare a pruned service now. Its successors are the members. */
+export function awaitedGroup(
+  tx: Tx,
+  old: Service,
+  successors: readonly Service[],
+): MemberGroup | undefined {
+  if (!tx.tasksOfService(old.id).some(task => isWorkingMember(task, tx.get('node', task.nodeId))))
+    return undefined
+  const tasks = successors.flatMap(({ id }) => tx.tasksOfService(id))
+  for (const [group, own] of groupsOfTasks(tx, tasks))
+    if (groupWait(group, storedMembers(tx, group), own, group.maxUnavailable)) return group
+  requireMembers(tx, tasks)
+  return undefined
 }

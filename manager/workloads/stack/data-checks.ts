@@ -45,19 +45,23 @@ export function checkData(
   })
 }
 
-/**
- * A service that a profile leaves out, or that another file declares, may share data on purpose.
- * It is taken to be renamed only if the new service has the same mount target or image.
- */
+/** A service that a profile leaves out, or another file declares, may share data on purpose. */
 function checkLeftOver(old: Service, added: Service): readonly string[] {
   if (!isServer(old) || !isServer(added)) return []
-  const isSameImage = hasSameRepository(old, added)
-  return sharedData(old, added).map(([theirs, ours]) => {
+  return sharedData(old, added).map(([, ours]) => {
     const text = `service ${nameOf(added)}: ${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`
-    if (isSameImage || normalPath(theirs.mount.target) === normalPath(ours.mount.target))
-      throw new StatusError('FailedPrecondition', text)
+    if (isRenamed(old, added)) throw new StatusError('FailedPrecondition', text)
     return text
   })
+}
+
+/** Whether the new service writes to the old one's data, with the same image or mount target. */
+export function isRenamed(old: Service, added: Service): boolean {
+  return sharedData(old, added).some(
+    ([theirs, ours]) =>
+      hasSameRepository(old, added) ||
+      normalPath(theirs.mount.target) === normalPath(ours.mount.target),
+  )
 }
 
 export function hasSameRepository(a: Service, b: Service): boolean {

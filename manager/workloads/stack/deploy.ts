@@ -8,7 +8,6 @@ import {
   type NetworkSpec,
   type SecretSpec,
   type Service,
-  type ServiceSpec,
   type Stack,
   type StackPart,
   type StackStep,
@@ -17,19 +16,15 @@ import { ErrorCollector } from '../../../runtime/error-collector.ts'
 import { isChange } from '../../../services/model/stack-steps.ts'
 import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
 import { orderSuggestions } from '../../../services/spec/default-order.ts'
-import { replacesTasks } from '../../../services/spec/diff.ts'
-import { phaseTexts, effectiveService } from '../../../services/model/rollout.ts'
+import { phaseTexts } from '../../../services/model/rollout.ts'
 import { mapBackups } from '../../../services/model/backup-destinations.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
-import { restoredImages } from '../../nodes/engines/image-id.ts'
 import { checkJoined } from '../admission/joined.ts'
 import { checkOrder } from '../admission/order.ts'
-import { type SpecOrigin, admitNewService, admitServiceUpdate } from '../admission/service.ts'
+import { admitNewService, admitServiceUpdate } from '../admission/service.ts'
 import { failoverWarnings } from '../failover/policy.ts'
 import { destinationWarnings } from '../failover/readiness.ts'
-import { restored } from '../rollout/restore.ts'
-import { updatedWithoutRestart, withCreatedSources } from './paths/compat.ts'
 import { deployNetwork } from './networks.ts'
 import { deployPaths } from './paths/deploy.ts'
 import type { Tables, Tx } from '../../state/store/types.ts'
@@ -37,22 +32,21 @@ import { recordRevision } from '../revisions/history.ts'
 import { keepAnonymousVolumes } from './anonymous-volumes.ts'
 import { changeStep } from './change-step.ts'
 import { groupSteps } from './group-steps.ts'
-import { checkData, isServer } from './data-checks.ts'
-import { deployKeptVolumes, renewsVolumes } from './kept-volumes.ts'
+import { checkData } from './data-checks.ts'
+import { deployKeptVolumes } from './kept-volumes.ts'
 import { supersededPayloads } from './superseded.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from './declared.ts'
 import { recordStackRevision } from './history.ts'
 import { PART_KINDS, partsOf, stackOf, type PartKind } from './labels.ts'
 import { requireOwnedByStack, requireExternalExists } from './ownership.ts'
 import { deployPayload, type PayloadKind, withVersions } from './payloads.ts'
-import { nextForceUpdate, restartDependents } from './restarts.ts'
+import { restartDependents } from './restarts.ts'
 import { changedFileTargets, deploySeededFiles } from './seeded-files.ts'
+import { StackServiceUpdates } from './service-updates.ts'
 import { checkSize, fits } from './size.ts'
 import { recordSource } from './source.ts'
 import { startServices } from './stop.ts'
 import { checkUnattended } from './unattended.ts'
-import { withStoredOrder } from './stored-order.ts'
-import { withStoredIds } from './stored-references.ts'
 import {
   type ApplyBackupSettings,
   deployVolume,
@@ -63,8 +57,8 @@ import { checkServiceRoutes } from '../admission/route-checks.ts'
 import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
-import { reinstate, removeRetired, retiringWarning, takeOutService } from './retiring.ts'
-import { linkSuccessors } from './takeover.ts'
+import { reinstate, retiringWarning, takeOutService } from './retiring.ts'
+import { deployRenames } from './renames.ts'
 
 export interface StackDeployResult {
   readonly steps: readonly StackStep[]
@@ -106,10 +100,12 @@ class Deploy {
   readonly #kept: Record<PartKind, string[]> = { network: [], secret: [], config: [], service: [] }
   /** Maps each declared secret or config name to the name of the version that services use. */
   readonly #versions = { secret: new Map<string, string>(), config: new Map<string, string>() }
+  readonly #updates: StackServiceUpdates
 
   constructor(tx: Tx, declared: DeclaredStack) {
     this.#tx = tx
     this.#declared = declared
+    this.#updates = new StackServiceUpdates(tx, declared, this.#versions)
   }
 
   run(applySettings: ApplyBackupSettings): StackDeployResult {
@@ -129,11 +125,11 @@ class Deploy {
     const leaving = this.#takeOut(superseded)
     const errors = new ErrorCollector()
     const kept = keepAnonymousVolumes(this.#tx, services, (stored, requested) =>
-      this.#replaces(stored, requested),
+      this.#updates.replaces(stored, requested),
     )
     for (const service of kept.services) errors.run(() => this.#service(service))
     errors.throwAny()
-    const retiring = this.#retiring(stored)
+    const retiring = deployRenames(this.#tx, this.#declared, stored, this.#before)
     for (const { spec } of services) errors.run(() => checkJoined(this.#tx, spec))
     errors.run(() => checkServiceRoutes(this.#tx, this.#before, nowMs))
     // Stop at the first error, so that a dependency cycle is reported only once.
@@ -149,7 +145,7 @@ class Deploy {
     ]
     this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))])
     const steps = restartDependents(this.#tx, this.#steps, this.#services, (service, spec) =>
-      this.#changed(service, spec, admitServiceUpdate),
+      this.#updates.changed(service, spec, admitServiceUpdate),
     )
     const stack = this.#stack()
     const changes = steps.filter(isChange)
@@ -242,7 +238,7 @@ class Deploy {
         tx,
         newId,
         withVersions(spec, this.#versions),
-        this.#origin(spec),
+        this.#updates.origin(spec),
       )
       const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh
       tx.create('service', service)
@@ -255,7 +251,7 @@ class Deploy {
     requireOwnedByStack(this.#declared.name, 'service', found)
     this.#keep('service', found.id)
     this.#services.push(found.id)
-    const next = this.#updated(found, declared)
+    const next = this.#updates.updated(found, declared)
     if (next) tx.update('service', next, { spec: true })
     if (found.retiring) reinstate(tx, found.id)
     if (!next)
@@ -270,48 +266,6 @@ class Deploy {
     )
     const advice = step.replacesTasks && next.spec ? orderSuggestions(spec, next.spec) : []
     this.#steps.push({ ...step, details: [...causes, ...step.details, ...advice] })
-  }
-
-  /** Whether deploying the declared service would replace the stored service's tasks. */
-  #replaces(stored: Service, declared: DeclaredService): boolean {
-    // Comparing with another stack's spec would let the caller test guesses of its hidden values.
-    requireOwnedByStack(this.#declared.name, 'service', stored)
-    const next = this.#updated(stored, declared)
-    return !!next?.spec && !!stored.spec && replacesTasks(stored.spec, next.spec)
-  }
-
-  #updated(stored: Service, { spec }: DeclaredService): Service | undefined {
-    const created = withCreatedSources(withVersions(spec, this.#versions), stored.spec)
-    const requested = withStoredOrder(withStoredIds(this.#tx, created, stored.spec), stored.spec)
-    // Preserve the force-update counter, which the Compose file does not contain. A rollback
-    // discards a revision that is still waiting to be rolled out, including any forced update in
-    // that revision.
-    const running = (this.#declared.isRollback && effectiveService(stored).spec) || stored.spec
-    const task = requested.task && {
-      ...requested.task,
-      forceUpdate:
-        changedFileTargets(this.#tx, this.#declared, stored).length > 0
-          ? nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
-          : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
-    }
-    return this.#changed(stored, { ...requested, task }, updatedWithoutRestart)
-  }
-
-  /** A rollback is validated like any other update, but skips the rollout phases. */
-  #changed(
-    stored: Service,
-    spec: ServiceSpec,
-    update: typeof admitServiceUpdate,
-  ): Service | undefined {
-    const origin = this.#origin(spec)
-    const next = update(this.#tx, stored, spec, origin)
-    if (!this.#declared.isRollback || !next?.spec || next.spec === stored.spec) return next
-    return restored(this.#tx, stored, next.spec, origin)
-  }
-
-  #origin(spec: ServiceSpec): Required<SpecOrigin> {
-    const { nowMs, message, images = new Map(), isRollback } = this.#declared
-    return { nowMs, message, images: isRollback ? restoredImages(spec) : images }
   }
 
   /**
@@ -340,18 +294,6 @@ class Deploy {
       }
     }
     return leaving
-  }
-
-  /** Returns the removed services that keep serving for now, and deletes the others. */
-  #retiring(stored: readonly Service[]): readonly Service[] {
-    const { name, nowMs } = this.#declared
-    const pruned = stored.filter(each => !this.#kept.service.includes(each.id) && isServer(each))
-    // The first service in a chain of renames goes first, so that its names are passed on.
-    for (const old of pruned.sort((a, b) => a.predecessors.length - b.predecessors.length))
-      linkSuccessors(this.#tx, old, this.#before, nowMs)
-    const ids = partsOf(this.#tx, 'service', name).flatMap(each => (each.retiring ? each.id : []))
-    removeRetired(this.#tx, ids, nowMs)
-    return ids.flatMap(id => this.#tx.get('service', id) ?? [])
   }
 
   #record(leaving: readonly StackPart[]): void {

@@ -15,7 +15,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { exclusiveReason } from '../../../services/model/overlap.ts'
 import { effectiveService, isRolloutHeld } from '../../../services/model/rollout.ts'
-import { desiredReplicas, isJob } from '../../../services/model/service.ts'
+import { desiredReplicas } from '../../../services/model/service.ts'
 import { isDesired } from '../../../services/model/task.ts'
 import { checkPorts } from '../../allocator/ports.ts'
 import { takesRequests } from '../../nodes/routes/in-force.ts'
@@ -27,31 +27,20 @@ import { portsConflict } from '../../../services/model/port.ts'
 import { make } from '../../../proto/codec.ts'
 import { withBackendOf } from '../../../services/routes/working.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { joinedService } from '../../../services/model/joined.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
-import { hasStaticAddresses } from '../../../services/template/expand.ts'
+import { awaitedGroup } from '../../gate/predecessors.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { dnsNamesOf, stillUses } from './name-users.ts'
-import { canTakeOver, closestSuccessor, successorsOf } from './takeover.ts'
+import { canTakeOver, closestSuccessor, hasServingTask, successorsOf } from './takeover.ts'
 
 /**
  * Releases the routes and ports of a service that is no longer declared. It is deleted unless it
- * serves and a successor can be prepared beside it.
- * Call removeRetired() once the others have been written.
+ * serves. Call removeRetired() once the others have been written.
  */
 export function takeOutService(tx: Tx, id: string): void {
   const service = tx.get('service', id)
   if (!service) return
-  const tasks = tx.tasksOfService(id)
-  const specs = [service.spec, service.workingSpec, effectiveService(service).spec]
-  const blocksSuccessor = specs.some(
-    spec =>
-      spec &&
-      (isJob(spec) ||
-        spec.task?.networks.some(hasStaticAddresses) ||
-        joinedService(spec.task?.container)),
-  )
-  if (blocksSuccessor || !(service.retiring || tasks.some(takesRequests))) deleteService(tx, id)
+  if (!service.retiring && !hasServingTask(tx, service)) deleteService(tx, id)
   else if (!service.retiring) tx.update('service', { ...service, retiring: true })
 }
 
@@ -112,6 +101,8 @@ function handOver(tx: Tx, old: Service, nowMs: number): string {
     const late = successors.filter(next => !canTakeOver(tx, old, next)).map(nameOf)
     if (late.length > 0)
       return `${namesText(late)} can start in its place, which requires the image and a node with room`
+    const group = awaitedGroup(tx, old, successors)
+    if (group) return `the other members of group ${group.name} are healthy`
     const to = closestSuccessor(old, successors)
     const ports = effectiveService(old).spec?.endpoint?.ports ?? []
     if (to) passOnRevision(tx, { from: old, to, routes: to.spec?.routes ?? [], ports }, nowMs)

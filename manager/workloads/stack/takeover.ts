@@ -9,34 +9,38 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { isDirty } from '../../../services/model/outdated.ts'
 import { portsConflict } from '../../../services/model/port.ts'
 import { effectiveService } from '../../../services/model/rollout.ts'
+import { isJob } from '../../../services/model/service.ts'
 import { isImageKnown } from '../../../services/model/standby.ts'
 import { holdsResources, isDesired, observedState } from '../../../services/model/task.ts'
 import { isMeshPort } from '../../allocator/ingress.ts'
 import { isWrittenOff } from '../../gate/handover.ts'
+import { takesRequests } from '../../nodes/routes/in-force.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { deleteService } from '../revisions/history.ts'
 import { capacityOutlook } from '../scheduler/room.ts'
-import { hasSameRepository, isServer, sharedData, stopTasks } from './data-checks.ts'
+import { hasSameRepository, isServer, sharedData } from './data-checks.ts'
 import { dnsNamesOf, stillUses } from './name-users.ts'
 
-/**
- * Records a pruned service as the predecessor of the new services that need what it holds. Jobs and
- * existing services cannot wait, so it is deleted if one of them begins to need that.
- * @param declared the declared services as they were before the deploy, by ID
- */
-export function linkSuccessors(
-  tx: Tx,
-  old: Service,
-  declared: ReadonlyMap<string, Service | undefined>,
-  nowMs: number,
-): void {
+/** The declared services as they were before the deploy, by ID. */
+export type ServicesBefore = ReadonlyMap<string, Service | undefined>
+
+export function hasServingTask(tx: ReadTx, { id, spec }: Service): boolean {
+  return spec !== null && !isJob(spec) && tx.tasksOfService(id).some(takesRequests)
+}
+
+/** Returns the services that begin to need the data or a host port of a pruned service. */
+export function rivalsOf(tx: ReadTx, old: Service, declared: ServicesBefore): readonly Service[] {
   const linked = successorsOf(tx, old).map(({ id }) => id)
-  const rivals = [...declared]
+  return [...declared]
     .filter(([id, before]) => !linked.includes(id) && !(before && competes(old, before)))
     .flatMap(([id]) => tx.get('service', id) ?? [])
     .filter(each => competes(old, each))
-  const added = rivals
+}
+
+/** Records a pruned service as the predecessor of the new services that need what it holds. */
+export function linkSuccessors(tx: Tx, old: Service, declared: ServicesBefore): void {
+  const linked = successorsOf(tx, old)
+  const added = rivalsOf(tx, old, declared)
     .filter(each => !declared.get(each.id) && isServer(each))
     .sort((a, b) => similarity(old, b) - similarity(old, a))
   for (const next of added) {
@@ -46,9 +50,6 @@ export function linkSuccessors(
     const predecessors = [...next.predecessors, ...earlier, { serviceId: old.id, aliases }]
     tx.update('service', { ...next, predecessors })
   }
-  if (added.length === rivals.length || !tx.get('service', old.id)) return
-  deleteService(tx, old.id)
-  stopTasks(tx, old, nowMs)
 }
 
 function competes(old: Service, next: Service): boolean {
@@ -65,7 +66,7 @@ function competes(old: Service, next: Service): boolean {
   )
 }
 
-function similarity(old: Service, next: Service): number {
+export function similarity(old: Service, next: Service): number {
   const [a, b] = [old, next].map(({ spec }) => spec?.task?.container)
   const same = (['command', 'args', 'mounts'] as const).filter(key => equal(a?.[key], b?.[key]))
   return same.length + Number(hasSameRepository(old, next))

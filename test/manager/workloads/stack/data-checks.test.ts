@@ -46,12 +46,9 @@ for (const source of ['pg', '/srv/pg'])
       TaskState.RUNNING,
     )
     await deploy([writer('other', '/elsewhere'), writer('postgres', source)], true)
-    await deploy([writer('other', source)], true)
-    t.equal(
-      store.view(tx => tx.get('task', 't1')?.desiredState),
-      TaskState.REMOVE,
-      'an existing service does not wait',
-    )
+    await t.rejects(deploy([writer('other', source)], true), {
+      message: /service db: .*other already exists/,
+    })
   })
 
 t.test('services may share data on purpose', async t => {
@@ -88,4 +85,16 @@ t.test('scaling warns about empty copies', async t => {
     caller,
   )
   t.match(scaled.dataWarnings, [/an empty copy/])
+})
+
+t.test('a rename is rejected if it would mix up the copies of the replicas', async t => {
+  const { store, deploy } = await deployed('pg')
+  await store.update(tx => {
+    const volume = tx.resolve('volume', 'pg')
+    const copies = [...volume.copies, make(v1.VolumeCopy, { nodeId: 'h8', owner: 'db.2' })]
+    tx.update('volume', { ...volume, copies })
+  })
+  await t.rejects(deploy([writer('postgres', 'pg', { replicas: 2 })], true), {
+    message: /its own copy of volume pg/,
+  })
 })

@@ -15,7 +15,11 @@ const OUTCOMES: Record<string, TaskState> = { bad: TaskState.FAILED, slow: TaskS
 
 /** Tasks of the image `bad` crash, and those of `slow` never become ready. */
 export const spec = (name: string, image: string, more: ServiceSpecInit = {}) =>
-  aSpec(name, { ...more, task: { ...more.task, container: { ...more.task?.container, image } } })
+  aSpec(name, {
+    ...more,
+    annotations: { ...more.annotations, name },
+    task: { ...more.task, container: { ...more.task?.container, image } },
+  })
 
 export async function aSite(t: Test) {
   const cluster = await aCluster(t, ['n1'])

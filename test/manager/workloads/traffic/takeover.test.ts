@@ -97,7 +97,11 @@ for (const [kind, shape] of Object.entries({
   },
   'a host port': { ...PLAIN, ...HOST_PORT },
   'a task on each node': { ...DATA, ...HOST_PORT, global: {} },
-  'three replicas': { ...DATA, replicated: { replicas: 3 } },
+  'three replicas': {
+    ...DATA,
+    replicated: { replicas: 3 },
+    annotations: { labels: { 'skein.group.max-unavailable': '3' } },
+  },
 }))
   t.test(`a renamed service with ${kind} runs until its successor can start`, async t => {
     const { deploy, service, resolve, agent, run, w } = await aShop(t, shape)

@@ -1,0 +1,81 @@
+// The step of a deploy that passes what the undeclared services hold to the declared ones.
+// @see docs/design/handover.md#renamed-services
+import type { Service } from '../../../proto/index.ts'
+import { ErrorCollector } from '../../../runtime/error-collector.ts'
+import { isJob } from '../../../services/model/service.ts'
+import { inheritedHostnames } from '../../allocator/hostnames.ts'
+import { mayWrite } from '../../state/store/log-format.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { deleteService } from '../revisions/history.ts'
+import { isRenamed, isServer, stopTasks } from './data-checks.ts'
+import type { DeclaredStack } from './declared.ts'
+import { checkCopies, checkGroups, handoverObstacle, requireStopped } from './rename-checks.ts'
+import { removeRetired } from './retiring.ts'
+import { linkSuccessors, type ServicesBefore, similarity } from './takeover.ts'
+
+/**
+ * Call this once the declared services have been written to `tx`.
+ * @param stored all services of the stack before the deploy
+ * @returns the pruned services that keep serving for now. The others are deleted.
+ * @throws StatusError FailedPrecondition if a rename is not safe
+ */
+export function deployRenames(
+  tx: Tx,
+  { name, nowMs, isRollback }: DeclaredStack,
+  stored: readonly Service[],
+  declared: ServicesBefore,
+): readonly Service[] {
+  // The first service in a chain of renames goes first, so that its names are passed on.
+  const undeclared = stored
+    .filter(({ id, spec }) => !declared.has(id) && spec && !isJob(spec))
+    .sort((a, b) => a.predecessors.length - b.predecessors.length)
+  const pruned = undeclared.filter(({ id }) => {
+    const current = tx.get('service', id)
+    return !current || current.retiring
+  })
+  for (const [old, next] of renamedWithData(tx, undeclared, declared)) {
+    if (!isRollback) checkCopies(tx, old, next)
+    const hostnames = mayWrite(tx, 'keptVolumes') ? inheritedHostnames(tx, old, next) : []
+    if (hostnames.length > 0)
+      tx.update('service', { ...next, identities: { hostnames, addresses: [] } })
+  }
+  const errors = new ErrorCollector()
+  const blocked: Service[] = []
+  for (const old of pruned.filter(isServer)) {
+    const obstacle = handoverObstacle(tx, old, stored, declared)
+    linkSuccessors(tx, old, declared)
+    if (obstacle === undefined || !tx.get('service', old.id)) continue
+    if (!isRollback) errors.run(() => requireStopped(tx, name, old, obstacle))
+    blocked.push(old)
+  }
+  errors.run(() => checkGroups(tx, stored, pruned, declared))
+  errors.throwAny()
+  for (const old of blocked) {
+    deleteService(tx, old.id)
+    stopTasks(tx, old, nowMs)
+  }
+  const ids = pruned.map(({ id }) => id)
+  removeRetired(tx, ids, nowMs)
+  return ids.flatMap(id => tx.get('service', id) ?? [])
+}
+
+/** Maps old services to new ones, one to one, because two services must not share a host name. */
+function renamedWithData(
+  tx: ReadTx,
+  undeclared: readonly Service[],
+  declared: ServicesBefore,
+): ReadonlyMap<Service, Service> {
+  const added = [...declared]
+    .flatMap(([id, before]) => (before ? [] : (tx.get('service', id) ?? [])))
+    .filter(({ spec }) => spec && !isJob(spec))
+  const pairs = undeclared
+    .flatMap(old => added.filter(next => isRenamed(old, next)).map(next => [old, next] as const))
+    .sort((a, b) => similarity(...b) - similarity(...a))
+  const unpaired = new Set(added)
+  const renamed = new Map<Service, Service>()
+  for (const [old, next] of pairs) {
+    // A service that is still retiring has passed on its names in an earlier deploy.
+    if (!old.retiring && !renamed.has(old) && unpaired.delete(next)) renamed.set(old, next)
+  }
+  return renamed
+}

@@ -1,0 +1,74 @@
+// Computes what a stored service becomes when a deploy or rollback declares it.
+import type { Service, ServiceSpec } from '../../../proto/index.ts'
+import { replacesTasks } from '../../../services/spec/diff.ts'
+import { effectiveService } from '../../../services/model/rollout.ts'
+import { restoredImages } from '../../nodes/engines/image-id.ts'
+import { type SpecOrigin, admitServiceUpdate } from '../admission/service.ts'
+import { restored } from '../rollout/restore.ts'
+import { updatedWithoutRestart, withCreatedSources } from './paths/compat.ts'
+import type { Tx } from '../../state/store/types.ts'
+import { renewsVolumes } from './kept-volumes.ts'
+import type { DeclaredService, DeclaredStack } from './declared.ts'
+import { requireOwnedByStack } from './ownership.ts'
+import { type PayloadKind, withVersions } from './payloads.ts'
+import { nextForceUpdate } from './restarts.ts'
+import { changedFileTargets } from './seeded-files.ts'
+import { withStoredOrder } from './stored-order.ts'
+import { withStoredIds } from './stored-references.ts'
+
+type Versions = Readonly<Record<PayloadKind, ReadonlyMap<string, string>>>
+
+export class StackServiceUpdates {
+  readonly #tx: Tx
+  readonly #declared: DeclaredStack
+  readonly #versions: Versions
+
+  /** @param versions the stored name of each declared secret and config */
+  constructor(tx: Tx, declared: DeclaredStack, versions: Versions) {
+    this.#tx = tx
+    this.#declared = declared
+    this.#versions = versions
+  }
+
+  /** Whether deploying the declared service would replace the stored service's tasks. */
+  replaces(stored: Service, declared: DeclaredService): boolean {
+    // Comparing with another stack's spec would let the caller test guesses of its hidden values.
+    requireOwnedByStack(this.#declared.name, 'service', stored)
+    const next = this.updated(stored, declared)
+    return !!next?.spec && !!stored.spec && replacesTasks(stored.spec, next.spec)
+  }
+
+  updated(stored: Service, { spec }: DeclaredService): Service | undefined {
+    const created = withCreatedSources(withVersions(spec, this.#versions), stored.spec)
+    const requested = withStoredOrder(withStoredIds(this.#tx, created, stored.spec), stored.spec)
+    // Preserve the force-update counter, which the Compose file does not contain. A rollback
+    // discards a revision that is still waiting to be rolled out, including any forced update in
+    // that revision.
+    const running = (this.#declared.isRollback && effectiveService(stored).spec) || stored.spec
+    const task = requested.task && {
+      ...requested.task,
+      forceUpdate:
+        changedFileTargets(this.#tx, this.#declared, stored).length > 0
+          ? nextForceUpdate(stored, this.#tx.tasksOfService(stored.id))
+          : (running?.task?.forceUpdate ?? 0) + (renewsVolumes(stored, this.#declared) ? 1 : 0),
+    }
+    return this.changed(stored, { ...requested, task }, updatedWithoutRestart)
+  }
+
+  /** A rollback is validated like any other update, but skips the rollout phases. */
+  changed(
+    stored: Service,
+    spec: ServiceSpec,
+    update: typeof admitServiceUpdate,
+  ): Service | undefined {
+    const origin = this.origin(spec)
+    const next = update(this.#tx, stored, spec, origin)
+    if (!this.#declared.isRollback || !next?.spec || next.spec === stored.spec) return next
+    return restored(this.#tx, stored, next.spec, origin)
+  }
+
+  origin(spec: ServiceSpec): Required<SpecOrigin> {
+    const { nowMs, message, images = new Map(), isRollback } = this.#declared
+    return { nowMs, message, images: isRollback ? restoredImages(spec) : images }
+  }
+}

@@ -1,0 +1,110 @@
+// Goal: a rename keeps the host name of its data, and is rejected if it would cause an outage.
+// Method: run the leader's loops with in-memory agents, and follow the steps in each rejection.
+import t, { type Test } from 'tap'
+import { make } from '../../../../proto/codec.ts'
+import { MountType, type ServiceSpecInit, TaskState, v1 } from '../../../../proto/index.ts'
+import { caller } from '../../api/fixture.ts'
+import { SECOND } from '../../world.ts'
+import { aSite, spec } from './site.ts'
+
+const data = (source: string, env: string[] = []) => ({
+  task: { container: { env, mounts: [{ type: MountType.VOLUME, source, target: '/d' }] } },
+})
+const at = (address: string) => ({ task: { networks: [{ target: 'net', addresses: [address] }] } })
+const joining = (name: string) => ({ task: { container: { networkMode: `service:${name}` } } })
+const members = (names: string, more: ServiceSpecInit = {}) =>
+  names.split(' ').map((name, index) => spec(name, 'v1', { ...data(`d${index}`), ...more }))
+
+async function aShop(t: Test, ...services: ServiceSpecInit[]) {
+  const site = await aSite(t)
+  const { control, service, w } = site
+  for (const name of ['d0', 'd1', 'd2'])
+    await control.createVolume(
+      make(v1.CreateVolumeRequest, { spec: { annotations: { name } } }),
+      caller,
+    )
+  const net = { annotations: { name: 'net' }, ipam: [{ subnet: '10.9.0.0/24' }] }
+  await control.createNetwork(make(v1.CreateNetworkRequest, { spec: net }), caller)
+  await site.deploy(...services)
+  const hostnames = (name: string) => w.running(service(name).id).map(it => it.storage?.hostname)
+  const scaleToZero = async (id: string): Promise<void> => {
+    const { annotations = null, task = null } = service(id).spec ?? {}
+    const stopped = { annotations, task, replicated: { replicas: 0 } }
+    await control.updateService(make(v1.UpdateServiceRequest, { id, spec: stopped }), caller)
+    await site.run(10 * SECOND)
+  }
+  return { ...site, hostnames, scaleToZero }
+}
+
+const STACKS: Record<string, (name: string) => ServiceSpecInit[]> = {
+  'static IP address': name => [spec(name, 'v1', at('10.9.0.50'))],
+  'joins another': name => [spec('vpn', 'v1'), spec(name, 'v1', joining('vpn'))],
+  'app joins': name => [spec(name, 'v1'), spec('app', 'v1', joining(name))],
+  'is a job': name => [
+    spec(name, 'v1', data('d0')),
+    spec(`${name}-init`, 'v1', { ...data('d0'), replicatedJob: {} }),
+  ],
+}
+for (const [reason, stack] of Object.entries(STACKS))
+  t.test(`a rename without a handover requires a stopped service: ${reason}`, async t => {
+    const { deploy, images, hostnames, scaleToZero } = await aShop(t, ...stack('old'))
+    const names = hostnames('old')
+    const message = new RegExp(`${reason}.*skein service scale old=0`)
+    await t.rejects(deploy(...stack('new')), { code: 'FailedPrecondition', message })
+    await scaleToZero('old')
+    await deploy(...stack('new'))
+    t.same([images('new'), hostnames('new')], [['v1'], names])
+  })
+
+t.test('a stopped stack can be renamed, and the rename rolled back', async t => {
+  const { deploy, control, run, images } = await aShop(t, spec('old', 'v1', at('10.9.0.50')))
+  await control.stopStack(make(v1.StackLifecycleRequest, { name: 'shop' }), caller)
+  await run(10 * SECOND)
+  await deploy(spec('new', 'v1', at('10.9.0.50')))
+  t.same(images('new'), ['v1'])
+  await control.rollBackStack(make(v1.RollBackStackRequest, { name: 'shop', revision: 1 }), caller)
+  await run(15 * SECOND)
+  t.same(images('old'), ['v1'])
+})
+
+t.test('a service whose static address is not needed serves until it is replaced', async t => {
+  const routes = [{ host: 'a.test', port: 80 }]
+  const { deploy, served } = await aShop(t, spec('old', 'v1', { ...at('10.9.0.50'), routes }))
+  await deploy(spec('new', 'bad', { ...at('10.9.0.51'), routes }))
+  t.same(served(), { 'a.test': 'v1:80' })
+})
+
+for (const [mode, more] of Object.entries({ replicated: {}, global: { global: {} } }))
+  t.test(`the data of a ${mode} service keeps its host name`, async t => {
+    const shape = { ...data('d0'), ...more }
+    const { deploy, hostnames } = await aShop(t, spec('mq', 'v1', shape))
+    const names = hostnames('mq')
+    t.match(names, [/^mq-/])
+    await deploy(spec('rabbit', 'v1', shape))
+    await deploy(spec('dump', 'tool', shape), spec('broker', 'v1', shape))
+    t.same(hostnames('broker'), names)
+    t.match(hostnames('dump'), [/^dump-/])
+  })
+
+t.test('a deploy renames only as many members as the group can spare', async t => {
+  const { deploy, images } = await aShop(t, ...members('a b c'))
+  await t.rejects(deploy(...members('x y z')), { message: /3 members.*max_unavailable to 3/ })
+  await deploy(...members('x b c'))
+  t.same(images('x'), ['v1'])
+  const labels = { 'skein.group.max-unavailable': '3' }
+  await deploy(...members('p q r', { annotations: { labels } }))
+  t.same(['p', 'q', 'r'].flatMap(images), ['v1', 'v1', 'v1'])
+})
+
+t.test('a renamed member runs until the others are healthy', async t => {
+  const { deploy, images, agent, service, run, w } = await aShop(t, ...members('a b c'))
+  agent.outcome = task => (task.serviceName === 'x' ? TaskState.STARTING : TaskState.RUNNING)
+  await deploy(...members('x b c'))
+  await deploy(...members('x y c'))
+  t.same(images('b'), ['v1'])
+  await t.rejects(deploy(...members('x y z')), { message: /2 members/ })
+  for (const task of w.store.view(tx => tx.tasksOfService(service('x').id)))
+    agent.report(task, TaskState.RUNNING)
+  await run(30 * SECOND)
+  t.same([service('b'), images('y')], [undefined, ['v1']])
+})
