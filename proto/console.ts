@@ -57,6 +57,8 @@ export interface ConsoleTaskRow {
   readonly iteration: number
   /** The reason why the task is being moved to another node. Empty if it is not being moved. */
   readonly moves: string
+  /** The ID of the node whose data a pending task is waiting for. */
+  readonly awaitsDataFrom?: string
   /** Set only for a standalone container. */
   readonly standalone?: ConsoleContainerDetails
 }

@@ -2,7 +2,14 @@
 // locality, and kept anonymous volumes.
 // @see docs/design/volumes.md#data-that-follows-its-slot
 import { make } from '../../proto/codec.ts'
-import { type Node, NodeAvailability, type Task, v1, VolumeLocality } from '../../proto/index.ts'
+import {
+  type DispensableData,
+  type Node,
+  NodeAvailability,
+  type Task,
+  v1,
+  VolumeLocality,
+} from '../../proto/index.ts'
 import { boundPaths } from '../../services/model/host-path.ts'
 import { inheritsVolumes } from '../../services/model/kept-volumes.ts'
 import { isLostNode } from '../../services/model/node.ts'
@@ -17,9 +24,41 @@ export function isDrainedNode(node: Node | undefined): boolean {
   return node?.spec?.availability === NodeAvailability.DRAIN
 }
 
-/** Whether slots start without their data on this node. A drained node is expected to reboot. */
-export function isDataGivenUp(node: Node | undefined): boolean {
-  return isDrainedNode(node) ? node?.discardsData === true : isLostNode(node)
+type ServiceSlot = Pick<Task, 'serviceId' | 'slot'>
+
+/**
+ * Whether the slot starts without its data on this node. A node that goes down after it was drained
+ * is expected to return.
+ */
+export function isDataGivenUp(node: Node | undefined, slot: ServiceSlot): boolean {
+  if (!node || !isDrainedNode(node)) return isLostNode(node)
+  const wasLost = isLostNode(node) && node.dispensable?.lostSinceMs === node.status?.sinceMs
+  return wasLost || isDiscarded(node, slot)
+}
+
+export function isDiscarded({ dispensable }: Node, { serviceId, slot }: ServiceSlot): boolean {
+  return (
+    dispensable?.slots.some(each => [serviceId, `${serviceId}.${slot}`].includes(each)) ?? false
+  )
+}
+
+/** Whether these anonymous volumes were found empty after the node was drained. */
+export function areKnownEmpty({ dispensable }: Node, names: readonly string[]): boolean {
+  return names.every(name => dispensable?.emptyVolumes.includes(name))
+}
+
+/** A change of availability ends the previous drain, even one that is waiting for volume moves. */
+export function withAvailability(node: Node, availability: NodeAvailability): Node {
+  if (node.spec?.availability === availability) return node
+  const { dispensable: _, ...plain } = node
+  const changed = { ...plain, spec: node.spec && { ...node.spec, availability }, drain: null }
+  return isDrainedNode(changed) && isLostNode(node)
+    ? withDispensable(changed, { lostSinceMs: node.status?.sinceMs ?? 0 })
+    : changed
+}
+
+export function withDispensable(node: Node, change: Partial<DispensableData>): Node {
+  return { ...node, dispensable: make(v1.DispensableData, { ...node.dispensable, ...change }) }
 }
 
 export function mayHaveSlotData(task: Task): boolean {
@@ -49,7 +88,8 @@ export function localPreferredPath(tx: ReadTx, task: Task): string | undefined {
  * task with required data stops instead, because only the user moves that data.
  */
 export function waitsForSlotData(successor: Task, node: Node): boolean {
-  if (isDataGivenUp(node) || successor.storage?.leavesData) return false
+  const { leavesData, awaitsNode } = successor.storage ?? {}
+  if (isDataGivenUp(node, successor) || leavesData || awaitsNode) return false
   const volumes = mountedVolumes(successor)
   if (volumes.some(({ isRequired }) => isRequired)) return false
   if (volumes.length + preferredPaths(successor).length > 0) return true

@@ -9,6 +9,9 @@ import {
   isWorkingMember,
   membersOf,
 } from '../../services/model/group-members.ts'
+import { GROUP_LIMIT_LABEL } from '../../services/model/group-settings.ts'
+import { nodeReference } from '../../services/model/node.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import { dataSlotName, isRunnable } from '../../services/model/task.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
@@ -20,17 +23,19 @@ export interface GroupCheckOptions {
   readonly parallelism?: number
   /** Returns a task with the changes that are planned but not written yet. */
   readonly latest?: (task: Task) => Task
+  /** Whether the tasks stay down for as long as their node is drained. */
+  readonly staysDown?: boolean
 }
 
 /** Returns why the tasks must not stop together now, or undefined if they may. */
 export function groupObstacle(
   tx: ReadTx,
   stopping: readonly Task[],
-  { overlaps = false, parallelism = 1, latest }: GroupCheckOptions = {},
+  { overlaps = false, parallelism = 1, latest, staysDown = false }: GroupCheckOptions = {},
 ): GroupWait | undefined {
   const [node, other] = tx.list('node')
   // Draining the only node is a request to stop everything.
-  if (!other && node?.spec?.availability === NodeAvailability.DRAIN) return undefined
+  if (!other && (staysDown || node?.spec?.availability === NodeAvailability.DRAIN)) return undefined
   const works = (task: Task): boolean => isWorkingMember(task, tx.get('node', task.nodeId))
   const working = stopping.filter(works)
   const interrupted = [...(overlaps ? [] : working), ...joinersOf(tx, working)]
@@ -38,11 +43,41 @@ export function groupObstacle(
     if (!tasks.some(works)) continue
     const isOwn = tasks.some(task => working.includes(task))
     const limit = Math.max(group.maxUnavailable, isOwn ? parallelism : 1)
+    if (limit === Infinity) continue
+    const members = storedMembers(tx, group, latest)
     const wait =
-      limit < Infinity && groupWait(group, storedMembers(tx, group, latest), tasks, limit)
+      (staysDown && sharedNodeWait(tx, members, tasks, limit)) ||
+      groupWait(group, members, tasks, limit)
     if (wait) return wait
   }
   return undefined
+}
+
+/**
+ * A member that stays down would keep the other members on its node from ever stopping. It waits
+ * until they have left, unless the group can spare them all.
+ */
+function sharedNodeWait(
+  tx: ReadTx,
+  members: readonly GroupMember[],
+  stopping: readonly Task[],
+  limit: number,
+): GroupWait | undefined {
+  const [task] = stopping
+  const node = task && tx.get('node', task.nodeId)
+  if (!node) return undefined
+  const others = members.filter(
+    each => !stopping.some(stopped => stopped.serviceId === each.task.serviceId && stopped.slot === each.task.slot),
+  )
+  const local = others.filter(
+    each => each.task.nodeId === node.id && isWorkingMember(each.task, node),
+  )
+  const missing = others.filter(each => each.trouble !== '' || local.includes(each))
+  const [peer] = local
+  if (!peer || missing.length < limit) return undefined
+  const host = shellQuote(nodeReference(node, tx.list('node')))
+  const text = `waiting for ${peer.name} to leave ${host}, because their group cannot spare both; to move their volumes, run: skein node drain --move-data ${host}; to stop both, run: skein service update --label-add ${GROUP_LIMIT_LABEL}=${missing.length + 1} ${shellQuote(task.serviceName)}`
+  return { text, sinceMs: peer.task.move?.sinceMs ?? 0 }
 }
 
 /** Repeats the transaction that stops the tasks if a member that it counts on changes first. */

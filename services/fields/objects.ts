@@ -97,7 +97,7 @@ export const CLUSTER = message<P.Cluster>({
 
 export const NODE = message<P.Node>({
   ...status('id meta description status manager role certificateExpiresAtMs certificateRequest'),
-  ...status('discardsData'),
+  ...status('dispensable'),
   // Volume leases are redacted because they reveal the names of other stacks' volumes.
   volumeLeases: secret<readonly P.VolumeLease[]>([]),
   drain: message<P.NodeDrain>({

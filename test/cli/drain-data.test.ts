@@ -91,3 +91,18 @@ t.test('a failed move is reported, and --cancel discards the drain', async t => 
   t.equal((await skein('node', 'drain', '--cancel', 'n1')).code, 0)
   t.match((await skein('node', 'drain', '--cancel', 'n1')).stderr, 'has no drain')
 })
+
+t.test('--discard-data requires services, and adds to those of an earlier drain', async t => {
+  const { skein, store, isDrained } = await withDatabase(t)
+  const discard = (...args: string[]) =>
+    skein('node', 'drain', '--detach', '--discard-data', ...args)
+  t.not((await discard('n1')).code, 0)
+  t.match((await discard('typo', 'n1')).stderr, 'service typo not found')
+  t.notOk(isDrained())
+  await discard('db.1', '--discard-data', 'db.2', 'n1')
+  await discard('db.3', 'n1')
+  t.same(
+    store.view(tx => tx.get('node', 'n1')?.dispensable?.slots),
+    ['db.1', 'db.2', 'db.3'],
+  )
+})

@@ -56,7 +56,8 @@ export class ModelUser {
 
   async drainWithoutData(id: string): Promise<void> {
     this.onAction(`DRAIN ${id} and discard its data`)
-    await drainNode(this.#cluster.deps, make(v1.DrainNodeRequest, { id, discardData: true }))
+    const slots = this.#cluster.deps.store.view(tx => tx.list('service').map(each => each.id))
+    await drainNode(this.#cluster.deps, make(v1.DrainNodeRequest, { id, discardData: { slots } }))
   }
 
   setAvailability(id: string, to: 'ACTIVE' | 'PAUSE' | 'DRAIN'): Promise<void> {

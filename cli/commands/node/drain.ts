@@ -6,6 +6,7 @@ import type { CommandContext } from '../../context.ts'
 import { waitForVolumes } from '../../drain/move-data.ts'
 import { waitUntilDrained } from '../../drain/wait.ts'
 import { Failure } from '../../failure.ts'
+import { collect } from '../../filters.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { renderObject } from '../../output/object.ts'
 import { type ReportFlags, requirePlanForFormat } from '../../output/report.ts'
@@ -19,7 +20,7 @@ import { addPlanOptions } from '../../flags/preview.ts'
 interface DrainFlags extends ReportFlags, WaitFlags {
   readonly dryRun?: boolean
   readonly moveData?: boolean
-  readonly discardData?: boolean
+  readonly discardData?: readonly string[]
   readonly cancel?: boolean
 }
 
@@ -38,9 +39,11 @@ export function command(context: CommandContext): Command {
     )
     .addOption(
       new Option(
-        '--discard-data',
-        'start tasks elsewhere without their anonymous volumes and preferred-locality data',
-      ).conflicts(['moveData', 'cancel']),
+        '--discard-data <service>',
+        'start this service, or SERVICE.SLOT, elsewhere without its anonymous volumes and preferred-locality data (repeatable)',
+      )
+        .argParser(collect)
+        .conflicts(['moveData', 'cancel']),
     )
     .addOption(
       new Option('--cancel', 'cancel a drain that is still moving volumes').conflicts([
@@ -63,7 +66,8 @@ export function command(context: CommandContext): Command {
         await api.control.drainNode({ id: node.id, cancel: true })
         return context.stdout.write(`${reference}\n`)
       }
-      const request = { id: node.id, moveData, ...(flags.discardData && { discardData: true }) }
+      const slots = flags.discardData
+      const request = { id: node.id, moveData, ...(slots && { discardData: { slots } }) }
       if (flags.dryRun === true) {
         const plan = await api.control.planDrain(request)
         const names = new NodeNameLookup((await api.control.listNodes({})).nodes)

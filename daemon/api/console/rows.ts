@@ -11,7 +11,7 @@ import { DESCRIPTORS } from '../../../services/kinds/descriptors.ts'
 import type { ObjectKind, StoreTables } from '../../../services/kinds/tables.ts'
 import { crashText, hasCrashed, isCrashLooping } from '../../../services/model/crash.ts'
 import { isMoving, shutdownDelayText } from '../../../services/model/task-shutdown.ts'
-import { isStandalone, observedState, taskName } from '../../../services/model/task.ts'
+import { isDesired, isStandalone, observedState, taskName } from '../../../services/model/task.ts'
 import { nextRunMs } from '../../../services/schedule/ticks.ts'
 import { containerFields } from './container-row.ts'
 import { fingerprint } from './fingerprint.ts'
@@ -69,12 +69,14 @@ function taskRow(task: Task): ConsoleTaskRow {
     startAfterMs: task.startAfterMs,
     iteration: task.jobIteration,
     moves: isMoving(task) ? (task.move?.reason ?? '') : '',
+    ...(task.storage?.awaitsDataFrom && { awaitsDataFrom: task.storage.awaitsDataFrom }),
     ...(isStandalone(task) && containerFields(task)),
   }
 }
 
 function noteOf(task: Task): string {
   if (hasCrashed(task)) return sanitize(crashText(task))
+  if (task.groupWait && isDesired(task)) return sanitize(task.groupWait)
   return sanitize(task.explanation?.summary || task.status?.error || shutdownDelayText(task))
 }
 

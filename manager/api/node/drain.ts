@@ -13,7 +13,7 @@ import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
-import { type DrainPlan, drained, planNodeDrain } from '../../workloads/drain/plan.ts'
+import { type DrainPlan, planNodeDrain } from '../../workloads/drain/plan.ts'
 import { permissionObstacle } from '../../workloads/drain/volumes.ts'
 import type { ControlDeps } from '../deps.ts'
 import { StatusError } from '../../../runtime/errors.ts'
@@ -43,10 +43,10 @@ export async function drainNode(
       cancelDrain(deps, tx, node)
       return { plan: null }
     }
-    const { response: plan, groups } = planFor(deps, tx, node, request)
+    const { response: plan, groups, drainedNode } = planFor(deps, tx, node, request)
     beginMoves(tx, groups, { id, fromNodeId: node.id, startedAtMs })
     const volumeIds = groups.flatMap(({ volumes }) => volumes.map(volume => volume.id))
-    if (groups.length === 0) tx.update('node', drained(node, request.discardData), { spec: true })
+    if (groups.length === 0) tx.update('node', drainedNode, { spec: true })
     else tx.update('node', { ...node, drain: { startedAtMs, volumeIds, failed: false } })
     redirectOtherDrains(deps, tx, node, id)
     return { plan }

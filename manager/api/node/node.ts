@@ -9,6 +9,7 @@ import { requireCompatibleRelease } from '../../nodes/role/earlier-release.ts'
 import { describe } from '../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
+import { withAvailability } from '../../data/slot-data.ts'
 import { checkQuorumWithout, otherManagers } from '../cluster/quorum.ts'
 import { checkSequence, readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
 
@@ -78,10 +79,7 @@ export async function updateNode(
           remedy: 'promote it again',
           keepsRestores: !runsEarlierRelease(node),
         })
-      // An explicit change of availability supersedes a drain that is waiting for volume moves.
-      const { discardsData: _, ...plain } = node
-      const kept = spec.availability === node.spec?.availability ? node : { ...plain, drain: null }
-      tx.update('node', { ...kept, spec }, { spec: true })
+      tx.update('node', { ...withAvailability(node, spec.availability), spec }, { spec: true })
       return node.id
     },
     { author: caller.nodeId },

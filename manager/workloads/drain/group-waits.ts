@@ -10,8 +10,11 @@ export function withGroupWaits(
   steps: readonly DrainStep[],
 ): readonly DrainStep[] {
   const down = new Set<string>()
+  const destinations = new Map(steps.map(step => [step.taskId, step.toNodeId]))
   const latest = (task: Task): Task =>
-    down.has(task.id) ? { ...task, status: statusIn(task, TaskState.SHUTDOWN, '', nowMs) } : task
+    down.has(task.id)
+      ? { ...task, status: statusIn(task, TaskState.SHUTDOWN, '', nowMs) }
+      : { ...task, nodeId: destinations.get(task.id) || task.nodeId }
   return steps.map(step => {
     const task = tx.get('task', step.taskId)
     if (task && step.action === 'stop-then-move') {
@@ -19,7 +22,7 @@ export function withGroupWaits(
       return wait ? { ...step, text: `${step.text}, after ${wait.text}` } : step
     }
     if (!task || step.action !== 'stop') return step
-    const wait = groupObstacle(tx, [task], { latest })
+    const wait = groupObstacle(tx, [task], { latest, staysDown: true })
     if (wait)
       return { ...step, action: 'stay', blocked: true, text: `keeps running here, ${wait.text}` }
     down.add(task.id)

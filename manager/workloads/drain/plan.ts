@@ -11,6 +11,7 @@ import {
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
 import { displayName } from '../../../services/model/object-names.ts'
+import { withAvailability, withDispensable } from '../../data/slot-data.ts'
 import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import type { DrainDryRun } from './dry-run.ts'
 import { displace, placeReplacements, type Displacement } from './replacements.ts'
@@ -23,6 +24,7 @@ export interface DrainPlan {
   readonly response: PlanDrainResponse
   /** The moves that precede the drain. Empty without `moveData`. */
   readonly groups: readonly VolumeGroupPlan[]
+  readonly drainedNode: Node
 }
 
 /** Plans a drain. Tasks of all stacks compete for capacity, even if the user may not view them. */
@@ -33,8 +35,9 @@ export function planNodeDrain(
   const planner = new DestinationPlanner(input.tx, input.nowMs, input.addresses)
   const run: DrainDryRun = { ...input, view: planner.view, followers: new Map() }
   const groups = moveData ? planVolumeMoves(run, planner) : []
-  const automatic = discardData ? [] : planPreferredMoves(run, planner, groups)
-  run.view.apply({ kind: 'node', before: run.node, after: drained(run.node, discardData) })
+  const drainedNode = drained(run.node, discardData ? discardedSlots(run, discardData.slots) : [])
+  const automatic = planPreferredMoves({ ...run, node: drainedNode }, planner, groups)
+  run.view.apply({ kind: 'node', before: run.node, after: drainedNode })
   const groupOf = new Map(
     [...groups, ...automatic].flatMap(group => group.volumes.map(({ id }) => [id, group])),
   )
@@ -46,13 +49,27 @@ export function planNodeDrain(
     steps: withGroupWaits(run, stepsOf(run).toSorted(byName)),
     volumes: volumes.toSorted(byName),
   }
-  return { response, groups }
+  return { response, groups, drainedNode }
 }
 
 /** Returns the node with availability DRAIN and no pending drain. */
-export function drained({ discardsData: _before, ...node }: Node, discardsData = false): Node {
-  const spec = node.spec && { ...node.spec, availability: NodeAvailability.DRAIN }
-  return { ...node, spec, drain: null, ...(discardsData && { discardsData }) }
+export function drained(node: Node, discarded: readonly string[] = []): Node {
+  const after = { ...withAvailability(node, NodeAvailability.DRAIN), drain: null }
+  return after.dispensable || discarded.length > 0
+    ? withDispensable(after, { slots: discarded })
+    : after
+}
+
+/** Adds to the slots that earlier requests have discarded, which may not have left yet. */
+function discardedSlots(
+  { tx, node }: DrainDryRun,
+  references: readonly string[],
+): readonly string[] {
+  const slots = references.map(reference => {
+    const [, name = reference, suffix = ''] = /^(.+)(\.[1-9]\d{0,8})$/.exec(reference) ?? []
+    return tx.resolve('service', name).id + suffix
+  })
+  return [...new Set([...(node.dispensable?.slots ?? []), ...slots])]
 }
 
 function stepsOf(run: DrainDryRun): readonly DrainStep[] {

@@ -4,11 +4,12 @@ import { drainStep, stepWithoutReplacement } from '../../../services/model/drain
 import { nodeNameOf } from '../../../services/model/object-names.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { explainOn } from '../scheduler/explain.ts'
+import { volumeOnAllNodes } from '../scheduler/filters/data-home.ts'
 import type { DrainDryRun, ReplacementRun } from './dry-run.ts'
 import type { Displacement } from './replacements.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { exclusiveReason } from '../../../services/model/overlap.ts'
-import { waitsForSlotData, preferredPaths } from '../../data/slot-data.ts'
+import { isDataGivenUp, waitsForSlotData, preferredPaths } from '../../data/slot-data.ts'
 
 /** Describes a task that moves with its volumes. */
 export function followerStep({ tx }: DrainDryRun, task: Task, toNodeId: string): DrainStep {
@@ -34,15 +35,18 @@ export function displacedStep(
     )
   const drained = run.view.nodes.get(run.node.id)?.node ?? run.node
   if (toNodeId === undefined) {
-    const reason = pendingReason(run, replacement)
+    const everywhere = volumeOnAllNodes(replacement, run.view, drained.id)
+    const reason = everywhere
+      ? `every other node already has a copy of its volume ${everywhere}`
+      : pendingReason(run, replacement)
     const step =
-      stopsFirst && !waitsForSlotData(replacement, drained)
+      stopsFirst && (everywhere || !waitsForSlotData(replacement, drained))
         ? drainStep(task, 'stop', `stops and stays down: ${reason}`)
         : drainStep(task, 'stay', `keeps running here until it can move: ${reason}`)
     return { ...step, blocked: true }
   }
-  const left = drained.discardsData ? volumesLeft(run, task, toNodeId) : ''
-  const anonymous = drained.discardsData ? '' : anonymousVolumesOf(task).join(', ')
+  const left = isDataGivenUp(drained, task) ? volumesLeft(run, task, toNodeId) : ''
+  const anonymous = isDataGivenUp(drained, task) ? '' : anonymousVolumesOf(task).join(', ')
   const where = [
     nodeNameOf(run.tx, toNodeId),
     left === '' ? '' : ` without the data in ${left}`,

@@ -3,6 +3,7 @@ import { make } from '../../../proto/codec.ts'
 import { type Task, TaskState, v1, type Volume } from '../../../proto/index.ts'
 import { displayName, nameOf } from '../../../services/model/object-names.ts'
 import { isDesired } from '../../../services/model/task.ts'
+import { isDataGivenUp } from '../../data/slot-data.ts'
 import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { movedCopies } from '../../data/volumes/move/end.ts'
 import { moveObstacle } from '../../data/volumes/move/request.ts'
@@ -54,6 +55,7 @@ export function planPreferredMoves(
   const preferred = tx
     .tasksOnNode(node.id)
     .filter(task => !stepWithoutReplacement(task, tx.get('service', task.serviceId)))
+    .filter(task => !isDataGivenUp(node, task))
     .map(mountedVolumes)
     .filter(volumes => !volumes.some(({ isRequired }) => isRequired))
     .flatMap(volumes => volumes.flatMap(({ name }) => tx.byName('volume', name)))

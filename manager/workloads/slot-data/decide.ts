@@ -11,7 +11,12 @@ import { isEngineUp, isLostNode } from '../../../services/model/node.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isStandby } from '../../../services/model/standby.ts'
 import { createdAtMs, isActive, isServing } from '../../../services/model/task.ts'
-import { isDataGivenUp, isDrainedNode, waitsForSlotData } from '../../data/slot-data.ts'
+import {
+  areKnownEmpty,
+  isDataGivenUp,
+  isDrainedNode,
+  waitsForSlotData,
+} from '../../data/slot-data.ts'
 import { dataVolumeNames, mountedVolumes } from '../../data/volumes/mounted.ts'
 import { volumesToMove } from '../../data/volumes/move/members.ts'
 import { moveObstacle, CANCELLED } from '../../data/volumes/move/request.ts'
@@ -19,7 +24,12 @@ import { tasksUsingAny } from '../../data/volumes/users.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
 import { maxReplicas } from '../scheduler/filters/capacity-filters.ts'
-import { isExcludedBySpec, type SlotData, slotDataOf } from '../scheduler/filters/data-home.ts'
+import {
+  isExcludedBySpec,
+  type SlotData,
+  slotDataOf,
+  volumeOnAllNodes,
+} from '../scheduler/filters/data-home.ts'
 import { passesAll } from '../scheduler/filters/filter.ts'
 import { anchorFilters } from '../scheduler/filters/local-data.ts'
 import type { SchedulerNodeInfo } from '../scheduler/node-info.ts'
@@ -44,7 +54,7 @@ export interface SlotDataMove {
 }
 
 export interface SlotDataDecision
-  extends Pick<TaskStorage, 'leavesData' | 'awaitsDataFrom' | 'moveObstacle'> {
+  extends Pick<TaskStorage, 'leavesData' | 'awaitsDataFrom' | 'awaitsNode' | 'moveObstacle'> {
   readonly move?: SlotDataMove
 }
 
@@ -61,7 +71,7 @@ export function decideSlotData(task: Task, context: SlotDataContext): SlotDataDe
   const { view } = context.planner
   const limit =
     isStandby(task) || view.slots.others(task).length === 0 ? maxReplicas(task) : undefined
-  const all = slotDataOf(task, view, limit).filter(({ home }) => !isDataGivenUp(home.node))
+  const all = slotDataOf(task, view, limit).filter(({ home }) => !isDataGivenUp(home.node, task))
   if (all.length === 0) return {}
   if (all.every(({ home }) => hasFailed(home.node, task, context.nowMs)))
     return { leavesData: true }
@@ -81,11 +91,13 @@ export function decideSlotData(task: Task, context: SlotDataContext): SlotDataDe
     return { awaitsDataFrom }
   // Required data keeps the task on this node, and moves only on request.
   if (anchored.length === 1 && anchored[0] === leaving && !waitsForSlotData(task, from)) return {}
-  if (all.every(({ kind }) => kind === 'anonymous') && isEngineUp(from)) {
-    const areEmpty = context.areEmpty(
-      from.id,
-      data.map(({ name }) => name),
-    )
+  if (isDrainedNode(from) && !isLostNode(from) && volumeOnAllNodes(task, view, from.id))
+    return { awaitsNode: true }
+  if (all.every(({ kind }) => kind === 'anonymous')) {
+    const names = data.map(({ name }) => name)
+    const areEmpty = isEngineUp(from)
+      ? context.areEmpty(from.id, names)
+      : areKnownEmpty(from, names)
     if (areEmpty !== false) return areEmpty ? { leavesData: true } : { awaitsDataFrom }
   }
   const others = anchored.filter(info => info !== leaving && info === (staying ?? info))

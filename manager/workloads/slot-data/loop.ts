@@ -8,6 +8,7 @@ import { newId } from '../../../runtime/random.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import type { Addresses } from '../../allocator/addresses.ts'
 import { isDataGivenUp, isDrainedNode, mayHaveSlotData } from '../../data/slot-data.ts'
+import { dataVolumeNames } from '../../data/volumes/mounted.ts'
 import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
 import type { NodeLoopDeps } from '../../data/volumes/node-orders.ts'
 import { movingWith } from '../../data/volumes/together.ts'
@@ -83,7 +84,12 @@ export function slotDataMover(deps: NodeLoopDeps, addresses: Addresses): LeaderL
           const task = tx.get('task', id)
           if (!task || !isWaiting(task)) return
           if (move) begin(tx, move)
-          const cleared = { leavesData: false, awaitsDataFrom: '', moveObstacle: '' }
+          const cleared = {
+            leavesData: false,
+            awaitsNode: false,
+            awaitsDataFrom: '',
+            moveObstacle: '',
+          }
           const storage = make(v1.TaskStorage, { ...task.storage, ...cleared, ...state })
           if (!equal(storage, task.storage)) tx.update('task', { ...task, storage })
         },
@@ -111,7 +117,17 @@ function needlessMoves(tx: ReadTx): readonly Volume[] {
       return true
     if (!move.forDrain) return false
     const from = tx.get('node', move.fromNodeId)
-    return !isDrainedNode(from) || isDataGivenUp(from)
+    if (!isDrainedNode(from)) return true
+    if (!from?.dispensable) return false
+    const users = tx
+      .list('task')
+      .filter(
+        task =>
+          [task.nodeId, task.storage?.awaitsDataFrom].includes(from.id) ||
+          task.awaitsMove === move.id,
+      )
+      .filter(task => dataVolumeNames(task).includes(nameOf(volume)))
+    return users.length > 0 && users.every(task => isDataGivenUp(from, task))
   })
 }
 

@@ -4,6 +4,7 @@ import { make } from '../../../proto/codec.ts'
 import { type Service, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { keptVolumesOf, withRenewal } from '../../../services/model/kept-volumes.ts'
+import { areKnownEmpty, isDiscarded } from '../../data/slot-data.ts'
 import { isLostNode } from '../../../services/model/node.ts'
 import { nameOf, nodeName } from '../../../services/model/object-names.ts'
 import { isJob } from '../../../services/model/service.ts'
@@ -59,7 +60,8 @@ function requireKeptVolumes(tx: ReadTx, service: Service): void {
     const isInUse = tx.tasksOfSlot(service.id, slot.slot).some(task => task.leaving?.suspended)
     // The task of a global service waits for its node.
     if (!node || !kept || !isInUse || slot.slot === 0) continue
-    if (!isLostNode(node) || node.discardsData) continue
+    if (!isLostNode(node) || areKnownEmpty(node, Object.values(kept.volumes))) continue
+    if (isDiscarded(node, { serviceId: service.id, slot: slot.slot })) continue
     throw new StatusError(
       'FailedPrecondition',
       `service ${nameOf(service)}: the anonymous volume at ${Object.keys(kept.volumes).join(', ')} is on node ${nodeName(node)}, which is down; make the node available again, or remove the node to start without that data`,

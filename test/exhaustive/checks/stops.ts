@@ -95,7 +95,7 @@ export class StopCheck {
       qualifies(cluster.node(other.nodeId), service.spec?.task)
     if (task.slot === 0)
       return isUnfit || (isExcluded && cluster.tasks(task.serviceName).some(servesNewRevision))
-    if (shape.movesData) return node.discardsData === true
+    if (shape.movesData) return node.dispensable?.slots.includes(task.serviceId) ?? false
     if (!isDrained(node)) return false
     const failures = cluster.containers().filter(({ state }) => state >= TaskState.FAILED).length
     if (shape.maxAttempts && failures >= shape.maxAttempts) return peers.length === 0

@@ -20,6 +20,7 @@ import { isDesired, observedState } from '../../../services/model/task.ts'
 import { problemsIn } from '../../services/status/support.ts'
 import { caller } from '../api/fixture.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
+import { drainCluster } from '../workloads/drain/cluster.ts'
 import { aStack, spec } from '../workloads/stack/fixture.ts'
 import { SECOND } from '../world.ts'
 
@@ -114,6 +115,23 @@ for (const [form, of] of Object.entries(FORMS)) {
     await g.run(5 * SECOND)
     t.same([g.tasks().length, g.waits()], [1, []])
   })
+
+  for (const remedy of ['--move-data', 'max-unavailable=2'])
+    t.test(`${form}: a drain stops neither of two members on a node until ${remedy}`, async t => {
+      const g = await aGroup(t, of('db:1'), [], ['n1', 'n2'])
+      const { drain, disks } = drainCluster(g.w)
+      disks.write()
+      const on = (id: string) => g.tasks().filter(({ nodeId }) => nodeId === id).length
+      const shared = on('n1') === 2 ? 'n1' : 'n2'
+      t.match((await drain(shared)).plan?.steps, [{ action: 'stay' }, { action: 'stay' }])
+      await g.run(3 * SECOND)
+      t.match([g.seen.fewest, ...g.waits()], [3, remedy, remedy])
+      const movesData = remedy === '--move-data'
+      if (movesData) await drain(shared, true)
+      else await g.start(of('db:1', labelled({ 'skein.group.max-unavailable': '2' })))
+      await g.run(20 * SECOND)
+      t.same([on(shared), g.tasks().length, g.seen.fewest], movesData ? [0, 3, 2] : [0, 1, 1])
+    })
 
   t.test(`${form}: members that do not work are all replaced`, async t => {
     const g = await aGroup(t, of('db:1'))

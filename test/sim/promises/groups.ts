@@ -1,7 +1,7 @@
 // A planned change stops a healthy member of a group only while the group can spare it. Every
 // simulated service with several replicas and a volume for each slot is a group.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
-import { type Service, type Task, TaskState } from '../../../proto/index.ts'
+import { type Service, NodeAvailability, type Task, TaskState } from '../../../proto/index.ts'
 import { observedState, taskName } from '../../../services/model/task.ts'
 import type { World } from '../cluster.ts'
 import { DECIDED_MS } from '../invariants.ts'
@@ -67,10 +67,14 @@ export class Groups {
   }
 }
 
-/** Whether the task reports that it waits for its group, and another member really is down. */
+/** Whether the task reports a wait for its group, and a member is down or must leave with it. */
 export function awaitsGroup(world: World, task: Task): boolean {
   if (!serves(task) || !task.groupWait) return false
-  return otherSlots(world, task).some(slot => !slot.some(isHealthy))
+  const isDrained =
+    world.invariants.nodes.get(task.nodeId)?.spec?.availability === NodeAvailability.DRAIN
+  const stays = (other: Task): boolean =>
+    isHealthy(other) && !(isDrained && other.nodeId === task.nodeId)
+  return otherSlots(world, task).some(slot => !slot.some(stays))
 }
 
 const isHealthy = (task: Task): boolean =>

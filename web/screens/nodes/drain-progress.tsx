@@ -28,7 +28,10 @@ export function DrainProgress({ node }: { readonly node: Node }) {
   )
   const tasks = (tasksByNode.value.get(id) ?? []).filter(({ state }) => state <= TaskState.RUNNING)
   const containers = tasks.filter(({ serviceId }) => serviceId === '')
-  const remaining = drain ? [] : tasks.filter(({ serviceId }) => serviceId !== '')
+  const stranded = (tasksByNode.value.get('') ?? [])
+    .filter(task => task.awaitsDataFrom === id && isWanted(task))
+    .filter(task => !tasks.some(old => old.serviceId === task.serviceId && old.slot === task.slot))
+  const remaining = drain ? [] : [...tasks.filter(({ serviceId }) => serviceId !== ''), ...stranded]
   return (
     <Section title="Drain" actions={actions}>
       <p role="status" class={drain?.failed ? 'notice bad' : ''}>
@@ -42,7 +45,9 @@ export function DrainProgress({ node }: { readonly node: Node }) {
             <p>
               <a href={`#/tasks/${task.id}`}>{taskTitle(task)}</a>{' '}
               {isWanted(task)
-                ? `is waiting for its replacement${replacementNote(task.serviceId, task.slot)}`
+                ? task.note !== ''
+                  ? `cannot move yet: ${task.note}`
+                  : `is waiting for its replacement${replacementNote(task.serviceId, task.slot)}`
                 : 'is stopping'}
             </p>
           </li>

@@ -117,7 +117,7 @@ function taskObstacle(tx: ReadTx, volume: Volume, from: Node, to: Node): string 
     if (task.slot === 0 && !isStandalone(task))
       return `cannot move volume ${name} because global service ${task.serviceName} has a separate copy on each node`
     const path = localPreferredPath(tx, task)
-    if (path && !isDataGivenUp(from))
+    if (path && !isDataGivenUp(from, task))
       return `${taskName(task)} also writes to the host path ${path}, which Skein does not move`
     // Use the service's current constraints. The task's constraints may be outdated, because a
     // constraint change does not replace a task whose node still satisfies it.

@@ -63,7 +63,7 @@ function ifSpared(row: Row): Row {
   return (member, state) => {
     const verdict = row(member, state)
     return verdict && 'cause' in verdict
-      ? (awaitGroup(state.draft, member.task) ?? verdict)
+      ? (awaitGroup(state.draft, member.task, { staysDown: verdict.cause === 'drain' }) ?? verdict)
       : verdict
   }
 }

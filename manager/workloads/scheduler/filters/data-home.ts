@@ -2,8 +2,9 @@
 import type { Task } from '../../../../proto/index.ts'
 import { inheritsVolumes, keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
 import { isPortable } from '../../../data/paths/home.ts'
-import { mayHaveSlotData, preferredPaths } from '../../../data/slot-data.ts'
+import { isDrainedNode, mayHaveSlotData, preferredPaths } from '../../../data/slot-data.ts'
 import { mountedVolumes } from '../../../data/volumes/mounted.ts'
+import { isOn } from '../../../data/volumes/together.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { SchedulerNodeInfo } from '../node-info.ts'
 import { type Filter, passesAll } from './filter.ts'
@@ -62,4 +63,26 @@ export function isExcludedBySpec(
 ): boolean {
   const filters = nodeFilters(task, [home.node.id]).filter(({ name }) => name !== 'ready')
   return !passesAll(filters, home) || replicaLimit?.check(home) !== undefined
+}
+
+/**
+ * Returns a preferred volume that cannot leave the node, because every other node that the task may
+ * use has another replica's copy under the same name.
+ */
+export function volumeOnAllNodes(
+  task: Task,
+  view: ClusterView,
+  nodeId: string,
+): string | undefined {
+  return mountedVolumes(task).find(({ name, isRequired }) => {
+    const volume = view.volumes.volume(name)
+    if (isRequired || !volume || !isOn(volume, nodeId)) return false
+    if (!volume.copies.some(copy => copy.nodeId !== nodeId && !copy.unclaimed)) return false
+    return [...view.nodes.values()].every(
+      info =>
+        isOn(volume, info.node.id) ||
+        isDrainedNode(info.node) ||
+        isExcludedBySpec(task, info, undefined),
+    )
+  })?.name
 }

@@ -3,7 +3,13 @@ import { shellQuote } from '../../../../runtime/text.ts'
 import { isSystemPath } from '../../../../services/model/host-path.ts'
 import { isLostNode } from '../../../../services/model/node.ts'
 import { isImageKnown, isStandby } from '../../../../services/model/standby.ts'
-import { byAge, holdsResources, isDesired, isServing } from '../../../../services/model/task.ts'
+import {
+  byAge,
+  holdsResources,
+  isDesired,
+  isServing,
+  taskName,
+} from '../../../../services/model/task.ts'
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { claimedPaths } from '../../../data/paths/record.ts'
 import { userOf } from '../../../data/paths/task-paths.ts'
@@ -30,7 +36,9 @@ export function localDataFilter(
 ): Filter | undefined {
   if (task.slot === 0 || task.awaitsMove !== '') return undefined
   const all = slotDataOf(task, view, replicaLimit)
-  const needed = task.storage?.leavesData ? [] : all.filter(({ home }) => !isDataGivenUp(home.node))
+  const needed = task.storage?.leavesData
+    ? []
+    : all.filter(({ home }) => !isDataGivenUp(home.node, task))
   const [first] = needed
   if (!first) return predecessorFilter(task, view, all, replicaLimit)
   const blocks = ({ name, home }: SlotData, nodeId: string): boolean =>
@@ -59,9 +67,12 @@ function locationOf({ name, label, home }: SlotData, view: ClusterView): string 
     : `${label} is on node ${home.hostname}`
 }
 
-function outlookOf({ storage }: Task, { kind, home }: SlotData, view: ClusterView): string {
+function outlookOf(task: Task, { kind, home }: SlotData, view: ClusterView): string {
   const node = shellQuote(view.referenceTo(home.node.id))
-  const discard = `; to start without it, run: skein node drain --discard-data ${node}`
+  const [{ storage }, slot] = [task, taskName(task)]
+  if (storage?.awaitsNode)
+    return `, and every other node already has a copy; add a node or, while ${node} is up, run: skein node update --availability active ${node}`
+  const discard = `; to start ${slot} without its data, run: skein node drain --discard-data ${shellQuote(slot)} ${node}`
   if (storage?.moveObstacle) return ` and cannot be moved: ${storage.moveObstacle}${discard}`
   if (storage?.awaitsDataFrom || isDrainedNode(home.node)) return ''
   return kind === 'path' ? discard : `; to move it, run: skein node drain ${node}`

@@ -170,13 +170,16 @@ t.test(
     const cache = 'x-skein: { volumes: { /srv/cache: { locality: preferred } } }'
     await p.deploy(service('web', ['/srv/cache:/c'], cache))
     const [home = ''] = p.where('web')
-    const drain = async (discardData: boolean): Promise<void> => {
-      await drainNode(p.deps, { id: home, moveData: false, cancel: false, discardData })
+    const drain = async (...slots: string[]): Promise<void> => {
+      await drainNode(p.deps, { id: home, moveData: false, cancel: false, discardData: { slots } })
       await p.world.run(8_000)
     }
-    await drain(false)
-    t.match(p.where('web').toSorted(), [home, /does not move the host path .*--discard-data/])
-    await drain(true)
+    await drain()
+    t.match(p.where('web').toSorted(), [
+      home,
+      /does not move the host path .*--discard-data shop_web\.1 /,
+    ])
+    await drain('shop_web.1')
     t.match(p.where('web').join(), new RegExp(`^(?!${home})n.$`))
   },
 )

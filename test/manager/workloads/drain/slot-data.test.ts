@@ -11,7 +11,8 @@ import {
 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired, isServing, taskName } from '../../../../services/model/task.ts'
+import { isDataGivenUp } from '../../../../manager/data/slot-data.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { volumeCluster } from '../../data/anonymous/volume-cluster.ts'
 import { SECOND } from '../../world.ts'
@@ -28,14 +29,14 @@ const PREFERRED = {
   volumeLocality: VolumeLocality.PREFERRED,
 }
 
-async function rig(t: Test, kind: 'preferred' | 'anonymous', count = 1) {
+async function rig(t: Test, kind: 'preferred' | 'anonymous', count = 1, mount = PREFERRED) {
   const cluster = await volumeCluster(t, NODES)
   const { w, control, disks, task, node } = cluster
   if (kind === 'preferred')
     for (const agent of w.agents.values())
       agent.details = () => ({ anonymousVolumes: { names: {} } })
   const deploy = ({ replicas = count, constraint = 'node.labels.db!=no', image = 'db:1' } = {}) => {
-    const container = { image, mounts: kind === 'preferred' ? [PREFERRED] : [] }
+    const container = { image, mounts: kind === 'preferred' ? [mount] : [] }
     const task = { container, placement: { constraints: [constraint] } }
     return cluster.deploy(aSpec('shop_db', { task, replicated: { replicas } }))
   }
@@ -45,7 +46,7 @@ async function rig(t: Test, kind: 'preferred' | 'anonymous', count = 1) {
   const keys = () =>
     running().map(
       each =>
-        `${kind === 'preferred' ? `shop_data-${each.slot}` : cluster.volumeOf(each)} on ${each.nodeId}`,
+        `${kind === 'preferred' ? mount.source.replace('{{.Task.Slot}}', `${each.slot}`) : cluster.volumeOf(each)} on ${each.nodeId}`,
     )
   for (const key of keys()) disks.data.set(key, ROWS)
   return {
@@ -67,8 +68,12 @@ async function rig(t: Test, kind: 'preferred' | 'anonymous', count = 1) {
       const specVersion = meta?.specVersion ?? 0
       return control.updateNode({ id, specVersion, spec: spec && { ...spec, ...change } }, LOCAL)
     },
-    discard: (id: string) =>
-      control.drainNode({ id, moveData: false, cancel: false, discardData: true }, LOCAL),
+    powerOff(id: string) {
+      w.agent(id).silent = true
+      w.agent(id).onStream = () => undefined
+    },
+    discard: (id: string, ...slots: string[]) =>
+      control.drainNode({ id, moveData: false, cancel: false, discardData: { slots } }, LOCAL),
   }
 }
 
@@ -137,12 +142,12 @@ for (const kind of ['preferred', 'anonymous'] as const) {
         t.equal(r.task().id, r.first.id)
         t.match(r.reason(), /cannot be moved: .*no space left.*node drain --discard-data/)
         if (ending === 'repaired') r.disks.refusals.clear()
-        else await r.discard(r.home)
+        else await r.discard(r.home, 'shop_db')
         await r.w.run(28 * SECOND)
         t.not(r.task().nodeId, r.home)
         t.same(r.rows(), [ending === 'repaired' ? ROWS : 0])
         await r.change(r.home, { availability: ACTIVE })
-        t.notOk(r.node(r.home).discardsData)
+        t.notOk(r.node(r.home).dispensable)
       },
     )
 
@@ -164,8 +169,7 @@ for (const kind of ['preferred', 'anonymous'] as const) {
       r.w.agent(r.home).report(r.first, TaskState.FAILED)
       await r.w.run(8 * SECOND)
       t.match(r.reason(), `to move it, run: skein node drain ${r.home}`)
-      r.w.agent(r.home).silent = true
-      r.w.agent(r.home).onStream = () => undefined
+      r.powerOff(r.home)
       await r.drain(r.home)
       await r.w.run(50 * SECOND)
       t.match(r.reason(), `cannot be moved: ${r.home} is down`)
@@ -209,3 +213,82 @@ t.test('a rebalance with --move-data spreads a group again after a drain', async
   t.same(r.rows(), [ROWS, ROWS, ROWS])
   t.same(await rebalance(true), { begun: 0, moves: [], underWay: [], staying: [] })
 })
+
+t.test('the advice for one replica discards the data of no other replica or service', async t => {
+  const r = await rig(t, 'preferred', 0)
+  for (const id of ['n2', 'n3']) await r.change(id, { availability: PAUSE })
+  const add = (name: string) =>
+    r.add(
+      name,
+      {
+        container: {
+          image: name,
+          mounts: [{ ...PREFERRED, source: `${name}{{.Task.Slot}}`, volumeLabels: {} }],
+        },
+      },
+      { replicated: { replicas: 2 } },
+    )
+  for (const name of ['a', 'b']) await add(name)
+  await r.w.run(8 * SECOND)
+  r.disks.refusals.set('n2', new StatusError('FailedPrecondition', 'no space left'))
+  await r.change('n2', { availability: ACTIVE })
+  await r.drain('n1')
+  await r.w.run(10 * SECOND)
+  const [, advised = ''] = /--discard-data (\w\.\d) n1/.exec(r.reason() ?? '') ?? []
+  await t.rejects(r.discard('n1', 'typo'), { code: 'NotFound' })
+  const { plan } = await r.discard('n1', advised)
+  t.same(
+    plan?.steps?.flatMap(({ name, text }) => (text?.includes('without the data') ? name : [])),
+    [advised],
+  )
+  await r.w.run(10 * SECOND)
+  t.same(
+    r.w.store.view(tx => tx.tasksOnNode('n2').filter(isServing).map(taskName)),
+    [advised],
+  )
+})
+
+t.test('a replica whose volume is on every node stops, and returns with its data', async t => {
+  const r = await rig(t, 'preferred', 3, { ...PREFERRED, source: 'shop_data' })
+  t.match((await r.drain('n1')).plan?.steps, [{ action: 'stop' }])
+  await r.w.run(8 * SECOND)
+  t.same(r.rows(), [ROWS, ROWS])
+  t.match(r.reason(), /already has a copy.*skein node update --availability active n1/)
+  await r.change('n1', { availability: ACTIVE })
+  await r.w.run(8 * SECOND)
+  t.same(
+    r
+      .running()
+      .map(({ nodeId }) => nodeId)
+      .sort(),
+    NODES,
+  )
+})
+
+for (const rows of [0, ROWS])
+  t.test(`a stopped slot waits for a drained node only if it has data: ${rows} rows`, async t => {
+    const r = await rig(t, 'anonymous')
+    if (rows === 0) r.disks.data.clear()
+    await r.deploy({ replicas: 0 })
+    await r.drain(r.home)
+    await r.w.run(SECOND)
+    r.powerOff(r.home)
+    await r.w.run(50 * SECOND)
+    await r.drain(r.home)
+    await r.deploy()
+    t.equal(r.running().length, rows === 0 ? 1 : 0)
+  })
+
+for (const cause of ['a drain', 'a change of availability'])
+  t.test(`a lost node is still lost after ${cause}`, async t => {
+    const r = await rig(t, 'preferred')
+    await r.deploy({ replicas: 0 })
+    r.powerOff(r.home)
+    await r.w.run(50 * SECOND)
+    await CAUSES[cause]?.(r)
+    await r.deploy()
+    t.same(r.rows(), [0])
+    const node = r.node(r.home)
+    const status = node.status && { ...node.status, sinceMs: r.w.clock.now() }
+    t.notOk(isDataGivenUp({ ...node, status }, r.first), 'a later outage is a reboot')
+  })

@@ -66,3 +66,22 @@ t.test("an update does not stop a drain's successor that is about to serve", asy
   })
   t.strictSame(plan.updated, [])
 })
+
+t.test('a volume move removes a prepared successor unless it is its own', async t => {
+  const at = (specVersion: number) =>
+    aService(
+      'db',
+      { task: aTaskSpec({ container: { image: `db:${specVersion}` } }) },
+      { meta: { version: specVersion, specVersion } },
+    )
+  const mover = aTask(at(1), { move: { nodeId: 'n2', volumeMove: 'move-1', sinceMs: NOW } })
+  const stopped = (nodeId: string, awaitsMove: string) => {
+    const prepared = { desiredState: TaskState.READY, status: { state: TaskState.READY } }
+    const tasks = [mover, aTask(at(2), { id: 'next', nodeId, awaitsMove, ...prepared })]
+    return reconcile(situationOf(at(2), tasks, NODES))
+      .updated.filter(({ desiredState }) => desiredState > TaskState.RUNNING)
+      .map(({ id }) => id)
+  }
+  t.same(stopped('n1', ''), ['next'])
+  t.same(stopped('n2', 'move-1'), [])
+})

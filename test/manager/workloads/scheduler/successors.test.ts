@@ -198,7 +198,10 @@ t.test('a successor leaves local data only if a drain discards it', async t => {
   const drained = aNode('n1', { spec: { availability: NodeAvailability.DRAIN } })
   scene.tx.update('node', drained)
   t.same([scene.place(), scene.outlooks()], [['-'], ['none']])
-  scene.tx.update('node', { ...drained, discardsData: true })
+  scene.tx.update('node', {
+    ...drained,
+    dispensable: { slots: [next.serviceId], emptyVolumes: [] },
+  })
   t.same([scene.outlooks(), scene.place()], [['soon'], ['n2']])
 })
 
