@@ -67,7 +67,10 @@ function sharedNodeWait(
   const node = task && tx.get('node', task.nodeId)
   if (!node) return undefined
   const others = members.filter(
-    each => !stopping.some(stopped => stopped.serviceId === each.task.serviceId && stopped.slot === each.task.slot),
+    each =>
+      !stopping.some(
+        stopped => stopped.serviceId === each.task.serviceId && stopped.slot === each.task.slot,
+      ),
   )
   const local = others.filter(
     each => each.task.nodeId === node.id && isWorkingMember(each.task, node),
