@@ -15,6 +15,7 @@ import { shellQuote } from '../../runtime/text.ts'
 import { dataSlotName, isRunnable } from '../../services/model/task.ts'
 import { groupBy } from '../../runtime/collections.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
+import { statusIn } from '../state/task-status.ts'
 
 export interface GroupCheckOptions {
   /** Set if successors have taken over, so that only the tasks that join these are interrupted. */
@@ -137,9 +138,10 @@ export function storedMembers(
 ): readonly GroupMember[] {
   let owners: ReadonlySet<string> | undefined
   // A joining task is stopped by a later decision than the task that it joins.
+  // That decision is still to come, so the wait for the member is never old enough to be reported.
   const expected = (task: Task): Task =>
     isRunnable(task) && !joinedBy(tx, task).map(latest).every(isRunnable)
-      ? { ...task, desiredState: TaskState.SHUTDOWN }
+      ? { ...task, status: statusIn(task, TaskState.SHUTDOWN, '', Number.MAX_SAFE_INTEGER) }
       : task
   return membersOf(group, {
     tasksOf: ({ id }) => tx.tasksOfService(id).map(latest).map(expected),

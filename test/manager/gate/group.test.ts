@@ -297,12 +297,12 @@ for (const dependency of ['db1', 'db2', 'proxy'])
 
 const joining = (name: string) => ({ task: { container: { networkMode: `service:${name}` } } })
 const JOINED = {
-  'three services': (image: string, more: ServiceSpecInit) =>
+  'three services': (image: string, more: Pick<ServiceSpecInit, 'update'>) =>
     [1, 2, 3].flatMap(n => [
       spec(`vpn${n}`, image, more),
       member(`db${n}`, 'db:1', `data${n}`, joining(`vpn${n}`)),
     ]),
-  'three replicas': (image: string, more: ServiceSpecInit) => [
+  'three replicas': (image: string, more: Pick<ServiceSpecInit, 'update'>) => [
     spec('vpn', image, { ...more, replicated: { replicas: 3 } }),
     ...FORMS['three replicas']('db:1', joining('vpn')),
   ],
@@ -320,7 +320,14 @@ for (const [form, of] of Object.entries(JOINED))
     t.test(`${form}, order ${order}: the tasks that members join stop in turn`, async t => {
       const update = { order, parallelism: 3 }
       const g = await aGroup(t, of('vpn:1', { update }))
+      await g.run(20 * SECOND)
+      const waits: string[] = []
+      g.w.store.watch(({ changes }) => {
+        for (const { kind, after } of changes)
+          if (kind === 'task' && after?.groupWait) waits.push(after.groupWait)
+      })
       await g.deploy(of('vpn:2', { update }))
+      t.same(waits, [], 'short waits are not reported')
       await g.run(10 * SECOND)
       t.same([joinedImages(g), g.seen.fewest], [['vpn:2', 'vpn:2', 'vpn:2'], 2])
     })
