@@ -1,6 +1,6 @@
 // Once a slot has stopped, `docker system prune` on its host can remove its anonymous volumes. They
-// get Volume objects, and thereby marks, so that the next task waits if they are missing. Empty ones
-// are recorded on a drained node, so that the next task need not wait while that node is off.
+// get Volume objects, and thereby marks, so that the next task waits if they are missing.
+// Empty ones are recorded on a drained node, so that no task waits for them while it is off.
 import { groupBy } from '../../../runtime/collections.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { isEngineUp } from '../../../services/model/node.ts'
