@@ -196,18 +196,18 @@ function ofUpdate(
   isSteady: boolean,
 ): WaitOutcome | undefined {
   const { stage, pause, updateReason } = rolloutOf(service)
-  const { taskId, failure } = pause ?? updateReason ?? {}
-  const hasBadResponses = Boolean(failure) && taskId === ''
+  const { taskId, failure, name: peer } = pause ?? updateReason ?? {}
+  const hasNoFailedTask = Boolean(failure) && taskId === ''
   const name = displayName(service)
   const failed = (exit: Exit, reason: string): WaitOutcome => ({
     kind: 'failed',
     exit,
     reason,
-    task: hasBadResponses ? undefined : culprit(taskId, tasks),
+    task: hasNoFailedTask ? undefined : culprit(taskId, tasks),
     verdict: {
       failure,
       serving: servingText(service, tasks),
-      ...(hasBadResponses && { inspect: `skein logs ${name}` }),
+      ...(hasNoFailedTask && { inspect: `skein logs ${peer || name}` }),
     },
   })
   if (isPausedManually(service))

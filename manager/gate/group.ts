@@ -1,6 +1,7 @@
 // The gate's last check: whether a group can spare a member.
 // @see docs/design/groups.md#the-check
-import { NodeAvailability, type Task, TaskState } from '../../proto/index.ts'
+import { make } from '../../proto/codec.ts'
+import { NodeAvailability, type Service, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { groupOf, type MemberGroup, mayBeInGroup } from '../../services/model/group.ts'
 import {
   type GroupMember,
@@ -11,6 +12,7 @@ import {
 } from '../../services/model/group-members.ts'
 import { GROUP_LIMIT_LABEL } from '../../services/model/group-settings.ts'
 import { nodeReference } from '../../services/model/node.ts'
+import { nameOf } from '../../services/model/object-names.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { dataSlotName, isRunnable } from '../../services/model/task.ts'
 import { groupBy } from '../../runtime/collections.ts'
@@ -45,13 +47,27 @@ export function groupObstacle(
     const isOwn = tasks.some(task => working.includes(task))
     const limit = Math.max(group.maxUnavailable, isOwn ? parallelism : 1)
     if (limit === Infinity) continue
-    const members = storedMembers(tx, group, latest)
+    const members = [...storedMembers(tx, group, latest), ...stoppedMembers(tx, group)]
     const wait =
       (staysDown && sharedNodeWait(tx, members, tasks, limit)) ||
       groupWait(group, members, tasks, limit)
     if (wait) return wait
   }
   return undefined
+}
+
+/** A service that is scaled to zero has no tasks, but its peers still count on its data. */
+function stoppedMembers(tx: ReadTx, { services }: MemberGroup): readonly GroupMember[] {
+  const hasRun = ({ identities, previousSpec }: Service): boolean =>
+    identities !== null || Boolean(previousSpec?.replicated?.replicas)
+  return services
+    .filter(service => service.spec?.replicated?.replicas === 0 && hasRun(service))
+    .map(service => ({
+      name: nameOf(service),
+      task: make(v1.Task, { serviceId: service.id, slot: 1 }),
+      trouble: 'is scaled to 0',
+      sinceMs: 0,
+    }))
 }
 
 /**

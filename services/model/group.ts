@@ -69,14 +69,14 @@ function groupsOfOwner(services: readonly Service[]): readonly MemberGroup[] {
         ...ownMounts(service).map(each => each.target),
         ...anonymousTargets(service).map(target => `${target} ${programOf(service)}`),
       ]),
-    ].map(target => ({ service, target })),
+    ].flatMap(target => imagesOf(service).map(image => ({ service, image, target }))),
   )
-  const alike = groupBy(targets, ({ service, target }) => `${imageOf(service)} ${target}`)
+  const alike = groupBy(targets, ({ image, target }) => `${image} ${target}`)
   for (const each of [...alike.values()].sort((a, b) => b.length - a.length)) {
     const members = each.map(({ service }) => service).filter(service => left.has(service))
     if (members.length < SERVICES_MIN) continue
     for (const member of members) left.delete(member)
-    groups.push(toGroup(members[0] ? (imageOf(members[0]).split('/').at(-1) ?? '') : '', members))
+    groups.push(toGroup(each[0]?.image.split('/').at(-1) ?? '', members))
   }
   for (const service of left) {
     const hasSlotData = ownMounts(service).some(isPerSlot) || anonymousTargets(service).length > 0
@@ -91,10 +91,12 @@ function toGroup(name: string, services: readonly Service[]): MemberGroup {
   return { name, services, maxUnavailable: Math.max(...limits) }
 }
 
-/** The tag is ignored, because members are upgraded one after another. */
-const imageOf = memoized(({ spec }: Service): string =>
-  repositoryOf(spec?.task?.container?.image ?? ''),
-)
+/** Members are upgraded in turn, so tags are ignored, and an image counts until the next works. */
+const imagesOf = memoized(({ spec, workingSpec }: Service): readonly string[] => [
+  ...new Set(
+    [spec, workingSpec ?? spec].map(each => repositoryOf(each?.task?.container?.image ?? '')),
+  ),
+])
 
 /** Tells apart a web server, a worker and a scheduler that only share an image with a volume. */
 function programOf({ spec }: Service): string {

@@ -47,6 +47,7 @@ import { nameOf } from '../../../services/model/object-names.ts'
 import { priorityOf } from '../../../services/model/priority.ts'
 import { troubleFinder } from '../rollout/watch/dependencies.ts'
 import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
+import { failedPeer } from '../rollout/peers.ts'
 import { groupObstacle, groupsOfTasks, requireMembers } from '../../gate/group.ts'
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
 
@@ -232,6 +233,7 @@ export function orchestrator(
                 ({ spec, rollout }) =>
                   !rollout?.hookOf && writtenVolumes({ spec: spec?.task ?? null }).includes(source),
               ),
+          failedPeer: () => failedPeer(tx, service),
           isInGroup: each =>
             (grouped[each] ??= groupsOfTasks(tx, tx.tasksOfService(each).slice(0, 1)).length > 0),
           groupObstacle: (task, options) => groupObstacle(tx, [task], options),

@@ -51,6 +51,8 @@ export interface ReconcileInput {
   troubledUntilMs?(): number | undefined
   /** Whether another service mounts the volume or host path for writing. */
   isWrittenByOthers?(source: string): boolean
+  /** Returns the name of another service of the group on which the same release has failed. */
+  failedPeer?(): string | undefined
   isInGroup?(serviceId: string): boolean
   /** Returns why the task's group cannot spare it, or undefined if it can. */
   groupObstacle?(task: Task, options: GroupCheckOptions): GroupWait | undefined

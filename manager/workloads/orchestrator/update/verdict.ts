@@ -3,6 +3,7 @@
 import { type Task, TaskState, UpdateFailureAction } from '../../../../proto/index.ts'
 import { pluralize } from '../../../../services/format/counted.ts'
 import { LOOP_FROM } from '../../../../services/model/crash.ts'
+import { isWorkingMember } from '../../../../services/model/group-members.ts'
 import { hasFailedToListen } from '../../../../services/model/listening.ts'
 import { mayRestart } from '../../../../services/model/restart.ts'
 import { isDesired, observedState } from '../../../../services/model/task.ts'
@@ -15,9 +16,11 @@ import { isCrash, isOfNewRevision } from './blame.ts'
 import type { SlotProgress } from './progress.ts'
 
 export interface RevisionFailure {
-  /** Empty if the revision has failed for its responses. */
+  /** Empty if the revision has failed for its responses, or on another service. */
   readonly taskId: string
   readonly failure: string
+  /** The service of the same group on which the release has failed. */
+  readonly name?: string
 }
 
 export function revisionFailure(
@@ -30,6 +33,8 @@ export function revisionFailure(
   if (early) return { taskId: early.id, failure: `a new task ${failureText(early)}` }
   if (!service.watch || isRollback(service) || nowMs >= (watchEndMs(service) ?? Infinity))
     return undefined
+  const name = keepsOldMember(draft) ? draft.situation.failedPeer?.() : undefined
+  if (name) return { taskId: '', name, failure: `the update of ${name} in the same group failed` }
   const { total = 0, errors = 0 } = service.watch.responses ?? {}
   if (errors > 0)
     return {
@@ -42,6 +47,12 @@ export function revisionFailure(
         progress.map(({ slot }) => slot),
       )
     : undefined
+}
+
+function keepsOldMember(draft: PlanDraft): boolean {
+  return draft.tasks.some(
+    task => isWorkingMember(task, draft.node(task.nodeId)) && draft.isDirty(task),
+  )
 }
 
 function earlyFailure(draft: PlanDraft, progress: readonly SlotProgress[]): Task | undefined {

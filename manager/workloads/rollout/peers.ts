@@ -1,0 +1,35 @@
+// The services of a group share the outcome of a release, as the replicas of one service do.
+// @see docs/design/groups.md#failed-releases
+import { RolloutCode, type Service } from '../../../proto/index.ts'
+import { groupOf, mayBeInGroup } from '../../../services/model/group.ts'
+import { nameOf } from '../../../services/model/object-names.ts'
+import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { hasFailedRevision } from '../../../services/model/working-revision.ts'
+import type { ReadTx, Tx } from '../../state/store/types.ts'
+import { transition } from './machine.ts'
+
+/** Returns the name of a service of the same group whose update began no earlier, and has failed. */
+export function failedPeer(tx: ReadTx, service: Service): string | undefined {
+  const { id, watch } = service
+  if (!watch || !mayBeInGroup(service)) return undefined
+  const peers = groupOf(tx.list('service'), id)?.services ?? []
+  const failed = peers.find(peer => peer.id !== id && failedAttemptMs(peer) >= watch.startedAtMs)
+  return failed && nameOf(failed)
+}
+
+/** Returns when the service's failed update or its rollback began, or -1 if it has not failed. */
+function failedAttemptMs(service: Service): number {
+  const { pause, updateReason, updateStartedAtMs } = rolloutOf(service)
+  if (hasFailedRevision(service)) return pause?.name ? -1 : (service.watch?.startedAtMs ?? -1)
+  const isUndone = updateReason?.code === RolloutCode.ROLLED_BACK_BY_FAILURE && !updateReason.name
+  return isUndone ? updateStartedAtMs : -1
+}
+
+/** Continues the updates that only a peer's failure has paused, once a deploy replaces the cause. */
+export function resumeAfterPeers(tx: Tx, serviceIds: readonly string[], nowMs: number): void {
+  for (const service of serviceIds.flatMap(id => tx.get('service', id) ?? [])) {
+    const peer = hasFailedRevision(service) && rolloutOf(service).pause?.name
+    if (peer && !tx.byName('service', peer).some(hasFailedRevision))
+      tx.update('service', transition(service, { kind: 'resume' }, nowMs))
+  }
+}
