@@ -100,7 +100,7 @@ export class ProcessWatchdog implements Watchdog {
     const { engineSocket, isInContainer } = this.#deps
     // `docker rm` removes the image's tools, so the script uses those of the host.
     const prefix = isInContainer ? ['nsenter', '-t', '1', '-m', '--'] : []
-    const [program = '', ...args] = [...prefix, 'sh', '-c', 'eval "$SCRIPT"', NAME]
+    const [program, ...args] = [...prefix, 'sh', '-c', 'eval "$SCRIPT"', NAME]
     const env = {
       PATH: `${process.env['PATH'] ?? '/usr/bin'}:/bin`,
       SCRIPT: WATCHDOG_SCRIPT,

@@ -47,7 +47,7 @@ export function groupObstacle(
     const isOwn = tasks.some(task => working.includes(task))
     const limit = Math.max(group.maxUnavailable, isOwn ? parallelism : 1)
     if (limit === Infinity) continue
-    const members = [...storedMembers(tx, group, latest), ...stoppedMembers(tx, group)]
+    const members = [...storedMembers(tx, group, latest), ...stoppedMembers(group)]
     const wait =
       (staysDown && sharedNodeWait(tx, members, tasks, limit)) ||
       groupWait(group, members, tasks, limit)
@@ -57,7 +57,7 @@ export function groupObstacle(
 }
 
 /** A service that is scaled to zero has no tasks, but its peers still count on its data. */
-function stoppedMembers(tx: ReadTx, { services }: MemberGroup): readonly GroupMember[] {
+function stoppedMembers({ services }: MemberGroup): readonly GroupMember[] {
   const hasRun = ({ identities, previousSpec }: Service): boolean =>
     identities !== null || Boolean(previousSpec?.replicated?.replicas)
   return services

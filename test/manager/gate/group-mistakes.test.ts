@@ -47,7 +47,7 @@ t.test('another image for one member does not restart all of them together', asy
   t.match((await g.start(file({}), { dryRun: true })).warnings?.join(), /would leave the group/)
   await t.resolves(g.start(of('fork:1'), { dryRun: true }))
   await g.deploy(file({ ...CHANGED, ...labelled({ 'skein.group': 'db' }) }))
-  t.same([g.versions().toSorted(), g.seen.fewest], [['db:1', 'db:1', 'fork:1'], 2])
+  t.same([g.versions().map(String).toSorted(), g.seen.fewest], [['db:1', 'db:1', 'fork:1'], 2])
 })
 
 t.test("a member is not pointed at another member's volume", async t => {

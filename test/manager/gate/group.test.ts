@@ -1,27 +1,24 @@
 // Goal: planned changes take one member of a group at a time, and say whom they wait for.
 // Method: run the leader's loops in virtual time, and count the running members after every commit.
-import t, { type Test } from 'tap'
+import t from 'tap'
 import { hostLossText } from '../../../cli/output/host-loss.ts'
 import { itemOf } from '../../../manager/alerts/conditions.ts'
 import { HostLossAdvisor } from '../../../manager/workloads/host-loss/advisor.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   DependencyCondition,
-  MountType,
   NodeAvailability,
   type ServiceSpecInit,
   type Task,
   TaskState,
   UpdateOrder,
   v1,
-  type Volume,
 } from '../../../proto/index.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
 import { problemsIn } from '../../services/status/support.ts'
 import { caller } from '../api/fixture.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
 import { drainCluster } from '../workloads/drain/cluster.ts'
-import { aStack, spec } from '../workloads/stack/fixture.ts'
+import { spec } from '../workloads/stack/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aGroup, FORMS, labelled, member } from './group-fixture.ts'
 
