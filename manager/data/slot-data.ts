@@ -26,14 +26,16 @@ export function isDrainedNode(node: Node | undefined): boolean {
 
 type ServiceSlot = Pick<Task, 'serviceId' | 'slot'>
 
-/**
- * Whether the slot starts without its data on this node. A node that goes down after it was drained
- * is expected to return.
- */
+/** Whether the slot starts without its data on this node. */
 export function isDataGivenUp(node: Node | undefined, slot: ServiceSlot): boolean {
-  if (!node || !isDrainedNode(node)) return isLostNode(node)
-  const wasLost = isLostNode(node) && node.dispensable?.lostSinceMs === node.status?.sinceMs
-  return wasLost || isDiscarded(node, slot)
+  return !node || hasUnplannedOutage(node) || (isDrainedNode(node) && isDiscarded(node, slot))
+}
+
+/** A node that was drained when it went down is expected to return, whatever happens meanwhile. */
+function hasUnplannedOutage(node: Node): boolean {
+  if (!isLostNode(node)) return false
+  const { outageSinceMs, outagePlanned } = node.dispensable ?? {}
+  return !(outageSinceMs === node.status?.sinceMs ? outagePlanned : isDrainedNode(node))
 }
 
 export function isDiscarded({ dispensable }: Node, { serviceId, slot }: ServiceSlot): boolean {
@@ -52,9 +54,9 @@ export function withAvailability(node: Node, availability: NodeAvailability): No
   if (node.spec?.availability === availability) return node
   const { dispensable: _, ...plain } = node
   const changed = { ...plain, spec: node.spec && { ...node.spec, availability }, drain: null }
-  return isDrainedNode(changed) && isLostNode(node)
-    ? withDispensable(changed, { lostSinceMs: node.status?.sinceMs ?? 0 })
-    : changed
+  if (!isLostNode(node)) return changed
+  const outageSinceMs = node.status?.sinceMs ?? 0
+  return withDispensable(changed, { outageSinceMs, outagePlanned: !hasUnplannedOutage(node) })
 }
 
 export function withDispensable(node: Node, change: Partial<DispensableData>): Node {

@@ -79,6 +79,7 @@ export function decideSlotData(task: Task, context: SlotDataContext): SlotDataDe
   const anchored = [...view.nodes.values()].filter(info => passesAll(anchors, info))
   const canStay = (info: SchedulerNodeInfo): boolean =>
     !isDrainedNode(info.node) &&
+    !isLostNode(info.node) &&
     (anchored.length === 0 || anchored.includes(info)) &&
     !view.forTask(task, () => isExcludedBySpec(task, info, limit))
   const staying = all.find(({ home }) => canStay(home))?.home

@@ -71,7 +71,7 @@ function outlookOf(task: Task, { kind, home }: SlotData, view: ClusterView): str
   const node = shellQuote(view.referenceTo(home.node.id))
   const [{ storage }, slot] = [task, taskName(task)]
   if (storage?.awaitsNode)
-    return `, and every other node already has a copy; add a node or, while ${node} is up, run: skein node update --availability active ${node}`
+    return `, and every other node already has a copy; add a node, or run: skein node update --availability active ${node}`
   const discard = `; to start ${slot} without its data, run: skein node drain --discard-data ${shellQuote(slot)} ${node}`
   if (storage?.moveObstacle) return ` and cannot be moved: ${storage.moveObstacle}${discard}`
   if (storage?.awaitsDataFrom || isDrainedNode(home.node)) return ''

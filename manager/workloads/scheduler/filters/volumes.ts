@@ -8,11 +8,14 @@ import {
   type VolumeHome,
   isHeldForBackup,
   isHeldForRollback,
+  isOfService,
   blockingMove,
 } from '../../../data/volumes/home.ts'
 import { lastBackupMs, restoreCommand } from '../../../data/volumes/restore/lost-home.ts'
 import { type MountedVolume, mountedVolumes } from '../../../data/volumes/mounted.ts'
 import { blocksTasks, hasWrongDataOn, isOutOfService } from '../../../data/volumes/restore/state.ts'
+import { isDataGivenUp } from '../../../data/slot-data.ts'
+import { writtenVolumes } from '../../../../services/model/task-shutdown.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { Filter } from './filter.ts'
 import { replaceAdvice } from '../../../../services/model/missing-data.ts'
@@ -22,7 +25,10 @@ import { replaceAdvice } from '../../../../services/model/missing-data.ts'
  * task stays pending: it never starts with an empty volume unless the user has requested that.
  */
 export function volumeFilter(task: Task, view: ClusterView): Filter | undefined {
-  const restrictions = mountedVolumes(task).map(mounted => restrictionFor(task, mounted, view))
+  const restrictions = mountedVolumes(task).flatMap(mounted => [
+    restrictionFor(task, mounted, view),
+    siblingRestriction(task, mounted, view),
+  ])
   const binding = restrictions.filter(({ rejects }) => rejects !== undefined)
   const [first] = binding
   if (!first) return undefined
@@ -109,6 +115,27 @@ function restrictionFor(task: Task, mounted: MountedVolume, view: ClusterView): 
         where + remedy(volume, nodeIds, view) + lastResort(task, mounted, nodeIds, view)) ||
         (move ? (moving(move.toNodeId) ?? '') : '')),
     isStuck: isHeld,
+  }
+}
+
+/** A replica that gives up a copy of its own must not become the second writer of another's. */
+function siblingRestriction(
+  task: Task,
+  { name, owner, isRequired }: MountedVolume,
+  view: ClusterView,
+): VolumeRestriction {
+  const copies = isRequired ? [] : (view.volumes.volume(name)?.copies ?? [])
+  const own = copies.find(copy => copy.owner === owner)
+  if (!own || !isDataGivenUp(view.nodes.get(own.nodeId)?.node, task)) return { summary: '' }
+  const taken = new Set(
+    copies.flatMap(copy => (copy !== own && isOfService(copy.owner, owner) ? copy.nodeId : [])),
+  )
+  if (taken.size === 0 || taken.has(own.nodeId) || writtenVolumes(task).length === 0)
+    return { summary: '' }
+  const reason = `another replica's copy of volume ${name} is on this node`
+  return {
+    rejects: nodeId => (taken.has(nodeId) ? reason : undefined),
+    summary: `the task needs a node without another replica's copy of volume ${name}`,
   }
 }
 

@@ -292,3 +292,26 @@ for (const cause of ['a drain', 'a change of availability'])
     const status = node.status && { ...node.status, sinceMs: r.w.clock.now() }
     t.notOk(isDataGivenUp({ ...node, status }, r.first), 'a later outage is a reboot')
   })
+
+t.test('reactivating a drained node before it has booted gives up no data', async t => {
+  const r = await rig(t, 'preferred')
+  await r.deploy({ replicas: 0 })
+  await r.drain(r.home)
+  r.powerOff(r.home)
+  await r.w.run(50 * SECOND)
+  await r.deploy()
+  for (const availability of [ACTIVE, DRAIN]) {
+    await r.change(r.home, { availability })
+    await r.w.run(2 * SECOND)
+    t.same(r.rows(), [])
+    t.match(r.reason(), /is down; to start shop_db.1 without its data/)
+  }
+})
+
+t.test("a replica whose node is lost does not start on another replica's copy", async t => {
+  const r = await rig(t, 'preferred', 3, { ...PREFERRED, source: 'shop_data' })
+  r.powerOff('n1')
+  await r.w.run(50 * SECOND)
+  t.equal(r.running().filter(({ nodeId }) => nodeId !== 'n1').length, 2)
+  t.match(r.reason(), /another replica's copy of volume shop_data/)
+})
