@@ -1,6 +1,9 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
+/** The cgroup of a systemd service, a login session or an OpenRC service. */
+const SUPERVISED = /(?:\.service|\.scope|\/openrc\.[^/]+)$/
+
 /**
  * Moves a child process out of the cgroups of the daemon's unit or container, which systemd and the
  * engine freeze and kill as a whole. On cgroup v1, they use several hierarchies for that.
@@ -14,7 +17,7 @@ export function leaveCgroups(pid: number, isInContainer: boolean, root: string):
   if (isInContainer && (lines.length === 0 || cgroups === cgroupsOf(1)))
     throw new Error('the container needs --pid host and --cgroupns host')
   for (const [, controller = '', path = ''] of lines) {
-    if (!isInContainer && !path.endsWith('.service')) continue
+    if (!isInContainer && !SUPERVISED.test(path)) continue
     const own = (controller === '' ? ['', 'unified'] : [controller])
       .map(hierarchy => join(root, 'sys/fs/cgroup', hierarchy, path))
       .find(dir => existsSync(join(dir, 'cgroup.procs')))

@@ -17,11 +17,12 @@ function hostWith(t: Test, cgroup: string, dirs: string[], init = '0::/init.scop
 const procsOf = (root: string, dir: string): string =>
   join(root, 'sys/fs/cgroup', dir, 'cgroup.procs')
 
-t.test('on v2, it moves to a sibling of a unit with any name', async t => {
-  const root = hostWith(t, '0::/system.slice/my.service', ['system.slice/my.service'])
-  leaveCgroups(7, false, root)
-  t.equal(readFileSync(procsOf(root, 'system.slice/skein-watchdog'), 'utf8'), '7')
-})
+for (const unit of ['my.service', 'session-1.scope', 'openrc.skein'])
+  t.test(`on v2, it moves to a sibling of ${unit}`, async t => {
+    const root = hostWith(t, `0::/system.slice/${unit}`, [`system.slice/${unit}`])
+    leaveCgroups(7, false, root)
+    t.equal(readFileSync(procsOf(root, 'system.slice/skein-watchdog'), 'utf8'), '7')
+  })
 
 t.test('on v1, it leaves a container in every hierarchy', async t => {
   const names = ['devices', 'cpu,cpuacct', 'systemd']
