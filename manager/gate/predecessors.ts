@@ -28,8 +28,13 @@ export function awaitedGroup(
   if (!tx.tasksOfService(old.id).some(task => isWorkingMember(task, tx.get('node', task.nodeId))))
     return undefined
   const tasks = successors.flatMap(({ id }) => tx.tasksOfService(id))
-  for (const [group, own] of groupsOfTasks(tx, tasks))
-    if (groupWait(group, storedMembers(tx, group), own, group.maxUnavailable)) return group
+  const addedAtMs = Math.min(...successors.map(({ meta }) => meta?.createdAtMs ?? 0))
+  for (const [group, own] of groupsOfTasks(tx, tasks)) {
+    // Members that were added with the successors, or later, may be waiting for them.
+    const services = group.services.filter(({ meta }) => (meta?.createdAtMs ?? 0) < addedAtMs)
+    const members = storedMembers(tx, { ...group, services })
+    if (groupWait(group, members, own, group.maxUnavailable)) return group
+  }
   requireMembers(tx, tasks)
   return undefined
 }

@@ -5,10 +5,9 @@ import { groupOf, mayBeInGroup } from '../../../services/model/group.ts'
 import { nameOf } from '../../../services/model/object-names.ts'
 import { rolloutOf } from '../../../services/model/rollout-record.ts'
 import { hasFailedRevision } from '../../../services/model/working-revision.ts'
-import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { transition } from './machine.ts'
+import type { ReadTx } from '../../state/store/types.ts'
 
-/** Returns the name of a service of the same group whose update began no earlier, and has failed. */
+/** Returns the name of a service of the same group whose update has failed during this one. */
 export function failedPeer(tx: ReadTx, service: Service): string | undefined {
   const { id, watch } = service
   if (!watch || !mayBeInGroup(service)) return undefined
@@ -23,13 +22,4 @@ function failedAttemptMs(service: Service): number {
   if (hasFailedRevision(service)) return pause?.name ? -1 : (service.watch?.startedAtMs ?? -1)
   const isUndone = updateReason?.code === RolloutCode.ROLLED_BACK_BY_FAILURE && !updateReason.name
   return isUndone ? updateStartedAtMs : -1
-}
-
-/** Continues the updates that only a peer's failure has paused, once a deploy replaces the cause. */
-export function resumeAfterPeers(tx: Tx, serviceIds: readonly string[], nowMs: number): void {
-  for (const service of serviceIds.flatMap(id => tx.get('service', id) ?? [])) {
-    const peer = hasFailedRevision(service) && rolloutOf(service).pause?.name
-    if (peer && !tx.byName('service', peer).some(hasFailedRevision))
-      tx.update('service', transition(service, { kind: 'resume' }, nowMs))
-  }
 }

@@ -58,7 +58,6 @@ import { checkChangedSources } from '../../data/paths/changed-source.ts'
 import { checkBackedUpVolumes } from '../../data/volumes/backup/single-copy.ts'
 import { autoscaleWarnings } from '../admission/autoscale.ts'
 import { reinstate, retiringWarning, takeOutService } from './retiring.ts'
-import { resumeAfterPeers } from '../rollout/peers.ts'
 import { checkLeavingMembers } from './group-checks.ts'
 import { deployRenames } from './renames.ts'
 
@@ -146,7 +145,6 @@ class Deploy {
       ...checkData(this.#tx, earlier, this.#before, nowMs),
       ...deployKeptVolumes(this.#tx, this.#declared, this.#before),
     ]
-    resumeAfterPeers(this.#tx, this.#services, nowMs)
     this.#record([...leaving, ...retiring.map(({ id }) => ({ kind: 'service', id }))])
     const steps = restartDependents(this.#tx, this.#steps, this.#services, (service, spec) =>
       this.#updates.changed(service, spec, admitServiceUpdate),

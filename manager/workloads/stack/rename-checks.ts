@@ -15,7 +15,7 @@ import { declaredAddresses } from '../../allocator/held-addresses.ts'
 import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { storedMembers } from '../../gate/group.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { isServer } from './data-checks.ts'
+import { hasSameRepository, isServer } from './data-checks.ts'
 import { hasServingTask, rivalsOf, type ServicesBefore, successorsOf } from './takeover.ts'
 
 /**
@@ -38,7 +38,9 @@ export function handoverObstacle(
     if (sharesAddress(old, next)) return `${name} needs its static IP address`
     if (joined && before && targetOf(before) === nameOf(old) && joined !== nameOf(old))
       return `${name} joins its namespaces`
-    if (target && (isRival || (joined && !before && (joined === target || isTargetGone))))
+    const isSimilar = hasSameRepository(old, next) || Boolean(old.spec?.routes.length)
+    const takesItsPlace = isTargetGone || (joined === target && isSimilar)
+    if (target && (isRival || (joined && !before && takesItsPlace)))
       return `it joins another service's namespaces`
     if (!isRival || (!before && isServer(next))) continue
     const kind = isJob(next.spec) ? 'is a job' : 'has no replicas'
@@ -93,7 +95,7 @@ export function checkGroups(
   tx: ReadTx,
   stored: readonly Service[],
   pruned: readonly Service[],
-  declared: ServicesBefore,
+  { declared, isRollback }: { declared: ServicesBefore; isRollback: boolean | undefined },
 ): void {
   if (pruned.length === 0) return
   const current = [...declared.keys()].flatMap(id => tx.get('service', id) ?? [])
@@ -114,7 +116,11 @@ export function checkGroups(
     const services = group.services.filter(each => replacementsOf(each).length > 0)
     const next = services.flatMap(replacementsOf)
     if (!next.some(isNew)) continue
-    const limit = Math.max(...next.map(each => limitOf(current, each)))
+    // A rollback may undo as much as the revision was allowed to do.
+    const limit = Math.max(
+      isRollback ? group.maxUnavailable : 1,
+      ...next.map(each => limitOf(current, each)),
+    )
     const { length } = storedMembers(tx, { ...group, services }).filter(({ task }) =>
       isWorkingMember(task, tx.get('node', task.nodeId)),
     )

@@ -48,7 +48,7 @@ export function deployRenames(
     if (!isRollback) errors.run(() => requireStopped(tx, name, old, obstacle))
     blocked.push(old)
   }
-  errors.run(() => checkGroups(tx, stored, pruned, declared))
+  errors.run(() => checkGroups(tx, stored, pruned, { declared, isRollback }))
   errors.throwAny()
   for (const old of blocked) {
     deleteService(tx, old.id)

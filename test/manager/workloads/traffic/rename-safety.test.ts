@@ -87,13 +87,28 @@ for (const [mode, more] of Object.entries({ replicated: {}, global: { global: {}
   })
 
 t.test('a deploy renames only as many members as the group can spare', async t => {
-  const { deploy, images } = await aShop(t, ...members('a b c'))
+  const { deploy, images, control, run } = await aShop(t, ...members('a b c'))
   await t.rejects(deploy(...members('x y z')), { message: /3 members.*max_unavailable to 3/ })
   await deploy(...members('x b c'))
   t.same(images('x'), ['v1'])
   const labels = { 'skein.group.max-unavailable': '3' }
   await deploy(...members('p q r', { annotations: { labels } }))
   t.same(['p', 'q', 'r'].flatMap(images), ['v1', 'v1', 'v1'])
+  await control.rollBackStack(make(v1.RollBackStackRequest, { name: 'shop', revision: 2 }), caller)
+  await run(30 * SECOND)
+  t.same(['x', 'b', 'c'].flatMap(images), ['v1', 'v1', 'v1'])
+})
+
+t.test('a rename that creates a group completes', async t => {
+  const { deploy, images } = await aShop(t, ...members('a b'))
+  await deploy(...members('x y z'))
+  t.same(['x', 'y', 'z'].flatMap(images), ['v1', 'v1', 'v1'])
+})
+
+t.test('exchanging a sidecar for an unrelated one is not a rename', async t => {
+  const { deploy, images } = await aShop(t, spec('vpn', 'v1'), spec('a', 'v1', joining('vpn')))
+  await deploy(spec('vpn', 'v1'), spec('b', 'tool', joining('vpn')))
+  t.same(images('b'), ['tool'])
 })
 
 t.test('a renamed member runs until the others are healthy', async t => {
