@@ -36,7 +36,7 @@ export const PROMISES: readonly Mistake[] = [
     name: 'a drain leaves the preferred data of a group behind',
     scenario: 'group-maintenance',
     reports: /finds volume .* empty/,
-    edits: [edit('manager/data/slot-data.ts', 'wasLost || isDiscarded(node, slot)', 'true')],
+    edits: [edit('manager/data/slot-data.ts', 'isDiscarded(node, slot)', 'true')],
   },
   {
     name: 'a change to a node evicts tasks that still fit on it',
