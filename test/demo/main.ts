@@ -68,6 +68,11 @@ async function demo(lab: Lab): Promise<void> {
     read === redis.KEYS,
     `only ${read} of ${redis.KEYS} keys could be read through ${second.host.name}`,
   )
+  await until(
+    async () => (await redis.storedKeys(tasks)) === 2 * redis.KEYS,
+    30_000,
+    async () => `not every key has reached a replica: ${await redis.summary(tasks)}`,
+  )
   done(
     `${redis.KEYS} keys written through ${first.host.name}, read back through ${second.host.name}`,
   )

@@ -100,6 +100,12 @@ export async function isSettled(tasks: readonly RedisTask[]): Promise<boolean> {
   return true
 }
 
+/** Returns the number of keys on all tasks together. */
+export async function storedKeys(tasks: readonly RedisTask[]): Promise<number> {
+  const sizes = await Promise.all(tasks.map(task => inside(task, 'redis-cli dbsize')))
+  return sizes.reduce((sum, size) => sum + Number(size), 0)
+}
+
 /** Returns each task's host, role and number of keys. */
 export async function summary(tasks: readonly RedisTask[]): Promise<string> {
   const script = 'echo $(redis-cli role | head -n 1) $(redis-cli dbsize)'

@@ -40,12 +40,17 @@ join_cluster() {
     sleep 0.5
   done
   until is_master "$me" || is_in_sync "$me"; do sleep 0.2; done
-  until query "$me" acl setuser default +psync +sync | grep -q OK; do sleep 0.2; done
+  until query "$me" acl setuser default +psync | grep -q OK; do sleep 0.2; done
 }
 
 # Redis marks a node as "noaddr" when a new node answers at its address.
 forget_replaced_nodes() {
   for node in $nodes; do
+    # A replica that is promoted twice within seconds can reuse an epoch that the others ignore.
+    if query "$node" cluster nodes | grep -q 'noaddr.*connected [0-9]' && is_master "$partner"; then
+      query "$partner" cluster bumpepoch
+      sleep 3
+    fi
     for id in $(query "$node" cluster nodes | grep 'noaddr.*connected$' | cut -d' ' -f1); do
       query "$node" cluster forget "$id"
     done

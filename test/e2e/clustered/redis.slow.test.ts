@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import t from 'tap'
-import { areReplicasApart, redisTasks, STACK } from '../../demo/redis.ts'
+import { areReplicasApart, inside, redisTasks, STACK } from '../../demo/redis.ts'
 import { HOSTS, maintain } from './maintenance.ts'
 import { LabStack, LIMIT_MS, PROJECT } from './stack.ts'
 
@@ -29,4 +29,10 @@ t.test('the Redis Cluster example survives maintenance', { timeout: LIMIT_MS }, 
     lostWithHost: 3,
     isSound: async () => areReplicasApart(await redisTasks(stack.cluster.lab.hosts)),
   })
+  for (const task of await redisTasks(stack.cluster.lab.hosts))
+    t.match(
+      await inside(task, 'redis-cli acl dryrun default sync'),
+      /no permissions/,
+      `no replica of ${task.name} can fall back to SYNC`,
+    )
 })
