@@ -140,13 +140,13 @@ async function searchAndClose(
   }
 }
 
-/** A task may reach a database through any directory between the mount's root and its files. */
-function locationsOf(mount: Mount, paths: readonly string[]): string[] {
+/** A task may reach a database through any directory between the volume's root and its files. */
+function locationsOf({ source, volumeSubpath }: Mount, paths: readonly string[]): string[] {
   const directories = paths
+    .map(path => [volumeSubpath, path].filter(Boolean).join('/'))
     .filter(Boolean)
-    .flatMap(path => path.split('/').map((_, at, names) => posix.join(...names.slice(0, at + 1))))
-  const root = locationOf(mount)
-  return [root, ...new Set(directories.map(directory => `${root}/${directory}`))]
+    .flatMap(path => path.split('/').map((_, at, names) => names.slice(0, at + 1).join('/')))
+  return [source, ...new Set(directories.map(directory => `${source}/${directory}`))]
 }
 
 function isWritableData({ type, source, readOnly }: Mount): boolean {

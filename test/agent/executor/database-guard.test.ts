@@ -24,10 +24,15 @@ async function guarded(
   files: Files,
   Config = {},
   type: MountType = VOLUME,
-  usedLocation?: string,
+  { usedLocation, volumeSubpath = '' }: { usedLocation?: string; volumeSubpath?: string } = {},
 ) {
   const root = t.testdir(files)
-  const mounts = Object.keys(files).map(source => ({ type, source, target: `/${source}` }))
+  const mounts = Object.keys(files).map(source => ({
+    type,
+    source,
+    volumeSubpath,
+    target: `/${source}`,
+  }))
   const spec = make(v1.ContainerSpec, { args: ['./script'], mounts })
   const deps = {
     adapter: {
@@ -60,15 +65,26 @@ for (const [name, readOnly, ...setup] of CASES)
   t.test(name, async t => t.same(await guarded(t, ...setup), { readOnly, held: [] }))
 
 t.test('a command holds a database that no task uses', async t => {
-  const result = await guarded(t, { data: PG, uploads: {} }, {}, VOLUME, 'other')
+  const result = await guarded(t, { data: PG, uploads: {} }, {}, VOLUME, { usedLocation: 'other' })
   t.same(result, { readOnly: [], held: ['data'] })
 })
 
 t.test('a database is protected if its task mounts only a part of the volume', async t => {
   const files = { data: { db: { 17: PG }, uploads: {} } }
-  t.same(await guarded(t, files, {}, VOLUME, 'data/db'), { readOnly: ['/data/db/17'], held: [] })
-  const { held } = await guarded(t, files, {}, VOLUME, 'data/uploads')
+  t.same(await guarded(t, files, {}, VOLUME, { usedLocation: 'data/db' }), {
+    readOnly: ['/data/db/17'],
+    held: [],
+  })
+  const { held } = await guarded(t, files, {}, VOLUME, { usedLocation: 'data/uploads' })
   t.same(held, ['data', 'data/db', 'data/db/17'])
+})
+
+t.test('a database is protected if the command mounts only a part of the volume', async t => {
+  const mounts = { usedLocation: 'data', volumeSubpath: 'db' }
+  t.same(await guarded(t, { data: { db: PG } }, {}, VOLUME, mounts), {
+    readOnly: ['/data'],
+    held: [],
+  })
 })
 
 t.test('tasks and commands take turns', async t => {
