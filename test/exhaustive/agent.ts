@@ -34,6 +34,8 @@ export class ModelAgent {
   readonly containers = new Map<string, ModelContainer>()
   /** The host has lost power. It does not return. */
   isLost = false
+  /** The user reactivated the drained node after it had lost power. */
+  wasLostInDrain = false
   readonly #cluster: SmallCluster
   readonly #reports = new Map<string, InitOf<typeof v1.TaskReport>>()
   #stream: Duplex<ManagerMessage, AgentMessage> | undefined

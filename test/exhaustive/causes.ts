@@ -84,6 +84,8 @@ export const CAUSES: Readonly<Record<string, CauseScript>> = {
         const nodeId = cluster.processes().at(-1)?.task.nodeId ?? home
         await user.setAvailability(nodeId, 'DRAIN')
         await cluster.run(15_000)
+        const agent = cluster.agent(nodeId)
+        if (agent?.isLost) agent.wasLostInDrain = true
         await user.setAvailability(nodeId, 'ACTIVE')
       }
     },

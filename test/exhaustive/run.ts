@@ -178,7 +178,8 @@ class CaseRun {
     const isSound = this.#fault === 'sound' || event === 'second-change' || isUndone
     // A drained node is expected to return, so its data is not given up.
     const awaitsNode = this.#cluster.agents.some(
-      ({ id, isLost }) => isLost && isDrained(this.#cluster.node(id)),
+      ({ id, isLost, wasLostInDrain }) =>
+        wasLostInDrain || (isLost && isDrained(this.#cluster.node(id))),
     )
     const isBound = shape.isTight || (shape.hasLocalData && (!shape.movesData || awaitsNode))
     const lacksRoom = isBound && (hasLostNode || (cause.needsRoom && event !== 'undo'))
