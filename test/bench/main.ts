@@ -3,7 +3,8 @@
 // both results. `--check` fails on a regression (see targets.ts).
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
-import { daemonLaunch } from './launcher.ts'
+import { packagedNode } from '../runner/node.ts'
+import { daemonLaunch, PLAIN_LAUNCH } from './launcher.ts'
 import { withReferences } from './references.ts'
 import { report, type Benchmark } from './report.ts'
 import { checked } from './targets.ts'
@@ -78,11 +79,13 @@ NAME is one of ${Object.keys(BENCHMARKS).join(', ')}`)
   process.exit(125)
 }
 
-if (IN_PROCESS.has(name) && process.env[LAUNCHED] === undefined) {
-  const { execArgv, env } = daemonLaunch()
+// Restart on the packaged Node. Daemons and commands inherit it through PATH or process.execPath.
+if (process.env[LAUNCHED] === undefined) {
+  const { program, path } = packagedNode()
+  const { execArgv, env } = IN_PROCESS.has(name) ? daemonLaunch() : PLAIN_LAUNCH
   const argv = [...execArgv, ...process.execArgv, ...process.argv.slice(1)]
-  const options = { stdio: 'inherit', env: { ...env, [LAUNCHED]: '1' } } as const
-  process.exit(spawnSync(process.execPath, argv, options).status ?? 1)
+  const options = { stdio: 'inherit', env: { ...env, PATH: path, [LAUNCHED]: '1' } } as const
+  process.exit(spawnSync(program, argv, options).status ?? 1)
 }
 
 const benchmark = await load()
@@ -99,7 +102,7 @@ const { result, references } = await withReferences(() =>
   }),
 )
 log(
-  `reference work ${references.workSeconds.toFixed(2)} s of CPU time, ` +
+  `Node ${process.version}, reference work ${references.workSeconds.toFixed(2)} s of CPU time, ` +
     `idle Node ${(references.idleNodeBytes / 2 ** 20).toFixed(1)} MiB, ` +
     `election timeout ${references.electionTimeoutSeconds} s`,
 )

@@ -22,10 +22,14 @@ export interface TestNode {
  * @param choice `own` for this machine's Node.js, or a full version number
  */
 export function nodeFor(file: string, choice = process.env['SKEIN_TEST_NODE']): TestNode {
-  const path = process.env['PATH'] ?? ''
   const usesPackaged = isScenario(file) || (isSimulation(file) && tierOf(file) !== 'unit')
-  if (choice === 'own' || !usesPackaged || INSTALLS_PACKAGES.test(file))
-    return { program: process.execPath, path }
+  return packagedNode(usesPackaged && !INSTALLS_PACKAGES.test(file) ? choice : 'own')
+}
+
+/** Returns the binary that the packages contain, unless `choice` selects another (see nodeFor). */
+export function packagedNode(choice = process.env['SKEIN_TEST_NODE']): TestNode {
+  const path = process.env['PATH'] ?? ''
+  if (choice === 'own') return { program: process.execPath, path }
   const program = nodeProgram(choice || undefined)
   return { program, path: [dirname(program), path].join(delimiter) }
 }
