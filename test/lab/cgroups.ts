@@ -49,6 +49,14 @@ export function createCgroup(group: string, child: string): readonly string[] {
   })
 }
 
+/** @throws {LabError} if the memory controller is not mounted */
+export function memoryHierarchy(): Hierarchy {
+  const all = hierarchies()
+  const found = all.find(h => h.controllers.includes('memory')) ?? all.find(h => h.version === 2)
+  if (found === undefined) throw new LabError('no cgroup with the memory controller is mounted')
+  return found
+}
+
 /** Returns the PIDs of all processes in a cgroup and its descendants, across all hierarchies. */
 export function cgroupMembers(group: string): readonly number[] {
   const pids = new Set<number>()
@@ -121,7 +129,7 @@ function readLines(file: string): readonly string[] {
   }
 }
 
-function writeIfPresent(file: string, text: string): void {
+export function writeIfPresent(file: string, text: string): void {
   if (!existsSync(file)) return
   try {
     writeFileSync(file, text)

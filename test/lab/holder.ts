@@ -10,6 +10,7 @@ import { hostCgroupFile } from './cgroups.ts'
 import { HostDisk } from './disk.ts'
 import { LabError } from './errors.ts'
 import { type HostLayout, labRoot } from './layout.ts'
+import { memoryCgroupFiles, restoreMemoryLimit } from './memory.ts'
 import { type ProcessId, identify, isRunning, netnsOf } from './processes.ts'
 import { waitFor } from './wait.ts'
 
@@ -39,10 +40,10 @@ const START_TIMEOUT_MS = 20_000
 /** Shell script that joins a cgroup ($0) and then executes the command with the same PID. */
 const JOIN = 'echo $$ > "$0" && exec "$@"'
 /**
- * Like the JOIN script, but runs inside the host and also changes to a directory ($1). One shell
+ * Runs inside the host, joins a list of cgroups ($0) and changes to a directory ($1). One shell
  * does both, because starting a second shell would take longer than many of the commands.
  */
-const ENTER = 'echo $$ > "$0" && cd "$1" && shift && exec "$@"'
+const ENTER = 'for f in $0; do echo $$ > "$f" || exit; done; cd "$1" && shift && exec "$@"'
 
 /** The directory in which the Docker CLI looks for plugins. */
 const PLUGIN_DIR = '/usr/libexec/docker/cli-plugins'
@@ -83,6 +84,7 @@ exec sleep infinity >/dev/null 2>&1`
  * @throws {LabError} with the kernel's error
  */
 export async function powerOn(host: HostLayout): Promise<Holder> {
+  restoreMemoryLimit(host)
   const plugins = host.client?.plugins ?? ''
   const mounts = new HostDisk(host.dir).prepare().flat()
   const inside = ['sh', '-c', BOOT, 'boot', host.dir, host.name, plugins, ...mounts]
@@ -143,7 +145,8 @@ export function needPower(host: HostLayout): Holder {
  */
 export function enter(host: HostLayout, argv: readonly string[], cwd = process.cwd()): string[] {
   const holder = needPower(host)
-  const inside = ['sh', '-c', ENTER, hostCgroupFile(host.cgroup), cwd, ...argv]
+  const cgroups = [hostCgroupFile(host.cgroup), ...memoryCgroupFiles(host)]
+  const inside = ['sh', '-c', ENTER, cgroups.join(' '), cwd, ...argv]
   return ['nsenter', '-t', String(holder.pid), '-m', '-u', '-n', '--', ...inside]
 }
 

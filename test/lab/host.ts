@@ -8,6 +8,7 @@ import { LabError } from './errors.ts'
 import * as holder from './holder.ts'
 import { withLock } from './lock.ts'
 import { type HostLayout, type LabRecord, switchLayout } from './layout.ts'
+import { type HostMemory, limitMemory, readMemory } from './memory.ts'
 import { cutCable, hostsFile, plugIn, unplug } from './network.ts'
 import { hostProcesses, killHostProcesses, residentBytes } from './processes.ts'
 import { type RunOptions, type RunResult, run } from './run.ts'
@@ -92,6 +93,19 @@ export class Host {
    */
   createCgroup(name: string): readonly string[] {
     return createCgroup(this.#layout.cgroup, name)
+  }
+
+  /**
+   * Bounds the memory of the host's engine, daemon and containers together, across power cycles.
+   * Under cgroup v1, what the engine and the daemon have already allocated is not counted.
+   */
+  limitMemory(mib: number): void {
+    limitMemory(this.#layout, mib)
+  }
+
+  /** Returns the memory usage of a host that has a limit. */
+  memory(): HostMemory {
+    return readMemory(this.#layout)
   }
 
   /** Returns the command line of the engine, for callers that start the engine themselves. */

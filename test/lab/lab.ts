@@ -66,6 +66,8 @@ export interface UpOptions {
    * namespaces use this machine's disk. For namespaces, it requires `images: false`.
    */
   readonly engineDiskMiB?: number
+  /** Memory limits in MiB by host name, such as `{ h1: 512 }`. Not for virtual machines. */
+  readonly memoryMiB?: Readonly<Record<string, number>> | undefined
   /** Receives a progress message for each step. */
   readonly log?: (line: string) => void
 }
@@ -235,6 +237,8 @@ export class Lab {
     mkdirSync(sw.dir, { recursive: true })
     await powerOn(sw)
     await network.buildSwitch(sw)
+    for (const [name, mib] of Object.entries(options.memoryMiB ?? {}))
+      this.host(name).limitMemory(mib)
     const images = options.images ?? options.engines ?? true
     const archive = images ? Promise.resolve(options.archive ?? buildImages(log)) : undefined
     // Wait until every host has either started or failed, so that none is still starting when a

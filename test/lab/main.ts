@@ -67,6 +67,12 @@ function program(): Command {
   command('start', 'power a host on again')
     .argument('<host>')
     .action(async (host: string, { name }) => (await Lab.attach(name)).member(host).start())
+  command('memory', "limit the memory of a host's engine, daemon and containers together")
+    .argument('<host>')
+    .argument('<mib>', 'limit in MiB', parseCount)
+    .action(async (host: string, mib: number, { name }) =>
+      (await Lab.attach(name)).host(host).limitMemory(mib),
+    )
   command('reboot', 'restart a virtual machine through systemd')
     .argument('<host>')
     .action(async (host: string, { name }) => (await machineOf(name, host)).reboot())
@@ -99,7 +105,7 @@ async function machineOf(lab: string, name: string): Promise<Machine> {
 }
 
 function parseCount(text: string): number {
-  if (!/^\d+$/.test(text)) throw new InvalidArgumentError('the number of hosts must be an integer')
+  if (!/^\d+$/.test(text)) throw new InvalidArgumentError('must be an integer')
   return Number(text)
 }
 

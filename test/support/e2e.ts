@@ -117,6 +117,8 @@ export interface LabOptions {
   readonly engine?: readonly EngineName[]
   /** Passed to Lab.up(). */
   readonly archive?: string
+  /** Passed to Lab.up(). */
+  readonly memoryMiB?: Readonly<Record<string, number>>
 }
 
 export interface E2eOptions extends ClusterOptions, LabOptions {
@@ -128,13 +130,21 @@ export async function labFor(
   t: Test,
   name: string,
   hosts = 3,
-  { liveRestore = true, engine = testedEngines(), archive }: LabOptions = {},
+  { liveRestore = true, engine = testedEngines(), archive, memoryMiB }: LabOptions = {},
 ): Promise<Lab> {
   const labName = `e2e-${name}`
   await (await Lab.attach(labName).catch(() => undefined))?.down()
   const subnet = SUBNETS[name]
   const place = subnet === undefined ? {} : { subnet }
-  const lab = await Lab.up({ hosts, name: labName, liveRestore, engine, archive, ...place })
+  const lab = await Lab.up({
+    hosts,
+    name: labName,
+    liveRestore,
+    engine,
+    archive,
+    memoryMiB,
+    ...place,
+  })
   t.comment(`engines: ${lab.hosts.map(host => host.engineTitle).join(', ')}`)
   t.teardown(() => lab.down())
   return lab
