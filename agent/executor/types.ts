@@ -69,8 +69,8 @@ export interface TaskObjects {
 /** Returns the node's other tasks that write to a location. See locationOf(). */
 export type WriterFinder = (location: string) => readonly Task[]
 
-/** The locations of databases that a command may write to. Unknown until it has been observed. */
-export type HeldLocations = readonly string[] | 'unknown'
+/** The locations of databases that a command may write to. All, until it has been observed. */
+export type HeldLocations = readonly string[] | 'all'
 
 /**
  * Controls one task's container. Every method is idempotent and may be retried after any failure,

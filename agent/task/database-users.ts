@@ -39,7 +39,7 @@ export function blockingCommand(own: Task, node: Node, others: readonly NodeTask
 function heldBy(command: NodeTask, node: Node): readonly string[] {
   if (!isAlive(command)) return []
   const { heldLocations } = command
-  return heldLocations === 'unknown' ? writtenLocations(command.task, node) : heldLocations
+  return heldLocations === 'all' ? writtenLocations(command.task, node) : heldLocations
 }
 
 function isAlive({ task, seen }: NodeTask): boolean {

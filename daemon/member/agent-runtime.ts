@@ -32,6 +32,7 @@ import type { Node, RootCertificates } from '../../proto/index.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { systemLargeFiles } from '../../runtime/large-files.ts'
+import { systemOpenFiles } from '../../runtime/open-files.ts'
 import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { systemHostFiles } from '../../runtime/host-files.ts'
 import { systemHostPaths } from '../../runtime/host-paths.ts'
@@ -162,6 +163,7 @@ export class AgentRuntime {
       commands: hostCommands,
       networkCommands: options.commands,
       pinDirectory: systemPinDirectory,
+      openFiles: systemOpenFiles,
       fs,
       tracker,
       logSettings: config,

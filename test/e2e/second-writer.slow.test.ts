@@ -45,7 +45,9 @@ function deploy(extra: object = {}): ReturnType<typeof cluster.skein> {
   const db = { ...service('data', ['sh', '-c', postgresCommand()]), ...extra }
   const cache = service('keys', ['redis-server', '--dir', '/data'])
   const file = join(h1.dir, 'compose.json')
-  writeFileSync(file, JSON.stringify({ services: { db, cache }, volumes: { data: {}, keys: {} } }))
+  const queue = service('jobs', ['sh', '-c', 'mkdir -p /data/q; exec sleep 3600 3>>/data/q/jobs'])
+  const volumes = { data: {}, keys: {}, jobs: {} }
+  writeFileSync(file, JSON.stringify({ services: { db, cache, queue }, volumes }))
   return cluster.skein(h1, 'deploy', '--name', 'app', '-f', file)
 }
 
@@ -64,6 +66,9 @@ t.test('a command can import rows and write files, but not start a server', LIMI
   })
   const redis = 'cd /data; redis-server --port 7000 --appendonly yes'
   t.match(await sh('app_cache', redis, '--timeout=30s'), { code: 1, stdout: /Read-only file/ })
+  t.match(await sh('app_queue', 'touch /data/upload && echo job >>/data/q/jobs'), {
+    stderr: /jobs: Read-only file system.*Note: the database in \/data\/q /s,
+  })
 })
 
 t.test('a hook cannot start a server', LIMIT, async t => {

@@ -116,8 +116,11 @@ export class DockerController implements Controller {
 
   async #observe(isQuiet: boolean): Promise<Observation> {
     const { pid = 0, containerId = '' } = this.#running?.container ?? {}
-    if (isQuiet && this.#running && this.#deps.processes.isRunning(pid, containerId))
-      return this.#running
+    if (isQuiet && this.#running && this.#deps.processes.isRunning(pid, containerId)) {
+      const running = this.#running
+      await this.#deps.databases?.watch(containerId, pid)
+      return running
+    }
     this.#running = undefined
     const known = this.#known()
     if (known) {
@@ -127,6 +130,7 @@ export class DockerController implements Controller {
     }
     const inspect = await this.#inspector.inspect()
     this.#phase = inspect ? phaseOf(inspect.State.Status) : 'absent'
+    if (inspect) await this.#deps.databases?.watch(inspect.Id, inspect.State.Pid)
     this.#deps.databases?.observed(inspect?.Config.Labels)
     if (!inspect) return ABSENT
     await this.#deps.sharedNetworks?.observed(this.#task, inspect)

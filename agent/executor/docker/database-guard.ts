@@ -2,9 +2,11 @@
 // uses them, the command gets them read-only. Otherwise the command holds them, and tasks wait.
 // @see docs/design/volumes.md#commands-and-databases
 import { posix } from 'node:path'
-import { type ContainerSpec, type Mount, MountType } from '../../../proto/index.ts'
+import { type ContainerSpec, type Mount, MountType, type Task } from '../../../proto/index.ts'
 import { ignoreErrors } from '../../../runtime/fs.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
+import type { KernelFiles } from '../../../runtime/kernel-files.ts'
+import type { ListOpenFiles } from '../../../runtime/open-files.ts'
 import type { PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
 import { textsOf } from '../../../services/docker/containers/run-body.ts'
 import {
@@ -15,6 +17,8 @@ import {
 import { isSystemPath, isWithin, normalPath } from '../../../services/model/host-path.ts'
 import { locationOf } from '../../task/database-users.ts'
 import { findDatabases, hasOneSubdirectory } from '../../volumes/find-databases.ts'
+import { openDatabases } from '../../volumes/open-databases.ts'
+import { readListeners } from '../listeners.ts'
 import type { HeldLocations, WriterFinder } from '../types.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { openSubpath } from './subpaths.ts'
@@ -26,26 +30,46 @@ export interface DatabaseGuardDeps {
   readonly adapter: Pick<EngineAdapter, 'inspectImage' | 'inspectVolume'>
   readonly hostPaths: Pick<HostPaths, 'locate'>
   readonly pinDirectory: PinDirectory
+  readonly kernelFiles: KernelFiles
+  readonly openFiles: ListOpenFiles
   readonly writersOf: WriterFinder
 }
 
 export class DatabaseGuard {
   readonly #deps: DatabaseGuardDeps
-  #held: HeldLocations = 'unknown'
+  readonly #task: Task
+  /** Whether the command has been seen serving a database. */
+  #isServer = false
+  #held: HeldLocations = 'all'
   /** Paths in the container. */
   #readOnly: readonly string[] = []
 
-  constructor(deps: DatabaseGuardDeps) {
+  constructor(task: Task, deps: DatabaseGuardDeps) {
+    this.#task = task
     this.#deps = deps
   }
 
   get held(): HeldLocations {
-    return this.#held
+    return this.#isServer ? 'all' : this.#held
+  }
+
+  /** Call this while the command runs. A server may be recognizable only once it has started. */
+  async watch(containerId: string, pid: number): Promise<void> {
+    const { oneOffSource, spec, storage } = this.#task
+    if (!oneOffSource || this.#isServer) return
+    if (!readListeners(this.#deps.kernelFiles, pid)?.ports.length) return
+    const declared = (spec?.container?.mounts ?? []).filter(isWritableData).map(each => each.target)
+    for (const target of [...declared, ...Object.keys(storage?.inheritedVolumes ?? {})]) {
+      const files = await this.#deps.openFiles(containerId, path =>
+        isWithin(path, normalPath(target)),
+      )
+      this.#isServer ||= openDatabases(files, target).length > 0
+    }
   }
 
   /** Restores the decision from the container's labels, which are undefined if it does not exist. */
   observed(labels: Readonly<Record<string, string>> | undefined): void {
-    if (!labels && this.#held !== 'unknown') return
+    if (!labels && this.#held !== 'all') return
     const linesOf = (key: string): string[] => labels?.[key]?.split('\n').filter(Boolean) ?? []
     this.#held = linesOf(HELD_LABEL)
     this.#readOnly = linesOf(READ_ONLY_LABEL)
@@ -58,9 +82,11 @@ export class DatabaseGuard {
     const configuredMounts = configured.flatMap(path => mountAt(spec.mounts, path) ?? [])
     const databases = new Map<Mount, readonly string[]>()
     for (const mount of mounts) {
-      const found = await this.#search(mount, configuredMounts.length === 0)
+      const isConfigured = configuredMounts.includes(mount)
+      const opened = isConfigured ? [] : await this.#opened(mount, spec.mounts)
+      const found = await this.#search(mount, opened, configuredMounts.length === 0)
       if (found.length > 0) databases.set(mount, found)
-      else if (configuredMounts.includes(mount)) databases.set(mount, [''])
+      else if (isConfigured) databases.set(mount, [''])
     }
     // Nothing is awaited from here on, so no task can start between the check and the hold.
     const locations = (mount: Mount): string[] => locationsOf(mount, databases.get(mount) ?? [])
@@ -81,7 +107,7 @@ export class DatabaseGuard {
     })
     const labels = {
       ...spec.labels,
-      [HELD_LABEL]: this.#held === 'unknown' ? '' : this.#held.join('\n'),
+      [HELD_LABEL]: this.#held === 'all' ? '' : this.#held.join('\n'),
       [READ_ONLY_LABEL]: this.#readOnly.join('\n'),
     }
     return { ...spec, mounts, labels }
@@ -107,7 +133,29 @@ export class DatabaseGuard {
     )
   }
 
-  async #search(mount: Mount, countsDump: boolean): Promise<readonly string[]> {
+  /**
+   * Returns the databases that the service's tasks and other commands have open in a mount. Hooks
+   * are exempt, because the file declares them, and a deploy must not depend on the moment.
+   */
+  async #opened(mount: Mount, mounts: readonly Mount[]): Promise<readonly string[]> {
+    const { writersOf, openFiles } = this.#deps
+    for (const { serviceId, oneOffSource, status } of writersOf(locationOf(mount))) {
+      const containerId = status?.container?.containerId
+      const isSibling =
+        (oneOffSource?.serviceId ?? serviceId) === this.#task.oneOffSource?.serviceId
+      if (!containerId || !isSibling) continue
+      const files = await openFiles(containerId, path => mountAt(mounts, path) === mount)
+      const found = openDatabases(files, mount.target)
+      if (found.length > 0) return found
+    }
+    return []
+  }
+
+  async #search(
+    mount: Mount,
+    opened: readonly string[],
+    countsDump: boolean,
+  ): Promise<readonly string[]> {
     const { adapter, hostPaths, pinDirectory } = this.#deps
     const isVolume = mount.type === MountType.VOLUME
     const volume = isVolume ? await adapter.inspectVolume(mount.source) : undefined
@@ -118,14 +166,15 @@ export class DatabaseGuard {
     const root = await openSubpath(pin, { ...mount, volumeCreateSubpath: false }).catch(
       () => undefined,
     )
-    if (!root) return []
-    const [found, isDedicated] =
+    if (!root) return opened.filter(path => path === '')
+    const [known, isDedicated] =
       (await searchAndClose(root, countsDump).catch(ignoreErrors('EACCES', 'ENOENT'))) ?? []
-    if (!found?.length) return []
+    const found = known?.length ? known : opened
+    if (found.length === 0) return []
     if (volume?.driver === 'local' && !('device' in volume.options)) return found
     // Elsewhere, a container could redirect the mount of a subdirectory with a symbolic link, so
     // the whole mount is protected. `.:/app` may merely contain another service's database.
-    return found.includes('') || isDedicated ? [''] : []
+    return found.includes('') || isDedicated || opened.length > 0 ? [''] : []
   }
 }
 

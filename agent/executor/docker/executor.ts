@@ -14,6 +14,7 @@ import type { Fs } from '../../../runtime/fs.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
+import type { ListOpenFiles } from '../../../runtime/open-files.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
 import type { BundleSource } from '../../../services/model/bundle.ts'
@@ -83,6 +84,7 @@ export interface DockerExecutorDeps extends LoopContext {
   /** Runs the tools that change the host's network. Defaults to `commands`. */
   readonly networkCommands?: Commands
   readonly pinDirectory: PinDirectory
+  readonly openFiles: ListOpenFiles
   /** Used to read the host's devices and TCP connection tables. */
   readonly fs: Fs
   readonly rateLimits: RegistryRateLimits
@@ -210,7 +212,7 @@ export class DockerExecutor implements Executor {
       },
     }
     if (task.engine) return new ContainerController(task, deps)
-    const databases = isCommand(task) ? new DatabaseGuard({ ...deps, writersOf }) : undefined
+    const databases = isCommand(task) ? new DatabaseGuard(task, { ...deps, writersOf }) : undefined
     return new DockerController(task, objects, { ...deps, databases })
   }
 

@@ -1,5 +1,8 @@
 // Goal: a command cannot write to a database that a task uses, and can write everything else.
-// Method: real directories as volumes, with the configuration of the official images.
+// Method: real directories as volumes, with the configuration of the official images. A shell
+// opens files as a server would.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { DatabaseGuard } from '../../../agent/executor/docker/database-guard.ts'
@@ -7,6 +10,7 @@ import { ABSENT, type HeldLocations } from '../../../agent/executor/types.ts'
 import { blockingCommand, writersOf } from '../../../agent/task/database-users.ts'
 import { make } from '../../../proto/codec.ts'
 import { MountType, TaskState, v1 } from '../../../proto/index.ts'
+import { type ListOpenFiles, openFilesOf } from '../../../runtime/open-files.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { COMMAND_LABEL } from '../../../services/model/databases.ts'
 import { aTask } from '../builders.ts'
@@ -18,13 +22,27 @@ const PG = { 'postmaster.opts': '', PG_VERSION: '17' }
 const POSTGRES = { Cmd: ['postgres'], Env: ['PGDATA=/data/18/docker'] }
 const REDIS = { Cmd: ['redis-server'], WorkingDir: '/data' }
 
+const SERVER = aTask({ serviceId: 'db', status: { container: { containerId: 'c1' } } })
+const LISTENING = '   0: 00000000:1F90 00000000:0000 0A '
+
+/** Returns the files that a shell has open after a script, as if `root` were its root directory. */
+async function openedBy(t: Test, script: string, root: string): Promise<ListOpenFiles> {
+  if (script === '') return async () => []
+  const shell = spawn('sh', ['-c', `${script}; echo; read _`], { cwd: join(root, 'data') })
+  t.teardown(() => shell.kill())
+  await once(shell.stdout, 'data')
+  const files = await openFilesOf(shell.pid as number, path => path.startsWith(root))
+  const inside = files.map(file => ({ ...file, path: file.path.slice(root.length) }))
+  return async (_, isWanted) => inside.filter(({ path }) => isWanted(path))
+}
+
 /** Mounts each top-level directory of `files` under its name. */
 async function guarded(
   t: Test,
   files: Files,
   Config = {},
   type: MountType = VOLUME,
-  { usedLocation, volumeSubpath = '' }: { usedLocation?: string; volumeSubpath?: string } = {},
+  { usedLocation = '', volumeSubpath = '', script = '', sockets = '' } = {},
 ) {
   const root = t.testdir(files)
   const mounts = Object.keys(files).map(source => ({
@@ -41,11 +59,15 @@ async function guarded(
     },
     hostPaths: { locate: async (path: string) => join(root, path) },
     pinDirectory: systemPinDirectory,
-    writersOf: (location: string) => ((usedLocation ?? location) === location ? [aTask()] : []),
+    writersOf: (location: string) => ((usedLocation || location) === location ? [SERVER] : []),
+    openFiles: await openedBy(t, script, root),
+    kernelFiles: { read: () => sockets, link: () => undefined },
   }
-  const [guard, restarted] = [new DatabaseGuard(deps), new DatabaseGuard(deps)]
+  const task = aTask({ oneOffSource: { serviceId: 'db' }, spec: { container: spec } })
+  const [guard, restarted] = [new DatabaseGuard(task, deps), new DatabaseGuard(task, deps)]
   await guard.decide(spec, 'image')
   restarted.observed(guard.apply(spec).labels)
+  await restarted.watch('c2', 2)
   const readOnly = restarted.apply(spec).mounts.filter(mount => mount.readOnly)
   return { held: restarted.held, readOnly: readOnly.map(({ target }) => target) }
 }
@@ -63,6 +85,32 @@ const CASES: readonly [string, string[], Files, object?, MountType?][] = [
 ]
 for (const [name, readOnly, ...setup] of CASES)
   t.test(name, async t => t.same(await guarded(t, ...setup), { readOnly, held: [] }))
+
+const STORE = { data: { store: { index: {} }, uploads: {}, 'app.db': 'SQLite format 3\0' } }
+const LINUX = { skip: process.platform !== 'linux' }
+const SERVERS: readonly [string, string, string[], MountType?][] = [
+  ['updates files', 'exec 3<>store/rows 4<>store/index/keys', ['/data/store']],
+  ['appends to a file', 'exec 3>>events', ['/data']],
+  ['writes a journal', 'exec 3>store/0001.log', ['/data/store']],
+  ['uses a host directory', 'exec 3<>store/rows', ['/data'], BIND],
+  ['holds a lock', 'exec 3<>store/rows 4<store; flock 4', []],
+  ['uses SQLite', 'exec 3<>app.db', []],
+  ['logs and stores uploads', 'exec 3>>app.log 4>uploads/a.png 5<>uploads/b.tmp 2>>errors', []],
+]
+for (const [name, script, readOnly, type] of SERVERS)
+  t.test(`an unknown server that ${name}`, LINUX, async t =>
+    t.same(await guarded(t, STORE, {}, type, { script }), { readOnly, held: [] }),
+  )
+
+for (const [name, script, sockets, held] of [
+  ['serves a database holds its volumes', 'exec 3<>store/rows', LISTENING, 'all'],
+  ['serves files holds nothing', 'exec 3>>app.log', LISTENING, []],
+  ['writes an export holds nothing', 'exec 3>>rows.csv', '', []],
+] as const)
+  t.test(`a command that ${name}`, LINUX, async t => {
+    const result = await guarded(t, STORE, {}, VOLUME, { usedLocation: 'other', script, sockets })
+    t.same(result, { readOnly: [], held })
+  })
 
 t.test('a command holds a database that no task uses', async t => {
   const result = await guarded(t, { data: PG, uploads: {} }, {}, VOLUME, { usedLocation: 'other' })
@@ -100,7 +148,7 @@ t.test('tasks and commands take turns', async t => {
     blockingCommand(crashed.task, node, [entry(state, held)])
   t.same(writersOf('data', node, [crashed, entry(TaskState.RUNNING, [])]), [crashed.task])
   t.match(blockedBy(TaskState.READY, ['data']), /can write to data/)
-  t.match(blockedBy(TaskState.RUNNING, 'unknown'), /can write to data/)
+  t.match(blockedBy(TaskState.RUNNING, 'all'), /can write to data/)
   t.equal(blockedBy(TaskState.RUNNING, []), '')
   t.equal(blockedBy(TaskState.COMPLETE, ['data']), '')
 })
