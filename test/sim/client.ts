@@ -32,7 +32,7 @@ export class Client {
   /** Sends one request, trying managers until it finds the leader. */
   async call<T>(work: Request<T>): Promise<Outcome<T>> {
     const world = this.#world
-    const dueMs = world.timeline.monotonic() + GIVE_UP_MS
+    const dueMs = world.timeline.monotonic() + GIVE_UP_MS + world.patienceMs
     let why = 'no manager runs'
     while (world.timeline.monotonic() < dueMs) {
       const daemon = this.#choose()
@@ -63,13 +63,15 @@ export class Client {
       this.#favourite = this.#hostAt(manager.leaderAddress())
       return { is: 'later', why: 'not the leader' }
     }
-    const { timeline } = this.#world
+    const { timeline, patienceMs } = this.#world
     try {
       const answer = life.guard(work(handlers.Control, CALLER))
       const late = Symbol('late')
       const value = await Promise.race([
         answer,
-        new Promise<typeof late>(resolve => timeline.after(ANSWER_MS, () => resolve(late))),
+        new Promise<typeof late>(resolve =>
+          timeline.after(ANSWER_MS + patienceMs, () => resolve(late)),
+        ),
       ])
       if (value === late) {
         answer.catch(() => undefined)

@@ -78,6 +78,8 @@ export class World {
   readonly secondRuns: SecondRuns
   /** True once fault injection and client requests have stopped. */
   calm = false
+  /** How much longer than usual users wait for a response. */
+  patienceMs = 0
   failure: Error | undefined
   readonly #trace: ((line: string) => void) | undefined
   readonly #hostDeps: HostDeps
@@ -314,7 +316,7 @@ export class World {
       done = true
     })
     watched.catch(() => undefined)
-    await this.run(BOOT_MS, () => done)
+    await this.run(BOOT_MS + this.patienceMs, () => done)
     if (!done) throw new Error(`an operation did not finish within ${BOOT_MS / 1000} s`)
     return watched
   }

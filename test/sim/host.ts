@@ -101,6 +101,8 @@ export class Host {
   life: Life | undefined
   /** Factor by which disk operations are slower than usual. */
   diskFactor = 1
+  /** Additional time that each flush to the disk takes. */
+  flushMs = 0
   /** While true, attempts to program the kernel's network rules are blocked. */
   isKernelStuck = false
   powerCuts = 0
@@ -142,7 +144,8 @@ export class Host {
     this.raftDisk = new RaftDisk({
       before: operation => {
         if (operation !== 'write' && operation !== 'sync') return
-        const delayMs = random.next() * raft.maxDiskMs * this.diskFactor
+        const flushMs = operation === 'write' ? 0 : this.flushMs
+        const delayMs = random.next() * raft.maxDiskMs * this.diskFactor + flushMs
         const { life } = this
         return new Promise(resolve => {
           timeline.after(delayMs, () => (life ? life.run(resolve) : resolve()))
@@ -317,14 +320,15 @@ export class Host {
   #agentFs(life: Life): Fs {
     const { timeline, random } = this.#deps
     const disk = this.agentDisk
-    const later = <T>(work: () => Promise<T>): Promise<T> =>
+    const later = <T>(work: () => Promise<T>, flushes = 0): Promise<T> =>
       new Promise((resolve, reject) => {
-        const delayMs = random.next() * AGENT_DISK_MS * this.diskFactor
+        const delayMs = random.next() * AGENT_DISK_MS * this.diskFactor + flushes * this.flushMs
         timeline.after(delayMs, () => life.run(() => void work().then(resolve, reject)))
       })
     return {
       read: path => later(() => disk.read(path)),
-      write: (path, data) => later(() => disk.write(path, data)),
+      // A write flushes the file and then its directory.
+      write: (path, data) => later(() => disk.write(path, data), 2),
       list: path => later(() => disk.list(path)),
       remove: path => later(() => disk.remove(path)),
     }

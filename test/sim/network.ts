@@ -37,6 +37,8 @@ export class Network {
   readonly random: Random
   readonly weather: Weather
   delivered = 0
+  /** Additional time that each round trip takes. */
+  roundTripMs = 0
   /** When a partition last ended or a host was last powered on. */
   healedAtMs = -Infinity
   readonly #servers = new Map<string, Party & { readonly accept: Accept }>()
@@ -136,7 +138,7 @@ export class Network {
 
   delayMs(): number {
     const { minDelayMs, maxDelayMs } = this.weather
-    return minDelayMs + this.random.next() * (maxDelayMs - minDelayMs)
+    return this.roundTripMs / 2 + minDelayMs + this.random.next() * (maxDelayMs - minDelayMs)
   }
 
   keepaliveMs(): number {

@@ -9,6 +9,7 @@ import { REPLACEMENT } from './scenarios/replacement.ts'
 import { ROUTES } from './scenarios/routes.ts'
 import { SESSIONS } from './scenarios/sessions.ts'
 import { SICK_NODES } from './scenarios/sick-nodes.ts'
+import { SLOW_HOSTS } from './scenarios/slow-hosts.ts'
 import { VOLUMES } from './scenarios/volumes.ts'
 import { WORKLOADS } from './scenarios/workloads.ts'
 
@@ -23,6 +24,7 @@ export const SCENARIOS = {
   ...GROUPS,
   ...SICK_NODES,
   ...SESSIONS,
+  ...SLOW_HOSTS,
   ...PARTITIONS,
   'good-releases': GOOD_RELEASES,
   'bad-releases': BAD_RELEASES,

@@ -26,6 +26,7 @@ import {
   reviseRemarks,
   withMessage,
 } from './node-remarks.ts'
+import { Stalls } from './stalls.ts'
 
 export interface HealthOptions {
   readonly config: () => HealthConfig
@@ -37,17 +38,6 @@ export interface HealthOptions {
    */
   readonly onHeartbeatTimeout: (nodeId: string) => void
 }
-
-/**
- * If a health check starts this much later than scheduled, this process is assumed to have been
- * suspended or starved of CPU.
- */
-const STALL_MS = 100
-/**
- * After a stall, the process reads its pending messages for this long before it evaluates the
- * health of any node.
- */
-const CATCH_UP_MS = 250
 
 /**
  * A period during which task eviction is paused and unreachable nodes are given the status in
@@ -84,8 +74,7 @@ export class HealthLoop {
   readonly #joinedMs = new Map<string, number>()
   #pausedUntilMs = -Infinity
   #pauseMessage = ''
-  #expectedMs = Infinity
-  #listenUntilMs = -Infinity
+  readonly #stalls: Stalls
   /**
    * Records whether the host responded to a probe, for each node that did not register with this
    * leader in time or whose relaying manager failed.
@@ -101,12 +90,12 @@ export class HealthLoop {
     this.#clones = new CloneReports(this.#sinceMs)
     this.#writer = deps.writer('node-health', 'dispatcher')
     const { clock, random, log } = deps
+    this.#stalls = new Stalls(clock, () => options.config().heartbeatMs / 2)
     this.#loop = new Loop({ name: 'node-health', clock, random, log, pass: () => this.#pass() })
   }
 
   /** Requests an immediate check of all nodes, for example after a session has closed. */
   trigger(): void {
-    this.#expectedMs = Math.min(this.#expectedMs, this.#deps.clock.monotonic())
     this.#loop.trigger()
   }
 
@@ -117,7 +106,6 @@ export class HealthLoop {
    */
   expect(): void {
     const delayMs = HEARTBEATS_MISSED * this.#options.config().heartbeatMs
-    this.#expectedMs = Math.min(this.#expectedMs, this.#deps.clock.monotonic() + delayMs)
     this.#loop.triggerIn(delayMs)
   }
 
@@ -140,6 +128,7 @@ export class HealthLoop {
   }
 
   async stop(): Promise<void> {
+    this.#stalls.stop()
     await this.#loop.stop()
   }
 
@@ -165,34 +154,24 @@ export class HealthLoop {
   /** Returns the earliest time at which the node could have registered with this leader. */
   #since({ id }: Node): number {
     if (this.#options.contact(id)) this.#joinedMs.delete(id)
-    return this.#joinedMs.get(id) ?? this.#servingSinceMs()
+    return this.#stalls.postpone(this.#joinedMs.get(id) ?? this.#servingSinceMs())
   }
 
   #servingSinceMs(): number {
     return servingSinceMs(this.#sinceMs, this.#arrivedMs, this.#options.config())
   }
 
-  #triggerIn(delayMs: number): void {
-    this.#expectedMs = this.#deps.clock.monotonic() + delayMs
-    this.#loop.triggerIn(delayMs)
-  }
-
-  /**
-   * Whether this process was recently suspended or starved of CPU, in which case messages from
-   * healthy nodes may still be unread.
-   */
-  #mustListen(): boolean {
-    const nowMs = this.#deps.clock.monotonic()
-    if (nowMs - this.#expectedMs > STALL_MS) this.#listenUntilMs = nowMs + CATCH_UP_MS
-    this.#expectedMs = Infinity
-    if (nowMs >= this.#listenUntilMs) return false
-    this.#triggerIn(this.#listenUntilMs - nowMs)
-    return true
+  /** Returns the node's contact, without the time during which this process was stalled. */
+  #adjustedContact(nodeId: string): NodeContact | undefined {
+    const contact = this.#options.contact(nodeId)
+    if (!contact) return undefined
+    const heardMs = this.#stalls.postpone(contact.heardMs)
+    const lostMs = contact.lostMs === undefined ? undefined : this.#stalls.postpone(contact.lostMs)
+    return { ...contact, heardMs, lostMs }
   }
 
   async #pass(): Promise<void> {
     const { store, clock, registry, log } = this.#deps
-    if (this.#mustListen()) return
     const [fences] = await Promise.all([this.#dueFences(), this.#probeHosts()])
     this.#writer.release()
     const ids = store.view(tx => tx.list('node').map(({ id }) => id))
@@ -209,10 +188,12 @@ export class HealthLoop {
         incrementCounter(registry, 'skein_dispatcher_nodes_down_total', {
           reason: verdict.reason ?? 'disconnected',
         })
-        if (this.#options.contact(node.id)?.connected) this.#options.onHeartbeatTimeout(node.id)
+        // A node may have reconnected during the write. Its registration makes it READY again.
+        const contact = this.#options.contact(node.id)
+        if (contact?.connected && !contact.isRegistering) this.#options.onHeartbeatTimeout(node.id)
       }
     dueMs = Math.min(dueMs, this.#writer.dueMs)
-    if (dueMs < Infinity) this.#triggerIn(Math.max(1, dueMs - clock.monotonic()))
+    if (dueMs < Infinity) this.#loop.triggerIn(Math.max(1, dueMs - clock.monotonic()))
   }
 
   /** Returns the result for each node whose leases have expired, by node ID. */
@@ -292,7 +273,15 @@ export class HealthLoop {
         const { node, dueMs: remarksMs } = reviseRemarks(tx, stored, contact, clone, nowMs)
         if (node !== stored) tx.update('node', node)
         const hostResponds = this.#answers.get(id) ?? false
-        const result = evaluateHealth(node, contact, nowMs, this.#since(node), config, hostResponds)
+        const adjusted = this.#adjustedContact(id)
+        const result = evaluateHealth(
+          node,
+          adjusted,
+          nowMs,
+          this.#since(node),
+          config,
+          hostResponds,
+        )
         const fencedMs = this.#fences.dueMs(node, nowMs) ?? Infinity
         const fence = fencedMs <= nowMs ? fences.get(id) : undefined
         if (node.status && fence)
@@ -360,8 +349,8 @@ export class HealthLoop {
   }
 
   #vanished(node: Node, nowMs: number, config: HealthConfig): LostNode | undefined {
-    const contact = this.#options.contact(node.id)
-    if (contact?.goodBye) return undefined
+    const contact = this.#adjustedContact(node.id)
+    if (contact?.goodBye || contact?.isRegistering) return undefined
     if (contact?.connected) {
       return hadMissedHeartbeats(contact, nowMs, config)
         ? { nodeId: node.id, atMs: contact.heardMs }

@@ -114,6 +114,8 @@ export function healthConfig(tx: ReadTx): HealthConfig {
 export interface NodeContact {
   /** Whether a session is open. */
   readonly connected: boolean
+  /** Whether the agent is waiting for its welcome message, before which it sends no heartbeats. */
+  readonly isRegistering?: boolean
   /** When the last message was received on the session. */
   readonly heardMs: number
   /** The heartbeat period that was last sent to the agent. */
@@ -155,6 +157,7 @@ export function evaluateHealth(
   hostResponds = false,
 ): { readonly verdict: NodeHealthVerdict | undefined; readonly dueMs: number | undefined } {
   const state = node.status?.state ?? NodeState.UNKNOWN
+  if (contact?.isRegistering) return { verdict: undefined, dueMs: undefined }
   if (contact?.connected) {
     const deadMs = contact.heardMs + HEARTBEATS_MISSED * periodOf(contact, config)
     // A connected node can be SUSPECT if it was marked as such while task eviction was paused, even

@@ -141,7 +141,7 @@ export class SessionHandler {
       const nodes = (): number => store.view(tx => tx.list('node').length)
       const managers = this.#term()?.managers ?? []
       const heartbeatMs = this.#term()?.config().heartbeatMs ?? 0
-      this.#roster.setHeartbeatPeriod(session.nodeId, heartbeatMs)
+      this.#roster.recordWelcome(session.nodeId, heartbeatMs)
       sendWelcome(session, { cluster, node, heartbeatMs, managers, nodes })
       this.#term()?.health.arrived(session.nodeId, session.address)
       this.#term()?.assigner.mark(session.nodeId)

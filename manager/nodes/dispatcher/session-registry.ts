@@ -54,12 +54,20 @@ export class SessionRegistry {
       this.#end(before, new StatusError('Aborted', 'a newer session replaced this one'), 'replaced')
     this.#contacts.set(session.nodeId, {
       connected: true,
+      isRegistering: true,
       heardMs: clock.monotonic(),
       periodMs: 0,
       lostMs: undefined,
       goodBye: false,
       sinceMs,
     })
+  }
+
+  /** Starts the heartbeat timeout of a node whose registration has been stored. */
+  recordWelcome(nodeId: string, periodMs: number): void {
+    const contact = this.#contacts.get(nodeId)
+    const heardMs = this.#deps.clock.monotonic()
+    if (contact) this.#contacts.set(nodeId, { ...contact, isRegistering: false, heardMs, periodMs })
   }
 
   /** Records the heartbeat period that was sent to the node. */
@@ -85,6 +93,7 @@ export class SessionRegistry {
     }
     this.#contacts.set(nodeId, {
       connected: true,
+      isRegistering: contact?.isRegistering ?? false,
       heardMs: nowMs,
       periodMs,
       lostMs: undefined,
@@ -114,7 +123,7 @@ export class SessionRegistry {
     const contact = this.#contacts.get(session.nodeId)
     this.#contacts.set(session.nodeId, {
       connected: false,
-      heardMs: contact?.heardMs ?? clock.monotonic(),
+      heardMs: contact && !contact.isRegistering ? contact.heardMs : clock.monotonic(),
       periodMs: contact?.periodMs ?? 0,
       lostMs: clock.monotonic(),
       goodBye: contact?.goodBye ?? false,
