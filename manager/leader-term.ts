@@ -49,6 +49,7 @@ export function leaderTerm(
     random,
     registry,
     isReachable,
+    readGreeting: options.readGreeting,
     confirmLeadership: () => member.readIndex(),
     oneSuffices: member.status().oneSuffices,
     log,

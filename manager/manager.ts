@@ -55,6 +55,8 @@ export interface ManagerOptions extends RaftMemberOptions, OutboundClients {
   readonly ask: (address: string) => Promise<ManagerFacts>
   /** Checks whether the host at an address is reachable. */
   readonly isReachable: (address: string) => Promise<boolean>
+  /** Returns what the server at an address sends first, or ''. */
+  readonly readGreeting?: ((address: string) => Promise<string>) | undefined
   /** If undefined, this manager does not relay the calls of agents that cannot reach the leader. */
   readonly dialLeader?: DialLeader | undefined
   readonly listSaved?: ListSavedStates

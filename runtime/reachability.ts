@@ -33,3 +33,16 @@ export async function isHostReachable(address: string, timeoutMs: number): Promi
   const error = await tryConnect({ ...splitAddress(address), timeout: timeoutMs })
   return error === undefined || error.code === 'ECONNREFUSED'
 }
+
+/** Returns the first bytes that a server sends after a connection is opened, or ''. */
+export function readGreeting(address: string, timeoutMs: number): Promise<string> {
+  return new Promise(resolve => {
+    const socket = connect({ ...splitAddress(address), timeout: timeoutMs })
+    const end = (greeting = ''): void => {
+      socket.destroy()
+      resolve(greeting)
+    }
+    socket.on('data', data => end(data.toString('latin1')))
+    for (const event of ['end', 'timeout', 'error']) socket.on(event, () => end())
+  })
+}

@@ -21,7 +21,7 @@ import type { AuditEntry, ManagerFacts, ListAuditRequest } from '../../proto/ind
 import type { Caller, HandlersOf } from '../../proto/service.ts'
 import { joinAddress, splitAddress } from '../../runtime/address.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
-import { isHostReachable } from '../../runtime/reachability.ts'
+import { isHostReachable, readGreeting } from '../../runtime/reachability.ts'
 import { ResumedLogs } from '../api/rpc/resumed-logs.ts'
 import { Dialer } from './dialer.ts'
 import type { EngineFrames } from '../../proto/frame-stream.ts'
@@ -333,6 +333,7 @@ function managerOptions(options: ManagerRuntimeOptions): Omit<ManagerOptions, 'o
     },
     ask: address => fetchManagerFacts(options.clientCredentials, address),
     isReachable: address => isHostReachable(address, PROBE_TIMEOUT_MS),
+    readGreeting: address => readGreeting(address, 3 * PROBE_TIMEOUT_MS),
     fs: nodeFs,
     sealer: keys.sealer,
     dial: raftDialer(() => options.clientCredentials, clock, options.metrics.answered),

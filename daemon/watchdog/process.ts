@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Watchdog, WatchdogOrder } from '../../agent/watchdog.ts'
+import { splitAddress } from '../../runtime/address.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
 import { leaveCgroups } from './cgroup.ts'
@@ -17,6 +18,7 @@ const CONTAINER_ID = /^[0-9a-f]{64}$/
 export interface ProcessWatchdogDeps {
   readonly runDir: string
   readonly engineSocket: string
+  readonly volumeListen: string
   readonly hostRoot: string
   readonly isInContainer: boolean
   readonly log: Log
@@ -67,7 +69,7 @@ export class ProcessWatchdog implements Watchdog {
     try {
       rmSync(this.#file, { force: true })
     } catch (error) {
-      this.#child?.kill('SIGKILL')
+      if (this.#child?.pid) process.kill(-this.#child.pid, 'SIGKILL')
       this.#failed(messageOf(error))
     }
     this.#child?.stdin?.destroy()
@@ -97,7 +99,8 @@ export class ProcessWatchdog implements Watchdog {
   }
 
   #startScript(): ChildProcess {
-    const { engineSocket, isInContainer } = this.#deps
+    const { engineSocket, isInContainer, volumeListen } = this.#deps
+    const { host, port } = splitAddress(volumeListen)
     // `docker rm` removes the image's tools, so the script uses those of the host.
     const prefix = isInContainer ? ['nsenter', '-t', '1', '-m', '--'] : []
     const [program, ...args] = [...prefix, 'sh', '-c', 'eval "$SCRIPT"', NAME]
@@ -107,6 +110,8 @@ export class ProcessWatchdog implements Watchdog {
       FILE: this.#file,
       TOKEN: this.#token,
       SOCKET: resolve(engineSocket),
+      HOST: host,
+      PORT: String(port),
     }
     const node = openSync('/proc/self/exe', 'r')
     try {

@@ -1,5 +1,5 @@
 // The watchdog's program. It is a shell script, because a second Node.js process would use 40 MB.
-import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
+import { FENCE_GRACE_MS, FENCE_RECEIPT } from '../../services/model/fencing.ts'
 
 const GRACE_S = FENCE_GRACE_MS / 1_000
 /** Includes the time that Node.js takes to start. */
@@ -11,40 +11,55 @@ for (const id of ids)
   http.request({ socketPath, method: "POST", path: "/containers/" + id + "/stop?t=${GRACE_S}" })
     .on("error", () => {}).end()`
 
+/** Tells the leader for up to an hour. A new order frees the port for the daemon's transfers. */
+const SERVE_RECEIPT = `const [, order] = process.argv, { FILE, HOST: host, PORT: port } = process.env
+net.createServer(socket => socket.on("error", () => {}).end("${FENCE_RECEIPT}", () => socket.destroy()))
+  .listen({ host, port })
+setInterval(() => fs.readFileSync(FILE, "utf8").startsWith(order) || process.exit(), 100)
+setTimeout(process.exit, 3600000)`
+
 /** An open file, because an upgrade or `docker rm` may remove the binary's path. */
 const NODE = '/proc/self/fd/3'
 
 /**
- * The environment has the order FILE, this watchdog's TOKEN and the engine's SOCKET. The file has
- * one line, `TOKEN STOP_AT ID…`, with the time in centiseconds since boot. Standard input has a
- * line once the process is in its cgroup, and closes when the daemon exits. The script prints a
- * line once it has found everything that it needs.
+ * The environment has the order FILE, this watchdog's TOKEN, the engine's SOCKET, and the HOST and
+ * PORT for the receipt. The file has one line, `TOKEN STOP_AT ID…`, with the time in centiseconds
+ * since boot. Standard input has a line once the process is in its cgroup, and closes when the
+ * daemon exits. The script prints a line once it has found everything that it needs. It runs as two
+ * processes, so that it survives the loss of either.
  */
-export const WATCHDOG_SCRIPT = `exited= stopped=
+export const WATCHDOG_SCRIPT = `exited= stopped= served=
 trap '' PIPE
+trap : HUP INT TERM
 clock() { read -r now _ </proc/uptime; now=\${now%.*}\${now#*.}; }
 pause() {
   if [ "$exited" ]; then sleep "$1"; elif timeout "$1" cat; then exited=1; fi
 }
 pids() { for id in $ids; do grep -lsF "$id" /proc/[0-9]*/cgroup; done | cut -d/ -f3; }
+enforce() {
+  while read -r owner stop_at ids <"$FILE" && [ "$owner" = "$TOKEN" ]; do
+    clock
+    if [ "$now" -lt "$stop_at" ]; then
+      pause $(((stop_at - now + 99) / 100))
+    elif [ "$stopped" != "$stop_at" ] || [ "$(pids)" ]; then
+      stopped=$stop_at
+      timeout -s KILL ${ENGINE_LIMIT_S} ${NODE} -e '${STOP_WITH_ENGINE}' "$SOCKET" $ids
+      [ -e "$FILE" ] && kill -KILL $(pids)
+      pause 1
+    elif [ "$served" != "$stop_at" ]; then
+      served=$stop_at
+      ${NODE} -e '${SERVE_RECEIPT}' "$owner $stop_at " &
+    elif [ "$exited" ]; then
+      break
+    else
+      pause 2
+    fi
+  done
+  return 0
+}
 read -r _
 for tool in timeout cat sleep grep cut; do command -v $tool >/dev/null || exit 127; done
 ${NODE} --version >/dev/null || exit 126
 [ -r "$FILE" ] && echo
 exec >/dev/null
-while read -r owner stop_at ids <"$FILE" && [ "$owner" = "$TOKEN" ]; do
-  clock
-  if [ "$now" -lt "$stop_at" ]; then
-    pause $(((stop_at - now + 99) / 100))
-  elif [ "$stopped" != "$stop_at" ] || [ "$(pids)" ]; then
-    stopped=$stop_at
-    timeout -s KILL ${ENGINE_LIMIT_S} ${NODE} -e '${STOP_WITH_ENGINE}' "$SOCKET" $ids
-    [ -e "$FILE" ] && kill -KILL $(pids)
-    pause 1
-  elif [ "$exited" ]; then
-    break
-  else
-    pause 2
-  fi
-done
-exit 0`
+until (enforce); do sleep 1; done`

@@ -17,6 +17,8 @@ export interface LeaderDeps extends LoopContext {
    * reachable. The check has a timeout.
    */
   readonly isReachable: (address: string) => Promise<boolean>
+  /** Returns what the server at an address sends first, or ''. */
+  readonly readGreeting?: ((address: string) => Promise<string>) | undefined
   /** Resolves once a quorum has confirmed this leader. Undefined without replication. */
   readonly confirmLeadership?: () => Promise<void>
   /** Whether a single manager is enough to elect a leader (see MemberStatus). */

@@ -23,6 +23,8 @@ export const FENCE_GRACE_MS = 5_000
  * the task, and a safety margin in case a former leader was still acknowledging the node.
  */
 export const FENCED_AFTER_MS = 60_000
+/** What a watchdog sends on the node's volume port once it has stopped the leased containers. */
+export const FENCE_RECEIPT = 'fenced'
 
 /**
  * A `docker run` label that lists the volumes that the container uses exclusively, e.g. `db,cache`.

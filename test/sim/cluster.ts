@@ -168,6 +168,7 @@ export class World {
         this.secondRuns.stops(taskId, timeline.monotonic())
       },
       disks: this.disks,
+      hosts: () => this.hosts,
       sendAlert: options.sendAlert,
       fail,
     }

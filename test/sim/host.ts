@@ -26,6 +26,7 @@ import { SimProber } from './prober.ts'
 import { SimProxy, SimProxyDriver } from './proxy.ts'
 import { Life, ticking, type Timeline } from './time.ts'
 import { simulatedUsage } from './usage.ts'
+import { FENCE_RECEIPT } from '../../services/model/fencing.ts'
 import { SimWatchdog } from './watchdog.ts'
 
 const NO_DISK: ManagerDisk = {
@@ -63,6 +64,7 @@ export interface HostDeps {
   /** Called just before a container is asked to stop. */
   stops(host: Host, taskId: string): void
   readonly disks: Disks
+  hosts(): readonly Host[]
   /** Receives the managers' alerts. By default, they send none. */
   readonly sendAlert?: SendNotification | undefined
   fail(what: string): void
@@ -89,7 +91,7 @@ export class Host {
   readonly raftDisk: RaftDisk
   readonly agentDisk = new MemoryFs()
   readonly #deps: HostDeps
-  readonly #watchdog: SimWatchdog
+  readonly watchdog: SimWatchdog
   readonly #skewMs: number
   /** Offset between the host's wall clock and the correct time. */
   clockJumpMs = 0
@@ -138,7 +140,7 @@ export class Host {
         engine: { version: '28.5.0', apiVersion: '1.51' },
       }),
     })
-    this.#watchdog = new SimWatchdog(timeline, this.engine)
+    this.watchdog = new SimWatchdog(timeline, this.engine)
     this.balancer = new Balancer(places => deps.sends(this, places))
     this.proxy = new SimProxy(addresses => deps.proxies(this, addresses))
     this.raftDisk = new RaftDisk({
@@ -204,6 +206,12 @@ export class Host {
                 const [, number] = /^10\.0\.0\.(\d+):/.exec(address) ?? []
                 return network.answers(this.id, `n${number}`)
               },
+              readGreeting: async address => {
+                const host = this.#deps
+                  .hosts()
+                  .find(each => address === `10.0.0.${each.number}:2378`)
+                return host?.watchdog.hasFenced ? FENCE_RECEIPT : ''
+              },
               observer: {
                 changed: status => {
                   if (status.role === 'leader' && !life.ended)
@@ -231,7 +239,7 @@ export class Host {
       ...shared,
       proxy,
       fs: this.#agentFs(life),
-      ...(this.hasWatchdog && { watchdog: this.#watchdog }),
+      ...(this.hasWatchdog && { watchdog: this.watchdog }),
       metrics: new AgentMetrics(registry),
       executor: mortalExecutor(this.engine, life, networks, id => this.#deps.stops(this, id)),
       networks,
@@ -255,6 +263,7 @@ export class Host {
         dataPathAddress: this.dataPathAddress,
         logFormat: LOG_FORMAT,
         hasWatchdog: this.hasWatchdog,
+        listeners: { 'volume-listen': '0.0.0.0:2378' },
       }),
     })
     await life.guard(agent.start())
@@ -281,7 +290,7 @@ export class Host {
     this.powerCuts += 1
     this.#deps.network.hostDown(this.id)
     this.kill()
-    this.#watchdog.disarm()
+    this.watchdog.disarm()
     this.engine.setUp(false)
     this.engine.powerLoss()
     this.balancer.powerLoss()

@@ -7,6 +7,8 @@ import type { FakeExecutor } from '../support/fake-executor.ts'
 export class SimWatchdog implements Watchdog {
   readonly #clock: Pick<Clock, 'after'>
   readonly #engine: FakeExecutor
+  /** Whether it has carried out its order, and serves the receipt. */
+  hasFenced = false
   #cancel: (() => void) | undefined
 
   constructor(clock: Pick<Clock, 'after'>, engine: FakeExecutor) {
@@ -23,11 +25,13 @@ export class SimWatchdog implements Watchdog {
     this.#cancel = this.#clock.after(Math.max(0, stopInMs + FENCE_GRACE_MS), () => {
       for (const { id, taskId } of this.#engine.containers.values())
         if (containerIds.includes(id)) this.#engine.exit(taskId, 137)
+      this.hasFenced = true
     })
   }
 
   disarm(): void {
     this.#cancel?.()
     this.#cancel = undefined
+    this.hasFenced = false
   }
 }

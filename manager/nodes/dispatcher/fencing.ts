@@ -1,11 +1,18 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
+import { joinAddress, splitAddress } from '../../../runtime/address.ts'
 import {
+  FENCE_RECEIPT,
   FENCED_AFTER_MS,
   hasExclusiveVolume,
   outlivesLease,
 } from '../../../services/model/fencing.ts'
-import type { ReadTx } from '../../state/store/types.ts'
-import { type NodeContact, type HealthConfig, hadMissedHeartbeats } from './node-health.ts'
+import type { LoopDeps } from '../../loops/loop.ts'
+import {
+  type NodeContact,
+  type HealthConfig,
+  hadMissedHeartbeats,
+  probeAddress,
+} from './node-health.ts'
 
 /**
  * Whether the node's containers are running without an agent because the daemon exited while the
@@ -31,12 +38,33 @@ export function isUnattended(
 }
 
 /**
- * Whether only the node's daemon would stop its leased containers. If the host of such a node still
- * responds, the daemon may be hanging, so the node must not be considered fenced.
+ * Whether a lost node's containers have stopped, now that its leases have expired. A host that does
+ * not respond is assumed to be off or to enforce its lease. One that responds without a working
+ * daemon must prove it, because its watchdog may have been killed too.
  */
-export function reliesOnDaemon(tx: ReadTx, { id, description, volumeLeases }: Node): boolean {
-  if (description?.hasWatchdog || description?.leaseReleased) return false
-  return volumeLeases.length > 0 || tx.tasksOnNode(id).some(hasExclusiveVolume)
+export async function checkFence(deps: LoopDeps, node: Node): Promise<boolean> {
+  const { id, description, status, volumeLeases } = node
+  const hasLeases =
+    volumeLeases.length > 0 || deps.store.view(tx => tx.tasksOnNode(id).some(hasExclusiveVolume))
+  if (!hasLeases || description?.leaseReleased) return true
+  if (description?.hasWatchdog && !status?.unattended) return true
+  const address = probeAddress(node)
+  if (address === undefined || !(await deps.isReachable(address))) return true
+  const listen = description?.listeners['volume-listen']
+  if (listen === undefined) return false
+  const receiptAddress = joinAddress(splitAddress(address).host, splitAddress(listen).port)
+  return (await deps.readGreeting?.(receiptAddress)) === FENCE_RECEIPT
+}
+
+/** Records the result of checkFence(). */
+export function withFence(node: Node, isFenced: boolean): Node {
+  const { status, description } = node
+  if (isFenced) return { ...node, status: status && { ...status, fenced: true } }
+  return {
+    ...node,
+    status: status && { ...status, unattended: true },
+    description: description && { ...description, hasWatchdog: false },
+  }
 }
 
 /**

@@ -4,7 +4,7 @@ import { nodeName } from '../../../services/model/object-names.ts'
 import type { LoopDeps } from '../../loops/loop.ts'
 import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
-import { Fences, isUnattended, reliesOnDaemon } from './fencing.ts'
+import { checkFence, Fences, isUnattended, withFence } from './fencing.ts'
 import {
   reconnectsEndMs,
   type NodeContact,
@@ -47,9 +47,6 @@ interface EvictionPause {
   readonly untilMs: number
   readonly verdict: NodeHealthVerdict
 }
-
-/** The field of NodeStatus that is set when a lost node's leases have expired. */
-type FenceResult = 'fenced' | 'unattended'
 
 interface HealthResult {
   readonly node: Node
@@ -196,17 +193,14 @@ export class HealthLoop {
     if (dueMs < Infinity) this.#loop.triggerIn(Math.max(1, dueMs - clock.monotonic()))
   }
 
-  /** Returns the result for each node whose leases have expired, by node ID. */
-  async #dueFences(): Promise<ReadonlyMap<string, FenceResult>> {
-    const { store, clock, isReachable } = this.#deps
+  /** Returns whether each node whose leases have expired is fenced, by node ID. */
+  async #dueFences(): Promise<ReadonlyMap<string, boolean>> {
+    const { store, clock } = this.#deps
     const nowMs = clock.monotonic()
     const results = store
       .view(tx => tx.list('node'))
       .filter(node => (this.#fences.dueMs(node, nowMs) ?? Infinity) <= nowMs)
-      .map(async node => {
-        const address = store.view(tx => reliesOnDaemon(tx, node)) && probeAddress(node)
-        return [node.id, address && (await isReachable(address)) ? 'unattended' : 'fenced'] as const
-      })
+      .map(async node => [node.id, await checkFence(this.#deps, node)] as const)
     return new Map(await Promise.all(results))
   }
 
@@ -254,7 +248,7 @@ export class HealthLoop {
    * Returns a batch operation in which each item evaluates the health of one node. An item's result
    * is undefined if the node has been removed.
    */
-  #judging(fences: ReadonlyMap<string, FenceResult>): WriteWork<string, HealthResult | undefined> {
+  #judging(fences: ReadonlyMap<string, boolean>): WriteWork<string, HealthResult | undefined> {
     const { clock } = this.#deps
     const config = this.#options.config()
     let nowMs = clock.monotonic()
@@ -283,14 +277,13 @@ export class HealthLoop {
           hostResponds,
         )
         const fencedMs = this.#fences.dueMs(node, nowMs) ?? Infinity
-        const fence = fencedMs <= nowMs ? fences.get(id) : undefined
-        if (node.status && fence)
-          tx.update('node', { ...node, status: { ...node.status, [fence]: true } })
+        const isFenced = fencedMs <= nowMs ? fences.get(id) : undefined
+        if (isFenced !== undefined) tx.update('node', withFence(node, isFenced))
         const dueMs = Math.min(
           result.dueMs ?? Infinity,
           remarksMs,
           paused?.untilMs ?? Infinity,
-          fence ? Infinity : fencedMs,
+          isFenced === undefined ? fencedMs : Infinity,
         )
         const verdict =
           result.verdict?.state === NodeState.DOWN && paused ? paused.verdict : result.verdict

@@ -30,6 +30,12 @@ export const ASSIGNMENTS: readonly Mistake[] = [
     edits: [edit('manager/nodes/dispatcher/fencing.ts', 'description?.hasWatchdog', 'true')],
   },
   {
+    name: 'a host without a daemon is considered fenced without a receipt from its watchdog',
+    scenario: 'writer-killed-with-watchdog',
+    reports: /is written by task/,
+    edits: [edit('manager/nodes/dispatcher/fencing.ts', '!status?.unattended', 'status')],
+  },
+  {
     name: 'an exclusive volume is reassigned while its old node can still write to it',
     scenario: 'cut-off-writer',
     reports: /is written by task/,

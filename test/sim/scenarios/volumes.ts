@@ -95,6 +95,16 @@ export const VOLUMES = {
   'frozen-leading-writer': {
     play: stage => loseLeader(stage, host => host.life?.stall(2 * FENCED_AFTER_MS), 'moves'),
   },
+  'writer-killed': { play: stage => loseLeader(stage, host => host.kill(), 'moves') },
+  'writer-killed-with-watchdog': {
+    play(stage) {
+      const fault = (host: Host): void => {
+        host.kill()
+        host.watchdog.disarm()
+      }
+      return loseLeader(stage, fault, 'stays')
+    },
+  },
   'writer-killed-at-cut': {
     play(stage) {
       const fault = (host: Host): void => {
