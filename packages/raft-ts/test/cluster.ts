@@ -17,6 +17,8 @@ export class Cluster {
    * timers and messages were delayed.
    */
   stalledMs = 0
+  /** One-way network delay. */
+  delayMs = 1
   drop: (m: Message) => boolean = () => false
   /** Hook that lets a test modify messages in transit. */
   alter: (m: Message) => Message = m => m
@@ -44,7 +46,8 @@ export class Cluster {
         send: messages => {
           this.sent.push(...messages)
           for (const m of messages)
-            if (!this.drop(m)) this.clock.after(1, () => this.nodes.get(m.to)?.step(this.alter(m)))
+            if (!this.drop(m))
+              this.clock.after(this.delayMs, () => this.nodes.get(m.to)?.step(this.alter(m)))
         },
         onFatal: error => this.fatal.push(error),
         ...options,

@@ -20,10 +20,12 @@ export function campaign(s: RaftState, kind: 'preVote' | 'vote' | 'transfer'): v
   if (!s.promotable || s.role === 'leader') return
   if (s.promised && kind !== 'transfer') return
   const pre = kind === 'preVote'
+  const openVotes = s.role === 'candidate' ? s.votes : s.openVotes
   s.reset(pre ? s.term : s.term + 1)
   s.role = pre ? 'precandidate' : 'candidate'
   s.timeoutMs = s.config.electionTimeoutMs * (RETRY_SPREAD + s.config.random())
   if (pre) {
+    s.openVotes = openVotes
     s.votes.set(s.id, true)
     retrySoon(s)
   }
@@ -48,6 +50,7 @@ export function campaign(s: RaftState, kind: 'preVote' | 'vote' | 'transfer'): v
 /** Counts the member's vote for itself, which is now durable. */
 export function ownVoteDurable(s: RaftState): void {
   if (s.role !== 'candidate') return
+  if (!s.votes.has(s.id)) s.votesRequestedMs = s.clockMs
   s.votes.set(s.id, true)
   tally(s)
 }
@@ -67,7 +70,7 @@ export function onVoteRequest(s: RaftState, m: VoteRequest): void {
   }
   // Two simultaneous pre-candidates would split the vote, so the one with the lower ID abandons its
   // pre-vote.
-  if (granted && pre && s.role === 'precandidate' && m.from > s.id) s.votes.set(s.id, false)
+  if (granted && pre && s.role === 'precandidate' && m.from > s.id) yieldPreVote(s)
   s.send({
     type: pre ? 'preVoteResponse' : 'voteResponse',
     to: m.from,
@@ -75,6 +78,19 @@ export function onVoteRequest(s: RaftState, m: VoteRequest): void {
     reject: !granted,
     ...commitFact(s),
   })
+}
+
+/**
+ * Withdraws this member's pre-vote and gives the rival an election timeout to win, because a split
+ * vote is expensive on slow hosts. The waits per term are limited, so that a rival that cannot win
+ * does not block the election.
+ */
+function yieldPreVote(s: RaftState): void {
+  s.votes.set(s.id, false)
+  if (s.isYielding || s.yields >= s.voters.length) return
+  s.yields++
+  s.isYielding = true
+  s.timeoutMs = s.electionElapsedMs + s.config.electionTimeoutMs
 }
 
 /** Rejects a vote request from an older term. The response includes the current term. */
@@ -90,6 +106,12 @@ export function rejectVote(s: RaftState, m: VoteRequest): void {
  */
 export function onVoteResponse(s: RaftState, m: VoteResponse): void {
   learnCommit(s, m)
+  // A vote is valid for its whole term, so slow voters can still decide an election that timed out.
+  if (m.type === 'voteResponse' && s.openVotes !== undefined) {
+    if (!s.openVotes.has(m.from)) s.openVotes.set(m.from, !m.reject)
+    if (countJointVotes(s.electorate, s.openVotes) === 'won') lead(s)
+    return
+  }
   const expected = s.role === 'precandidate' ? 'preVoteResponse' : 'voteResponse'
   if (m.type !== expected || (s.role !== 'precandidate' && s.role !== 'candidate')) return
   // Ignore a pre-vote that was granted for an earlier election attempt.
@@ -127,7 +149,7 @@ export function learnCommit(s: RaftState, m: VoteRequest | VoteResponse): void {
 function tally(s: RaftState): void {
   const outcome = countJointVotes(s.electorate, s.votes)
   if (outcome === 'lost') concede(s)
-  if (outcome !== 'won') return
+  if (outcome !== 'won' || s.isYielding) return
   if (s.role === 'precandidate') campaign(s, 'vote')
   else lead(s)
 }
@@ -144,6 +166,8 @@ function concede(s: RaftState): void {
 }
 
 function lead(s: RaftState): void {
+  // The first responses to heartbeats may take as long as the votes did.
+  s.patience.expect(s.clockMs - s.votesRequestedMs)
   becomeLeader(s)
   // Entries from earlier terms are committed only when a later entry from the leader's own term is
   // committed (raft.pdf §8).

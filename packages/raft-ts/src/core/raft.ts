@@ -32,6 +32,8 @@ import { step } from './step.ts'
 const APPLY_BYTES = 128 * 1024
 /** Tick interval for a leader that has no followers, in election timeouts. */
 const ALONE_TIMEOUTS = 10
+/** Writes by a transfer's target: the write in progress, the remaining entries, and its vote. */
+const TRANSFER_WRITES = 3
 
 /**
  * A batch of work for the driver, which must make the write durable before it sends the
@@ -96,7 +98,8 @@ export class Raft {
     const s = this.state
     s.clockMs += realMs
     s.sinceLeaderMs += elapsedMs
-    s.electionElapsedMs += elapsedMs
+    // The election timer does not run while an election is waiting for disks.
+    s.electionElapsedMs += Math.max(0, Math.min(elapsedMs, s.clockMs - s.voteWait.untilMs))
     s.patience.passed(elapsedMs)
     if (s.role === 'leader') this.#tickLeader(elapsedMs)
     else if (s.patienceLeftMs <= 0 && s.promotable) this.campaign()
@@ -198,12 +201,14 @@ export class Raft {
 
   /**
    * Transfers leadership (raft thesis §3.10). Proposals are rejected during the transfer. The
-   * attempt is aborted after an election timeout.
+   * attempt is aborted after an election timeout, plus the time for the target's writes.
    */
   transferTo(id: number): boolean {
     const s = this.state
     if (s.role !== 'leader' || id === s.id || !s.voters.includes(id)) return false
     s.transferTo = id
+    const writesMs = TRANSFER_WRITES * s.commitLatency.ms
+    s.transferExtensions = Math.floor(writesMs / s.config.electionTimeoutMs)
     s.electionElapsedMs = 0
     const p = s.progress.get(id)
     if (p !== undefined) p.nudged = true
@@ -330,7 +335,8 @@ export class Raft {
     s.quorumElapsedMs += elapsedMs
     if (s.electionElapsedMs >= electionTimeoutMs) {
       s.electionElapsedMs = 0
-      s.transferTo = 0
+      if (s.transferExtensions > 0) s.transferExtensions--
+      else s.transferTo = 0
       if (s.quorumElapsedMs >= electionTimeoutMs * s.patience.factor) checkQuorum(s)
       if (s.role !== 'leader') return
       leaveJointWhenDue(s)

@@ -13,6 +13,7 @@ export function becomeLeader(s: RaftState): void {
   s.reset(s.term)
   s.role = 'leader'
   s.leader = s.id
+  s.voteWait.end()
   for (const { id } of s.membership.members) s.progress.set(id, s.newProgress())
   const own = s.progress.get(s.id) as Progress
   own.active = true
@@ -29,6 +30,7 @@ export function appendAsLeader(s: RaftState, kind: EntryKind, data: Uint8Array):
   const entry = { index: s.log.lastIndex + 1, term: s.term, kind, data }
   s.uncommittedBytes += entryBytes(entry)
   s.log.push(entry)
+  s.commitLatency.appended(entry.index, s.clockMs)
 }
 
 /**
@@ -149,6 +151,7 @@ export function advanceCommit(s: RaftState): void {
   if (s.log.termAt(index) !== s.term) return
   const from = s.log.committed + 1
   if (!s.log.commitTo(index)) return
+  s.commitLatency.committed(index, s.clockMs)
   for (let i = from; i <= index; i++) {
     const entry = s.log.entryAt(i) as Entry
     s.uncommittedBytes -= Math.min(s.uncommittedBytes, entryBytes(entry))

@@ -1,12 +1,14 @@
 import { invariant } from '../errors.ts'
 import type { HardState, Membership, Message, Role, Snapshot, SnapshotMeta } from '../types.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
+import { CommitLatency } from './commit-latency.ts'
 import { electorateOf } from './joint.ts'
 import { Lease } from './lease.ts'
 import type { RaftLog } from './log.ts'
 import { Progress } from './progress.ts'
 import type { Electorate } from './quorum.ts'
 import { type Read, ReadOnly } from './read-only.ts'
+import { VoteWait } from './vote-wait.ts'
 
 /** Options for the Raft core. Times are in milliseconds and sizes are in bytes. */
 export interface CoreConfig {
@@ -43,11 +45,10 @@ export type Outgoing = Message extends infer M
   : never
 
 /** Messages that depend on durable state, so they are sent after the write. */
-const DEPENDENT: ReadonlySet<Message['type']> = new Set([
-  'voteResponse',
-  'appendResponse',
-  'preVoteResponse',
-])
+const DEPENDENT: ReadonlySet<Message['type']> = new Set(['voteResponse', 'appendResponse'])
+
+/** Upper limit of the commit latency that timers allow for, in election timeouts. */
+const MAX_LATENCY_TIMEOUTS = 10
 
 interface Write {
   readonly number: number
@@ -91,14 +92,26 @@ export class RaftState {
   quorumElapsedMs = 0
   timeoutMs = 0
   readonly patience: AdaptiveTimeout
+  readonly voteWait: VoteWait
+  readonly commitLatency: CommitLatency
 
   votes = new Map<number, boolean>()
+  /** Pre-candidate only: the votes of its election in this term, which timed out undecided. */
+  openVotes: Map<number, boolean> | undefined
+  /** The time at which this member's latest vote requests were sent. */
+  votesRequestedMs = 0
+  /** How often this member has postponed its pre-vote in this term, in favour of a rival. */
+  yields = 0
+  /** Whether the current pre-vote is postponed, so that it cannot be won. */
+  isYielding = false
   progress = new Map<number, Progress>()
   readonly reads = new ReadOnly()
   readonly lease = new Lease()
   /** Reads that arrived before the leader committed an entry of its own term. */
   earlyReads: { from: number; context: number }[] = []
   transferTo = 0
+  /** Number of additional election timeouts that the leadership transfer may take. */
+  transferExtensions = 0
   /**
    * Set when the member was told to campaign but must first apply a committed membership change.
    */
@@ -128,6 +141,8 @@ export class RaftState {
     this.id = config.id
     this.log = log
     this.patience = new AdaptiveTimeout(config.electionTimeoutMs)
+    this.voteWait = new VoteWait(config.electionTimeoutMs)
+    this.commitLatency = new CommitLatency(MAX_LATENCY_TIMEOUTS * config.electionTimeoutMs)
     this.term = hardState.term
     this.vote = hardState.vote
     this.setMembership(membership)
@@ -222,6 +237,7 @@ export class RaftState {
     if (term !== this.term) {
       this.term = term
       this.vote = 0
+      this.yields = 0
     }
     this.leader = 0
     this.isLeaderLost = false
@@ -229,6 +245,9 @@ export class RaftState {
     this.heartbeatElapsedMs = 0
     this.quorumElapsedMs = 0
     this.votes = new Map()
+    this.openVotes = undefined
+    this.isYielding = false
+    this.commitLatency.reset()
     this.progress = new Map()
     this.reads.reset()
     this.lease.reset()
@@ -268,6 +287,7 @@ export class RaftState {
     const mustSync = this.#mustWrite()
     const number = ++this.#writeNumber
     this.#writes.push({ number, term: this.term, vote: this.vote })
+    if (this.leader === 0 && this.#isVoteChanged()) this.voteWait.writing(number, this.clockMs)
     this.#handed = this.hardState()
     return { number, mustSync }
   }
@@ -282,16 +302,16 @@ export class RaftState {
       this.#durableTerm = write.term
       votedForSelf ||= write.term === this.term && write.vote === this.id
     }
+    this.voteWait.written(number, this.clockMs)
     this.log.writeDone(number)
     return votedForSelf
   }
 
   #mustWrite(): boolean {
-    return (
-      this.log.hasUnwritten() ||
-      this.received !== undefined ||
-      this.term !== this.#handed.term ||
-      this.vote !== this.#handed.vote
-    )
+    return this.log.hasUnwritten() || this.received !== undefined || this.#isVoteChanged()
+  }
+
+  #isVoteChanged(): boolean {
+    return this.term !== this.#handed.term || this.vote !== this.#handed.vote
   }
 }

@@ -30,6 +30,8 @@ export function step(s: RaftState, m: Message): void {
 function meetHigherTerm(s: RaftState, m: Message): boolean {
   const request = m.type === 'vote' || m.type === 'preVote'
   if (request && s.inLease && !m.transfer) return false
+  // Do not help to start another election while this term's election is waiting for disks.
+  if (m.type === 'preVote' && s.clockMs < s.voteWait.untilMs) return false
   // A pre-vote request and a response that grants it both carry a future term, which no member has
   // reached yet.
   if (m.type === 'preVote' || (m.type === 'preVoteResponse' && !m.reject)) return true
@@ -116,6 +118,7 @@ function dispatch(s: RaftState, m: Message): void {
 function followLeader(s: RaftState, from: number): void {
   s.sinceLeaderMs = 0
   s.isLeaderLost = false
+  s.voteWait.end()
   if (s.role === 'follower') {
     if (s.leader === from) s.patience.heardAfter(s.electionElapsedMs)
     s.leader = from

@@ -125,8 +125,9 @@ export class PendingProposals<T> {
     }
   }
 
-  failAll(error: () => RaftError): void {
-    for (const { index, reject } of this.#waiters.all()) {
+  failAll(error: () => RaftError, except?: (index: number, term: number) => boolean): void {
+    for (const { index, term, reject } of this.#waiters.all()) {
+      if (except?.(index, term) === true) continue
       this.#waiters.take(index)
       reject(error())
     }

@@ -198,10 +198,10 @@ export class Proposals {
     this.#changes.expire(nowMs)
   }
 
-  failAll(error: () => RaftError): void {
+  failAll(error: () => RaftError, except?: (index: number, term: number) => boolean): void {
     this.#forwards.failAll(error)
-    this.#entries.failAll(error)
-    this.#changes.failAll(error)
+    this.#entries.failAll(error, except)
+    this.#changes.failAll(error, except)
   }
 
   #remember(normal: readonly Entry[], results: readonly unknown[]): void {

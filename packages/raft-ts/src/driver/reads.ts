@@ -17,7 +17,9 @@ export class Reads {
   readonly #aborts = new Aborts()
   #context: number
   #queued: Reader[] = []
-  #asked: { context: number; readers: Reader[]; atMs: number } | undefined
+  /** Unconfirmed reads, grouped by the first request that covers them, oldest first. */
+  #asked: { context: number; readers: Reader[] }[] = []
+  #askedMs = 0
   /** Confirmed reads that are waiting for the state machine to catch up. */
   #confirmed: { index: number; readers: Reader[] }[] = []
 
@@ -32,7 +34,8 @@ export class Reads {
   }
 
   get size(): number {
-    let size = this.#queued.length + (this.#asked?.readers.length ?? 0)
+    let size = this.#queued.length
+    for (const { readers } of this.#asked) size += readers.length
     for (const { readers } of this.#confirmed) size += readers.length
     return size
   }
@@ -51,25 +54,27 @@ export class Reads {
 
   /**
    * Sends a ReadIndex request if reads are queued and no request is in flight. Retries an overdue
-   * request.
+   * request, whose response remains valid, because a round trip may exceed the retry interval.
    */
   poll(nowMs: number): void {
-    if (this.#asked !== undefined) {
-      if (nowMs - this.#asked.atMs < this.#retryMs) return
-      this.#queued.unshift(...this.#asked.readers)
-      this.#asked = undefined
-    }
-    if (this.#queued.length === 0) return
+    const isDue =
+      this.#asked.length > 0 ? nowMs - this.#askedMs >= this.#retryMs : this.#queued.length > 0
+    if (!isDue) return
     const context = ++this.#context
     if (!this.#ask(context)) return
-    this.#asked = { context, readers: this.#queued, atMs: nowMs }
+    this.#askedMs = nowMs
+    if (this.#queued.length > 0) this.#asked.push({ context, readers: this.#queued })
     this.#queued = []
   }
 
+  /** Confirms the reads that started before request `context` was sent. */
   answered(context: number, index: number): void {
-    if (this.#asked?.context !== context) return
-    this.#confirmed.push({ index, readers: this.#asked.readers })
-    this.#asked = undefined
+    if (context > this.#context) return
+    this.#asked = this.#asked.filter(read => {
+      if (read.context > context) return true
+      this.#confirmed.push({ index, readers: read.readers })
+      return false
+    })
   }
 
   applied(index: number): void {
@@ -88,18 +93,19 @@ export class Reads {
       return false
     }
     this.#queued = this.#queued.filter(alive)
-    if (this.#asked !== undefined) this.#asked.readers = this.#asked.readers.filter(alive)
+    for (const read of this.#asked) read.readers = read.readers.filter(alive)
+    this.#asked = this.#asked.filter(read => read.readers.length > 0)
     for (const read of this.#confirmed) read.readers = read.readers.filter(alive)
   }
 
   failAll(error: () => RaftError): void {
     const groups = [
       this.#queued,
-      this.#asked?.readers ?? [],
+      ...this.#asked.map(a => a.readers),
       ...this.#confirmed.map(c => c.readers),
     ]
     this.#queued = []
-    this.#asked = undefined
+    this.#asked = []
     this.#confirmed = []
     for (const reader of groups.flat()) reader.reject(error())
   }

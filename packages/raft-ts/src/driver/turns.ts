@@ -121,6 +121,7 @@ export class Turns {
   written(ready: Ready): void {
     const { settings, raft, loop, snapshots } = this.#parts
     loop.guard(() => {
+      this.noteTime()
       raft.written(ready.write)
       if (ready.snapshot !== undefined) {
         const { meta, data } = ready.snapshot
@@ -245,17 +246,18 @@ export class Turns {
   }
 
   /**
-   * Rejects pending proposals after leadership is lost, because their outcome now depends on the
-   * next leader.
+   * Rejects uncommitted proposals after leadership is lost, because their outcome now depends on
+   * the next leader. Committed proposals still resolve when they are applied.
    */
   #giveUp(): void {
     const { raft, proposals, exchange } = this.#parts
-    const { leader } = raft.state
+    const { leader, log } = raft.state
     proposals.failAll(
       () =>
         new RaftError('OutcomeUnknown', 'leadership was lost; the entry may still commit', {
           leader,
         }),
+      (index, term) => index <= log.committed && log.termAt(index) === term,
     )
     exchange.clear()
   }

@@ -51,8 +51,8 @@ export const READS: readonly Mistake[] = [
     edits: [
       edit(
         'driver/reads.ts',
-        'this.#confirmed.push({ index, readers: this.#asked.readers })',
-        'this.#confirmed.push({ index, readers: [...this.#asked.readers, ...this.#queued.splice(0)] })',
+        'this.#confirmed.push({ index, readers: read.readers })',
+        'this.#confirmed.push({ index, readers: [...read.readers, ...this.#queued.splice(0)] })',
       ),
     ],
   },
