@@ -2,12 +2,11 @@
 import { build } from 'esbuild'
 import { type ChildProcess, fork } from 'node:child_process'
 import { basename, join } from 'node:path'
+import { OWN_TREE } from './checkout.ts'
 import { type Launch, daemonLaunch } from './launcher.ts'
 
-const ROOT = join(import.meta.dirname, '../..')
-
 /**
- * Builds in progress, keyed by name. Processes of the same kind share a build, so that they do not
+ * Builds in progress, keyed by path. Processes of the same kind share a build, so that they do not
  * write the same file concurrently.
  */
 const built = new Map<string, Promise<string>>()
@@ -17,11 +16,12 @@ const built = new Map<string, Promise<string>>()
  * built. Code compiled by tsx calls a helper for each closure, which would distort the
  * measurements.
  * @param name path relative to this directory
+ * @param tree the source tree that provides the script
  */
-export async function bundled(name: string): Promise<string> {
-  const outfile = join(ROOT, 'dist', 'bench', `${basename(name, '.ts')}.mjs`)
+export async function bundled(name: string, tree: string = OWN_TREE): Promise<string> {
+  const outfile = join(tree, 'dist', 'bench', `${basename(name, '.ts')}.mjs`)
   await build({
-    entryPoints: [join(import.meta.dirname, name)],
+    entryPoints: [join(tree, 'test/bench', name)],
     outfile,
     bundle: true,
     platform: 'node',
@@ -29,8 +29,8 @@ export async function bundled(name: string): Promise<string> {
     target: 'node20',
     packages: 'external',
     alias: {
-      'raft-ts': join(ROOT, 'packages/raft-ts/src/index.ts'),
-      'raft-ts/storage': join(ROOT, 'packages/raft-ts/src/storage.ts'),
+      'raft-ts': join(tree, 'packages/raft-ts/src/index.ts'),
+      'raft-ts/storage': join(tree, 'packages/raft-ts/src/storage.ts'),
     },
     sourcemap: 'linked',
   })
@@ -58,9 +58,14 @@ export class Child {
    * Starts a script from this directory as a child process.
    * @param name path relative to this directory
    */
-  static async start(name: string, launch: Launch = daemonLaunch()): Promise<Child> {
-    const outfile = built.get(name) ?? bundled(name)
-    built.set(name, outfile)
+  static async start(
+    name: string,
+    launch: Launch = daemonLaunch(),
+    tree: string = OWN_TREE,
+  ): Promise<Child> {
+    const key = join(tree, name)
+    const outfile = built.get(key) ?? bundled(name, tree)
+    built.set(key, outfile)
     return new Child(await outfile, launch)
   }
 

@@ -1,11 +1,13 @@
-// npm run bench -- fleet [--nodes N] [--keepers N] [--only tenth,raft,etcd]
+// npm run bench -- fleet [--nodes N] [--keepers N] [--only tenth,raft,etcd] [--against COMMIT]
 // Runs a cluster of N nodes with 50 tasks each on one machine. The managers, their network and the
 // agent sessions are real. Docker is replaced by a fake engine that responds immediately. The
 // `peer` column shows the same managers with their state in etcd. SKEIN_PROFILE=DIR writes a CPU
 // profile for each process and phase. With 100,000 tasks, starting the profiler blocks the leader
 // for long enough that another leader is elected.
 import type { Benchmark, Row, Target } from './report.ts'
-import { type Figures, runFleet } from './fleet/run.ts'
+import { OWN_TREE } from './checkout.ts'
+import { compareWith } from './fleet/against.ts'
+import { type Figures, type FleetOptions, runFleet } from './fleet/run.ts'
 import { type Size, sizeOf } from './fleet/size.ts'
 import { MARGIN, atMost, vsElectionTimeout, vsReference } from './targets.ts'
 
@@ -26,20 +28,30 @@ export const fleetBenchmark: Benchmark = async ({
   only,
   nodes = NODES,
   keepers,
+  against,
   log,
 }) => {
   const parts = PARTS.filter(part => only === undefined || only.split(',').includes(part))
   if (parts.length === 0) throw new Error(`--only takes some of ${PARTS.join(',')}`)
   const [size, tenth] = [sizeOf(nodes, keepers), sizeOf(Math.ceil(nodes / 10), keepers)]
+  const fleetOf = (part: (typeof PARTS)[number]): FleetOptions => ({
+    size: part === 'tenth' ? tenth : size,
+    store: part === 'etcd' ? part : 'raft',
+    tree: OWN_TREE,
+    log,
+  })
+  if (against !== undefined) {
+    const [part, ...others] = parts
+    if (!part || others.length > 0)
+      throw new Error('--against requires a single variant, such as --only tenth')
+    return compareWith(against, rounds, fleetOf(part))
+  }
   const figures: Record<(typeof PARTS)[number], Figures[]> = { tenth: [], raft: [], etcd: [] }
   for (let round = 1; round <= rounds; round++)
     for (const part of parts) {
-      const fleet = {
-        size: part === 'tenth' ? tenth : size,
-        store: part === 'etcd' ? part : 'raft',
-      } as const
+      const fleet = fleetOf(part)
       log(`round ${round} of ${rounds}: ${fleet.size.nodes} nodes, state in ${fleet.store}`)
-      figures[part].push(await runFleet({ ...fleet, restMs: seconds * 1000, log }))
+      figures[part].push(await runFleet(fleet, seconds * 1000))
     }
   const small = rows(tenth, figures.tenth, []).map(({ what, unit, skein, peer }) => ({
     what: `a tenth: ${what}`,

@@ -1,6 +1,6 @@
 // Usage: `npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART]
-// [--nodes N] [--keepers N]`. Measures Skein and a comparable system in the same run and prints
-// both results. `--check` fails on a regression (see targets.ts).
+// [--nodes N] [--keepers N] [--against COMMIT]`. Measures Skein and a comparable system in the same
+// run and prints both results. `--check` fails on a regression (see targets.ts).
 import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 import { packagedNode } from '../runner/node.ts'
@@ -64,6 +64,7 @@ const { values, positionals } = parseArgs({
     only: { type: 'string' },
     nodes: { type: 'string' },
     keepers: { type: 'string' },
+    against: { type: 'string' },
   },
 })
 const name = positionals[0] ?? ''
@@ -74,7 +75,7 @@ const nodes = values.nodes === undefined ? undefined : Number(values.nodes)
 const keepers = values.keepers === undefined ? undefined : Number(values.keepers)
 const isCount = (number: number): boolean => Number.isInteger(number) && number >= 1
 if (!load || !isCount(rounds) || !(seconds > 0) || !isCount(nodes ?? 1) || !isCount(keepers ?? 1)) {
-  console.error(`usage: npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N] [--keepers N]
+  console.error(`usage: npm run bench -- NAME [--check] [--json] [--rounds N] [--seconds N] [--only PART] [--nodes N] [--keepers N] [--against COMMIT]
 NAME is one of ${Object.keys(BENCHMARKS).join(', ')}`)
   process.exit(125)
 }
@@ -89,7 +90,7 @@ if (process.env[LAUNCHED] === undefined) {
 }
 
 const benchmark = await load()
-const { only } = values
+const { only, against } = values
 const log = (line: string): void => console.error(line)
 const { result, references } = await withReferences(() =>
   benchmark({
@@ -99,6 +100,7 @@ const { result, references } = await withReferences(() =>
     ...(only !== undefined && { only }),
     ...(nodes !== undefined && { nodes }),
     ...(keepers !== undefined && { keepers }),
+    ...(against !== undefined && { against }),
   }),
 )
 log(

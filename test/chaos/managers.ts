@@ -30,6 +30,8 @@ export interface ManagersOptions {
   readonly fakeClocks?: boolean
   /** Additional environment variables for the daemons. */
   readonly env?: Readonly<Record<string, string>>
+  /** The deploy/skein launcher of another build. */
+  readonly launcher?: string
 }
 
 export class Managers {
@@ -63,7 +65,8 @@ export class Managers {
       ...(options.fakeClocks !== false && fakeClock(host)),
       ...options.env,
     })
-    return new Managers(await Cluster.up(lab, { log, daemonEnv }))
+    const { launcher } = options
+    return new Managers(await Cluster.up(lab, { log, daemonEnv, ...(launcher && { launcher }) }))
   }
 
   supervise(): void {

@@ -39,7 +39,7 @@ export class Crowd {
     this.#size = size
   }
 
-  static async start(lab: Lab, size: Size): Promise<Crowd> {
+  static async start(lab: Lab, size: Size, tree?: string): Promise<Crowd> {
     const node = ['nice', '-n', `${NICENESS}`, 'setsid', ...lab.client.command([process.execPath])]
     const launch = {
       env: { ...daemonLaunch().env, ...profiled() },
@@ -47,7 +47,7 @@ export class Crowd {
       execArgv: HEAP,
     }
     const count = Math.ceil(size.nodes / AGENTS_OF_A_PROCESS)
-    const start = (): Promise<Child> => Child.start(AGENTS, launch)
+    const start = (): Promise<Child> => Child.start(AGENTS, launch, tree)
     const crowd = new Crowd(await Promise.all(Array.from({ length: count }, start)), size)
     await crowd.count()
     // Set the autogroup priority, because the kernel divides CPU time among process sessions first.

@@ -36,12 +36,17 @@ export class FleetManagers {
     this.#writer = writer
   }
 
-  static async up(store: StateStore, log: (line: string) => void): Promise<FleetManagers> {
+  static async up(
+    store: StateStore,
+    tree: string,
+    log: (line: string) => void,
+  ): Promise<FleetManagers> {
     await (await Lab.attach(LAB).catch(() => undefined))?.down()
     const lab = await Lab.up({ hosts: 3, name: LAB, engines: false, log })
     try {
       const env = { ...profiled(), ...(store === 'etcd' && (await startEtcd(lab, log))) }
-      const options = { fakeClocks: false, smallDisk: false, env }
+      const launcher = join(tree, 'deploy/skein')
+      const options = { fakeClocks: false, smallDisk: false, env, launcher }
       const managers = await Managers.up(lab, () => undefined, options)
       // Run the writer in its own process session, as a daemon would, so that it can raise its
       // scheduling priority.
@@ -119,7 +124,10 @@ export class FleetManagers {
     const dir = process.env['SKEIN_PROFILE']
     if (dir === undefined) return
     for (const host of this.lab.hosts)
-      copyFileSync(this.#managers.cluster.logFile(host), join(dir, `${host.name}.log`))
+      copyFileSync(
+        this.#managers.cluster.logFile(host),
+        join(dir, `${host.name}-${this.#pid(host)}.log`),
+      )
   }
 
   #living(): readonly Host[] {

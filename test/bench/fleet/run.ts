@@ -12,6 +12,13 @@ import type { Usage } from './usage.ts'
 const CREATING = 32
 /** Time allowed for the agents' first reports and the endpoint tables to propagate. */
 const CALM_MS = 5_000
+/** Time after which new tasks have passed their monitoring period, and have reported that. */
+const MONITORED_MS = 10_000
+/**
+ * Time before idle usage is measured. V8 checks every 8 s whether a process has become idle, and
+ * then shrinks the heap in several full collections, which are a cost of the preceding load.
+ */
+const SETTLE_MS = 120_000
 const CALL_MS = 60_000
 const SINGLE_CHANGES = 10
 
@@ -41,21 +48,35 @@ export interface Figures {
   readonly changeBytes: number
 }
 
+type GrowthFigures = Pick<Figures, 'joined' | 'created' | 'leaderCpu' | 'managersCpu' | 'agentsCpu'>
+type UpdateFigures = Pick<Figures, 'updated' | 'updateCpu'>
+export type LoadFigures = GrowthFigures & UpdateFigures & Pick<Figures, 'sessionsLost'>
+
 export interface FleetOptions {
   readonly size: Size
   readonly store: StateStore
-  /** How long the managers are measured while idle. */
-  readonly restMs: number
+  /** The built source tree that provides the managers and agents. */
+  readonly tree: string
   readonly log: (line: string) => void
 }
 
-export async function runFleet(options: FleetOptions): Promise<Figures> {
-  const { size, store, log } = options
-  const managers = await FleetManagers.up(store, log)
+/** @param restMs how long the managers are measured while idle */
+export function runFleet(options: FleetOptions, restMs: number): Promise<Figures> {
+  return withFleet(options, fleet => fleet.live(restMs))
+}
+
+/** Runs only the growth and the rolling update. */
+export function runLoad(options: FleetOptions): Promise<LoadFigures> {
+  return withFleet(options, fleet => fleet.load())
+}
+
+async function withFleet<T>(options: FleetOptions, use: (fleet: Fleet) => Promise<T>): Promise<T> {
+  const { size, store, tree, log } = options
+  const managers = await FleetManagers.up(store, tree, log)
   let crowd: Crowd | undefined
   try {
-    crowd = await Crowd.start(managers.lab, size)
-    return await new Fleet(options, managers, crowd).live()
+    crowd = await Crowd.start(managers.lab, size, tree)
+    return await use(new Fleet(options, managers, crowd))
   } finally {
     await crowd?.end()
     await managers.down()
@@ -64,45 +85,27 @@ export async function runFleet(options: FleetOptions): Promise<Figures> {
 
 class Fleet {
   readonly #size: Size
-  readonly #restMs: number
   readonly #managers: FleetManagers
   readonly #crowd: Crowd
   readonly #log: (line: string) => void
 
-  constructor({ size, restMs, log }: FleetOptions, managers: FleetManagers, crowd: Crowd) {
-    this.#restMs = restMs
+  constructor({ size, log }: FleetOptions, managers: FleetManagers, crowd: Crowd) {
     this.#size = size
     this.#managers = managers
     this.#crowd = crowd
     this.#log = log
   }
 
-  async live(): Promise<Figures> {
-    const { nodes, tasks, updatedServices, lostNodes } = this.#size
-    const token = await this.#managers.workerToken()
-    const joined = await this.#timed(`${nodes} nodes joined`, () =>
-      this.#crowd.join(this.#managers.addresses, token),
-    )
-    // Wait for the last nodes to connect to the other managers.
-    await sleep(Math.max(returnWithinMs(nodes), SPARE_SPREAD_MS))
-    const leader = await this.#managers.leader()
-    const [before, agentsBefore] = [this.#managers.usage(), this.#crowd.cpuSeconds()]
-    const created = await this.#timed(`${tasks} tasks running`, () => this.#create())
-    const cpu = cpuBetween(before, this.#managers.usage())
-    const agentsCpu = this.#crowd.cpuSeconds() - agentsBefore
-    await this.#crowd.untilTablesAgree()
-    const rest = await this.#rest()
+  async live(restMs: number): Promise<Figures> {
+    const { nodes, lostNodes } = this.#size
+    const growth = await this.#grow()
+    const rest = await this.#rest(restMs)
     this.#log(
       `a manager at rest: ${(rest.restCpu * 100).toFixed(1)} % of a core, ${Math.round(rest.restBytes / 1e6)} MB`,
     )
     const changeBytes = await this.#changeBytes()
     this.#log(`${Math.round(changeBytes)} bytes for a new task to each agent on its network`)
-    const beforeUpdate = this.#managers.usage()
-    const updated = await this.#timed(`${updatedServices} services updated`, async () => {
-      const running = await this.#update('2')
-      await this.#crowd.until(({ running: now }) => now['2'] === running)
-    })
-    const updateCpu = sumOf(cpuBetween(beforeUpdate, this.#managers.usage()))
+    const update = await this.#timedUpdate()
     const sessionsLost = await this.#sessionsLost()
     const lost = await this.#timed(`${lostNodes} nodes lost, their tasks elsewhere`, async () => {
       const running = runningOf(await this.#crowd.count())
@@ -118,21 +121,52 @@ class Fleet {
       ({ peakBytes }) => peakBytes,
     )
     return {
-      joined,
-      created,
-      updated,
+      ...growth,
+      ...update,
       lost,
       nextWrite,
       back,
       sessionsLost: sessionsLost + lostAgain,
-      leaderCpu: cpu.get(leader.name) ?? Number.NaN,
-      managersCpu: sumOf(cpu),
-      updateCpu,
-      agentsCpu,
       ...rest,
       peakBytes: Math.max(...peak),
       changeBytes,
     }
+  }
+
+  async load(): Promise<LoadFigures> {
+    const growth = await this.#grow()
+    await sleep(MONITORED_MS)
+    const update = await this.#timedUpdate()
+    return { ...growth, ...update, sessionsLost: await this.#sessionsLost() }
+  }
+
+  async #grow(): Promise<GrowthFigures> {
+    const { nodes, tasks } = this.#size
+    const token = await this.#managers.workerToken()
+    const joined = await this.#timed(`${nodes} nodes joined`, () =>
+      this.#crowd.join(this.#managers.addresses, token),
+    )
+    // Wait for the last nodes to connect to the other managers.
+    await sleep(Math.max(returnWithinMs(nodes), SPARE_SPREAD_MS))
+    const leader = await this.#managers.leader()
+    const [before, agentsBefore] = [this.#managers.usage(), this.#crowd.cpuSeconds()]
+    const created = await this.#timed(`${tasks} tasks running`, () => this.#create())
+    const cpu = cpuBetween(before, this.#managers.usage())
+    const agentsCpu = this.#crowd.cpuSeconds() - agentsBefore
+    await this.#crowd.untilTablesAgree()
+    const leaderCpu = cpu.get(leader.name) ?? Number.NaN
+    return { joined, created, leaderCpu, managersCpu: sumOf(cpu), agentsCpu }
+  }
+
+  async #timedUpdate(): Promise<UpdateFigures> {
+    const { updatedServices } = this.#size
+    const beforeUpdate = this.#managers.usage()
+    const updated = await this.#timed(`${updatedServices} services updated`, async () => {
+      const running = await this.#update('2')
+      await this.#crowd.until(({ running: now }) => now['2'] === running)
+    })
+    const updateCpu = sumOf(cpuBetween(beforeUpdate, this.#managers.usage()))
+    return { updated, updateCpu }
   }
 
   async #create(): Promise<void> {
@@ -165,16 +199,16 @@ class Fleet {
     return tasks
   }
 
-  async #rest(): Promise<Pick<Figures, 'restCpu' | 'restBytes'>> {
+  async #rest(restMs: number): Promise<Pick<Figures, 'restCpu' | 'restBytes'>> {
+    await sleep(SETTLE_MS)
     this.#toggleProfiles()
-    await sleep(CALM_MS)
     const before = this.#managers.usage()
-    await sleep(this.#restMs)
+    await sleep(restMs)
     const after = this.#managers.usage()
     this.#toggleProfiles()
     const seconds = Math.max(...cpuBetween(before, after).values())
     const residentBytes = [...after.values()].map(usage => usage.residentBytes)
-    return { restCpu: (seconds * 1000) / this.#restMs, restBytes: Math.max(...residentBytes) }
+    return { restCpu: (seconds * 1000) / restMs, restBytes: Math.max(...residentBytes) }
   }
 
   /**

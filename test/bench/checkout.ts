@@ -1,0 +1,33 @@
+// Builds another commit for comparison. A recorded release (test/released) is not enough, because
+// it lacks the sources from which a benchmark bundles its own processes.
+import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { runOk } from '../lab/run.ts'
+
+export const OWN_TREE = join(import.meta.dirname, '../..')
+const BUILD_MS = 180_000
+
+/**
+ * Unpacks and builds a commit with the installed dependencies, and returns its directory. Later
+ * calls reuse the build.
+ */
+export async function builtTree(commit: string): Promise<string> {
+  const git = (...args: string[]): Promise<string> => runOk(['git', '-C', OWN_TREE, ...args])
+  const id = (await git('rev-parse', '--verify', `${commit}^{commit}`)).trim()
+  const tree = join(OWN_TREE, '.build', 'commits', id)
+  // The build writes this file last.
+  if (existsSync(join(tree, 'dist/package.json'))) return tree
+  rmSync(tree, { recursive: true, force: true })
+  mkdirSync(join(tree, 'node_modules'), { recursive: true })
+  const archive = join(tree, 'sources.tar')
+  await git('archive', '--output', archive, id)
+  await runOk(['tar', '-xf', archive, '-C', tree, '--exclude=biome.json', '--exclude=*.test.ts'])
+  rmSync(archive)
+  for (const name of readdirSync(join(OWN_TREE, 'node_modules'))) {
+    const workspace = join(tree, 'packages', name)
+    const target = existsSync(workspace) ? workspace : join(OWN_TREE, 'node_modules', name)
+    symlinkSync(target, join(tree, 'node_modules', name))
+  }
+  await runOk([process.execPath, join(tree, 'deploy/build.mjs')], { timeoutMs: BUILD_MS })
+  return tree
+}
