@@ -142,10 +142,9 @@ export class Storage {
 }
 
 function seal(payload: Uint8Array): Uint8Array {
-  const file = new Uint8Array(HEADER_BYTES + payload.length)
-  const header = new DataView(file.buffer)
-  header.setUint32(0, MAGIC)
-  header.setUint32(4, crc32(payload))
+  const file = Buffer.allocUnsafe(HEADER_BYTES + payload.length)
+  file.writeUInt32BE(MAGIC, 0)
+  file.writeUInt32BE(crc32(payload), 4)
   file.set(payload, HEADER_BYTES)
   return file
 }

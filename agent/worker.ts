@@ -271,9 +271,8 @@ export class Worker {
   }
 
   #othersThan({ id }: Task): readonly TaskManager[] {
-    return Array.from(this.#entries.values(), each => each.manager).filter(
-      ({ task }) => task.id !== id,
-    )
+    const own = this.#entries.get(id)
+    return [...this.#entries.values()].filter(each => each !== own).map(each => each.manager)
   }
 
   #keepOnly(ids: ReadonlySet<string>): void {

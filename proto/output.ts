@@ -139,13 +139,16 @@ export class ProtoWriter {
    * @returns false, without writing anything, if the string is too long or not ASCII
    */
   #short(value: string): boolean {
-    if (value.length > SHORT_STRING_LENGTH) return false
-    for (let n = 0; n < value.length; n++) {
+    const { length } = value
+    if (length > SHORT_STRING_LENGTH) return false
+    const bytes = this.#bytes
+    const at = this.#at
+    for (let n = 0; n < length; n++) {
       const code = value.charCodeAt(n)
       if (code >= 0x80) return false
-      this.#bytes[this.#at + n] = code
+      bytes[at + n] = code
     }
-    this.#at += value.length
+    this.#at += length
     return true
   }
 

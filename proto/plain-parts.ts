@@ -16,7 +16,10 @@ const VALUE_FIELD = 2
 /** A seven-byte varint holds 49 bits, which a JavaScript number can represent exactly. */
 const LONGEST = 7
 
-const JOINED_TEXT = 13
+/** Up to this length, building a string from character codes is faster than a native call. */
+const SHORT_TEXT = 32
+/** A reusable list of character codes for each length. */
+const CODES = Array.from({ length: SHORT_TEXT + 1 }, (_, length) => Array.from({ length }, () => 0))
 /** From this length on, a native call checks bytes faster than a loop. */
 const NATIVE_CHECK_BYTES = 256
 
@@ -46,22 +49,31 @@ export function ended<T>(reader: Reader, end: number, message: T): T {
 
 /**
  * Reads a string. protobufjs decodes long strings slowly. It also builds strings piece by piece, so
- * V8 stores any string of `JOINED_TEXT` or more characters as a rope. This function instead copies
+ * V8 stores any string of 13 or more characters as a rope. This function instead copies
  * ASCII strings in one step.
  * @throws Error if the bytes are truncated or are not valid UTF-8
  */
 export function text(reader: Reader): string {
   const { pos, buf } = reader
   const length = reader.uint32()
-  const [begin, end] = [reader.pos, reader.pos + length]
-  if (length >= JOINED_TEXT && end <= reader.len && buf instanceof Buffer) {
-    if (isAsciiRange(buf, begin, end)) {
-      reader.pos = end
-      return (buf as unknown as SlicedBuffer).latin1Slice(begin, end)
-    }
+  const end = reader.pos + length
+  const ascii = end <= reader.len ? asciiText(buf, reader.pos, end) : undefined
+  reader.pos = ascii === undefined ? pos : end
+  return ascii ?? reader.stringVerify()
+}
+
+function asciiText(bytes: Uint8Array, begin: number, end: number): string | undefined {
+  if (end - begin > SHORT_TEXT)
+    return bytes instanceof Buffer && isAsciiRange(bytes, begin, end)
+      ? (bytes as unknown as SlicedBuffer).latin1Slice(begin, end)
+      : undefined
+  const codes = CODES[end - begin] as number[]
+  for (let n = 0; n < codes.length; n++) {
+    const code = bytes[begin + n] as number
+    if (code >= 0x80) return undefined
+    codes[n] = code
   }
-  reader.pos = pos
-  return reader.stringVerify()
+  return String.fromCharCode.apply(null, codes)
 }
 
 function isAsciiRange(bytes: Buffer, begin: number, end: number): boolean {

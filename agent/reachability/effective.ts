@@ -6,7 +6,7 @@ import {
   type NetworkTable,
   type RouteEntry,
 } from '../../proto/index.ts'
-import type { Endpoints } from '../../services/net/endpoint-list.ts'
+import { type Endpoints, forEachChange } from '../../services/net/endpoint-list.ts'
 import type { ReachSnapshot, UnreachableEndpoint } from './types.ts'
 import { ingressTables } from '../../services/net/ingress.ts'
 
@@ -93,11 +93,14 @@ interface EffectiveTable {
 /** Applies effectiveEndpoints() to all tables. Unchanged tables keep their identity. */
 export class EffectiveTables {
   readonly #known = new WeakMap<NetworkTable, EffectiveTable>()
+  /** The latest rows of each network, and how many of them are unverified. */
+  readonly #counted = new Map<string, { readonly rows: Endpoints; readonly unverified: number }>()
 
   of(
     tables: Tables,
     reach: ReachSnapshot,
   ): { readonly networks: Tables; readonly unreachable: readonly UnreachableEndpoint[] } {
+    for (const id of this.#counted.keys()) if (!tables.has(id)) this.#counted.delete(id)
     const ingress = ingressTables(tables)
     const all = [...tables.values()].map(table =>
       this.#tableOf(table, reach, table.ingress ? ingress : [table]),
@@ -115,11 +118,23 @@ export class EffectiveTables {
   ): EffectiveTable {
     const known = this.#known.get(given)
     if (known?.reach === reach && group.length === 1) return known
-    const endpoints = effectiveEndpoints(given, reach, [], group)
+    const isPlain = this.#unverifiedIn(given) === 0 && reach.isAllReachable
+    const endpoints = isPlain ? given.endpoints : effectiveEndpoints(given, reach, [], group)
     const table = endpoints === given.endpoints ? given : { ...given, endpoints }
     const effective = { reach, table, unreachable: unreachableIn(table, reach) }
     if (group.length === 1) this.#known.set(given, effective)
     return effective
+  }
+
+  /** Reads only the changed rows, because a large table changes many times per second. */
+  #unverifiedIn({ networkId, endpoints }: NetworkTable): number {
+    const before = this.#counted.get(networkId)
+    let unverified = before?.unverified ?? 0
+    forEachChange(before?.rows ?? [], endpoints, (row, isAdded) => {
+      if (isUnverified(row)) unverified += isAdded ? 1 : -1
+    })
+    this.#counted.set(networkId, { rows: endpoints, unverified })
+    return unverified
   }
 }
 

@@ -1,6 +1,7 @@
-import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
+import { type Node, type Service, type Task, type TaskSpec, TaskState } from '../../proto/index.ts'
 import { liveIds, withoutLiveFiles } from './live-files.ts'
 import { observedState } from './task.ts'
+import { memoized } from '../../runtime/collections.ts'
 import { equal } from '../../runtime/equal.ts'
 import { withoutBindVolumes } from './bound-volume.ts'
 import { nodeMatches } from './task-constraints.ts'
@@ -25,6 +26,20 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   if (!hasRoutePorts(task, service.spec?.routes ?? [])) return true
   const state = observedState(task)
   const pulled = state >= TaskState.READY && state <= TaskState.RUNNING
+  if ((pulled ? differsAfterPull : differsBeforePull)(want)(have)) return true
+  if (equal(have.placement, want.placement)) return false
+  // The scheduler places a task by the task's own rules.
+  return node === undefined || state < TaskState.ASSIGNED || !nodeMatches(service, node)
+}
+
+/** The tasks of a revision share one spec, so each pair of specs is compared only once. */
+const comparison = (pulled: boolean): ((want: TaskSpec) => (have: TaskSpec) => boolean) =>
+  memoized(want => memoized(have => differs(have, want, pulled)))
+const differsBeforePull = comparison(false)
+const differsAfterPull = comparison(true)
+
+/** Whether the specs describe different containers, regardless of placement. */
+function differs(have: TaskSpec, want: TaskSpec, pulled: boolean): boolean {
   const same = { ...have, placement: want.placement }
   const comparable = {
     ...same,
@@ -40,10 +55,7 @@ export function isDirty(task: Task, service: Service, node?: Node): boolean {
   }
   const wanted = { ...want, logDriver: want.logDriver ?? have.logDriver }
   const [had, has] = [comparable, wanted].map(spec => withoutBindVolumes(withoutLiveFiles(spec)))
-  if (!equal(had, has)) return true
-  if (equal(have.placement, want.placement)) return false
-  // The scheduler places a task by the task's own rules.
-  return node === undefined || state < TaskState.ASSIGNED || !nodeMatches(service, node)
+  return !equal(had, has)
 }
 
 /** Whether the live secrets or configs of an otherwise up-to-date task are outdated. */

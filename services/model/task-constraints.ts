@@ -1,4 +1,5 @@
 import type { Node, Service, Task } from '../../proto/index.ts'
+import { memoized } from '../../runtime/collections.ts'
 import { matchesAll } from '../constraint/match.ts'
 import { parseConstraint } from '../constraint/parse.ts'
 
@@ -17,17 +18,23 @@ export function nodeMatches(service: Service, node: Node): boolean {
 export function meetsOwnConstraints(task: Task, service: Service, node: Node): boolean {
   const current = service.spec?.task?.placement?.constraints ?? []
   const own = task.spec?.placement?.constraints ?? []
-  return satisfies(
-    own.filter(text => current.includes(text)),
-    node,
+  return (
+    satisfies(own, node) ||
+    satisfies(
+      own.filter(text => current.includes(text)),
+      node,
+    )
   )
 }
+
+/** The tasks of a revision share one list, which every plan checks for each of them. */
+const parsed = memoized((texts: readonly string[]) => texts.map(parseConstraint))
 
 /** Whether the node satisfies all constraints. */
 export function satisfies(texts: readonly string[], node: Node): boolean {
   if (texts.length === 0) return true
   try {
-    return matchesAll(texts.map(parseConstraint), node)
+    return matchesAll(parsed(texts), node)
   } catch {
     return false
   }

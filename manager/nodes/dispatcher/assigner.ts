@@ -1,4 +1,4 @@
-import { groupBy } from '../../../runtime/collections.ts'
+import { chunks, groupBy } from '../../../runtime/collections.ts'
 import { Loop } from '../../../runtime/loop.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { TaskState } from '../../../proto/index.ts'
@@ -32,6 +32,15 @@ import { NetworkTables } from './tables.ts'
 const DEBOUNCE_MS = 1
 /** Retry interval for sending changes to a busy agent. */
 const BUSY_MS = 20
+/** Number of nodes whose assignments are read together. Reading them takes a few milliseconds. */
+const BATCH_NODES = 128
+
+/** The assignments that are about to be sent to an agent. */
+interface Outgoing {
+  readonly session: DispatcherSession
+  readonly set: NodeAssignmentSet
+  readonly routes: RouteTable
+}
 
 /** Sends assignment changes to the connected agents. An instance lasts for one leadership term. */
 export class Assigner {
@@ -61,10 +70,10 @@ export class Assigner {
    */
   readonly #fixed = new Map<string, AssignedNetwork>()
   /**
-   * Nodes that were marked dirty during the current round of assignments. Their new tasks may need
-   * newer endpoint tables.
+   * Nodes that were marked dirty during the current round of assignments, or since their batch was
+   * read, with the time of the first change. Their new tasks may need newer endpoint tables.
    */
-  readonly #late = new Set<string>()
+  readonly #late = new Map<string, number>()
   readonly #flush: Loop
   readonly #resumption: TableResumption
   /**
@@ -140,7 +149,7 @@ export class Assigner {
     if (!this.#roster.get(nodeId)) return
     const nowMs = this.#deps.clock.monotonic()
     if (!this.#dirty.has(nodeId)) this.#dirty.set(nodeId, nowMs)
-    if (this.#isSending) this.#late.add(nodeId)
+    if (this.#isSending && !this.#late.has(nodeId)) this.#late.set(nodeId, nowMs)
     this.#flush.trigger()
   }
 
@@ -178,38 +187,56 @@ export class Assigner {
     const delay = duration(registry, 'skein_dispatcher_assignment_delay_seconds', IO)
     const pace = new TimeSlicer(clock)
     const reportWithinMs = reportDelayMs(this.#dirty.size)
-    for (const nodeId of this.#waiting()) {
-      const session = this.#roster.get(nodeId)
-      if (session?.open && session.isBusy) continue
-      const sinceMs = this.#dirty.get(nodeId) ?? this.#behind.get(nodeId) ?? 0
-      const isDirty = this.#dirty.delete(nodeId)
-      this.#behind.delete(nodeId)
-      if (!session?.open) continue
-      const changes = store.view(tx =>
-        session.assign(this.#setOf(tx, session, isDirty), {
+    for (const batch of this.#batches())
+      for (const { session, set, routes } of store.view(tx => this.#read(tx, batch))) {
+        const { nodeId } = session
+        const sinceMs = this.#dirty.get(nodeId) ?? this.#behind.get(nodeId) ?? 0
+        this.#settle(nodeId)
+        if (!session.open) continue
+        const changes = session.assign(set, {
           shared,
-          routes: { table: this.#routesOf(tx, session), shared: this.#routeChanges },
-          kept: session.assigned ? undefined : this.#keptBy(tx, session),
+          routes: { table: routes, shared: this.#routeChanges },
+          kept: session.assigned ? undefined : store.view(tx => this.#keptBy(tx, session)),
           tablesVersion: this.#sentVersion,
           reportWithinMs,
-        }),
-      )
-      if (!changes) continue
-      sent.add(changes)
-      delay.observe((clock.monotonic() - sinceMs) / 1_000)
-      if (pace.isDue()) await pace.pause()
-    }
+        })
+        if (!changes) continue
+        sent.add(changes)
+        delay.observe((clock.monotonic() - sinceMs) / 1_000)
+        if (pace.isDue()) await pace.pause()
+      }
   }
 
   /**
    * Returns the nodes to process in this round of assignments. Nodes that change after this call
-   * wait for the next round. Nodes on the same network are grouped together, so that few commits
-   * occur between them and they can share that network's diff.
+   * wait for the next round. The nodes of a batch are on the same network, and share its diff.
    */
-  #waiting(): readonly string[] {
+  #batches(): readonly (readonly string[])[] {
     const nodeIds = new Set([...this.#dirty.keys(), ...this.#behind.keys()])
     const byNetwork = groupBy(nodeIds, nodeId => [...this.#tables.neededBy(nodeId)].at(-1))
-    return [...byNetwork.values()].flat()
+    return [...byNetwork.values()].flatMap(group => [...chunks(group, BATCH_NODES)])
+  }
+
+  /** Reads a batch's assignments from one store version. Busy agents wait for the next round. */
+  #read(tx: ReadTx, nodeIds: readonly string[]): readonly Outgoing[] {
+    if (nodeIds.some(id => this.#late.has(id))) this.#fixed.clear()
+    const batch: Outgoing[] = []
+    for (const nodeId of nodeIds) {
+      this.#late.delete(nodeId)
+      const session = this.#roster.get(nodeId)
+      if (!session?.open) this.#settle(nodeId)
+      else if (!session.isBusy)
+        batch.push({ session, set: this.#setOf(tx, session), routes: this.#routesOf(tx, session) })
+    }
+    return batch
+  }
+
+  /** Clears a node's pending changes, unless it has changed again since its batch was read. */
+  #settle(nodeId: string): void {
+    this.#behind.delete(nodeId)
+    const changedMs = this.#late.get(nodeId)
+    if (changedMs === undefined) this.#dirty.delete(nodeId)
+    else this.#dirty.set(nodeId, changedMs)
   }
 
   #routesOf(tx: ReadTx, { nodeId, takesRoutes }: DispatcherSession): RouteTable {
@@ -234,11 +261,12 @@ export class Assigner {
     return since && { networks: new Set(knownTables.networks), since }
   }
 
-  #setOf(tx: ReadTx, { nodeId, assigned }: DispatcherSession, isDirty: boolean): NodeAssignmentSet {
+  #setOf(tx: ReadTx, { nodeId, assigned }: DispatcherSession): NodeAssignmentSet {
     const source: NetworkSource = {
-      get: id => (this.#late.has(nodeId) ? undefined : this.#fixed.get(id)) ?? this.#fix(tx, id),
+      get: id => this.#fixed.get(id) ?? this.#fix(tx, id),
       neededBy: id => this.#tables.neededBy(id),
     }
+    const isDirty = this.#dirty.has(nodeId)
     return isDirty || !assigned ? nodeSet(tx, nodeId, source) : withCurrentTables(assigned, source)
   }
 

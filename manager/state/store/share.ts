@@ -1,6 +1,7 @@
 // Tasks of one service are nearly identical, so equal parts of decoded objects are stored only
 // once. This greatly reduces memory use and garbage collection work with 100,000 tasks, and lets an
 // unchanged spec be detected by comparing references.
+import { NO_ITEMS } from '../../../proto/plain-parts.ts'
 import { equal } from '../../../runtime/equal.ts'
 
 /**
@@ -12,17 +13,22 @@ export function shareParts<T extends object>(older: object | undefined, newer: T
   if (older === undefined) return newer
   const known = older as Readonly<Record<string, unknown>>
   const own = newer as Record<string, unknown>
-  for (const key in own) {
-    const part = own[key]
-    const candidate = known[key]
-    if (typeof part === 'string') {
-      if (part === candidate && part !== '') own[key] = candidate
-    } else if (isStructure(part) && isStructure(candidate) && part !== candidate) {
-      if (equal(candidate, part)) own[key] = candidate
-      else own[key] = shareParts(candidate, trimmed(part))
+  // `for … in` would convert each index of an array to a string.
+  if (Array.isArray(own))
+    for (let at = 0; at < own.length; at++) own[at] = shared(known[at], own[at])
+  else
+    for (const key in own) {
+      const part = own[key]
+      if (!part || part === NO_ITEMS) continue
+      if (typeof part === 'string' || isStructure(part)) own[key] = shared(known[key], part)
     }
-  }
   return newer
+}
+
+function shared(candidate: unknown, part: unknown): unknown {
+  if (part === candidate) return candidate
+  if (!isStructure(part) || !isStructure(candidate)) return part
+  return equal(candidate, part) ? candidate : shareParts(candidate, trimmed(part))
 }
 
 /**

@@ -63,6 +63,7 @@ export class PlanDraft {
   #awaitsTables = false
   readonly causes: RestartCause[] = []
   readonly #tasks = new Map<string, Task>()
+  #list: readonly Task[] | undefined
   readonly #created = new Set<string>()
   readonly #updated = new Set<string>()
   readonly #replacedBy = new Map<string, string>()
@@ -81,7 +82,8 @@ export class PlanDraft {
   }
 
   get tasks(): readonly Task[] {
-    return [...this.#tasks.values()]
+    this.#list ??= [...this.#tasks.values()]
+    return this.#list
   }
 
   node(id: string): Node | undefined {
@@ -148,6 +150,7 @@ export class PlanDraft {
   /** Whether the task is outdated and must be replaced by a task with its slot's current spec. */
   isDirty(task: Task): boolean {
     const service = this.serviceOf(task)
+    if (task.specVersion === service.meta?.specVersion) return false
     // A program that new files have broken may not load the earlier ones without a restart.
     const known =
       this.#isDirty.get(task) ??
@@ -210,8 +213,8 @@ export class PlanDraft {
       withKeptVolumes(portWait ? { ...blank, portWait } : blank, service),
       this.situation.tasks,
     )
-    this.#tasks.set(task.id, task)
     this.#created.add(task.id)
+    this.#put(task)
     return task
   }
 
@@ -348,6 +351,7 @@ export class PlanDraft {
 
   #put(task: Task): void {
     this.#tasks.set(task.id, task)
+    this.#list = undefined
     if (!this.#created.has(task.id)) this.#updated.add(task.id)
   }
 }

@@ -69,7 +69,7 @@ export function progressOf(draft: PlanDraft, slot: TaskSlot): SlotProgress {
   const refreshable = live.filter(
     task => !isStopped(task) && !draft.isDirty(task) && hasOldFiles(task, draft.serviceOf(task)),
   )
-  const doneTimes = made.flatMap(task => reachedAtMs(task) ?? [])
+  const doneTimes = made.map(reachedAtMs).filter(atMs => atMs !== undefined)
   const isStarting = made.some(t => live.includes(t) && !isStopped(t))
   const isReplacing = awaitsSuccessor(draft, slot) && !made.some(isFailure)
   const isHeldUp =

@@ -28,6 +28,7 @@ const FILES_RECHECK_MS = 500
 /** Returns undefined unless the update has slots left to change, and may change them. */
 export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTurns | undefined {
   if (draft.isHeld || isPaused(draft.service)) return undefined
+  if (isUpToDate(draft, all)) return undefined
   const progress = all.filter(slot => isServiceable(draft, slot)).map(s => progressOf(draft, s))
   const hasExcluded = excludedTasks(draft).some(task => isRunnable(task) && draft.isDirty(task))
   if (!isUpdating(draft.service) && (hasExcluded || needsUpdate(draft, progress)))
@@ -39,6 +40,14 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
   else if (draft.situation.awaitsFileRollback?.()) draft.due(draft.nowMs + FILES_RECHECK_MS)
   else return chooseTurns(draft, progress)
   return undefined
+}
+
+/** Whether there is no update to begin, continue or judge, so that no slot's progress matters. */
+function isUpToDate({ service }: PlanDraft, slots: readonly TaskSlot[]): boolean {
+  if (isUpdating(service) || service.watch) return false
+  const isCurrent = (task: Task): boolean =>
+    task.specVersion === service.meta?.specVersion && task.refreshedAtMs === 0
+  return slots.map(wanted).every(live => live.length > 0 && live.every(isCurrent))
 }
 
 /**
