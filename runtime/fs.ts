@@ -1,5 +1,6 @@
 import * as fs from 'node:fs/promises'
 import { dirname } from 'node:path'
+import pLimit from 'p-limit'
 
 /**
  * Provides access to small files, which are read and written as a whole. After a crash, a file
@@ -23,6 +24,11 @@ export interface Fs {
 }
 
 let writes = 0
+/**
+ * A flush occupies one of the daemon's eight I/O threads (see deploy/skein). On a slow disk, a burst
+ * of flushes must leave threads for the Raft log and the readiness checks.
+ */
+const limitFlushes = pLimit(4)
 
 export const systemFs: Fs = {
   read: path => fs.readFile(path).catch(ignoreErrors('ENOENT')),
@@ -34,7 +40,7 @@ export const systemFs: Fs = {
     const file = await openNew(temporary, mode)
     try {
       await file.writeFile(data)
-      await file.sync()
+      await limitFlushes(() => file.sync())
     } finally {
       await file.close()
     }
@@ -80,7 +86,7 @@ function syncDirectory(path: string): Promise<void> {
 export async function flushDirectory(path: string): Promise<void> {
   const directory = await fs.open(path, 'r')
   try {
-    await directory.sync()
+    await limitFlushes(() => directory.sync())
   } finally {
     await directory.close()
   }

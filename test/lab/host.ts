@@ -12,6 +12,7 @@ import { type HostMemory, limitMemory, readMemory } from './memory.ts'
 import { cutCable, hostsFile, plugIn, unplug } from './network.ts'
 import { hostProcesses, killHostProcesses, residentBytes } from './processes.ts'
 import { type RunOptions, type RunResult, run } from './run.ts'
+import { slowDisk } from './slow-disk.ts'
 
 export interface ExecOptions extends RunOptions {
   /**
@@ -106,6 +107,11 @@ export class Host {
   /** Returns the memory usage of a host that has a limit. */
   memory(): HostMemory {
     return readMemory(this.#layout)
+  }
+
+  /** Delays every durable write of the running daemon, until it exits or the delay is set to 0. */
+  slowDisk(delayMs: number): Promise<void> {
+    return slowDisk(this.#layout, delayMs)
   }
 
   /** Returns the command line of the engine, for callers that start the engine themselves. */

@@ -73,6 +73,12 @@ function program(): Command {
     .action(async (host: string, mib: number, { name }) =>
       (await Lab.attach(name)).host(host).limitMemory(mib),
     )
+  command('slow-disk', "delay every durable write of a host's running daemon")
+    .argument('<host>')
+    .argument('<ms>', 'delay in milliseconds (0 removes it)', parseCount)
+    .action(async (host: string, ms: number, { name }) =>
+      (await Lab.attach(name)).host(host).slowDisk(ms),
+    )
   command('reboot', 'restart a virtual machine through systemd')
     .argument('<host>')
     .action(async (host: string, { name }) => (await machineOf(name, host)).reboot())

@@ -42,6 +42,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   requests: '10.80.162',
   holders: '10.80.145',
   failover: '10.80.155',
+  'slow-disk': '10.80.201',
   fence: '10.80.156',
   writer: '10.80.157',
   'in-place': '10.80.154',

@@ -5,6 +5,7 @@ import type { Host } from '../../lab/lab.ts'
 import { signal } from '../../lab/processes.ts'
 import { until } from '../../support/cluster.ts'
 import { perform, type StepContext } from './actions.ts'
+import { leakMemory, slowDisks } from './cheap-hosts.ts'
 import { replaceMembers } from './group-actions.ts'
 import type { Container } from './oracle/episode.ts'
 import type { Fault, FaultName } from './plan.ts'
@@ -88,6 +89,9 @@ const INJECTORS: Readonly<Record<FaultName, (context: FaultContext) => Promise<R
     return () => site.run(host, `rm ${dir}/filler`)
   },
 
+  'slow-disks': ({ site }) => slowDisks(site),
+  'memory-leak': ({ site, host }) => leakMemory(site, host),
+
   async reboot(context) {
     const { site, host, oracle } = context
     await stopDaemon(site, host, 'SIGTERM')
@@ -111,15 +115,11 @@ function record<T>(site: Site, command: string, operation: Promise<T>): Promise<
   return operation
 }
 
-function labCommand({ cluster }: Site, command: string): string {
-  return `lab$ npm run lab -- ${command} --name ${cluster.lab.name}`
-}
-
 async function partition(site: Site, host: Host, peer?: Host): Promise<Revert> {
   const { lab } = site.cluster
-  const command = labCommand(site, `partition ${host.name} ${peer?.name ?? ''}`.trim())
+  const command = site.labCommand(`partition ${host.name} ${peer?.name ?? ''}`.trim())
   await record(site, command, lab.partition(host.name, peer?.name))
-  return () => record(site, labCommand(site, 'heal'), lab.heal())
+  return () => record(site, site.labCommand('heal'), lab.heal())
 }
 
 async function stopDaemon(site: Site, host: Host, how: NodeJS.Signals): Promise<Revert> {
@@ -130,11 +130,11 @@ async function stopDaemon(site: Site, host: Host, how: NodeJS.Signals): Promise<
 
 async function powerOff(site: Site, hosts: readonly Host[]): Promise<Revert> {
   const start = async (host: Host): Promise<void> => {
-    await record(site, labCommand(site, `start ${host.name}`), host.start())
+    await record(site, site.labCommand(`start ${host.name}`), host.start())
     await site.cluster.startDaemon(host)
   }
   await Promise.all(
-    hosts.map(host => record(site, labCommand(site, `kill ${host.name}`), host.kill())),
+    hosts.map(host => record(site, site.labCommand(`kill ${host.name}`), host.kill())),
   )
   return () => Promise.all(hosts.map(start))
 }

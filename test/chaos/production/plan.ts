@@ -4,6 +4,8 @@ export const NODES = ['h1', 'h2', 'h3'] as const
 export const STACKS = ['shop', 'blog'] as const
 /** The service outside the stacks that fills the cluster in the step `evict`. */
 export const BATCH = 'batch'
+/** The service outside the stacks that exhausts a node's memory in the step `memory-leak`. */
+export const LEAK = 'leak'
 /** The administrator's stack, whose services form a group. */
 export const GROUP = 'ring'
 /** Its volume has preferred locality. The other members wait for their nodes. */
@@ -97,6 +99,8 @@ export const FAULTS = [
   'engine-dead',
   'container-crash',
   'disk-nearly-full',
+  'slow-disks',
+  'memory-leak',
   'reboot',
   'power-cut',
   'quorum-lost',
@@ -105,7 +109,10 @@ export type FaultName = (typeof FAULTS)[number]
 
 export interface Fault {
   readonly do: FaultName
-  /** The fault affects a node that runs this application. `quorum-lost` affects the other two. */
+  /**
+   * The fault affects a node that runs this application. `quorum-lost` affects the other two, and
+   * `slow-disks` affects all.
+   */
   readonly app: string
   readonly seconds: number
   readonly meanwhile?: Action

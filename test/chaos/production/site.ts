@@ -88,6 +88,11 @@ export class Site {
     await this.run(this.manager, `echo ${url} | ${create}`)
   }
 
+  /** Returns the journal's line for a command of the lab's CLI. */
+  labCommand(command: string): string {
+    return `lab$ npm run lab -- ${command} --name ${this.cluster.lab.name}`
+  }
+
   note(text: string): void {
     this.journal.push(text.replaceAll(/^/gm, '# '))
     this.transcript.push(`${new Date().toISOString()} # ${text}`)

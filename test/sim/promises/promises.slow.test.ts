@@ -11,6 +11,7 @@ import { runSeeds } from '../pool.ts'
 import { supervised } from '../run.ts'
 import type { ScenarioName } from '../scenarios.ts'
 import { deployDatabase, SICK_NODES } from '../scenarios/sick-nodes.ts'
+import { SLOW_HOSTS } from '../scenarios/slow-hosts.ts'
 import { replicated, Stage } from '../scenarios/stage.ts'
 import { BIND_SERVICE } from '../volumes.ts'
 import type { Replica } from './observer.ts'
@@ -98,9 +99,10 @@ detects('a port that leads to another service', /belongs to another/, async (sta
   host.balancer.change(new Map(), new Map([['8001/tcp', host.balancer.placesOf(PORT) ?? []]]))
 })
 
-t.test('the promises hold when a node is sick or tasks are replaced', LIMIT, async t => {
+t.test('the promises hold when a node is sick or slow, or tasks are replaced', LIMIT, async t => {
   const scenarios = [
     ...Object.keys(SICK_NODES),
+    ...Object.keys(SLOW_HOSTS),
     'removed-label',
     'crowded-update',
     'lost-member',

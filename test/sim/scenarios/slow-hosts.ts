@@ -68,10 +68,12 @@ async function release(world: World, site: Site): Promise<void> {
 
 async function endure(stage: Stage, kinds: readonly Slowness[]): Promise<void> {
   const { world, nemesis } = stage
-  const container = { mounts: mountsOf(EXCLUSIVE_SERVICE, 'replicated') }
+  const programs = new Programs(world)
+  const env = [programs.register({ startMs: 0, warmUpMs: 0, errorShare: 0 })]
+  const container = { env, mounts: mountsOf(EXCLUSIVE_SERVICE, 'replicated') }
   const placement = { constraints: ['node.role==worker'] }
   await stage.deploy(EXCLUSIVE_SERVICE, replicated(1, { container, placement }))
-  const site = new Site(world, new Programs(world), {
+  const site = new Site(world, programs, {
     name: 'shop',
     shape: world.pick(SHAPES),
     onFailure: world.pick(['rollback', 'atomic']),
@@ -90,7 +92,7 @@ async function endure(stage: Stage, kinds: readonly Slowness[]): Promise<void> {
   await world.run(PHASE_MS)
   nemesis.crash(stage.hostOf(database), 1_000)
   await world.run(PHASE_MS)
-  await stage.deploy('last', replicated(1))
+  await stage.deploy('last', replicated(1, { container: { env } }))
   await stage.until('every node has a session', () => world.hosts.every(h => world.sessionOf(h)))
   for (const end of ends) end()
 }

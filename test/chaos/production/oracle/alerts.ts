@@ -104,6 +104,7 @@ function isSerious({ kind, fromMs, toMs }: InjectedFault): boolean {
 
 /** A broken path is a problem of both of its ends. */
 function affects(fault: InjectedFault, node: string): boolean {
+  if (fault.kind === 'slow-disks') return true
   const isAboutPaths = fault.kind === 'link-cut' || fault.kind === 'overlay-blocked'
   return isAboutPaths || fault.node === node || isPoweredOff(fault, node)
 }

@@ -122,6 +122,11 @@ export const overlaps = (period: Period, fromMs: number, toMs: number): boolean 
 
 export const timeOf = (ms: number): string => new Date(ms).toISOString().slice(11, 21)
 
+/** Returns the step's fault, unless the applications must not notice it at all. */
+export function disruptionOf({ fault }: Episode): InjectedFault | undefined {
+  return fault?.kind === 'slow-disks' ? undefined : fault
+}
+
 export function isPoweredOff({ kind, node }: InjectedFault, name: string): boolean {
   if (kind === 'quorum-lost') return name !== node
   return (kind === 'reboot' || kind === 'power-cut') && name === node

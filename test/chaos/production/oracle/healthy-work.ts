@@ -4,6 +4,7 @@ import type { App } from '../plan.ts'
 import {
   type Container,
   covers,
+  disruptionOf,
   type Episode,
   isPoweredOff,
   timeOf,
@@ -24,9 +25,10 @@ export function checkHealthyWork(
     const stoppedMs = healthy.at(-1)?.toMs
     if (stoppedMs === undefined || stoppedMs < episode.fromMs || alive.toMs === Infinity) return []
     if (episode.killed.has(container) || episode.drained === node) return []
-    const { fault } = episode
+    const fault = disruptionOf(episode)
     if (fault && isPoweredOff(fault, node) && alive.fromMs < fault.revertedMs) return []
-    if (fault && app.protection === 'failover' && fault.toMs - fault.fromMs >= FENCE_MS) return []
+    const mayFence = fault?.kind !== 'memory-leak' && app.protection === 'failover'
+    if (fault && mayFence && fault.toMs - fault.fromMs >= FENCE_MS) return []
     // Without a health check, a replacement counts from the moment that it runs.
     const others = containers.filter(
       other =>

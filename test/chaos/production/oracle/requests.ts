@@ -4,6 +4,7 @@ import { type App, hasData } from '../plan.ts'
 import {
   type Container,
   covers,
+  disruptionOf,
   type Episode,
   type InjectedFault,
   isChanged,
@@ -60,7 +61,8 @@ function isExcused(
   containers: readonly Container[],
 ): boolean {
   const { fromMs, toMs, node, via } = request
-  const fault = episode.fault && episode.fault.fromMs <= toMs ? episode.fault : undefined
+  const disruption = disruptionOf(episode)
+  const fault = disruption && disruption.fromMs <= toMs ? disruption : undefined
   if (fault && isInGrace(request, fault)) return true
   const active = fault && overlaps(fault, fromMs, toMs) ? fault : undefined
   const couldServe = (container: Container): boolean =>
@@ -68,7 +70,7 @@ function isExcused(
     container.healthy.some(period => covers(period, fromMs - TRANSITION_MS, toMs + TRANSITION_MS))
   // A replica that the user was stopping stays healthy if the fault strikes during its drain.
   const isInterrupted =
-    !fault && isChanged(app, episode) && (episode.fault?.fromMs ?? Infinity) < toMs + TRANSITION_MS
+    !fault && isChanged(app, episode) && (disruption?.fromMs ?? Infinity) < toMs + TRANSITION_MS
   if (!isInterrupted && containers.some(couldServe)) return false
   if (fault) return true
   return isSole(app, episode) && (via === 'port' || toMs - fromMs >= HELD_MS)
