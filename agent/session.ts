@@ -23,10 +23,11 @@ const WELCOME_MS = 5_000
  */
 const RECONNECT_WINDOW_FACTOR = 10
 /**
- * How long to wait for the welcome message once a manager has acknowledged the hello message. If
- * the manager's host fails, the connection breaks before this timeout expires.
+ * Base timeout after a manager has acknowledged the hello message. The manager repeats that
+ * acknowledgement, so this timeout expires only if it has failed.
  */
-const QUEUED_WELCOME_MS = 60_000
+const QUEUED_WELCOME_MS = 10_000
+const MAX_WELCOME_MS = 60_000
 /** A session is closed after this many heartbeat periods without any message from the manager. */
 const MISSED_PERIODS = 3
 /**
@@ -113,9 +114,7 @@ export class AgentSession {
   run(): Promise<AgentSessionResult> {
     return new Promise(resolve => {
       this.#resolve = resolve
-      this.#awaitWelcome(
-        Math.min(WELCOME_MS + RECONNECT_WINDOW_FACTOR * this.#returnWithinMs, QUEUED_WELCOME_MS),
-      )
+      this.#awaitWelcome(WELCOME_MS)
       this.#detours.start(HELLO_DETOUR_MS + this.#returnWithinMs, '', () =>
         this.finish(
           'welcome',
@@ -143,7 +142,11 @@ export class AgentSession {
     })
   }
 
-  #awaitWelcome(limitMs: number): void {
+  #awaitWelcome(baseMs: number): void {
+    const limitMs = Math.min(
+      baseMs + RECONNECT_WINDOW_FACTOR * this.#returnWithinMs,
+      MAX_WELCOME_MS,
+    )
     this.#cancelTimer?.()
     this.#cancelTimer = this.#deps.clock.after(limitMs, () =>
       this.finish(

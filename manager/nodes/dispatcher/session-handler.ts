@@ -29,15 +29,11 @@ import {
 } from './registration.ts'
 import type { SessionRegistry } from './session-registry.ts'
 import { type AgentPeer, DispatcherSession } from './session.ts'
+import { keepAgentWaiting, untilAdmitted } from './slow-registration.ts'
 import type { StatusQueue } from './status-queue.ts'
 import type { StreamRendezvous } from './streams.ts'
 
 const HELLO_LIMIT_MS = 5_000
-/**
- * If a registration takes longer than this, the manager acknowledges receipt while it continues.
- * The delay is shorter than the agent's timeout for the first response.
- */
-const RECEIVED_MS = 1_000
 
 /** The dispatcher's state for one leadership term. */
 export interface DispatcherTerm {
@@ -197,13 +193,7 @@ export class SessionHandler {
         break
       }
       case 'description':
-        session.described = register(
-          this.#registrations,
-          this.#deps.clock,
-          session,
-          message.description,
-        )
-        session.described.catch((error: unknown) => session.end(toStatusError(error)))
+        void this.#register(session, message.description)
         break
       case 'applied':
         session.setApplied(message.applied.revision)
@@ -265,17 +255,26 @@ export class SessionHandler {
     session: DispatcherSession,
     description: NodeDescription,
   ): Promise<Node | undefined> {
-    const cancel = this.#deps.clock.after(RECEIVED_MS, () => session.send({ received: {} }))
+    const cancel = keepAgentWaiting(this.#deps.clock, session)
     try {
       const term = this.#term()
       if (term) await checkClaim(this.#claimDeps(term), session)
       if (this.#term() !== term) throw new StatusError('Unavailable', 'the leader has changed')
       if (session.hasEnded) return undefined
       this.#roster.enter(session)
-      return await register(this.#registrations, this.#deps.clock, session, description)
+      const registration = this.#register(session, description)
+      return await untilAdmitted(this.#deps, session.nodeId, description, registration)
     } finally {
       cancel()
     }
+  }
+
+  /** Stores the description, and closes the session if that fails. */
+  #register(session: DispatcherSession, description: NodeDescription): Promise<Node> {
+    const stored = register(this.#registrations, this.#deps.clock, session, description)
+    stored.catch((error: unknown) => session.end(toStatusError(error)))
+    session.described = stored
+    return stored
   }
 
   #claimDeps({ sinceMs, health }: DispatcherTerm): ClaimDeps {

@@ -63,7 +63,7 @@ export class SessionRegistry {
     })
   }
 
-  /** Starts the heartbeat timeout of a node whose registration has been stored. */
+  /** Starts the heartbeat timeout of a node whose session has opened. */
   recordWelcome(nodeId: string, periodMs: number): void {
     const contact = this.#contacts.get(nodeId)
     const heardMs = this.#deps.clock.monotonic()

@@ -4,7 +4,7 @@
 import t, { type Test } from 'tap'
 import { loopDeps } from '../../../../manager/loops/loop.ts'
 import { Dispatcher } from '../../../../manager/nodes/dispatcher/dispatcher.ts'
-import { make } from '../../../../proto/codec.ts'
+import { type InitOf, make } from '../../../../proto/codec.ts'
 import { type AgentMessage, type ManagerMessage, NodeState, v1 } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
@@ -17,6 +17,8 @@ async function world(t: Test): Promise<World> {
   return w
 }
 
+const noQuorum = (): Promise<void> => Promise.reject(new Error('no quorum'))
+
 const isDown = (w: World): boolean =>
   w.store.view(tx => tx.get('node', 'n1')?.status?.state === NodeState.DOWN)
 
@@ -28,10 +30,14 @@ async function starve(w: World, seconds: number): Promise<void> {
   }
 }
 
-t.test('a node owes no heartbeat until its registration is stored', async t => {
-  const w = await world(t)
+/** Connects n1 to a new leader that needs 8 s for a registration. @returns what n1 receives */
+async function registerSlowly(
+  t: Test,
+  w: World,
+  confirmLeadership: () => Promise<void>,
+): Promise<readonly (string | undefined)[]> {
   await w.dispatcher.stop()
-  const dispatcher = new Dispatcher(loopDeps(w.deps), {
+  const dispatcher = new Dispatcher(loopDeps({ ...w.deps, confirmLeadership }), {
     async update(...args) {
       await sleep(w.clock, 8 * SECOND)
       return w.store.update(...args)
@@ -43,8 +49,35 @@ t.test('a node owes no heartbeat until its registration is stored', async t => {
   dispatcher.session({ nodeId: 'n1', address: '10.1.1.1:99' }, manager)
   const hello = { description: aDescription('h1'), protocol: 1, takesPatches: true }
   agent.send(make(v1.AgentMessage, { hello }))
+  const received: (string | undefined)[] = []
+  agent.onMessage(({ message }) => received.push(message))
+  return received
+}
+
+t.test('a session opens before its registration is stored only if that is safe', async t => {
+  const opens = async (stored: InitOf<typeof v1.Node>, hasQuorum = true): Promise<boolean> => {
+    const w = await world(t)
+    await w.store.update(tx =>
+      tx.update('node', make(v1.Node, { ...tx.get('node', 'n1'), ...stored })),
+    )
+    const received = await registerSlowly(t, w, hasQuorum ? async () => undefined : noQuorum)
+    await w.run(2 * SECOND)
+    return received.includes('assignments')
+  }
+  t.ok(await opens({}))
+  t.notOk(await opens({}, false), 'a deposed leader')
+  t.notOk(await opens({ status: { state: NodeState.DOWN } }))
+  t.notOk(await opens({ description: {} }), 'a new node')
+  t.notOk(await opens({ description: { platform: {}, leaseReleased: true } }))
+  t.notOk(await opens({ description: { platform: {}, hasWatchdog: true } }))
+})
+
+t.test('a node owes no heartbeat until it is welcomed', async t => {
+  const w = await world(t)
+  const received = await registerSlowly(t, w, noQuorum)
   await w.run(10.9 * SECOND)
-  t.same(dispatcher.connected(), ['n1'])
+  t.same(received.slice(0, 3), ['received', 'received', 'welcome'])
+  t.notOk(isDown(w))
   await w.run(200)
   t.ok(isDown(w), 'three periods after the welcome')
 })
